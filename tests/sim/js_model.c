@@ -305,10 +305,8 @@ static void bury(struct model_stream *s)
                 continue;
             if (s->dead_count == MODEL_DEAD_LETTERS)
                 abort();
-            if (!c->copied[seq])
-                s->dead[s->dead_count++] = (struct model_dead_letter){i, seq, r->deliveries, r->terminated,
-                                                                      has_expired(s, &s->msgs[seq])};
-            c->copied[seq] = true;
+            s->dead[s->dead_count++] = (struct model_dead_letter){i, seq, r->deliveries, r->terminated,
+                                                                  has_expired(s, &s->msgs[seq])};
             settle(s, c, seq);
         }
     }

@@ -97,7 +97,6 @@ struct model_consumer {
     unsigned deliveries; /* the consumer sequence */
     bool gave_up;        /* a message was exhausted since the last reset, so the ack floor may lag */
     struct model_record records[MODEL_SEQS];
-    bool copied[MODEL_SEQS]; /* the message has a dead letter, also from before a reset */
 };
 
 struct model_dead_letter {

@@ -46,7 +46,7 @@ enum store_rc __wrap_consumer_state_decode(struct consumer_state *s, slice bytes
         seq = e->key;
         if (fault == WAITING_LOST && e->b == CONSUMER_WAITING)
             consumer_state_forget(s, seq);
-        else if (fault == MARK_LOST && e->b == CONSUMER_TERMINATED)
+        else if (fault == MARK_LOST && consumer_mark(e->b) == CONSUMER_TERMINATED)
             e->b = 0;
     }
     return rc;

@@ -221,6 +221,7 @@ void start_consumer_info(struct js_call *);
 void finish_consumer_info(struct js_call *, const struct js_task_result *);
 void start_consumer_pause(struct js_call *);
 void finish_consumer_pause(struct js_call *, const struct js_task_result *);
+void start_consumer_redrive(struct js_call *);
 void start_consumer_unpin(struct js_call *);
 void finish_consumer_unpin(struct js_call *, const struct js_task_result *);
 void finish_stream_list(struct js_call *, const struct js_task_result *);

@@ -3,7 +3,9 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/api/screen.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/config/metadata.h"
 #include "store/format/hash.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -175,20 +177,32 @@ static void undo(struct js_call *call, struct meta_consumer *c)
         meta_consumer_revert(c, call->revision, &call->old_consumer);
 }
 
+/* The permission for that subject was checked when the stream got it. */
+static bool uses_streams_subject(const struct consumer_config *c, const struct stream_config *s)
+{
+    slice to = js_metadata_get(&s->metadata, "midge.dead_letter");
+    return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
+}
+
 static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, const struct create_body *b,
                                 struct meta_consumer **c)
 {
     char name[JS_NAME_MAX + 1 + NAME8];
     struct consumer_config config = b->config;
     adapt_sourcing(call, s, &config, name);
-    if (!js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure) ||
+    if ((!uses_streams_subject(&config, &s->config) &&
+         !js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure)) ||
         !check_identity(call, s, &config) || !settle_name(call, s, &config))
         return META_REFUSED;
     *c = meta_consumer(s, call->consumer);
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
-    if (!consumer_config_copy(&own, &config)) {
+    struct codec_json_pair *merged;
+    bool copied =
+        consumer_settings_inherit(&config, &s->config, &merged) && consumer_config_copy(&own, &config);
+    free(merged);
+    if (!copied) {
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
         return META_REFUSED;
     }
@@ -410,4 +424,22 @@ void finish_consumer_unpin(struct js_call *call, const struct js_task_result *an
     struct codec_out out;
     struct codec_json_writer w = reply_begin(call, &out);
     reply_end(call, &w);
+}
+
+/* ------------------------------------------------------------------------------------ redrive and release */
+
+/* A consumer with dead letters receives these requests itself, and replies. The API replies for all others.
+ */
+void start_consumer_redrive(struct js_call *call)
+{
+    const struct meta_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
+    if (c == NULL)
+        return;
+    if (consumer_settings_of(&c->config).dead_letter.len > 0) {
+        call_drop(call);
+        return;
+    }
+    js_fail_text(&call->failure, JS_ERR_CONSUMER_INVALID_POLICY, "%s",
+                 "the consumer has no midge.dead_letter");
+    call_refuse(call);
 }

@@ -60,6 +60,8 @@ static const struct route routes[] = {
     TASK(META, "CONSUMER.DELETE.*.*", "consumer_delete_response", "", 5, 6, consumer_delete),
     TASK(META, "CONSUMER.PAUSE.*.*", "consumer_pause_response", UNPAUSED, 5, 6, consumer_pause),
     TASK(CONSUMER, "CONSUMER.UNPIN.*.*", "consumer_unpin_response", "", 5, 6, consumer_unpin),
+    {"CONSUMER.REDRIVE.*.*", "consumer_redrive_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, NULL, NULL},
+    {"CONSUMER.RELEASE.*.*", "consumer_release_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, NULL, NULL},
     CLUSTER(META, "STREAM.PEER.REMOVE.*", "stream_remove_peer_response", 6, 0, replace_peer),
     CLUSTER(META, "STREAM.PEER.EVACUATE.*", "stream_evacuate_peer_response", 6, 0, evacuate_peer),
     {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_SCOPE_META, 5, 0, start_cancel_move, finish_stream_update, NULL},

@@ -24,6 +24,74 @@ static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, s
     return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, ctx);
 }
 
+/* ---- permissions ---- */
+
+struct publish_rules {
+    struct codec_json_strings allow, deny;
+};
+struct publisher {
+    void *memory;
+    struct publish_rules publish;
+};
+static const struct codec_json_field rules_rows[] = {
+    FIELD(struct publish_rules, allow, CODEC_JSON_T_STRINGS, KEEP),
+    FIELD(struct publish_rules, deny, CODEC_JSON_T_STRINGS, KEEP)};
+static const struct codec_json_table rules_table =
+    CODEC_JSON_TABLE("server.SubjectPermission", struct publish_rules, rules_rows);
+static const struct codec_json_field publisher_rows[] = {
+    FIELD_FIXED(struct publisher, publish, &rules_table)};
+static const struct codec_json_table publisher_table =
+    CODEC_JSON_TABLE("server.Permissions", struct publisher, publisher_rows);
+
+static bool any_matches(const struct codec_json_strings *patterns, slice subject)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < patterns->count; i++)
+        found = codec_subject_matches(patterns->items[i], subject);
+    return found;
+}
+
+static bool rules_allow(void *ctx, slice subject)
+{
+    const struct publish_rules *r = ctx;
+    return (r->allow.count == 0 || any_matches(&r->allow, subject)) && !any_matches(&r->deny, subject);
+}
+
+/* Returns true if the rules allow every subject that the dead letters may have. */
+static bool rules_allow_all(struct publish_rules *r, struct account *a, const struct consumer_settings *s)
+{
+    if (!s->keyed)
+        return all_mapped(a, s->dead_letter, rules_allow, r);
+    char text[CONSUMER_SETTING_TEXT_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    consumer_settings_put_pattern(s, &out);
+    bool allowed = r->allow.count == 0;
+    for (size_t i = 0; !allowed && i < r->allow.count; i++)
+        allowed = codec_subject_subset(codec_out_slice(&out), r->allow.items[i]);
+    for (size_t i = 0; allowed && i < r->deny.count; i++)
+        allowed = !codec_subject_collide(codec_out_slice(&out), r->deny.items[i]);
+    return allowed;
+}
+
+static bool json_allows_all(slice permissions, struct account *a, const struct consumer_settings *s)
+{
+    struct publisher p = {.memory = NULL};
+    struct js_failure ignored;
+    bool allowed = js_document_read(&publisher_table, &p, permissions, false, &ignored) &&
+                   rules_allow_all(&p.publish, a, s);
+    js_document_free(&publisher_table, &p);
+    return allowed;
+}
+
+static bool publisher_may_use(const struct delivery_publisher *p, struct account *a,
+                              const struct consumer_settings *s)
+{
+    if (!s->keyed)
+        return all_mapped(a, s->dead_letter, p->allows, p->ctx);
+    return p->allows(p->ctx, s->dead_letter) &&
+           (p->permissions == NULL || json_allows_all(permissions_json(p->permissions), a, s));
+}
+
 /* ---- where the request enters ---- */
 
 /* Returns what follows "$JS.API." or "$JS.<domain>.API.", or nothing. */
@@ -95,23 +163,73 @@ static const struct codec_json_field create_rows[] = {
 static const struct codec_json_table create_table =
     CODEC_JSON_TABLE("server.CreateConsumerRequest", struct create_body, create_rows);
 
+struct stream_body {
+    void *memory;
+    struct codec_json_map metadata;
+};
+static const struct codec_json_field stream_rows[] = {
+    FIELD(struct stream_body, metadata, CODEC_JSON_T_MAP, KEEP)};
+static const struct codec_json_table stream_table =
+    CODEC_JSON_TABLE("server.StreamConfigRequest", struct stream_body, stream_rows);
+
+/* `c` has the request's settings, or is NULL if it names none. */
+static bool screen_settings(struct delivery *d, struct origin *from, struct account *a,
+                            const struct message *m, const struct delivery_publisher *p,
+                            const struct consumer_config *c, uint32_t *takers)
+{
+    const struct consumer_settings s = c != NULL ? consumer_settings_of(c) : (struct consumer_settings){0};
+    slice before = checked_before(from, m);
+    bool allowed = s.dead_letter.len > 0 && (before.len == 0 || slice_eq(before, s.dead_letter)) &&
+                   publisher_may_use(p, a, &s);
+    bool screened = c != NULL || contains(m->hdr, CLIENT_INFO_CHECKED);
+    if (screened)
+        *takers = pass_on(d, from, a, m, allowed ? s.dead_letter : REFUSED, c != NULL);
+    return screened;
+}
+
+static bool may_name_settings(slice body)
+{
+    return contains(body, "midge.") || contains(body, "\\u00");
+}
+
 static bool screen_create(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                           const struct delivery_publisher *p, uint32_t *takers)
 {
     struct create_body body = {.memory = NULL};
     struct js_failure ignored; /* the API replies with that */
-    bool named = (contains(m->data, "midge.") || contains(m->data, "\\u00")) &&
+    bool named = may_name_settings(m->data) &&
                  js_document_read(&create_table, &body, m->data, false, &ignored) &&
                  consumer_settings_named(&body.config);
-    slice to = named ? consumer_settings_of(&body.config).dead_letter : SLICE_EMPTY;
-    slice before = checked_before(from, m);
-    bool allowed =
-        to.len > 0 && (before.len == 0 || slice_eq(before, to)) && all_mapped(a, to, p->allows, p->ctx);
-    bool screened = named || contains(m->hdr, CLIENT_INFO_CHECKED);
-    if (screened)
-        *takers = pass_on(d, from, a, m, allowed ? to : REFUSED, named);
+    bool screened = screen_settings(d, from, a, m, p, named ? &body.config : NULL, takers);
     js_document_free(&create_table, &body);
     return screened;
+}
+
+static bool screen_stream(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
+                          const struct delivery_publisher *p, uint32_t *takers)
+{
+    struct stream_body body = {.memory = NULL};
+    struct js_failure ignored;
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    if (may_name_settings(m->data))
+        (void)js_document_read(&stream_table, &body, m->data, false, &ignored); /* it stays empty then */
+    const struct consumer_config c =
+        consumer_settings_of_stream(&(struct stream_config){.metadata = body.metadata}, room);
+    bool screened = screen_settings(d, from, a, m, p, c.metadata.count > 0 ? &c : NULL, takers);
+    js_document_free(&stream_table, &body);
+    return screened;
+}
+
+/* A redrive or a release also needs the permission to pull from the consumer. Without it the request goes to
+ * no one, and its client gets "no responders". `names` is the end of the subject, STREAM.CONSUMER. */
+static bool may_pull(const struct message *m, slice call, slice names, const struct delivery_publisher *p)
+{
+    char text[4 * JS_NAME_MAX];
+    struct codec_out pull = codec_out_on(text, sizeof text);
+    codec_out_put(&pull, slice_first(m->subject, m->subject.len - call.len));
+    codec_out_put(&pull, SLICE_LIT("CONSUMER.MSG.NEXT."));
+    codec_out_put(&pull, names);
+    return codec_out_ok(&pull) && p->allows(p->ctx, codec_out_slice(&pull));
 }
 
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
@@ -137,6 +255,13 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     if (slice_starts(call, SLICE_LIT("CONSUMER.CREATE.")) ||
         slice_starts(call, SLICE_LIT("CONSUMER.DURABLE.CREATE.")))
         return screen_create(d, from, a, m, p, takers);
+    if (slice_starts(call, SLICE_LIT("STREAM.CREATE.")) || slice_starts(call, SLICE_LIT("STREAM.UPDATE.")))
+        return screen_stream(d, from, a, m, p, takers);
+    if (slice_starts(call, SLICE_LIT("CONSUMER.REDRIVE.")) ||
+        slice_starts(call, SLICE_LIT("CONSUMER.RELEASE."))) {
+        *takers = 0;
+        return !may_pull(m, call, slice_from(call, sizeof "CONSUMER.REDRIVE." - 1), p);
+    }
     if (!slice_starts(call, SLICE_LIT("STREAM.RESTORE.")))
         return false;
     *takers = screen_restore(d, from, a, m, p);
@@ -169,52 +294,16 @@ bool js_screen_allows_create(slice requester, slice account, const struct consum
     return allowed;
 }
 
-struct publish_rules {
-    struct codec_json_strings allow, deny;
-};
-struct publisher {
-    void *memory;
-    struct publish_rules publish;
-};
-static const struct codec_json_field rules_rows[] = {
-    FIELD(struct publish_rules, allow, CODEC_JSON_T_STRINGS, KEEP),
-    FIELD(struct publish_rules, deny, CODEC_JSON_T_STRINGS, KEEP)};
-static const struct codec_json_table rules_table =
-    CODEC_JSON_TABLE("server.SubjectPermission", struct publish_rules, rules_rows);
-static const struct codec_json_field publisher_rows[] = {
-    FIELD_FIXED(struct publisher, publish, &rules_table)};
-static const struct codec_json_table publisher_table =
-    CODEC_JSON_TABLE("server.Permissions", struct publisher, publisher_rows);
-
-static bool any_matches(const struct codec_json_strings *patterns, slice subject)
-{
-    bool found = false;
-    for (size_t i = 0; !found && i < patterns->count; i++)
-        found = codec_subject_matches(patterns->items[i], subject);
-    return found;
-}
-
-static bool rules_allow(void *ctx, slice subject)
-{
-    const struct publish_rules *r = ctx;
-    return (r->allow.count == 0 || any_matches(&r->allow, subject)) && !any_matches(&r->deny, subject);
-}
-
-static bool all_allow(slice list, struct account *a, slice to)
+static bool all_allow(slice list, struct account *a, const struct consumer_settings *s)
 {
     struct codec_json json;
     struct codec_json_token token;
-    struct js_failure ignored;
     enum codec_json_event e = CODEC_JSON_NULL;
     codec_json_init(&json, list);
     bool allowed = codec_json_next(&json, &token) == CODEC_JSON_ARRAY;
     while (allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT) {
-        struct publisher p = {.memory = NULL};
         slice text;
-        allowed = codec_json_skip(&json, e, &token, &text) &&
-                  js_document_read(&publisher_table, &p, text, false, &ignored) &&
-                  all_mapped(a, to, rules_allow, &p.publish);
-        js_document_free(&publisher_table, &p);
+        allowed = codec_json_skip(&json, e, &token, &text) && json_allows_all(text, a, s);
     }
     return allowed && e == CODEC_JSON_ARRAY_END;
 }
@@ -228,7 +317,8 @@ bool js_screen_allows_restore(slice requester, struct account *a, const struct c
     struct codec_out checked = js_out();
     js_requester_checked(requester, a->name, &checked);
     slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
-    bool allowed = all_allow(value, a, to) || refuse(f, to, value);
+    const struct consumer_settings settings = consumer_settings_of(c);
+    bool allowed = all_allow(value, a, &settings) || refuse(f, to, value);
     free(checked.ptr);
     return allowed;
 }

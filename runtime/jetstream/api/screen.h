@@ -11,6 +11,9 @@
  *     a request to restore a stream      a JSON array of the permissions of the publisher and the leaf
  * connections either, when it is refused         "-"
  *
+ * A request to create or update a stream that holds the settings for its consumers is screened like one for a
+ * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer.
+ *
  * A request with any midge.* key also gets the API level "midge". A Go server, or an earlier midge, refuses
  * that instead of creating a consumer whose settings it would ignore. Any loop. */
 #ifndef JETSTREAM_API_SCREEN_H

@@ -1,7 +1,10 @@
 /* Requests that create, update, delete, purge or describe a stream. */
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/api/screen.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/config/metadata.h"
 #include "jetstream/config/js_time.h"
 
 enum { SUBJECTS_LIMIT = 100000 }; /* that one info lists */
@@ -31,6 +34,20 @@ static bool run_with_config(struct js_call *call, enum js_task_kind kind, const 
 
 /* ---------------------------------------------------------------------------------------------- create */
 
+/* Checks the settings that the stream holds for its consumers. Keeping the dead-letter subject that it has
+ * needs no permission. */
+static bool check_consumer_settings(struct js_call *call, const struct stream_config *next)
+{
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    struct consumer_settings settings;
+    const struct consumer_config c = consumer_settings_of_stream(next, room);
+    const struct meta_stream *s = call_stream(call);
+    return consumer_settings_read(&c, &settings, &call->failure) &&
+           ((s != NULL &&
+             slice_eq(settings.dead_letter, js_metadata_get(&s->config.metadata, "midge.dead_letter"))) ||
+            js_screen_allows_create(call->r.client, call->r.account, &c, &call->failure));
+}
+
 static enum meta_verdict decide(struct js_call *call, struct meta_account *a, struct stream_document *d,
                                 struct meta_stream **s)
 {
@@ -38,7 +55,7 @@ static enum meta_verdict decide(struct js_call *call, struct meta_account *a, st
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else
+    else if (check_consumer_settings(call, &d->config))
         return meta_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
     return META_REFUSED;
 }
@@ -105,7 +122,8 @@ void start_stream_update(struct js_call *call)
     struct meta_stream *s = call_need_stream(call);
     if (s == NULL)
         return;
-    if (!meta_stream_update(s, &d->config, d->pedantic, &call->failure)) {
+    if (!check_consumer_settings(call, &d->config) ||
+        !meta_stream_update(s, &d->config, d->pedantic, &call->failure)) {
         call_refuse(call);
         return;
     }

@@ -1,5 +1,9 @@
 #include "jetstream/config/consumer_settings.h"
 
+#include "jetstream/config/metadata.h"
+
+#include <midge/duration.h>
+#include <stdlib.h>
 #include <midge/quote.h>
 #include <midge/subject.h>
 
@@ -94,19 +98,43 @@ static const char *read_dead_letter(slice subject, struct consumer_settings *s)
         if (slice_starts(subject, slice_str(reserved[i])))
             return "must not be a subject that the server reserves";
     }
+    const slice placeholder = SLICE_LIT(CONSUMER_KEY_PLACEHOLDER);
     s->dead_letter = subject;
+    s->keyed = subject.len > placeholder.len &&
+               slice_eq(slice_from(subject, subject.len - placeholder.len), placeholder);
+    return NULL;
+}
+
+static const char *read_stop_key(slice value, struct consumer_settings *s)
+{
+    if (!slice_eq_str(value, "true") && !slice_eq_str(value, "false"))
+        return "must be \"true\" or \"false\"";
+    s->stop_key = slice_eq_str(value, "true");
+    return NULL;
+}
+
+static const char *read_expire_after(slice value, struct consumer_settings *s)
+{
+    const int64_t century = INT64_C(100) * 365 * 24 * 3600 * 1000000000;
+    int64_t ns;
+    slice unit;
+    if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > century)
+        return "must be a positive duration, as in \"90m\"";
+    s->expire_after = ns;
     return NULL;
 }
 
 static const struct setting {
     const char *key;
     const char *(*read)(slice value, struct consumer_settings *);
-    bool needs_order;
-} settings[] = {
-    {"midge.order_by", read_order_by, false},
-    {"midge.max_pending_per_key", read_per_key, true},
-    {"midge.look_ahead", read_look_ahead, true},
-    {"midge.dead_letter", read_dead_letter, false},
+    bool needs_order, needs_dead_letter;
+} settings[CONSUMER_SETTINGS] = {
+    {"midge.order_by", read_order_by, false, false},
+    {"midge.max_pending_per_key", read_per_key, true, false},
+    {"midge.look_ahead", read_look_ahead, true, false},
+    {"midge.dead_letter", read_dead_letter, false, false},
+    {"midge.stop_key", read_stop_key, true, true},
+    {"midge.expire_after", read_expire_after, false, true},
 };
 
 static const struct setting *find_setting(slice key)
@@ -132,7 +160,7 @@ static bool refuse(struct js_failure *f, const struct codec_json_pair *p, const 
 bool consumer_settings_read(const struct consumer_config *c, struct consumer_settings *out,
                             struct js_failure *f)
 {
-    const struct codec_json_pair *needs_order = NULL;
+    const struct codec_json_pair *needs_order = NULL, *needs_dead_letter = NULL;
     bool ok = true;
     *out = (struct consumer_settings){.per_key = 1, .look_ahead = CONSUMER_LOOK_AHEAD};
     for (size_t i = 0; i < c->metadata.count; i++) {
@@ -141,17 +169,24 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             continue;
         const struct setting *s = find_setting(p->key);
         /* With any other policy one ack would settle messages that were never delivered or copied. */
-        const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
-                                      "midge.look_ahead and midge.dead_letter"
+        const char *why = s == NULL
+                              ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
+                                "midge.look_ahead, midge.dead_letter, midge.stop_key and midge.expire_after"
                           : c->ack_policy != CONSUMER_ACK_EXPLICIT ? "requires the ack policy explicit"
                                                                    : s->read(p->value, out);
         if (why != NULL && ok)
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
+        if (s != NULL && s->needs_dead_letter)
+            needs_dead_letter = p;
     }
     if (ok && needs_order != NULL && out->order_by == ORDER_BY_NOTHING)
         ok = refuse(f, needs_order, "requires midge.order_by");
+    if (ok && needs_dead_letter != NULL && out->dead_letter.len == 0)
+        ok = refuse(f, needs_dead_letter, "requires midge.dead_letter");
+    out->stop_key &= out->order_by != ORDER_BY_NOTHING && out->dead_letter.len > 0;
+    out->expire_after = out->dead_letter.len > 0 ? out->expire_after : 0;
     return ok;
 }
 
@@ -176,4 +211,73 @@ bool consumer_needs_midge(const struct consumer_config *c)
 {
     const struct consumer_settings s = consumer_settings_of(c);
     return s.order_by != ORDER_BY_NOTHING || s.dead_letter.len > 0;
+}
+
+void consumer_settings_put_pattern(const struct consumer_settings *s, struct codec_out *out)
+{
+    codec_out_put(out, consumer_settings_prefix(s));
+    if (s->keyed)
+        codec_out_put(out, SLICE_LIT(".>"));
+}
+
+/* ---- settings of a stream ---- */
+
+struct consumer_config consumer_settings_of_stream(const struct stream_config *s,
+                                                   struct codec_json_pair room[CONSUMER_SETTINGS])
+{
+    struct consumer_config c = {.ack_policy = CONSUMER_ACK_EXPLICIT, .metadata = {room, 0}};
+    for (size_t i = 0; i < s->metadata.count && c.metadata.count < CONSUMER_SETTINGS; i++) {
+        if (find_setting(s->metadata.items[i].key) != NULL)
+            room[c.metadata.count++] = s->metadata.items[i];
+    }
+    return c;
+}
+
+static bool is_listed(slice list, slice name)
+{
+    for (size_t from = 0, end = 0; end <= list.len; end++) {
+        if (end < list.len && list.ptr[end] != ',')
+            continue;
+        if (slice_eq(slice_from(slice_first(list, end), from), name))
+            return true;
+        from = end + 1;
+    }
+    return false;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return slice_cmp(((const struct codec_json_pair *)a)->key, ((const struct codec_json_pair *)b)->key);
+}
+
+static bool has_key(const struct codec_json_map *map, slice key)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < map->count; i++)
+        found = slice_eq(map->items[i].key, key);
+    return found;
+}
+
+bool consumer_settings_inherit(struct consumer_config *c, const struct stream_config *s,
+                               struct codec_json_pair **merged)
+{
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    size_t offered = consumer_settings_of_stream(s, room).metadata.count, count = c->metadata.count;
+    slice only = js_metadata_get(&s->metadata, "midge.consumers");
+    *merged = NULL;
+    if (offered == 0 || c->durable_name.len == 0 || c->ack_policy != CONSUMER_ACK_EXPLICIT ||
+        (only.len > 0 && !is_listed(only, c->durable_name)))
+        return true;
+    *merged = calloc(count + offered, sizeof **merged);
+    if (*merged == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        (*merged)[i] = c->metadata.items[i];
+    for (size_t i = 0; i < offered; i++) {
+        if (!has_key(&c->metadata, room[i].key))
+            (*merged)[count++] = room[i];
+    }
+    qsort(*merged, count, sizeof **merged, by_key);
+    c->metadata = (struct codec_json_map){*merged, count};
+    return true;
 }

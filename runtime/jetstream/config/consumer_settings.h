@@ -18,12 +18,26 @@ enum consumer_order_by { ORDER_BY_NOTHING, ORDER_BY_SUBJECT, ORDER_BY_TOKENS, OR
 
 struct consumer_settings {
     enum consumer_order_by order_by;
-    uint32_t per_key;    /* unacknowledged messages of one key */
-    uint32_t look_ahead; /* messages that may wait for their keys */
-    uint64_t tokens;     /* ORDER_BY_TOKENS: bit 0 is the first token */
-    slice header;        /* ORDER_BY_HEADER */
-    slice dead_letter;   /* empty: there is none */
+    uint32_t per_key;     /* unacknowledged messages of one key */
+    uint32_t look_ahead;  /* messages that may wait for their keys */
+    uint64_t tokens;      /* ORDER_BY_TOKENS: bit 0 is the first token */
+    slice header;         /* ORDER_BY_HEADER */
+    slice dead_letter;    /* empty: there is none */
+    bool keyed;           /* `dead_letter` ends in CONSUMER_KEY_PLACEHOLDER */
+    bool stop_key;        /* a dead letter holds its key until it is redriven or released */
+    int64_t expire_after; /* ns after which an undelivered message becomes a dead letter; 0: never */
 };
+
+#define CONSUMER_KEY_PLACEHOLDER ".{{key}}"
+
+/* Returns the dead-letter subject without its placeholder. */
+static inline slice consumer_settings_prefix(const struct consumer_settings *s)
+{
+    return slice_first(s->dead_letter,
+                       s->dead_letter.len - (s->keyed ? sizeof CONSUMER_KEY_PLACEHOLDER - 1 : 0));
+}
+/* Appends the pattern that matches the subjects of all dead letters. */
+void consumer_settings_put_pattern(const struct consumer_settings *, struct codec_out *);
 
 /* Returns false, with the first reason, if a key is unknown or a value is bad. *out has the usable settings
  * even then, because a configuration that another server stored was never checked. */
@@ -36,5 +50,18 @@ struct consumer_settings consumer_settings_of(const struct consumer_config *);
 bool consumer_settings_named(const struct consumer_config *);
 /* Returns whether the consumer would behave differently on a server that ignores the settings. */
 bool consumer_needs_midge(const struct consumer_config *);
+
+/* ---- settings that a stream's metadata holds for its consumers ---- */
+
+/* Returns a consumer configuration that has only the stream's settings, for the functions above. The caller
+ * provides the room for its metadata. Keys that midge does not know are left out. */
+enum { CONSUMER_SETTINGS = 6 };
+struct consumer_config consumer_settings_of_stream(const struct stream_config *,
+                                                   struct codec_json_pair room[CONSUMER_SETTINGS]);
+/* Adds the stream's settings that the consumer does not name itself, if they apply to it: it is durable, has
+ * the ack policy explicit, and is listed in the stream's midge.consumers if there is such a key. The metadata
+ * then points to *merged, which the caller frees. Returns false on allocation failure. */
+bool consumer_settings_inherit(struct consumer_config *, const struct stream_config *,
+                               struct codec_json_pair **merged);
 
 #endif

@@ -102,6 +102,22 @@ static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
     expect_ack(c, seq, then - c->stamp_offset);
 }
 
+/* Returns true if the message has been delivered again since the delivery that a reply is for. */
+static bool is_outdated(const struct consumer *c, const struct codec_ack_reply *to)
+{
+    return to->delivered > 0 && awaits_ack(c, to->stream_seq) != NULL &&
+           to->delivered <= redeliveries_of(c, to->stream_seq);
+}
+
+/* A plain consumer takes a late termination or progress report as the Go server does, since programs rely on
+ * that. With ordering or dead letters it would act on a message that another worker has. */
+static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *to, enum codec_ack_kind kind)
+{
+    bool strict = c->settings.dead_letter.len > 0 || c->settings.order_by != ORDER_BY_NOTHING;
+    return (kind == CODEC_ACK_NAK || (strict && (kind == CODEC_ACK_TERM || kind == CODEC_ACK_PROGRESS))) &&
+           is_outdated(c, to);
+}
+
 static void refuse_message(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)
 {
     int64_t wait = 0;
@@ -126,20 +142,23 @@ bool consumer_takes_acks(const struct consumer_config *config)
 /* Returns the mark of a pending message, or 0. */
 static int64_t mark_of(const struct consumer *c, uint64_t seq)
 {
-    const struct seqmap_entry *e = c->dead != NULL || c->settings.dead_letter.len > 0 || is_ordered(c)
-                                       ? seqmap_get(&state_of(c)->pending, seq)
-                                       : NULL;
-    return e != NULL && consumer_is_mark(e->b) ? e->b : 0;
+    const struct seqmap_entry *e =
+        c->dead != NULL || c->settings.dead_letter.len > 0 || is_ordered(c) || state_of(c)->held > 0
+            ? seqmap_get(&state_of(c)->pending, seq)
+            : NULL;
+    return e != NULL && consumer_is_mark(e->b) ? consumer_mark(e->b) : 0;
 }
 
 /* What was never delivered can not be settled, and such an ack gets no answer. After a crash that is also a
- * message that waits for its key again. A terminated message is settled by its dead letter alone. */
+ * message that waits for its key again. A terminated message is settled by its dead letter alone, and a held
+ * one by a release. */
 static bool take_ack(struct consumer *c, const struct codec_ack_reply *to, int64_t now)
 {
     int64_t mark = mark_of(c, to->stream_seq);
-    if ((to->stream_seq >= c->next && !c->config.flow_control) || mark == CONSUMER_WAITING)
+    if ((to->stream_seq >= c->next && !c->config.flow_control) || mark == CONSUMER_WAITING ||
+        mark == CONSUMER_EXPIRED)
         return false;
-    if (mark != CONSUMER_TERMINATED)
+    if (mark != CONSUMER_TERMINATED && !consumer_is_held(mark))
         acknowledge(c, to->consumer_seq, to->stream_seq, now);
     return true;
 }
@@ -174,6 +193,10 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         return;
     used(c, now);
     const struct codec_ack ack = codec_ack_read(r->data);
+    if (is_ignored(c, &to, ack.kind)) {
+        answer_ack(c, r->reply);
+        return;
+    }
     switch (ack.kind) {
     case CODEC_ACK_ACK:
         take_plain(c, &to, r->reply, now);

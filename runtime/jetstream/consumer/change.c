@@ -58,6 +58,23 @@ bool consumer_note_skipped(struct consumer *c, const struct consumer_config *nex
     return true;
 }
 
+/* Keeps the key index if the update leaves the keys alone, because building it reads every pending message.
+ */
+static void update_settings(struct consumer *c, const struct consumer_config *old)
+{
+    const struct consumer_settings was = c->settings, next = consumer_settings_of(&c->config);
+    bool same_keys = was.order_by == next.order_by && was.tokens == next.tokens &&
+                     slice_eq(was.header, next.header) && was.per_key == next.per_key &&
+                     was.stop_key == next.stop_key && consumer_config_same_filters(&c->config, old);
+    if (same_keys) {
+        c->settings = next;
+        dead_letters_restart(c);
+    } else {
+        apply_settings(c);
+    }
+    warn_of_update(c, &was);
+}
+
 void consumer_update(struct consumer *c, struct consumer_config *config, int64_t now)
 {
     (void)consumer_note_skipped(c, config, now);
@@ -67,7 +84,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);
     consumer_store_set_policy(c->store, &policy);
-    apply_settings(c);
+    update_settings(c, &old);
     if (c->config.max_deliver != old.max_deliver || c->revives != may_revive(c))
         apply_max_deliver(c, now);
     if (!slice_eq(c->config.deliver_subject, old.deliver_subject))

@@ -1,6 +1,8 @@
 /* The lifecycle, the timer and the turn of a consumer. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/config/document.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -121,17 +123,9 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 void apply_settings(struct consumer *c)
 {
     c->settings = consumer_settings_of(&c->config);
+    c->expired_through = 0;
     order_free(c);
     dead_letters_restart(c);
-}
-
-/* Another server may have stored the configuration without checking these keys. */
-static void warn_of_settings(const struct consumer *c)
-{
-    struct consumer_settings settings;
-    struct js_failure why;
-    if (!consumer_settings_read(&c->config, &settings, &why))
-        consumer_log(c, 2, "ignores a setting: %s", why.text);
 }
 
 static void flush(struct consumer *c, int64_t now)
@@ -171,6 +165,7 @@ void set_inactive_after(struct consumer *c, int64_t now)
 void used(struct consumer *c, int64_t now)
 {
     c->last_use = now;
+    c->unread = false;
 }
 
 /* Returns when the last ack that may still come is missed, or `now` if that is later. */
@@ -190,7 +185,7 @@ static void check_inactive(struct consumer *c, int64_t now)
 {
     if (c->inactive_after == 0 || (is_push(c) && c->bound))
         return;
-    int64_t from = dead_letters_pending(c) ? now : c->last_use; /* its removal would lose them */
+    int64_t from = dead_letters_count(c) > 0 ? now : c->last_use; /* its removal would lose them */
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
         if (c->waiting.count > 0)
@@ -257,6 +252,12 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
     follow_wall_clock(c, now);
     catch_up(c, now);
     run_timers(c, now);
+    if (is_due(c, TIMER_REDRIVE, now))
+        redrive_run(c, now);
+    if (is_due(c, TIMER_UNREAD, now))
+        check_readers(c, now);
+    if ((is_due(c, TIMER_EXPIRY, now) || c->timers[TIMER_READY] <= now) && c->settings.expire_after > 0)
+        expire_undelivered(c, now, budget);
     if (is_due(c, TIMER_DEAD_LETTERS, now))
         dead_letters_run(c, now, budget);
     if (is_due(c, TIMER_READY, now)) {
@@ -270,6 +271,7 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
         push_heartbeat(c, now);
     if (is_due(c, TIMER_FLUSH, now))
         flush(c, now);
+    watch_readers(c, now);
     bool inactive = is_due(c, TIMER_INACTIVE, now);
     if (!inactive) {
         request_wake(c);
@@ -338,7 +340,8 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
         return NULL;
     }
     apply_settings(c);
-    warn_of_settings(c);
+    c->original = js_out();
+    warn_of_settings(c, !c->is_new);
     c->pending_checked = c->is_new;
     if (!c->is_new)
         go_on(c, now);
@@ -362,6 +365,8 @@ void consumer_free(struct consumer *c)
     waiting_free(c);
     order_free(c);
     dead_letters_free(c);
+    redrive_free(c);
+    free(c->original.ptr);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

@@ -76,6 +76,19 @@ enum consumer_verdict {
 
 struct consumer_request;
 
+/* How sink->dead_letter sends a message. */
+enum consumer_send {
+    CONSUMER_SEND_COPY = 0, /* a dead letter, to which the account's mappings apply */
+    CONSUMER_SEND_UNMAPPED =
+        1, /* flag of a copy: they do not, because a publisher chose part of its subject */
+    CONSUMER_SEND_OVERDRAW =
+        2,                   /* flag of a copy: it may exceed the account's quota (STREAM_OVERDRAFT_REPLY) */
+    CONSUMER_SEND_CHECK = 4, /* flag of a copy: send nothing, and return whether `to` has a subscriber */
+    CONSUMER_SEND_REQUEST = 8, /* a request to the JetStream API */
+    CONSUMER_SEND_STORE = 16,  /* a redriven message for the consumer's own stream; it has no `to` */
+    CONSUMER_SEND_REPLY = 32,  /* a reply to a client, which gets no reply subject */
+};
+
 /* A message to deliver. The slices are valid during the callback. */
 struct consumer_message {
     slice to;      /* the subject to route by: the deliver subject, or a pull request's reply subject */
@@ -84,6 +97,7 @@ struct consumer_message {
     slice hdr;     /* the whole block, or empty */
     slice data;
     uint64_t seq;
+    unsigned how; /* for sink->dead_letter: enum consumer_send */
 };
 
 /* The callbacks through which a consumer emits its effects. Consumers may share a sink, and `ctx` is that
@@ -116,8 +130,9 @@ struct consumer_sink {
     bool (*postpone)(void *ctx, const struct consumer_request *);
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
-    /* Publishes a dead letter: `to`, `hdr` and `data`. The owner chooses the reply subject, and passes
-     * replies to consumer_dead_letter_reply with `seq`. Only consumers with midge.dead_letter call it. */
+    /* Publishes a dead letter or a step of a redrive, as `how` says, after the state so far is committed. The
+     * owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. Only
+     * consumers with midge.dead_letter call it. */
     enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
      * replicated. */
@@ -216,6 +231,10 @@ void consumer_flow(struct consumer *, const struct consumer_request *, int64_t n
  * accepted the copy but later found no subscriber. */
 void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
                                 int64_t now);
+
+/* Handles a request on $JS.API.CONSUMER.REDRIVE.<stream>.<consumer> or, with `release`, on
+ * $JS.API.CONSUMER.RELEASE. The reply follows in a later turn. */
+void consumer_redrive(struct consumer *, const struct consumer_request *, bool release, int64_t now);
 
 /* Sets whether a push consumer is bound: whether a client subscribes to exactly its deliver subject, in
  * the deliver_group if it has one. A new consumer is unbound. */

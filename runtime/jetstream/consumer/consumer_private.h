@@ -39,6 +39,9 @@ enum timer {
     TIMER_FLOOR, /* check whether the stream's limits have removed pending messages */
     TIMER_FLUSH, /* write the state */
     TIMER_DEAD_LETTERS,
+    TIMER_REDRIVE, /* a redrive or release goes on, or its request times out */
+    TIMER_EXPIRY,  /* the oldest undelivered message reaches midge.expire_after */
+    TIMER_UNREAD,  /* check whether a client reads the backlog */
     TIMERS
 };
 
@@ -129,6 +132,12 @@ struct consumer {
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
     struct dead_letters *dead; /* NULL: there has been no dead letter */
+    struct redrive *redrive;   /* NULL: no redrive or release is running */
+    uint64_t redrive_requests; /* numbers their requests */
+    uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
+    struct codec_out original; /* the restored headers of the last redriven message */
+    bool unread;               /* no client has used the consumer since its backlog was reported */
+    int64_t log_unread_at;     /* no such report is logged before this time */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -322,16 +331,55 @@ void order_delivered(struct consumer *, const struct candidate *);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
 void order_free(struct consumer *);
-void order_write(struct codec_json_writer *, const struct consumer *);
+/* With `keys`, it also names the oldest blocked keys, which reads their messages. */
+void order_write(struct codec_json_writer *, struct consumer *, bool keys);
+
+/* Writes the key of a message into `text`, cut to its size, and returns it. Without ordering the key is the
+ * subject. `hdr` are the message's original headers. */
+enum { KEY_TEXT_MAX = 256 };
+slice key_text(const struct consumer *, slice subject, slice hdr, uint8_t text[KEY_TEXT_MAX]);
+/* Records in the index that an undelivered message now holds its key. */
+void order_expired(struct consumer *, const struct candidate *);
+
+/* ---- redrive.c ---- */
+/* Takes a reply if `token` is that of a redrive's request, and returns whether it is. */
+bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_request *, int64_t now);
+/* Handles TIMER_REDRIVE. */
+void redrive_run(struct consumer *, int64_t now);
+void redrive_free(struct consumer *);
+
+/* ---- expire.c ---- */
+/* Makes dead letters of at most `budget` expired messages, and sets TIMER_EXPIRY. */
+void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
+
+/* ---- warnings.c ---- */
+/* Logs the settings that cannot work. While the server is `starting`, other streams may still be missing. */
+void warn_of_settings(const struct consumer *, bool starting);
+/* Does the same after an update, and logs the features that it has turned off. */
+void warn_of_update(const struct consumer *, const struct consumer_settings *old);
+/* Starts TIMER_UNREAD if messages may wait for a client; check_readers handles that timer. */
+void watch_readers(struct consumer *, int64_t now);
+void check_readers(struct consumer *, int64_t now);
+void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
 
 /* ---- dead_letter.c ---- */
+/* Returns the names by which a dead letter refers to this consumer. */
+struct dead_origin dead_origin_of(const struct consumer *);
+/* Gives a redriven message its original headers, which are valid until the next call. Leaves any other
+ * message as it is. Returns false on allocation failure. */
+bool restore_headers(struct consumer *, struct store_msg *);
+/* Marks an undelivered message with CONSUMER_EXPIRED and queues its copy. Returns false if the store refused.
+ */
+bool dead_letter_undelivered(struct consumer *, const struct candidate *, int64_t now);
+bool dead_letters_have_listener(const struct consumer *);
 /* Marks a message that awaits its ack with CONSUMER_EXHAUSTED or CONSUMER_TERMINATED, and queues its copy. */
 void dead_letter(struct consumer *, uint64_t seq, int64_t mark, slice detail, int64_t now);
 /* Publishes at most `budget` queued copies, and fails those whose PubAck has timed out. */
 void dead_letters_run(struct consumer *, int64_t now, unsigned budget);
 /* Looks for marked messages in the state, and repeats failed copies at once. */
 void dead_letters_restart(struct consumer *);
-bool dead_letters_pending(const struct consumer *);
+/* Returns the number of messages whose copies are not stored yet. */
+size_t dead_letters_count(const struct consumer *);
 /* These two functions require c->dead. */
 void dead_letters_forget(struct consumer *, uint64_t seq);
 void dead_letters_free(struct consumer *);

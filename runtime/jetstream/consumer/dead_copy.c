@@ -1,11 +1,13 @@
 #include "jetstream/consumer/dead_copy.h"
 
+#include "jetstream/config/errors.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/js_time.h"
 #include "store/format/hash.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
+#include <midge/subject.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -68,6 +70,8 @@ static void put_id(struct codec_out *out, const struct dead_origin *o, const str
                      (int)slice_first(o->stream, 256).len, (const char *)slice_ptr(o->stream),
                      (int)slice_first(o->consumer, 300).len, (const char *)slice_ptr(o->consumer), m->seq,
                      (uint64_t)m->ts, (uint64_t)o->created);
+    if (o->nonce > 0)
+        n += snprintf(id + n, sizeof id - (size_t)n, ".%" PRIx64, o->nonce);
     put_text(out, "Nats-Msg-Id", slice_make(id, (size_t)n));
 }
 
@@ -104,25 +108,141 @@ static void put_original(struct codec_out *out, slice block)
 
 void dead_copy_headers(struct codec_out *out, const struct dead_origin *o, const struct store_msg *m)
 {
+    static const char *const reasons[] = {"max_deliver", "terminated", "expired"};
     codec_headers_begin(out, 0, SLICE_EMPTY);
-    put_original(out, m->hdr);
+    put_original(out, o->omitted ? SLICE_EMPTY : m->hdr);
     put_id(out, o, m);
+    if (o->domain.len > 0)
+        put_text(out, OURS "Domain", o->domain);
     put_text(out, OURS "Stream", o->stream);
     put_text(out, OURS "Consumer", o->consumer);
     put_text(out, OURS "Subject", m->subject);
     put_number(out, OURS "Sequence", m->seq);
     put_time(out, OURS "Time-Stamp", m->ts);
     put_number(out, OURS "Deliveries", o->deliveries);
-    put_text(out, OURS "Reason", o->terminated ? SLICE_LIT("terminated") : SLICE_LIT("max_deliver"));
+    put_text(out, OURS "Reason", slice_str(reasons[o->reason]));
+    if (o->omitted)
+        put_number(out, OURS "Omitted", m->hdr.len + m->data.len);
+    if (o->omitted && o->key.len > 0)
+        put_text(out, OURS "Key", o->key);
     if (o->detail.len > 0)
         put_text(out, OURS "Detail", slice_first(o->detail, DEAD_DETAIL_MAX));
     put_number(out, OURS "Hops", dead_copy_hops(m->hdr) + 1);
     codec_headers_end(out);
 }
 
+/* ---- redriving ---- */
+
+static slice value_of(slice hdr, const char *name)
+{
+    slice value;
+    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
+}
+
+static bool read_sequence(slice text, uint64_t *seq)
+{
+    *seq = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < '0' || text.ptr[i] > '9' || *seq > STORE_SEQUENCE_MAX / 10)
+            return false;
+        *seq = *seq * 10 + (uint64_t)(text.ptr[i] - '0');
+    }
+    return *seq > 0 && *seq <= STORE_SEQUENCE_MAX;
+}
+
+static bool is_subject(slice s)
+{
+    bool good = codec_subject_is_valid(s) && !codec_subject_has_wildcard(s);
+    for (size_t i = 0; good && i < s.len; i++)
+        good = s.ptr[i] > ' ';
+    return good;
+}
+
+bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_view *v)
+{
+    char account[8];
+    struct js_time stored;
+    slice domain = value_of(hdr, OURS "Domain");
+    hash_name8(o->account, account);
+    *v = (struct dead_letter_view){.consumer = value_of(hdr, OURS "Consumer"),
+                                   .subject = value_of(hdr, OURS "Subject"),
+                                   .id = value_of(hdr, "Nats-Msg-Id"),
+                                   .key = value_of(hdr, OURS "Key"),
+                                   .omitted = value_of(hdr, OURS "Omitted").len > 0};
+    if (!slice_eq(v->consumer, o->consumer) || !slice_eq(value_of(hdr, OURS "Stream"), o->stream) ||
+        !slice_starts(v->id, slice_make(account, sizeof account)) ||
+        (domain.len > 0 && !slice_eq(domain, o->domain)) || !is_subject(v->subject) ||
+        !read_sequence(value_of(hdr, OURS "Sequence"), &v->seq) ||
+        !js_time_read(value_of(hdr, OURS "Time-Stamp"), &stored))
+        return false;
+    v->ts = js_time_ns(stored);
+    return true;
+}
+
+/* Appends the lines that came from the original, and returns whether there are any. */
+static bool put_kept(struct codec_out *out, slice block, bool restore)
+{
+    bool any = false;
+    (void)next_line(&block);
+    while (block.len > 0) {
+        slice line = next_line(&block), name = slice_from(line, sizeof ORIGINAL - 1);
+        if (line.len == 0 || begins(line, OURS) || begins(line, "Nats-") || begins(line, "KV-Operation"))
+            continue;
+        bool prefixed = begins(line, ORIGINAL) && (begins(name, "Nats-") || begins(name, "KV-Operation"));
+        codec_out_put(out, restore && prefixed ? name : line);
+        codec_out_put(out, CRLF);
+        any = true;
+    }
+    return any;
+}
+
+void dead_copy_redrive_headers(struct codec_out *out, const struct dead_letter_view *v, slice hdr)
+{
+    char seq[32];
+    codec_out_put(out, SLICE_LIT(DEAD_REDRIVEN));
+    codec_out_put(out, v->consumer);
+    codec_out_put(out, slice_make(seq, (size_t)snprintf(seq, sizeof seq, " %" PRIu64 " > > ", v->seq)));
+    codec_out_put(out, v->subject);
+    codec_out_put(out, CRLF);
+    (void)put_kept(out, hdr, false);
+    codec_out_put(out, SLICE_LIT("Nats-Msg-Id: redrive."));
+    for (size_t i = 0; i < v->id.len; i++)
+        codec_out_byte(out, printable(v->id.ptr[i]));
+    codec_out_put(out, CRLF);
+    codec_headers_end(out);
+}
+
+slice dead_copy_addressee(slice hdr)
+{
+    if (!slice_starts(hdr, SLICE_LIT(DEAD_REDRIVEN)))
+        return SLICE_EMPTY;
+    slice rest = slice_from(hdr, sizeof DEAD_REDRIVEN - 1);
+    const uint8_t *end = rest.len == 0 ? NULL : memchr(rest.ptr, ' ', rest.len);
+    return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
+}
+
+slice dead_copy_redriven_subject(slice hdr)
+{
+    slice value = dead_copy_addressee(hdr).len > 0 ? value_of(hdr, "Nats-Stream-Source") : SLICE_EMPTY;
+    const uint8_t *blank = value.len == 0 ? NULL : memrchr(value.ptr, ' ', value.len);
+    slice subject = blank == NULL ? SLICE_EMPTY : slice_from(value, (size_t)(blank - value.ptr) + 1);
+    return is_subject(subject) ? subject : SLICE_EMPTY;
+}
+
+void dead_copy_original_headers(struct codec_out *out, slice hdr)
+{
+    size_t start = out->len;
+    codec_headers_begin(out, 0, SLICE_EMPTY);
+    if (put_kept(out, hdr, true))
+        codec_headers_end(out);
+    else if (codec_out_ok(out))
+        out->len = start;
+}
+
 /* ---- the reply ---- */
 
 struct refusal {
+    int64_t err_code;
     slice description;
 };
 struct pub_ack {
@@ -133,6 +253,7 @@ struct pub_ack {
 };
 
 static const struct codec_json_field refusal_rows[] = {
+    FIELD(struct refusal, err_code, CODEC_JSON_T_INT, KEEP),
     FIELD(struct refusal, description, CODEC_JSON_T_STRING, KEEP)};
 static const struct codec_json_table refusal_table =
     CODEC_JSON_TABLE("server.ApiError", struct refusal, refusal_rows);
@@ -164,8 +285,16 @@ enum dead_reply dead_copy_read_reply(slice hdr, slice data, char error[DEAD_ERRO
     struct pub_ack ack = {.seq = 0};
     const slice status = SLICE_LIT("NATS/1.0 ");
     bool read = data.len <= sizeof room && codec_json_read(&ack_table, &ack, data, &options, &wrong);
-    if (read && ack.has_error)
-        return refused(error, ack.stream, ack.error.description);
+    if (read && ack.has_error) {
+        int64_t code = ack.error.err_code;
+        bool large = code == JS_ERR_STREAM_MESSAGE_EXCEEDS_MAXIMUM ||
+                     code == JS_ERR_STREAM_HEADER_EXCEEDS_MAXIMUM ||
+                     slice_eq_str(ack.error.description, store_rc_text(STORE_TOO_LARGE));
+        (void)refused(error, ack.stream, ack.error.description);
+        return large                                       ? DEAD_TOO_LARGE
+               : code == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ? DEAD_OVER_QUOTA
+                                                           : DEAD_REFUSED;
+    }
     if (slice_starts(hdr, status))
         return refused(error, SLICE_EMPTY, slice_from(next_line(&hdr), status.len));
     return read && ack.stream.len > 0 && ack.seq > 0 ? DEAD_STORED : DEAD_NOT_A_PUBACK;

@@ -14,12 +14,17 @@ enum {
     DEAD_ERROR_MAX = 256,
 };
 
+enum dead_reason { DEAD_MAX_DELIVER, DEAD_TERMINATED, DEAD_EXPIRED };
+
 struct dead_origin {
-    slice account, stream, consumer;
+    slice account, domain, stream, consumer;
     int64_t created; /* of the consumer */
+    uint64_t nonce;  /* distinguishes the failures of one message; 0 in the marks of midge 0.2.0 */
     uint64_t deliveries;
-    bool terminated; /* else it exhausted max_deliver */
-    slice detail;    /* what the client sent after +TERM; any bytes */
+    enum dead_reason reason;
+    slice detail; /* what the client sent after +TERM; any bytes */
+    bool omitted; /* the copy goes without the message's body and headers */
+    slice key;    /* the message's key, which only such a copy names */
 };
 
 /* Returns how often the message has been a dead letter, by its own header. */
@@ -29,12 +34,37 @@ unsigned dead_copy_hops(slice hdr);
  * message's own Nats-* headers get a prefix, so that none of them steers the stream that takes the copy. */
 void dead_copy_headers(struct codec_out *, const struct dead_origin *, const struct store_msg *);
 
+/* What a dead letter says about itself. The slices point into its headers. */
+struct dead_letter_view {
+    slice consumer, subject, id, key;
+    uint64_t seq;
+    int64_t ts;
+    bool omitted;
+};
+/* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
+bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
+
+/* A *redriven* message is a dead letter that was stored in its stream again, for one consumer. Its first
+ * header names that consumer. It is a Nats-Stream-Source, because no client can publish one. */
+#define DEAD_REDRIVEN "NATS/1.0\r\nNats-Stream-Source: $REDRIVE:"
+/* Writes the header block of a redriven message. The original's Nats-* headers keep their prefix. */
+void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view *, slice hdr);
+/* Returns the consumer that a redriven message is for, or an empty slice for any other message. */
+slice dead_copy_addressee(slice hdr);
+/* Returns the subject that a redriven message is to be stored under, or an empty slice. */
+slice dead_copy_redriven_subject(slice hdr);
+/* Writes the original's header block from that of a dead letter or a redriven message, or nothing if the
+ * original had no headers. */
+void dead_copy_original_headers(struct codec_out *, slice hdr);
+
 enum dead_reply {
     DEAD_STORED,
     DEAD_REFUSED,     /* `error` says why */
+    DEAD_TOO_LARGE,   /* refused for its size; `error` says so */
+    DEAD_OVER_QUOTA,  /* refused because the account is full; `error` says so */
     DEAD_NOT_A_PUBACK /* a subscriber that is not a stream has replied */
 };
-/* Classifies a reply to the copy. For DEAD_REFUSED it writes a printable message into `error`. */
+/* Classifies a reply to the copy. For a refusal it writes a printable message into `error`. */
 enum dead_reply dead_copy_read_reply(slice hdr, slice data, char error[DEAD_ERROR_MAX]);
 
 #endif

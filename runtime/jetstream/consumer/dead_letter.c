@@ -5,6 +5,9 @@
  * the message when a stream has acknowledged the copy. It repeats a copy under the same message id until
  * then.
  *
+ * A message is *held* instead of settled if its key is to stop, or if the stream would remove it although its
+ * copy has no body. It then stays pending with the mark CONSUMER_HELD until it is redriven or released.
+ *
  * Each marked message is in exactly one of `fresh`, `failed` and `flights`. Fresh ones never wait for failed
  * ones, so a message that its stream always refuses delays no other. */
 #include "jetstream/consumer/consumer_private.h"
@@ -20,6 +23,8 @@
 #define BACKOFF_MIN   (100 * MS)
 #define BACKOFF_MAX   (2 * SEC)
 #define REPORT_APART  (30 * SEC)
+#define OMIT_FROM     64    /* bytes; a smaller message is not the reason that its copy is too large */
+#define OMIT_AFTER    3     /* copies that a subscriber exists for and no connection took */
 #define DETAILS_MAX   16384 /* reasons of clients that are kept at a time */
 
 struct flight {
@@ -33,6 +38,8 @@ struct dead_letters {
     struct flight flights[FLIGHTS]; /* by rising deadline */
     size_t flight_count, flight_bytes;
     struct seqmap details; /* sequence -> a: the address of the client's reason, b: its length */
+    struct seqmap large;   /* sequence -> a: from OMIT_AFTER on, its copy has no body */
+    bool overdraw;         /* the account is full: copies ask for the overdraft until none is left */
     bool incomplete;       /* the state may have marked messages that are in none of the three */
     int64_t retry_at, backoff;
     uint64_t stored, failures;
@@ -42,7 +49,7 @@ struct dead_letters {
 
 static bool is_marked(const struct seqmap_entry *e)
 {
-    return e != NULL && (e->b == CONSUMER_EXHAUSTED || e->b == CONSUMER_TERMINATED);
+    return e != NULL && consumer_is_dying(e->b);
 }
 
 static void run_at(struct consumer *c, int64_t at)
@@ -99,6 +106,7 @@ static void empty(struct dead_letters *d)
          e = seqmap_after(&d->details, e->key))
         free(detail_of(e));
     seqmap_free(&d->details);
+    seqmap_free(&d->large);
     seq_queue_free(&d->fresh);
     seq_queue_free(&d->failed);
     d->flight_count = d->flight_bytes = 0;
@@ -137,9 +145,9 @@ static size_t count_marked(const struct dead_letters *d)
     return seq_queue_count(&d->fresh) + seq_queue_count(&d->failed) + d->flight_count;
 }
 
-bool dead_letters_pending(const struct consumer *c)
+size_t dead_letters_count(const struct consumer *c)
 {
-    return c->dead != NULL && count_marked(c->dead) > 0;
+    return c->dead != NULL ? count_marked(c->dead) : 0;
 }
 
 void dead_letters_forget(struct consumer *c, uint64_t seq)
@@ -156,8 +164,11 @@ void dead_letters_forget(struct consumer *c, uint64_t seq)
     seq_queue_remove(&d->failed, seq);
     if (end_flight(d, seq))
         run_at(c, CONSUMER_NOW);
-    if (count_marked(d) == 0)
+    seqmap_remove(&d->large, seq);
+    if (count_marked(d) == 0) {
         d->error[0] = '\0';
+        d->overdraw = false;
+    }
 }
 
 void dead_letters_restart(struct consumer *c)
@@ -177,19 +188,94 @@ void dead_letters_restart(struct consumer *c)
         run_at(c, CONSUMER_NOW);
 }
 
-void dead_letter(struct consumer *c, uint64_t seq, int64_t mark, slice detail, int64_t now)
+static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t mark, slice detail,
+                           int64_t now)
 {
-    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, awaits_ack(c, seq)->a, seq, 1, mark};
-    if (!decide(c, &e, now))
-        return;
+    uint32_t random;
+    c->sink->random(c->ctx, &random, sizeof random);
+    mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
+    if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
+        return false;
     dequeue(c, seq);
     run_at(c, CONSUMER_NOW);
     if (!open_queues(c))
-        return;
+        return true;
     if (seq_queue_push(&c->dead->fresh, seq))
         keep_detail(c->dead, seq, detail);
     else
         c->dead->incomplete = true;
+    return true;
+}
+
+void dead_letter(struct consumer *c, uint64_t seq, int64_t mark, slice detail, int64_t now)
+{
+    (void)mark_and_queue(c, awaits_ack(c, seq)->a, seq, mark, detail, now); /* decide logs a failure */
+}
+
+bool dead_letter_undelivered(struct consumer *c, const struct candidate *m, int64_t now)
+{
+    uint64_t seq = m->msg.seq;
+    if (!mark_and_queue(c, next_delivery(c), seq, CONSUMER_EXPIRED, SLICE_EMPTY, now))
+        return false;
+    order_expired(c, m);
+    if (!m->waited)
+        pass(c, seq, now);
+    return true;
+}
+
+struct dead_origin dead_origin_of(const struct consumer *c)
+{
+    return (struct dead_origin){.account = c->stream->account,
+                                .domain = c->stream->domain,
+                                .stream = c->stream->config->name,
+                                .consumer = name_of(c),
+                                .created = c->created};
+}
+
+bool restore_headers(struct consumer *c, struct store_msg *m)
+{
+    if (dead_copy_addressee(m->hdr).len == 0)
+        return true;
+    c->original.len = 0;
+    dead_copy_original_headers(&c->original, m->hdr);
+    if (codec_out_ok(&c->original))
+        m->hdr = codec_out_slice(&c->original);
+    return codec_out_ok(&c->original);
+}
+
+bool dead_letters_have_listener(const struct consumer *c)
+{
+    const struct consumer_message m = {.how = CONSUMER_SEND_CHECK |
+                                              (c->settings.keyed ? CONSUMER_SEND_UNMAPPED : 0),
+                                       .to = c->settings.dead_letter};
+    return c->sink->dead_letter(c->ctx, &m) == CONSUMER_TAKEN;
+}
+
+/* ---- copies that are too large ---- */
+
+static bool is_omitted(const struct dead_letters *d, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&d->large, seq);
+    return e != NULL && e->a >= OMIT_AFTER;
+}
+
+/* Notes that a copy has failed for its size: `certainly`, or else perhaps. If even the copy without a body
+ * has failed, the message was not the reason, and the next copy is whole again. */
+static void note_too_large(struct dead_letters *d, uint64_t seq, bool certainly)
+{
+    struct seqmap_entry *e = seqmap_get(&d->large, seq);
+    if (e != NULL)
+        e->a = e->a >= OMIT_AFTER ? 0 : certainly ? OMIT_AFTER : e->a + 1;
+}
+
+/* A leaf connection drops what exceeds its peer's max_payload, although the subject has a subscriber. */
+static void note_not_sent(struct consumer *c, uint64_t seq)
+{
+    struct seqmap_entry *e = seqmap_get(&c->dead->large, seq);
+    if (e != NULL && dead_letters_have_listener(c))
+        note_too_large(c->dead, seq, false);
+    else if (e != NULL)
+        e->a = 0;
 }
 
 /* ---- outcomes ---- */
@@ -219,6 +305,16 @@ static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t no
     advise_dead_letter_failed(c, seq, slice_str(error), count_marked(d), now);
 }
 
+static void hold(struct consumer *c, uint64_t seq, int64_t now)
+{
+    uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
+    (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
+    dead_letters_forget(c, seq);
+    if (c->order != NULL && !c->settings.stop_key)
+        order_forget(c, seq);
+    make_ready(c);
+}
+
 static void succeed(struct consumer *c, uint64_t seq, int64_t now)
 {
     struct dead_letters *d = c->dead;
@@ -226,7 +322,10 @@ static void succeed(struct consumer *c, uint64_t seq, int64_t now)
     d->backoff = 0;
     if (d->retry_at > now + BACKOFF_MIN)
         d->retry_at = now + BACKOFF_MIN;
-    acknowledge(c, 0, seq, now);
+    if (c->settings.stop_key || (is_omitted(d, seq) && keeps_interest(c)))
+        hold(c, seq, now);
+    else
+        acknowledge(c, 0, seq, now);
     run_at(c, CONSUMER_NOW);
 }
 
@@ -234,12 +333,18 @@ void consumer_dead_letter_reply(struct consumer *c, uint64_t seq, const struct c
                                 int64_t now)
 {
     char error[DEAD_ERROR_MAX] = "no stream listens on the subject";
-    if (c->dead == NULL || !is_marked(seqmap_get(&state_of(c)->pending, seq)))
+    if (redrive_reply(c, seq, r, now) || c->dead == NULL ||
+        !is_marked(seqmap_get(&state_of(c)->pending, seq)))
         return;
     enum dead_reply reply = r == NULL ? DEAD_REFUSED : dead_copy_read_reply(r->hdr, r->data, error);
     if (reply == DEAD_STORED) {
         succeed(c, seq, now);
-    } else if (reply == DEAD_REFUSED && find_flight(c->dead, seq) != NULL) {
+    } else if (reply != DEAD_NOT_A_PUBACK && find_flight(c->dead, seq) != NULL) {
+        if (reply == DEAD_TOO_LARGE)
+            note_too_large(c->dead, seq, true);
+        else if (r == NULL)
+            note_not_sent(c, seq);
+        c->dead->overdraw |= reply == DEAD_OVER_QUOTA && keeps_interest(c);
         fail(c, seq, error, now);
         run_at(c, CONSUMER_NOW);
     }
@@ -247,28 +352,73 @@ void consumer_dead_letter_reply(struct consumer *c, uint64_t seq, const struct c
 
 /* ---- sending ---- */
 
-/* Returns NULL when the copy is in flight, or why it is not. */
-static const char *publish(struct consumer *c, const struct store_msg *m, bool terminated, int64_t now)
+/* Appends the dead-letter subject. A key keeps its dots; what no subject may contain becomes "_". */
+static void put_subject(struct codec_out *out, const struct consumer *c, slice key)
+{
+    codec_out_put(out, consumer_settings_prefix(&c->settings));
+    if (!c->settings.keyed)
+        return;
+    codec_out_byte(out, '.');
+    for (size_t i = 0; i < key.len; i++) {
+        uint8_t byte = key.ptr[i];
+        bool stray_dot = byte == '.' && (i == 0 || i + 1 == key.len || key.ptr[i - 1] == '.');
+        codec_out_byte(
+            out, (char)(stray_dot || byte <= ' ' || byte == 0x7f || byte == '*' || byte == '>' ? '_' : byte));
+    }
+    if (key.len == 0)
+        codec_out_byte(out, '_');
+}
+
+/* Writes the headers of the copy, and returns its body. */
+static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t mark, slice key,
+                       struct codec_out *hdr)
 {
     struct dead_letters *d = c->dead;
     const struct seqmap_entry *detail = seqmap_get(&d->details, m->seq);
-    const struct dead_origin origin = {
-        .account = c->stream->account,
-        .stream = c->stream->config->name,
-        .consumer = name_of(c),
-        .created = c->created,
-        .deliveries = redeliveries_of(c, m->seq) + 1,
-        .terminated = terminated,
-        .detail = detail == NULL ? SLICE_EMPTY : slice_make(detail_of(detail), (size_t)detail->b)};
+    struct dead_origin origin = dead_origin_of(c);
+    origin.reason = consumer_mark(mark) == CONSUMER_TERMINATED ? DEAD_TERMINATED
+                    : consumer_mark(mark) == CONSUMER_EXPIRED  ? DEAD_EXPIRED
+                                                               : DEAD_MAX_DELIVER;
+    origin.nonce = (uint64_t)((consumer_mark(mark) - mark) / CONSUMER_NONCE_UNIT);
+    origin.deliveries = origin.reason == DEAD_EXPIRED ? 0 : redeliveries_of(c, m->seq) + 1;
+    origin.detail = detail == NULL ? SLICE_EMPTY : slice_make(detail_of(detail), (size_t)detail->b);
+    origin.key = key;
+    dead_copy_headers(hdr, &origin, m);
+    struct seqmap_entry *large = m->hdr.len + m->data.len >= OMIT_FROM ? seqmap_put(&d->large, m->seq) : NULL;
+    if (large != NULL && c->stream->max_payload > 0 &&
+        hdr->len + m->data.len > (uint64_t)c->stream->max_payload)
+        large->a = OMIT_AFTER;
+    origin.omitted = is_omitted(d, m->seq);
+    if (!origin.omitted)
+        return m->data;
+    hdr->len = 0;
+    dead_copy_headers(hdr, &origin, m);
+    return SLICE_EMPTY;
+}
+
+/* Returns NULL when the copy is in flight, or why it is not. */
+static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark, int64_t now)
+{
+    struct dead_letters *d = c->dead;
+    uint8_t text[KEY_TEXT_MAX], subject[CONSUMER_SETTING_TEXT_MAX + KEY_TEXT_MAX];
+    if (!restore_headers(c, m))
+        return "out of memory";
     if (dead_copy_hops(m->hdr) >= DEAD_HOPS_MAX)
         return "the message has been a dead letter 16 times, which looks like a loop";
-    struct codec_out hdr = js_out();
-    dead_copy_headers(&hdr, &origin, m);
-    const struct consumer_message copy = {
-        .to = c->settings.dead_letter, .hdr = codec_out_slice(&hdr), .data = m->data, .seq = m->seq};
+    struct codec_out hdr = js_out(), to = codec_out_on(subject, sizeof subject);
+    slice key = key_text(c, m->subject, m->hdr, text), data = make_copy(c, m, mark, key, &hdr);
+    put_subject(&to, c, key);
+    const struct consumer_message copy = {.how = (c->settings.keyed ? CONSUMER_SEND_UNMAPPED : 0u) |
+                                                 (d->overdraw ? CONSUMER_SEND_OVERDRAW : 0u),
+                                          .to = codec_out_slice(&to),
+                                          .hdr = codec_out_slice(&hdr),
+                                          .data = data,
+                                          .seq = m->seq};
     enum consumer_verdict v =
         codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
+    if (v == CONSUMER_NO_INTEREST)
+        note_not_sent(c, copy.seq);
     if (v != CONSUMER_TAKEN)
         return v == CONSUMER_NO_INTEREST ? "no stream listens on the subject" : "out of memory";
     seq_queue_remove(&d->fresh, copy.seq);
@@ -285,8 +435,12 @@ static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t no
     const struct consumer_entry exhausted = {CONSUMER_ENTRY_DELIVERED, e->a, e->key,
                                              redeliveries_of(c, e->key) + 2, stamp_of(c, now)};
     uint64_t seq = e->key;
-    if (e->b == CONSUMER_TERMINATED) {
+    if (consumer_mark(e->b) == CONSUMER_TERMINATED) {
         acknowledge(c, 0, seq, now);
+    } else if (consumer_mark(e->b) == CONSUMER_EXPIRED) {
+        (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, CONSUMER_WAITING},
+                     now);
+        order_free(c);
     } else if (c->config.max_deliver > 0 && exhausted.count > (uint64_t)c->config.max_deliver) {
         (void)decide(c, &exhausted, now);
     } else { /* max_deliver was raised meanwhile */
@@ -311,13 +465,13 @@ static bool send_copy(struct consumer *c, uint64_t seq, int64_t now)
         give_up(c, e, now);
         return true;
     }
-    bool terminated = e->b == CONSUMER_TERMINATED;
+    int64_t mark = e->b;
     enum store_rc rc = load_pending(c, seq, &m, now);
     if (rc == STORE_AGAIN || rc == STORE_EOF) {
         c->fetching = true;
         return false;
     }
-    const char *error = rc == STORE_OK          ? publish(c, &m, terminated, now)
+    const char *error = rc == STORE_OK          ? publish(c, &m, mark, now)
                         : rc == STORE_NOT_FOUND ? NULL
                                                 : store_rc_text(rc);
     if (error != NULL)
@@ -373,6 +527,8 @@ void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
     codec_json_put_uint(w, "pending", count_marked(d));
     codec_json_put_uint(w, "stored", d->stored);
     codec_json_put_uint(w, "failures", d->failures);
+    if (state_of(c)->held > 0)
+        codec_json_put_uint(w, "held", state_of(c)->held);
     if (d->error[0] != '\0')
         codec_json_put_string(w, "error", slice_str(d->error));
     codec_json_object_end(w);

@@ -59,7 +59,7 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
 }
 
 static void write_members(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
-                          bool config, bool begins)
+                          bool config, bool begins, bool monitors)
 {
     catch_up(c, now);
     (void)waiting_sweep(c, false, now);
@@ -83,26 +83,27 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
     if (is_ordered(c))
-        order_write(w, c);
+        order_write(w, c, !monitors);
     if (c->settings.dead_letter.len > 0)
         dead_letters_write(w, c);
+    warnings_write(w, c, now);
 }
 
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
-    write_members(w, c, cluster, now, true, false);
+    write_members(w, c, cluster, now, true, false, false);
     c->is_new = false;
 }
 
 void consumer_create_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
-    write_members(w, c, cluster, now, true, c->is_new);
+    write_members(w, c, cluster, now, true, c->is_new, false);
     c->is_new = false;
 }
 
 void consumer_monitor_info_write(struct codec_json_writer *w, struct consumer *c, int64_t now, bool config)
 {
-    write_members(w, c, SLICE_EMPTY, now, config, false);
+    write_members(w, c, SLICE_EMPTY, now, config, false, true);
 }
 
 void consumer_follower_info_write(struct codec_json_writer *w, slice stream, slice name, int64_t created,

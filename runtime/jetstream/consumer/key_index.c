@@ -44,6 +44,13 @@ uint64_t key_index_first_ready(const struct key_index *x)
     return top == NULL ? 0 : (*top)->first;
 }
 
+uint64_t key_index_blocked_by(const struct key_index *x, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&x->messages, seq);
+    const struct key *k = e == NULL || seqmap_get(&x->waiting, seq) != NULL ? NULL : find(x, e->a);
+    return k != NULL && k->out >= x->limit ? k->first : 0;
+}
+
 /* A key changes only between begin_change and end_change, which keep the heap and `blocked` true. */
 static void begin_change(struct key_index *x, const struct key *k)
 {

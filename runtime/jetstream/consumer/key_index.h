@@ -36,6 +36,9 @@ bool key_index_is_free(const struct key_index *, uint64_t key);
 /* Returns the lowest waiting message that may go out, or 0. */
 uint64_t key_index_first_ready(const struct key_index *);
 
+/* If the message is out and its key is blocked, returns the first message that waits for it; otherwise 0. */
+uint64_t key_index_blocked_by(const struct key_index *, uint64_t seq);
+
 /* Adds a message as waiting or as out. A waiting one must come after the key's other waiting messages. */
 bool key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
 /* Changes a message from waiting to out. It must be the first waiting message of its key. */

@@ -3,6 +3,8 @@
  * messages. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/consumer/dead_copy.h"
+
 /* Behind its last delivery it is not pending any more; the message stays in the stream. */
 void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)
 {
@@ -136,9 +138,26 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     return FOUND_NONE;
 }
 
+/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one. */
+static bool is_for_another(const struct consumer *c, const struct store_msg *m)
+{
+    slice consumer = dead_copy_addressee(m->hdr);
+    if (consumer.len == 0 || c->config.direct || c->config.sourcing)
+        return consumer.len > 0;
+    return !slice_eq(consumer, name_of(c)) && c->stream->config->retention != RETENTION_WORKQUEUE;
+}
+
 enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)
 {
-    return in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
+    enum found found = in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
+    if (found != FOUND || !is_for_another(c, &m->msg))
+        return found;
+    uint64_t seq = m->msg.seq;
+    pass(c, seq, now);
+    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = seq + 1}, now);
+    if (keeps_interest(c) && !c->config.direct)
+        c->sink->settled(c->ctx, seq);
+    return FOUND_GONE;
 }
 
 enum found find_next(struct consumer *c, struct candidate *m, int64_t now)

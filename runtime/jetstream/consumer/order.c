@@ -39,23 +39,48 @@ static uint64_t hash_tokens(slice subject, uint64_t tokens, uint64_t seed)
 
 /* A missing token or header counts as an empty one. Two keys with the same hash would wait for each other,
  * and each would still be in order. */
-static uint64_t key_of(const struct consumer *c, const struct store_msg *m)
+static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
 {
+    struct store_msg m = *stored;
     slice value = SLICE_EMPTY;
     switch (c->settings.order_by) {
     case ORDER_BY_TOKENS:
-        return hash_tokens(m->subject, c->settings.tokens, c->order->seed);
+        return hash_tokens(m.subject, c->settings.tokens, c->order->seed);
     case ORDER_BY_SUBJECT:
-        value = m->subject;
+        value = m.subject;
         break;
     case ORDER_BY_HEADER:
-        if (!codec_headers_get(m->hdr, c->settings.header, &value))
+        (void)restore_headers(c, &m); /* without memory, only the server's own headers look different */
+        if (!codec_headers_get(m.hdr, c->settings.header, &value))
             value = SLICE_EMPTY;
         break;
     case ORDER_BY_NOTHING:
         break;
     }
     return hash_bytes(value, c->order->seed);
+}
+
+static size_t put_tokens(slice subject, uint64_t tokens, uint8_t text[KEY_TEXT_MAX])
+{
+    size_t len = 0;
+    for (size_t i = 0; i < subject.len && tokens != 0 && len < KEY_TEXT_MAX; i++) {
+        bool dot = subject.ptr[i] == '.';
+        tokens >>= dot;
+        if ((tokens & 1) != 0 && (!dot || len > 0))
+            text[len++] = subject.ptr[i];
+    }
+    return len;
+}
+
+slice key_text(const struct consumer *c, slice subject, slice hdr, uint8_t text[KEY_TEXT_MAX])
+{
+    slice value = subject;
+    if (c->settings.order_by == ORDER_BY_TOKENS)
+        return slice_make(text, put_tokens(subject, c->settings.tokens, text));
+    if (c->settings.order_by == ORDER_BY_HEADER && !codec_headers_get(hdr, c->settings.header, &value))
+        value = SLICE_EMPTY;
+    value = slice_first(value, KEY_TEXT_MAX);
+    return slice_make(memcpy(text, slice_ptr(value), value.len), value.len);
 }
 
 /* ---- the index ---- */
@@ -107,6 +132,10 @@ static enum found build(struct consumer *c, int64_t now)
         return FOUND;
     uint64_t seq = e->key;
     bool waits = e->b == CONSUMER_WAITING;
+    if (consumer_is_held(e->b) && !c->settings.stop_key) { /* it does not hold its key */
+        o->read_through = seq;
+        return FOUND_GONE;
+    }
     enum store_rc rc = load_pending(c, seq, &m, now);
     if (c->order == NULL) /* forgetting the message has dropped the index */
         return FOUND_GONE;
@@ -148,6 +177,14 @@ void order_delivered(struct consumer *c, const struct candidate *m)
         m->waited ? key_index_deliver(index, m->msg.seq) : key_index_add(index, m->key, m->msg.seq, false);
     c->order->full = false;
     if (!kept || !is_ordered(c))
+        order_free(c);
+}
+
+void order_expired(struct consumer *c, const struct candidate *m)
+{
+    struct order *o = c->order;
+    if (o != NULL && (!o->complete || !key_index_remove(&o->index, m->msg.seq) ||
+                      !key_index_add(&o->index, key_of(c, &m->msg), m->msg.seq, false)))
         order_free(c);
 }
 
@@ -214,7 +251,50 @@ void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
         make_ready(c);
 }
 
-void order_write(struct codec_json_writer *w, const struct consumer *c)
+/* ---- info ---- */
+
+#define NAMED_KEYS 10   /* blocked keys that the info names */
+#define NAMED_FROM 4096 /* oldest pending messages among which it looks for their holders */
+
+static void put_holder(struct codec_json_writer *w, struct consumer *c, const struct seqmap_entry *e,
+                       uint64_t first_waiting)
+{
+    struct store_msg m;
+    uint8_t text[KEY_TEXT_MAX];
+    codec_json_object(w);
+    if (store_load(c->stream->store, e->key, &m) == STORE_OK && restore_headers(c, &m))
+        codec_json_put_string(w, "key", key_text(c, m.subject, m.hdr, text));
+    codec_json_put_uint(w, "stream_seq", e->key);
+    codec_json_put_string(w, "state",
+                          slice_str(consumer_is_held(e->b)    ? "stopped"
+                                    : consumer_is_dying(e->b) ? "dead_letter"
+                                                              : "delivered"));
+    if (first_waiting > 0)
+        codec_json_put_uint(w, "waiting_seq", first_waiting);
+    codec_json_object_end(w);
+}
+
+static void put_blocked(struct codec_json_writer *w, struct consumer *c)
+{
+    const struct seqmap *pending = &state_of(c)->pending;
+    const struct seqmap_entry *e = seqmap_after(pending, 0);
+    unsigned named = 0;
+    for (unsigned n = 0; e != NULL && n < NAMED_FROM && named < NAMED_KEYS;
+         n++, e = seqmap_after(pending, e->key)) {
+        uint64_t first_waiting = key_index_blocked_by(&c->order->index, e->key);
+        if (first_waiting == 0 && !(consumer_is_held(e->b) && c->settings.stop_key))
+            continue;
+        if (named++ == 0) {
+            codec_json_key(w, SLICE_LIT("midge_blocked_keys"));
+            codec_json_array(w);
+        }
+        put_holder(w, c, e, first_waiting);
+    }
+    if (named > 0)
+        codec_json_array_end(w);
+}
+
+void order_write(struct codec_json_writer *w, struct consumer *c, bool keys)
 {
     const struct order *o = c->order;
     codec_json_key(w, SLICE_LIT("midge_ordering"));
@@ -225,4 +305,6 @@ void order_write(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "look_ahead", c->settings.look_ahead);
     codec_json_put_bool(w, "look_ahead_full", o != NULL && o->full);
     codec_json_object_end(w);
+    if (keys && o != NULL && o->index.blocked + state_of(c)->held > 0)
+        put_blocked(w, c);
 }

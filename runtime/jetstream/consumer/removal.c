@@ -38,7 +38,8 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
-    bool pending = e != NULL, delivered = pending && e->b != CONSUMER_WAITING;
+    bool pending = e != NULL, delivered = pending && e->b != CONSUMER_WAITING && !consumer_is_held(e->b) &&
+                                          consumer_mark(e->b) != CONSUMER_EXPIRED;
     if (!pending && again == 0)
         return;
     if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {

@@ -144,7 +144,7 @@ enum sent send_next(struct consumer *c, int64_t now)
     struct header_room room = {.large = NULL};
     struct store_msg msg = m.msg;
     slice reply = ack_subject(c, &m, num_pending(c) - (m.counted && num_pending(c) > 0), text);
-    if (c->config.headers_only && !strip(&msg, &room))
+    if (!restore_headers(c, &msg) || (c->config.headers_only && !strip(&msg, &room)))
         return SENT_WAIT;
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;
     enum sent sent = SENT_WAIT;

@@ -109,9 +109,11 @@ bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_c
 {
     const struct meta_options *o = &s->account->meta->options;
     struct walk w = {.origin = s, .consumer = c};
-    slice to = consumer_settings_of(c).dead_letter;
+    const struct consumer_settings settings = consumer_settings_of(c);
+    slice to = settings.dead_letter; /* a placeholder stands for a key of one token */
     if (to.len == 0 ||
-        (o->all_mapped != NULL ? o->all_mapped(o->ctx, s->account->name, to, leaves, &w) : leaves(&w, to)))
+        (o->all_mapped != NULL && !settings.keyed ? o->all_mapped(o->ctx, s->account->name, to, leaves, &w)
+                                                  : leaves(&w, to)))
         return true;
     return js_fail_text(
         f, JS_ERR_CONSUMER_INVALID_POLICY,

@@ -151,6 +151,15 @@ enum verdict stream_admit_with(struct incoming *d, struct inflight *batch)
                : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_MEMORY));
 }
 
+enum js_error quota_reserve(const struct incoming *d, int64_t bytes)
+{
+    const struct stream_options *o = &d->s->options;
+    if (o->overdraw != NULL && d->entry != NULL && slice_starts(d->entry->message.reply, SLICE_LIT(STREAM_OVERDRAFT_REPLY)) &&
+        o->overdraw(o->quota.ctx, bytes))
+        return JS_OK;
+    return o->quota.reserve(o->quota.ctx, bytes);
+}
+
 enum verdict admit_quota(struct incoming *d, uint64_t bytes)
 {
     const struct stream_quota *q = &d->s->options.quota;
@@ -158,7 +167,7 @@ enum verdict admit_quota(struct incoming *d, uint64_t bytes)
     enum verdict v = rule_server_room(d);
     if (v != VERDICT_PASS)
         return v;
-    enum js_error error = q->reserve(q->ctx, needed);
+    enum js_error error = quota_reserve(d, needed);
     if (error != JS_OK)
         return refuse(d, error);
     q->changed(q->ctx, -needed);

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "codec/sink.h"
+#include "jetstream/consumer/dead_copy.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -162,7 +163,7 @@ void hide_until_durable(struct stream *s, uint64_t first, uint64_t last)
 static enum verdict reserve(struct stream *s, struct incoming *d)
 {
     int64_t bytes = (int64_t)message_size(s->config.storage, d->subject, d->hdr, d->data);
-    enum js_error error = d->admitted ? JS_OK : s->options.quota.reserve(s->options.quota.ctx, bytes);
+    enum js_error error = d->admitted ? JS_OK : quota_reserve(d, bytes);
     if (error != JS_OK) {
         js_fail(d->why, error);
         return VERDICT_REFUSED;
@@ -221,8 +222,8 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
         .rollup = header_found(&d->headers, HEADER_ROLLUP)};
     slice copy_to;
     uint64_t last = 0;
-    bool copied =
-        republish_to(s, d->subject, now, &copy_to) && stream_last_of(s, d->subject, &last) == STORE_OK;
+    bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
+                  stream_last_of(s, d->subject, &last) == STORE_OK;
     enum store_rc rc = store_append(s->store, &a, d->ts, seq);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);

@@ -24,9 +24,9 @@ static bool needs(void *c, uint64_t seq)
     return consumer_needs(c, seq);
 }
 
-static uint64_t skipped_through(void *c)
+static const struct consumer_state *state(void *c)
 {
-    return consumer_store_state(consumer_state_store(c))->skipped_through;
+    return consumer_store_state(consumer_state_store(c));
 }
 
 static uint64_t floor_of(void *c)
@@ -57,7 +57,7 @@ const struct stream_consumer_ops stream_consumer_engine = {.wake = stored,
                                                            .no_match = no_match,
                                                            .fetched = fetched,
                                                            .needs = needs,
-                                                           .skipped_through = skipped_through,
+                                                           .state = state,
                                                            .floor = floor_of,
                                                            .removed = removed,
                                                            .purged = purged,

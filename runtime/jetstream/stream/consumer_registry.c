@@ -1,6 +1,7 @@
 /* The registry of a stream's consumers, and their notifications. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/stream/purge_report_private.h"
 
 #include <stdlib.h>
@@ -93,6 +94,22 @@ static bool is_internal(const struct consumer_config *c)
     return c->direct;
 }
 
+/* Adds the consumer to `with_dead_letters`, or takes it out, if it belongs there by its configuration. */
+static void list_dead_letters(struct consumer_registry *m, struct stream_consumer *who, bool add)
+{
+    struct stream_consumer **at = &m->with_dead_letters;
+    if (who->ops->state == NULL || consumer_settings_of(who->config).dead_letter.len == 0)
+        return;
+    if (add) {
+        who->next_with_dead_letters = *at;
+        *at = who;
+        return;
+    }
+    while (*at != who)
+        at = &(*at)->next_with_dead_letters;
+    *at = who->next_with_dead_letters;
+}
+
 static void report_removals(void *owner, int64_t now)
 {
     stream_report_removals(owner, now);
@@ -115,6 +132,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     m->list[at] = who;
     m->count++;
     m->internal += is_internal(config);
+    list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     s->view.owner = s;
     note_hidden(s, who);
@@ -127,11 +145,13 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
 {
     struct consumer_registry *m = &s->consumer_registry;
     remove_filters(m, who->config, filter_count(who->config), who);
+    list_dead_letters(m, who, false);
     bool done = add_filters(m, config, who);
     if (!done)
         add_filters(m, who->config, who); /* what was freed a moment ago is there */
     else
         who->config = config;
+    list_dead_letters(m, who, true);
     note_hidden(s, who);
     if (done && s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
@@ -156,6 +176,7 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     uint64_t floor = who->ops->floor(who->consumer);
     remove_filters(m, who->config, filter_count(who->config), who);
     unlink_matches(m, who);
+    list_dead_letters(m, who, false);
     m->internal -= is_internal(who->config);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));

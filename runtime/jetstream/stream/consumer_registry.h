@@ -23,6 +23,7 @@ struct stream_consumer {
     /* No message from here up to first_new matches, or up to the stream's end when first_new is 0. */
     uint64_t quiet_from;
     struct stream_consumer *next_new; /* the next consumer that has new matches */
+    struct stream_consumer *next_with_dead_letters;
 };
 
 struct consumer_registry {
@@ -32,7 +33,8 @@ struct consumer_registry {
     struct filter_index *filters;
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;
-    struct byte_buf gone; /* removed messages that consumers have not been notified of */
+    struct stream_consumer *with_dead_letters; /* the consumers that have midge.dead_letter */
+    struct byte_buf gone;                      /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
     struct byte_buf settled; /* acknowledged sequences that retention has yet to check */

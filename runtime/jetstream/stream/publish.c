@@ -177,3 +177,17 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
         return true;
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }
+
+bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t now)
+{
+    const struct stream_entry e = {
+        .kind = STREAM_STORE, .sourced = true, .as_stored = true, .ts = stream_wall(s, now), .message = *m};
+    struct js_failure why = {0};
+    struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
+    if (s->policy.change.running)
+        return false;
+    if (!is_replicated(s))
+        return stream_apply(s, &e, now, NULL) != STREAM_LATER;
+    stream_roll_back(s, now);
+    return !incoming_begin(&d) || propose(&d);
+}

@@ -16,9 +16,21 @@ static bool does_not_need(void *ctx, void *who)
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     n->matched = true;
-    if (!n->consumed && m->ops->skipped_through != NULL && n->seq <= m->ops->skipped_through(m->consumer))
+    if (!n->consumed && m->ops->state != NULL && n->seq <= m->ops->state(m->consumer)->skipped_through)
         return false;
     return !m->ops->needs(m->consumer, n->seq);
+}
+
+/* A message that waits for its dead letter, or is held, is needed even after its consumer's filters change.
+ */
+static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
+{
+    for (const struct stream_consumer *c = m->with_dead_letters; c != NULL; c = c->next_with_dead_letters) {
+        const struct seqmap_entry *e = seqmap_get(&c->ops->state(c->consumer)->pending, seq);
+        if (e != NULL && (consumer_is_dying(e->b) || consumer_is_held(e->b)))
+            return true;
+    }
+    return false;
 }
 
 /* A work queue keeps what has had no consumer; with interest retention that is just what goes. */
@@ -28,7 +40,9 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     bool failed = false;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
-    return !n.matched && !consumed && s->config.retention == RETENTION_WORKQUEUE;
+    if (s->config.retention == RETENTION_WORKQUEUE)
+        return !n.matched && !consumed;
+    return awaits_dead_letter(&s->consumer_registry, seq);
 }
 
 /* The leader of a replicated stream proposes the removal. A Go leader does not when a message loses its last

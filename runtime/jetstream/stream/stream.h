@@ -124,8 +124,8 @@ struct stream_consumer_ops {
     void (*fetched)(void *consumer);
     /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
     bool (*needs)(void *consumer, uint64_t seq);
-    /* Returns consumer_state.skipped_through. May be NULL. */
-    uint64_t (*skipped_through)(void *consumer);
+    /* Returns the state by which retention decides. May be NULL. */
+    const struct consumer_state *(*state)(void *consumer);
     /* Returns the sequence up to which the consumer needs no message. */
     uint64_t (*floor)(void *consumer);
     /* Reports the removal, for any reason, of one message that matches the filters. */
@@ -219,6 +219,9 @@ struct stream_options {
     uint8_t hash_seed[16]; /* random */
     struct stream_sink sink;
     struct stream_quota quota;
+    /* Reserves bytes like quota.reserve, with its `ctx`, up to STREAM_OVERDRAFT above the limit. Returns false if
+     * they do not fit. May be NULL. */
+    bool (*overdraw)(void *ctx, int64_t bytes);
     struct stream_batch_limits batches;
     /* Server-wide counters of open batches, which must outlive the stream. Each is required if the
      * configuration allows that kind of batch. */
@@ -315,7 +318,14 @@ struct stream_publish {
  * Returns false, with no effect, if the store must first read from disk or enforce new limits. The caller
  * then offers the same message again, before any other, after the next turn that the stream requests. */
 bool stream_publish(struct stream *, const struct stream_publish *, int64_t now);
-#define STREAM_FAILURE_MAX (6 * (JS_FAILURE_TEXT + JS_NAME_MAX) + 100) /* every byte may be escaped */
+/* Like stream_publish, for a redriven message (consumer/dead_copy.h). Its subject is final, and it is not
+ * republished. A follower ignores it. */
+bool stream_redrive(struct stream *, const struct stream_message *, int64_t now);
+/* A dead letter whose reply subject starts like this may take its account up to STREAM_OVERDRAFT bytes above
+ * the quota, because its origin then frees nearly as much. No client may use such a reply subject. */
+#define STREAM_OVERDRAFT_REPLY "$JS.ACK._DEAD."
+#define STREAM_OVERDRAFT       (INT64_C(4) << 20)
+#define STREAM_FAILURE_MAX     (6 * (JS_FAILURE_TEXT + JS_NAME_MAX) + 100) /* every byte may be escaped */
 /* [any thread] Builds the 429 reply (error 10167) for a publish that was dropped because the stream's
  * queue was full. The reply's data points into `text`, and the caller sets its subject. */
 struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FAILURE_MAX]);

@@ -253,6 +253,8 @@ enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
 /* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct incoming *, uint64_t bytes);
+/* Reserves bytes in the account's quota, or in its overdraft for a dead letter that may use it. */
+enum js_error quota_reserve(const struct incoming *, int64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);
 

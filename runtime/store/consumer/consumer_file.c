@@ -95,6 +95,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
         t = version == 1 ? wrap_add(t, base) : wrap_sub(base, t);
         e->b = (int64_t)((uint64_t)t * (uint64_t)SECOND);
         s->waiting += e->b == CONSUMER_WAITING;
+        s->held += consumer_is_held(e->b);
     }
     return s->pending.count == count; /* a zeroed sector reads as one sequence many times */
 }

@@ -21,23 +21,28 @@ bool consumer_state_copy(struct consumer_state *to, const struct consumer_state 
 
 void consumer_state_recount(struct consumer_state *s)
 {
-    s->waiting = 0;
+    s->waiting = s->held = 0;
     for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL;
-         e = seqmap_after(&s->pending, e->key))
+         e = seqmap_after(&s->pending, e->key)) {
         s->waiting += e->b == CONSUMER_WAITING;
+        s->held += consumer_is_held(e->b);
+    }
 }
 
 static void set_time(struct consumer_state *s, struct seqmap_entry *e, int64_t ts)
 {
     s->waiting -= e->b == CONSUMER_WAITING;
     s->waiting += ts == CONSUMER_WAITING;
+    s->held -= consumer_is_held(e->b);
+    s->held += consumer_is_held(ts);
     e->b = ts;
 }
 
 static void remove_pending(struct consumer_state *s, uint64_t sseq)
 {
-    const struct seqmap_entry *e = s->waiting > 0 ? seqmap_get(&s->pending, sseq) : NULL;
+    const struct seqmap_entry *e = s->waiting + s->held > 0 ? seqmap_get(&s->pending, sseq) : NULL;
     s->waiting -= e != NULL && e->b == CONSUMER_WAITING;
+    s->held -= e != NULL && consumer_is_held(e->b);
     seqmap_remove(&s->pending, sseq);
 }
 
@@ -115,8 +120,10 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
         /* A redelivery keeps the consumer sequence of the first delivery. */
         if (e != NULL)
             set_time(s, e, d->ts);
-        else if (is_revival(s, d) && revive(s, d) != STORE_OK)
+        else if ((is_revival(s, d) || d->ts == CONSUMER_REDRIVING) && revive(s, d) != STORE_OK)
             return STORE_NO_MEMORY;
+        if (d->ts == CONSUMER_REDRIVING) /* its deliveries count from 1 again */
+            seqmap_remove(&s->redelivered, d->sseq);
     } else {
         e = seqmap_put(&s->pending, d->sseq);
         if (e == NULL)
@@ -124,8 +131,9 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
         e->a = d->dseq;
         set_time(s, e, d->ts);
     }
-    /* A waiting message only borrows the next consumer sequence, which keeps the floor below its delivery. */
-    if (d->ts != CONSUMER_WAITING)
+    /* A marked message at most borrows the next consumer sequence, which keeps the floor below its delivery.
+     */
+    if (!consumer_is_mark(d->ts))
         raise_to(&s->delivered.consumer, d->dseq);
     raise_to(&s->delivered.stream, d->sseq);
     return d->count > 1 ? count_redelivery(s, p, d) : STORE_OK;
@@ -176,7 +184,7 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
     s->floor.stream = sseq;
     seqmap_remove_upto(&s->pending, sseq);
     seqmap_remove_upto(&s->redelivered, sseq);
-    if (s->waiting > 0)
+    if (s->waiting + s->held > 0)
         consumer_state_recount(s);
     return STORE_OK;
 }
@@ -221,7 +229,7 @@ void consumer_state_reset(struct consumer_state *s, uint64_t start)
     seqmap_free(&s->redelivered);
     s->floor = s->delivered = (struct consumer_position){0, start};
     s->delivered_at = s->acked_at = 0;
-    s->waiting = 0;
+    s->waiting = s->held = 0;
 }
 
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
@@ -245,7 +253,7 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         seqmap_free(&s->pending);
         seqmap_remove_above(&s->redelivered, last);
         s->floor = s->delivered = at;
-        s->waiting = 0;
+        s->waiting = s->held = 0;
         return true;
     }
     seqmap_remove_above(&s->pending, last);

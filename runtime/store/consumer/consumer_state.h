@@ -19,18 +19,41 @@ struct consumer_position {
     uint64_t stream;   /* stream sequence */
 };
 
-/* Marks that a pending message carries in place of its delivery time. They are whole seconds of the year
- * 1874, so every format of the state holds them, and a server that does not know them finds the message
+/* Marks that a pending message carries in place of its delivery time. They are whole seconds of the 19th
+ * century, so every format of the state holds them, and a server that does not know them finds the message
  * overdue. */
 #define CONSUMER_WAITING    INT64_C(-3000000000000000000) /* not delivered yet: it waits for its key */
 #define CONSUMER_EXHAUSTED  INT64_C(-3000000001000000000) /* these two wait for their dead letters */
 #define CONSUMER_TERMINATED INT64_C(-3000000002000000000)
 #define CONSUMER_DROPPED    INT64_C(-3000000003000000000) /* in a delivery only: it leaves unsettled */
+#define CONSUMER_HELD       INT64_C(-3000000004000000000) /* its dead letter is stored, and it is kept */
+#define CONSUMER_REDRIVING  INT64_C(-3000000005000000000) /* it waits until its dead letter is deleted */
+#define CONSUMER_EXPIRED    INT64_C(-3000000006000000000) /* never delivered; it waits for its dead letter */
 #define CONSUMER_TIME_MIN   INT64_C(-2000000000000000000) /* no delivery time lies below this */
 
+/* A mark that waits for a dead letter is lowered by a random number of these units, its *nonce*. That gives
+ * each failure of a message its own message id, which every replica knows. */
+#define CONSUMER_NONCE_UNIT INT64_C(8000000000)
+#define CONSUMER_NONCES     (INT64_C(1) << 26)
+
+/* Returns the mark without its nonce, or 0 for a delivery time. */
+static inline int64_t consumer_mark(int64_t ts)
+{
+    bool marked = ts <= CONSUMER_WAITING && ts > CONSUMER_WAITING - CONSUMER_NONCES * CONSUMER_NONCE_UNIT;
+    return marked ? CONSUMER_WAITING - (CONSUMER_WAITING - ts) % CONSUMER_NONCE_UNIT : 0;
+}
+static inline bool consumer_is_dying(int64_t ts)
+{
+    int64_t mark = consumer_mark(ts);
+    return mark == CONSUMER_EXHAUSTED || mark == CONSUMER_TERMINATED || mark == CONSUMER_EXPIRED;
+}
+static inline bool consumer_is_held(int64_t ts)
+{
+    return ts == CONSUMER_HELD || ts == CONSUMER_REDRIVING;
+}
 static inline bool consumer_is_mark(int64_t ts)
 {
-    return ts == CONSUMER_WAITING || ts == CONSUMER_EXHAUSTED || ts == CONSUMER_TERMINATED;
+    return ts == CONSUMER_WAITING || consumer_is_held(ts) || consumer_is_dying(ts);
 }
 
 struct consumer_state {
@@ -39,6 +62,7 @@ struct consumer_state {
     struct seqmap
         pending;      /* stream sequence -> a: consumer sequence of the first delivery, b: its time in ns */
     uint64_t waiting; /* pending messages with the mark CONSUMER_WAITING */
+    uint64_t held;    /* pending messages with the mark CONSUMER_HELD or CONSUMER_REDRIVING */
     /* Stream sequence -> a: deliveries - 1 while the message is pending. A message that is here and not
      * pending is exhausted: it reached max_deliver, and `a` is the number of its deliveries. */
     struct seqmap redelivered;
@@ -67,12 +91,12 @@ struct consumer_delivery {
 };
 
 void consumer_state_free(struct consumer_state *); /* leaves the state of a new consumer */
-/* Sets `waiting` after `pending` was filled or cut from outside. */
+/* Sets `waiting` and `held` after `pending` was filled or cut from outside. */
 void consumer_state_recount(struct consumer_state *);
 /* num_ack_pending: the pending messages that were delivered. */
 static inline uint64_t consumer_state_unacked(const struct consumer_state *s)
 {
-    return s->pending.count - s->waiting;
+    return s->pending.count - s->waiting - s->held;
 }
 bool consumer_state_copy(struct consumer_state *to, const struct consumer_state *from);
 

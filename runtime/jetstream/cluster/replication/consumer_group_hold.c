@@ -107,6 +107,7 @@ static struct held *hold(struct consumer_group *g, enum held_kind kind, uint64_t
     *h = (struct held){.mark = mark,
                        .kind = kind,
                        .seq = m->seq,
+                       .how = m->how,
                        .to = m->to.len,
                        .subject = m->subject.len,
                        .reply = m->reply.len,
@@ -139,7 +140,8 @@ static struct consumer_message message_of(const struct held *h)
                                      .reply = slice_make(reply, h->reply),
                                      .hdr = slice_make(hdr, h->hdr),
                                      .data = slice_make(hdr + h->hdr, h->data),
-                                     .seq = h->seq};
+                                     .seq = h->seq,
+                                     .how = h->how};
 }
 
 /* false: its reader is behind. Whoever left meanwhile does not get it: it comes again in its time. */
@@ -238,7 +240,7 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
 static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_message *m)
 {
     struct consumer_group *g = ctx;
-    if (g->decided <= g->committed)
+    if (g->decided <= g->committed || (m->how & CONSUMER_SEND_CHECK) != 0)
         return g->real->dead_letter(g->real_ctx, m);
     return hold(g, HELD_DEAD_LETTER, g->decided, m) != NULL ? CONSUMER_TAKEN : CONSUMER_BACKPRESSURE;
 }

@@ -21,9 +21,9 @@ static uint64_t needs_none_through(void *member)
     return lowest != NULL && lowest->key <= floor ? lowest->key - 1 : floor;
 }
 
-static uint64_t skipped_through(void *member)
+static const struct consumer_state *state(void *member)
 {
-    return state_of(member)->skipped_through;
+    return state_of(member);
 }
 
 static bool needs(void *member, uint64_t seq)
@@ -83,7 +83,7 @@ const struct stream_consumer_ops consumer_group_ops = {.wake = wake,
                                                        .no_match = no_match,
                                                        .fetched = fetched,
                                                        .needs = needs,
-                                                       .skipped_through = skipped_through,
+                                                       .state = state,
                                                        .floor = needs_none_through,
                                                        .removed = removed,
                                                        .purged = purged,

@@ -16,6 +16,7 @@ struct held {
     void (*fn)(void *ctx, bool lost); /* HELD_CALL */
     void *ctx;
     uint64_t seq;
+    unsigned how;
     size_t to, subject, reply, hdr, data; /* the lengths of these parts of `bytes`, in order */
     uint8_t bytes[];
 };

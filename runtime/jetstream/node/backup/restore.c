@@ -355,6 +355,10 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
                            struct js_failure *why)
 {
     struct account *a = r->account->account;
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    const struct consumer_config inherited = consumer_settings_of_stream(&r->config, room);
+    if (why->error == JS_OK)
+        (void)js_screen_allows_restore(codec_out_slice(&r->client), a, &inherited, why);
     for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = js_load_next(f)) {
         const struct consumer_config *c = js_load_describe(f).config;
         if (js_screen_allows_restore(codec_out_slice(&r->client), a, c, why) && r->node->clustered != NULL &&

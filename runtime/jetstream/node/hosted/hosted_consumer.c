@@ -3,12 +3,14 @@
 #include "base/container_of.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/cluster/replication/consumer_group.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/confirm.h"
 #include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/hosted/early_pulls.h"
 #include "jetstream/node/hosted/events.h"
+#include "jetstream/node/hosted/hosted_dead_letter.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/node/node_state.h"
 #include "jetstream/node/replica/consumer_replica.h"
@@ -28,7 +30,18 @@
 #define WAITING_BYTES ((size_t)256 << 20)
 
 /* Both forms of ack and flow control subjects are heard, whichever is sent. */
-enum tag { TAG_PULL, TAG_RESET, TAG_ACK, TAG_ACK_V2, TAG_FLOW, TAG_FLOW_V2, TAG_DEAD_LETTER };
+enum tag {
+    TAG_PULL,
+    TAG_RESET,
+    TAG_ACK,
+    TAG_ACK_V2,
+    TAG_FLOW,
+    TAG_FLOW_V2,
+    TAG_DEAD_LETTER,
+    TAG_OVERDRAFT,
+    TAG_REDRIVE,
+    TAG_RELEASE
+};
 
 static const struct js_state states[] = {
     [HOSTED_CONSUMER_STARTING] = {"starting consumer", JS_TO(HOSTED_CONSUMER_AWAITING_STREAM) |
@@ -106,17 +119,17 @@ static void advise(void *ctx, slice subject, slice json)
 }
 
 /* The replies to dead letters come to _INBOX.<random>.<sequence>. Only consumers that send one subscribe. */
-static bool open_inbox(struct hosted_consumer *c)
+static bool open_inbox(struct hosted_consumer *c, enum tag tag)
 {
-    char subject[48];
+    char subject[64];
     uint64_t id[2];
-    if (c->subs[TAG_DEAD_LETTER] != NULL)
+    if (c->subs[tag] != NULL)
         return true;
     env_random(c->stream->shard->loop->env, id, sizeof id);
-    snprintf(subject, sizeof subject, "_INBOX.%016" PRIx64 "%016" PRIx64 ".*", id[0], id[1]);
-    c->subs[TAG_DEAD_LETTER] =
-        internal_sub_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, TAG_DEAD_LETTER);
-    return c->subs[TAG_DEAD_LETTER] != NULL;
+    snprintf(subject, sizeof subject, "%s%016" PRIx64 "%016" PRIx64 ".*",
+             tag == TAG_OVERDRAFT ? STREAM_OVERDRAFT_REPLY : "_INBOX.", id[0], id[1]);
+    c->subs[tag] = internal_sub_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, tag);
+    return c->subs[tag] != NULL;
 }
 
 static uint64_t sequence_in(slice inbox)
@@ -127,24 +140,14 @@ static uint64_t sequence_in(slice inbox)
     return seq;
 }
 
-/* The account's mappings apply, as they would if the consumer's creator published the copy. */
 static enum consumer_verdict dead_letter(void *ctx, const struct consumer_message *m)
 {
     struct hosted_consumer *c = ctx;
-    struct hosted_stream *h = c->stream;
-    char reply[80];
-    if (!open_inbox(c))
-        return CONSUMER_BACKPRESSURE;
-    slice inbox = sub_subject(c->subs[TAG_DEAD_LETTER]);
-    snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
-    const struct js_outgoing out = {
-        .to = delivery_map_subject(h->shard->delivery, account_share(h->account), m->to),
-        .reply = slice_str(reply),
-        .hdr = m->hdr,
-        .data = m->data,
-        .after = h->account};
-    return out.to.len > 0 && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES ? CONSUMER_TAKEN
-                                                                                       : CONSUMER_NO_INTEREST;
+    enum tag tag = (m->how & CONSUMER_SEND_OVERDRAW) != 0 ? TAG_OVERDRAFT : TAG_DEAD_LETTER;
+    if ((m->how & (CONSUMER_SEND_CHECK | CONSUMER_SEND_REPLY)) != 0)
+        return hosted_dead_letter_send(c, m, SLICE_EMPTY);
+    return open_inbox(c, tag) ? hosted_dead_letter_send(c, m, sub_subject(c->subs[tag]))
+                              : CONSUMER_BACKPRESSURE;
 }
 
 static void settled(void *ctx, uint64_t seq)
@@ -393,7 +396,9 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         reset(c, &r, now);
     else if (l->tag == TAG_ACK || l->tag == TAG_ACK_V2)
         consumer_ack(c->engine, &r, now);
-    else if (l->tag == TAG_DEAD_LETTER)
+    else if (l->tag == TAG_REDRIVE || l->tag == TAG_RELEASE)
+        consumer_redrive(c->engine, &r, l->tag == TAG_RELEASE, now);
+    else if (l->tag == TAG_DEAD_LETTER || l->tag == TAG_OVERDRAFT)
         consumer_dead_letter_reply(c->engine, sequence_in(l->subject), &r, now);
     else
         consumer_flow(c->engine, &r, now);
@@ -422,6 +427,9 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
     snprintf(flow, sizeof flow, "$JS.FC.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
     return subscribe(c, name, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
            subscribe(c, name, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
+           (consumer_settings_of(config).dead_letter.len == 0 ||
+            (subscribe(c, name, TAG_REDRIVE, "$JS.API.CONSUMER.REDRIVE.", "") &&
+             subscribe(c, name, TAG_RELEASE, "$JS.API.CONSUMER.RELEASE.", ""))) &&
            (!consumer_takes_acks(config) || (subscribe(c, name, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
                                              subscribe(c, name, TAG_ACK_V2, ack, ".*.*.*.*.>"))) &&
            (!config->flow_control ||
@@ -663,7 +671,9 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     consumer_update(c->engine, &next, now);
     consumer_config_free(&next);
     bool known = !alone || consumer_instance_update(&c->instance, c->stream, config, why);
-    return (watch(c) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)) && known;
+    return ((subscribe_all(c, consumer_name(c->engine), config) && watch(c)) ||
+            js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)) &&
+           known;
 }
 
 static void free_hosted(struct epoch_node *n)

@@ -42,7 +42,7 @@ struct hosted_consumer {
     struct consumer *engine;           /* NULL while it is STARTING or CLOSED */
     struct consumer_instance instance; /* empty if it has a replica */
     struct hosted_group group;
-    struct sub *subs[7]; /* indexed by the tag of their messages */
+    struct sub *subs[10]; /* indexed by the tag of their messages */
     struct net_task run;
     bool run_queued;
     enum hosted_consumer_state state;

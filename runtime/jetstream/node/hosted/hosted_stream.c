@@ -12,6 +12,7 @@
 #include "jetstream/node/hosted/events.h"
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_dead_letter.h"
 #include "jetstream/node/hosted/hosted_ids.h"
 #include "jetstream/node/hosted/hosted_schedules.h"
 #include "jetstream/node/hosted/hosted_source.h"
@@ -44,7 +45,7 @@
 
 enum { PREFETCH_BATCH = 16 };
 
-enum tag { TAG_PUBLISH, TAG_DIRECT };
+enum tag { TAG_PUBLISH, TAG_DIRECT, TAG_REDRIVE };
 
 /* NEW leads to CLOSED when the engine cannot be allocated, and PREPARED to CLOSING when the store cannot be
  * opened or the shard stops. */
@@ -257,6 +258,9 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         } else if (!replica_get(h, &m)) {
             return false;
         }
+    } else if (l->tag == TAG_REDRIVE) {
+        if (!hosted_redrive_take(h, &m, now))
+            return false;
     } else {
         struct stream_publish p = {.message = m};
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
@@ -362,6 +366,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     h->subs = subs;
     h->sub_count = count;
     atomic_store(&h->accepts_publishes, leads);
+    ok = hosted_redrive_listen(h, leads, TAG_REDRIVE) && ok;
     return subscribe_direct(h, c) && ok;
 }
 
@@ -518,6 +523,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .upkeep = on_upkeep,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
+.overdraw = js_quota_overdraw,
                                .batches = batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};
@@ -659,6 +665,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
         hosted_ids_save(h);
     unsubscribe(h, h->subs, h->sub_count);
     unsubscribe(h, h->direct, 2);
+    (void)hosted_redrive_listen(h, false, TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
     while (h->consumer_replicas != NULL)
         consumer_replica_close(h->consumer_replicas, destroy);

@@ -80,6 +80,8 @@ struct hosted_stream {
     struct sub **subs;                      /* one for each subject */
     size_t sub_count;
     struct sub *direct[2];
+    struct sub *redrives; /* in the account `redrives_in`, or NULL; see hosted_dead_letter.h */
+    struct account *redrives_in;
     struct net_task turn;
     struct long_task upkeep; /* shard.c queues it while the store has a backlog */
     bool turn_queued;

@@ -16,4 +16,7 @@ struct stream_quota js_quota_of(struct hosted_stream *);
  * is closed. */
 void js_quota_count(struct hosted_stream *, bool on);
 
+/* Implements stream_options.overdraw. */
+bool js_quota_overdraw(void *stream, int64_t bytes);
+
 #endif

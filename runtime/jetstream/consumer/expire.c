@@ -1,0 +1,51 @@
+/* Makes dead letters of the messages that were not delivered within midge.expire_after (docs/ordering.md).
+ *
+ * Messages expire in stream order: first those that wait for their keys, then those that the consumer has not
+ * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */
+#include "jetstream/consumer/consumer_private.h"
+
+#define DYING_MAX 4096 /* dead letters that may be under way before expiry waits for them */
+#define RETRY     (100 * MS)
+
+/* Finds the oldest message that is yet to be delivered. A redriven message lies below the cursor, and so does
+ * not expire again. */
+static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t now)
+{
+    const struct seqmap_entry *e =
+        state_of(c)->waiting > 0 ? seqmap_after(&state_of(c)->pending, c->expired_through) : NULL;
+    if (e == NULL) {
+        c->expired_through = state_of(c)->delivered.stream;
+        return find_unseen(c, m, now);
+    }
+    if (e->b != CONSUMER_WAITING) {
+        c->expired_through = e->key;
+        return FOUND_GONE;
+    }
+    enum store_rc rc = load_pending(c, e->key, &m->msg, now);
+    m->waited = true;
+    return rc == STORE_OK ? FOUND : rc == STORE_NOT_FOUND ? FOUND_GONE : FOUND_WAIT;
+}
+
+void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
+{
+    int64_t next = now + RETRY;
+    if (c->counting || c->lasts.loading || order_building(c))
+        budget = 0;
+    else
+        count_new(c);
+    for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {
+        struct candidate m = {.count = 1};
+        enum found found = find_oldest(c, &m, now);
+        int64_t due =
+            found != FOUND ? 0 : monotonic_of(c->stream, wrap_add(m.msg.ts, c->settings.expire_after));
+        next = found == FOUND_NONE ? CONSUMER_IDLE : found == FOUND_WAIT ? now + RETRY : due;
+        if (next > now)
+            break;
+        if (found == FOUND && !dead_letter_undelivered(c, &m, now)) {
+            next = now + RETRY;
+            break;
+        }
+        next = budget == 1 ? CONSUMER_NOW : now + RETRY;
+    }
+    set_timer(c, TIMER_EXPIRY, next);
+}

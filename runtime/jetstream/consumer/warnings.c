@@ -1,0 +1,154 @@
+/* Reports what keeps a consumer from doing what its user means: settings that cannot work, and a backlog that
+ * no client reads. Both appear in the log and in the consumer's info. */
+#include "jetstream/consumer/consumer_private.h"
+
+#include <strings.h>
+
+#define UNREAD_AFTER (60 * SEC)
+#define UNREAD_APART (3600 * SEC) /* between two log lines */
+#define UNREAD_TEXT  "has messages to deliver, and no client has read it for a minute"
+
+/* ---- settings ---- */
+
+static bool reaches_token(const slice *patterns, size_t count, uint64_t tokens)
+{
+    bool found = count == 0;
+    for (size_t i = 0; !found && i < count; i++) {
+        uint64_t rest = tokens;
+        for (size_t k = 0; k < patterns[i].len; k++)
+            rest >>= patterns[i].ptr[k] == '.';
+        found = rest <= 1 || patterns[i].len == 0 || patterns[i].ptr[patterns[i].len - 1] == '>';
+    }
+    return found;
+}
+
+static bool lacks_token(const struct consumer *c)
+{
+    const struct stream_config *s = c->stream->config;
+    const struct store_filter f = filter_of(c);
+    bool as_published = !s->has_subject_transform && s->sources.count == 0;
+    return c->settings.order_by == ORDER_BY_TOKENS &&
+           (!reaches_token(f.subjects, f.count, c->settings.tokens) ||
+            (as_published && !reaches_token(s->subjects.items, s->subjects.count, c->settings.tokens)));
+}
+
+static bool has_miscased_key(const struct consumer *c)
+{
+    for (size_t i = 0; i < c->config.metadata.count; i++) {
+        slice key = c->config.metadata.items[i].key;
+        if (key.len > 6 && strncasecmp((const char *)key.ptr, "midge.", 6) == 0 &&
+            !slice_starts(key, SLICE_LIT("midge.")))
+            return true;
+    }
+    return false;
+}
+
+static bool has_placeholder(const struct consumer *c)
+{
+    slice to = consumer_settings_prefix(&c->settings);
+    return to.len > 0 && memmem(to.ptr, to.len, "{{", 2) != NULL;
+}
+
+static bool expires_too_late(const struct consumer *c)
+{
+    return c->stream->config->max_age > 0 && c->settings.expire_after >= c->stream->config->max_age;
+}
+
+static bool lacks_listener(const struct consumer *c)
+{
+    return c->settings.dead_letter.len > 0 && !dead_letters_have_listener(c);
+}
+
+static const struct {
+    bool (*applies)(const struct consumer *);
+    const char *text;
+    bool transient; /* it may hold only because the server is starting */
+} warnings[] = {
+    {lacks_token, "midge.order_by names a token that no subject of the consumer has", false},
+    {has_miscased_key, "a metadata key is ignored, because \"midge.\" must be in lower case", false},
+    {has_placeholder,
+     "midge.dead_letter is used as written: its only placeholder is {{key}}, as the last token", false},
+    {expires_too_late, "midge.expire_after is not below the stream's max_age, which removes messages first",
+     false},
+    {lacks_listener, "no stream listens on the subject of midge.dead_letter", true},
+};
+enum { WARNINGS = sizeof warnings / sizeof warnings[0] };
+
+void warn_of_settings(const struct consumer *c, bool starting)
+{
+    struct consumer_settings settings;
+    struct js_failure why;
+    if (!consumer_settings_read(&c->config, &settings, &why)) /* another server stored them unchecked */
+        consumer_log(c, 2, "ignores a setting: %s", why.text);
+    for (size_t i = 0; i < WARNINGS; i++) {
+        if (!(starting && warnings[i].transient) && warnings[i].applies(c))
+            consumer_log(c, 2, "has a setting that cannot work: %s", warnings[i].text);
+    }
+}
+
+void warn_of_update(const struct consumer *c, const struct consumer_settings *old)
+{
+    if (old->order_by != ORDER_BY_NOTHING && c->settings.order_by == ORDER_BY_NOTHING)
+        consumer_log(c, 2, "no longer orders by key: an update has removed midge.order_by");
+    if (old->dead_letter.len > 0 && c->settings.dead_letter.len == 0)
+        consumer_log(c, 2, "no longer makes dead letters: an update has removed midge.dead_letter");
+    if (old->stop_key && !c->settings.stop_key)
+        consumer_log(c, 2, "no longer stops keys at dead letters: an update has removed midge.stop_key");
+    if (old->expire_after > 0 && c->settings.expire_after == 0)
+        consumer_log(c, 2, "no longer expires messages: an update has removed midge.expire_after");
+    warn_of_settings(c, false);
+}
+
+/* ---- a backlog without a reader ---- */
+
+static bool lacks_reader(const struct consumer *c, int64_t now)
+{
+    return (is_push(c) ? !c->bound : c->waiting.count == 0) && !c->config.direct && !consumer_paused(c, now);
+}
+
+static bool has_backlog(const struct consumer *c)
+{
+    return num_pending(c) + seq_queue_count(&c->again) > 0;
+}
+
+void watch_readers(struct consumer *c, int64_t now)
+{
+    if (c->timers[TIMER_UNREAD] == CONSUMER_IDLE && !c->unread && lacks_reader(c, now) &&
+        (c->next <= c->stream->visible || has_backlog(c)))
+        set_timer(c, TIMER_UNREAD, now + UNREAD_AFTER);
+}
+
+void check_readers(struct consumer *c, int64_t now)
+{
+    if (!c->counting)
+        count_new(c);
+    if (!lacks_reader(c, now) || !has_backlog(c))
+        return;
+    if (now - c->last_use < UNREAD_AFTER) {
+        set_timer(c, TIMER_UNREAD, c->last_use + UNREAD_AFTER);
+        return;
+    }
+    c->unread = true;
+    if (now >= c->log_unread_at)
+        consumer_log(c, 2, UNREAD_TEXT);
+    c->log_unread_at = now >= c->log_unread_at ? now + UNREAD_APART : c->log_unread_at;
+}
+
+void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64_t now)
+{
+    bool any = false;
+    if (c->unread && lacks_reader(c, now) && has_backlog(c))
+        codec_json_put_string(w, "midge_problem", SLICE_LIT(UNREAD_TEXT));
+    for (size_t i = 0; i < WARNINGS; i++) {
+        if (!warnings[i].applies(c))
+            continue;
+        if (!any) {
+            codec_json_key(w, SLICE_LIT("midge_warnings"));
+            codec_json_array(w);
+        }
+        any = true;
+        codec_json_string(w, slice_str(warnings[i].text));
+    }
+    if (any)
+        codec_json_array_end(w);
+}

@@ -1,0 +1,116 @@
+#include "jetstream/node/hosted/hosted_dead_letter.h"
+
+#include "base/container_of.h"
+#include "delivery/client_info.h"
+#include "jetstream/config/document.h"
+#include "jetstream/consumer/dead_copy.h"
+#include "jetstream/node/hosted/early_pulls.h"
+#include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- redriven messages ---- */
+
+static struct account *system_account(const struct hosted_stream *h)
+{
+    return accounts_system(accounts_now(h->shard->node->options.accounts));
+}
+
+static void put_redrive_subject(const struct hosted_stream *h, struct codec_out *out)
+{
+    codec_out_put(out, SLICE_LIT("$JSC.REDRIVE."));
+    codec_out_put(out, h->account->name);
+    codec_out_byte(out, '.');
+    codec_out_put(out, slice_str(h->name));
+}
+
+bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
+{
+    struct account *system = leads && h->replica != NULL ? system_account(h) : NULL;
+    if (system == NULL && h->redrives != NULL) {
+        internal_sub_unsubscribe(&h->box, h->redrives_in, h->redrives);
+        account_unref(h->redrives_in, &h->shard->loop->reader);
+        h->redrives = NULL;
+    }
+    if (system == NULL || h->redrives != NULL)
+        return true;
+    struct codec_out subject = js_out();
+    put_redrive_subject(h, &subject);
+    if (codec_out_ok(&subject))
+        h->redrives = internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
+    free(subject.ptr);
+    h->redrives_in = h->redrives != NULL ? account_ref(system) : NULL;
+    return h->redrives != NULL;
+}
+
+bool hosted_redrive_take(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    struct stream_message redriven = *m;
+    redriven.subject = dead_copy_redriven_subject(m->hdr);
+    return redriven.subject.len == 0 || stream_redrive(h->engine, &redriven, now);
+}
+
+static bool store_again(struct hosted_stream *h, const struct consumer_message *m, slice reply)
+{
+    if (h->replica == NULL) {
+        const struct stream_message own = {.reply = reply, .hdr = m->hdr, .data = m->data};
+        hosted_stream_wake(h);
+        return hosted_redrive_take(h, &own, js_shard_now(h->shard));
+    }
+    struct account *system = system_account(h);
+    struct codec_out to = js_out();
+    put_redrive_subject(h, &to);
+    const struct js_outgoing out = {
+        .to = codec_out_slice(&to), .reply = reply, .hdr = m->hdr, .data = m->data, .after = h->account};
+    bool sent = system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
+    free(to.ptr);
+    return sent;
+}
+
+/* ---- sending ---- */
+
+struct requester {
+    struct origin_client who;
+    const struct hosted_stream *stream;
+};
+
+/* The API of a cluster is a service of the system account, which needs to know the requester's account. */
+static void describe(const struct origin_client *who, struct client_info *out)
+{
+    const struct hosted_stream *h = CONTAINER_OF(who, struct requester, who)->stream;
+    *out = (struct client_info){.account = h->account->name,
+                                .cluster = h->shard->node->options.clustering.name,
+                                .kind = SLICE_LIT("JetStream")};
+}
+
+enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const struct consumer_message *m,
+                                              slice inbox)
+{
+    struct hosted_stream *h = c->stream;
+    const struct requester requester = {.who = {.tell = describe}, .stream = h};
+    char reply[96] = "";
+    if (inbox.len > 0)
+        snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
+    /* A dead letter must not be deleted before the mark of its message is durable. */
+    if (c->replica == NULL && m->how >= CONSUMER_SEND_REQUEST &&
+        !consumer_store_is_saved(c->instance.state) &&
+        consumer_store_sync_now(c->instance.state, js_shard_wall(h->shard)) != STORE_OK)
+        return CONSUMER_BACKPRESSURE;
+    if (m->how == CONSUMER_SEND_STORE)
+        return store_again(h, m, slice_str(reply)) ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;
+    bool mapped = (m->how & (CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_REPLY)) == 0;
+    const struct js_outgoing out = {
+        .to = mapped ? delivery_map_subject(h->shard->delivery, account_share(h->account), m->to) : m->to,
+        .reply = slice_str(reply),
+        .hdr = m->hdr,
+        .data = m->data,
+        .client = m->how == CONSUMER_SEND_REQUEST ? &requester.who : NULL,
+        .after = h->account};
+    bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
+                                        ? js_reply_has_interest(c, out.to)
+                                        : js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
+    return taken ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;
+}

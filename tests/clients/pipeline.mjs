@@ -1,0 +1,239 @@
+// pipeline.mjs: dead letters in daily use (docs/ordering.md): redrives, stopped keys, expiry, settings on the stream,
+// large messages and warnings. The same walk runs on one server and on three.
+import assert from 'node:assert/strict';
+import { until, withCluster } from './cluster.mjs';
+import { Admin, dead, headersOf } from './keys_admin.mjs';
+import { Peer, rejects, runAll } from './peer.mjs';
+
+const ordered = { 'midge.order_by': 'token:2' };
+
+async function holds(a, stream, count) {
+    await until(`${count} messages in ${stream}`, async () => {
+        const { state } = await a.jsm.streams.info(stream);
+        return state.messages === count || state;
+    });
+}
+
+// Repeats the request as the manual says, and returns the sum of its replies.
+async function redrive(a, names, body = {}, call = 'REDRIVE') {
+    const sum = { done: 0, left: 0 };
+    await until(`the ${call} of ${names}`, async () => {
+        const reply = await a.api(`CONSUMER.${call}.${names}`, body);
+        sum.done += reply.redriven ?? reply.released ?? 0;
+        sum.left = reply.left ?? 0;
+        return (!reply.error && !reply.more) || reply;
+    });
+    return sum;
+}
+
+async function terminate(a, stream, name, count) {
+    for (const m of await a.take(stream, name, count))
+        await a.ack(m, '+TERM');
+}
+
+const idle = (a, stream, name) => a.info(stream, name, (i) => i.num_pending === 0 && i.num_ack_pending === 0);
+
+async function aRedriveReachesOneConsumerOnce(a, disturb) {
+    for (const retention of ['limits', 'interest', 'workqueue']) {
+        const S = retention.toUpperCase();
+        await a.stream({ name: S, subjects: [`${retention}.*`], retention,
+            subject_transform: { src: `${retention}.*`, dest: 'job.{{wildcard(1)}}' } });
+        await a.consumer(S, 'w', { ...ordered, ...dead(`dead.${retention}.{{key}}`) });
+        if (retention !== 'workqueue')
+            await a.consumer(S, 'other', {});
+        await a.publish(`${retention}.a`, 'one', { headers: headersOf({ 'KV-Operation': 'DEL', Trace: 't' }), msgID: 'id' });
+        await a.publish(`${retention}.b`, 'two');
+        if (retention !== 'workqueue')
+            await Promise.all((await a.take(S, 'other', 2)).map((m) => a.ack(m, '+ACK')));
+        await terminate(a, S, 'w', 2);
+        await holds(a, 'DEAD', 2);
+        assert.equal((await a.jsm.streams.getMessage('DEAD', { last_by_subj: `dead.${retention}.b` })).string(), 'two');
+        await idle(a, S, 'w');
+
+        assert.equal((await redrive(a, `${S}.w`, { key: 'a' })).done, 1);
+        await disturb(S, 'w');
+        const [one] = await a.take(S, 'w', 1);
+        assert.deepEqual([one.subject, one.string(), one.info.deliveryCount], ['job.a', 'one', 1]);
+        assert.deepEqual(Object.fromEntries(one.headers), { 'KV-Operation': ['DEL'], Trace: ['t'], 'Nats-Msg-Id': ['id'] });
+        await a.ack(one, '+TERM'); // a second failure is a dead letter again
+        await holds(a, 'DEAD', 2);
+        await idle(a, S, 'w');
+        assert.equal((await redrive(a, `${S}.w`)).done, 2);
+        assert.equal((await redrive(a, `${S}.w`)).done, 0);
+        const both = await a.take(S, 'w', 2);
+        assert.deepEqual(both.map((m) => m.string()).sort(), ['one', 'two']);
+        await Promise.all(both.map((m) => a.ack(m, '+ACK')));
+        await idle(a, S, 'w');
+        if (retention !== 'workqueue') {
+            await a.publish(`${retention}.c`, 'three');
+            assert.equal((await a.take(S, 'other', 1))[0].string(), 'three');
+        }
+    }
+    assert.match((await a.api('CONSUMER.REDRIVE.LIMITS.other')).error.description, /no midge.dead_letter/);
+    assert.equal((await a.api('CONSUMER.REDRIVE.LIMITS.none')).error.err_code, 10014);
+    for (const body of [{ stream: 'a.>' }, { domain: 'a b' }, { keys: 'a' }])
+        assert.equal((await a.api('CONSUMER.REDRIVE.LIMITS.w', body)).error.code, 400);
+}
+
+async function aKeyStopsAtItsDeadLetter(a, disturb) {
+    const metadata = { ...ordered, ...dead('dead.stop'), 'midge.stop_key': 'true' };
+    await a.stream({ name: 'STOP', subjects: ['stop.>'], retention: 'workqueue', metadata });
+    await a.consumer('STOP', 'w');
+    await a.api('CONSUMER.CREATE.STOP.w', // a worker's "create or update" names no metadata
+        { stream_name: 'STOP', config: { durable_name: 'w', ack_policy: 'explicit', ack_wait: 600e9, max_ack_pending: 2 } });
+    for (const subject of ['a.paid', 'b.paid', 'a.shipped', 'b.shipped', 'c.paid'])
+        await a.publish(`stop.${subject}`);
+    await terminate(a, 'STOP', 'w', 2);
+    await a.info('STOP', 'w', (i) => i.midge_dead_letter.held === 2);
+    await disturb('STOP', 'w');
+    const [c] = await a.take('STOP', 'w', 1);
+    assert.equal(c.subject, 'stop.c.paid');
+    await a.ack(c, '+ACK');
+    assert.deepEqual((await a.jsm.consumers.info('STOP', 'w')).midge_blocked_keys, [
+        { key: 'a', stream_seq: 1, state: 'stopped', waiting_seq: 3 },
+        { key: 'b', stream_seq: 2, state: 'stopped', waiting_seq: 4 }]);
+    assert.equal((await redrive(a, 'STOP.w', { key: 'a' })).done, 1);
+    assert.equal((await redrive(a, 'STOP.w', { key: 'b' }, 'RELEASE')).done, 1);
+    for (const subjects of [['stop.a.paid', 'stop.b.shipped'], ['stop.a.shipped']]) {
+        const taken = await a.take('STOP', 'w', subjects.length);
+        assert.deepEqual(taken.map((m) => m.subject), subjects);
+        await Promise.all(taken.map((m) => a.ack(m, '+ACK')));
+    }
+    await holds(a, 'STOP', 0);
+    await holds(a, 'DEAD', 1); // a release leaves the dead letter
+    await a.jsm.streams.purge('DEAD');
+}
+
+async function anUndeliveredMessageExpires(a) {
+    await a.stream({ name: 'OLD', subjects: ['old.*'], retention: 'workqueue' });
+    await a.consumer('OLD', 'w', { ...ordered, ...dead('dead.old'), 'midge.expire_after': '200ms' });
+    await a.publish('old.a', '1');
+    await a.publish('old.a', '2');
+    await holds(a, 'DEAD', 2);
+    await holds(a, 'OLD', 0);
+    const { header } = await a.jsm.streams.getMessage('DEAD', { last_by_subj: 'dead.old' });
+    assert.deepEqual(['Reason', 'Deliveries'].map((name) => header.get(`Midge-Dead-Letter-${name}`)), ['expired', '0']);
+    await a.jsm.streams.purge('DEAD');
+}
+
+async function aLargeDeadLetterNamesItsOriginal(a) {
+    const body = Buffer.alloc(a.nc.info.max_payload, 'x');
+    await a.stream({ name: 'BIG', subjects: ['big.*'], retention: 'workqueue' });
+    await a.consumer('BIG', 'w', { ...ordered, ...dead('dead.big') });
+    await a.publish('big.a', body);
+    await a.publish('big.a', 'next');
+    await terminate(a, 'BIG', 'w', 1);
+    await a.ack((await a.take('BIG', 'w', 1))[0], '+ACK');
+    const letter = await a.jsm.streams.getMessage('DEAD', { last_by_subj: 'dead.big' });
+    assert.deepEqual([letter.data.length, letter.header.get('Midge-Dead-Letter-Omitted')], [0, `${body.length}`]);
+    await holds(a, 'BIG', 1);
+    assert.equal((await redrive(a, 'BIG.w')).done, 1);
+    assert.equal((await a.take('BIG', 'w', 1))[0].data.length, body.length);
+}
+
+async function aSourcedMessageOfTheLargestSizeIsRestored(a) {
+    await a.stream({ name: 'FULL', subjects: ['full'] });
+    await a.stream({ name: 'COPY', sources: [{ name: 'FULL' }] });
+    await a.publish('full', Buffer.alloc(a.nc.info.max_payload, 'x'));
+    await holds(a, 'COPY', 1);
+    const backup = await a.backup('COPY');
+    await a.jsm.streams.delete('COPY');
+    assert.equal(await a.restore(backup), undefined);
+}
+
+async function aLateAnswerSparesTheNextWorker(a) {
+    await a.stream({ name: 'LATE', subjects: ['late.*'] });
+    await a.consumer('LATE', 'w', { ...ordered, ...dead('dead.late') }, { max_deliver: 2 });
+    await a.publish('late.a');
+    const [first] = await a.take('LATE', 'w', 1);
+    await a.ack(first, '-NAK');
+    await a.take('LATE', 'w', 1);
+    await a.ack(first, '-NAK');
+    await a.ack(first, '+TERM');
+    const info = await a.jsm.consumers.info('LATE', 'w');
+    assert.deepEqual([info.num_ack_pending, info.midge_dead_letter.pending, info.midge_dead_letter.stored], [1, 0, 0]);
+}
+
+async function aNewFilterKeepsADeadLetter(a) {
+    await a.stream({ name: 'KEPT', subjects: ['kept.*'], retention: 'interest' });
+    await a.consumer('KEPT', 'w', dead('later'), { filter_subject: 'kept.a' });
+    await a.publish('kept.a');
+    await terminate(a, 'KEPT', 'w', 1);
+    await a.jsm.consumers.update('KEPT', 'w', { filter_subject: 'kept.b' });
+    await a.stream({ name: 'LATER', subjects: ['later'] });
+    await holds(a, 'LATER', 1);
+    await holds(a, 'KEPT', 0);
+}
+
+async function mistakesAreReported(a) {
+    await a.stream({ name: 'TWO', subjects: ['two.*'] });
+    const info = await a.consumer('TWO', 'w', { 'midge.order_by': 'token:3', 'Midge.look_ahead': '1', ...dead('x.{{wildcard(1)}}') });
+    assert.deepEqual(info.midge_warnings.map((text) => /token that|lower case|placeholder|no stream/.exec(text)[0]),
+        ['token that', 'lower case', 'placeholder', 'no stream']);
+    assert.equal((await a.consumer('TWO', 'good', { ...ordered, ...dead('dead.two') })).midge_warnings, undefined);
+    await rejects(a.jsm.streams.update('TWO', { metadata: { 'midge.stop_key': 'true' } }), /requires midge.order_by/);
+}
+
+async function walk(a, disturb) {
+    await a.stream({ name: 'DEAD', subjects: ['dead.>'], duplicate_window: 3600e9 });
+    for (const step of [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
+        aLargeDeadLetterNamesItsOriginal, aSourcedMessageOfTheLargestSizeIsRestored, aLateAnswerSparesTheNextWorker,
+        aNewFilterKeepsADeadLetter, mistakesAreReported])
+        await step(a, disturb);
+}
+
+await runAll({
+    async 'on one server that restarts'() {
+        const peer = await Peer.start('jetstream {}');
+        const a = await Admin.connect(peer, 1, { reconnect: true, maxReconnectAttempts: -1, reconnectTimeWait: 50 });
+        await walk(a, async (stream, name) => {
+            await peer.stop();
+            await peer.restart();
+            await a.info(stream, name, () => true);
+        });
+        await a.api('CONSUMER.CREATE.TWO.good', { stream_name: 'TWO', config: { durable_name: 'good', ack_policy: 'explicit' } });
+        await peer.logs(/TWO > good' no longer orders by key/);
+        await a.nc.close();
+        return peer;
+    },
+
+    'on three servers whose leaders change': () => withCluster([], async (peers) => {
+        const a = await Admin.connect(peers[0], 3);
+        await walk(a, (stream, name) => a.changeLeader(stream, name));
+        await a.nc.close();
+    }),
+
+    async 'permissions hold for settings on a stream, for every key, and for a redrive'() {
+        const peer = await Peer.start(`jetstream {}
+            authorization { users: [ { user: admin, password: a },
+                { user: app, password: a, permissions: { publish: { deny: [ "dead.secret", "$JS.API.CONSUMER.MSG.NEXT.S.w" ] } } } ] }`);
+        const [admin, app] = await Promise.all(['admin', 'app'].map((user) => Admin.connect(peer, 1, { user, pass: 'a' })));
+        for (const subject of ['dead.secret', 'dead.{{key}}'])
+            await rejects(app.jsm.streams.add({ name: 'S', metadata: dead(subject) }), /no permission to publish/);
+        await admin.stream({ name: 'S', metadata: dead('dead.secret') });
+        await rejects(app.consumer('S', 'w', dead('dead.{{key}}')), /no permission to publish/);
+        assert.equal((await app.consumer('S', 'w')).config.metadata['midge.dead_letter'], 'dead.secret');
+        for (const call of ['REDRIVE', 'RELEASE'])
+            await rejects(app.api(`CONSUMER.${call}.S.w`), /no responders/);
+        assert.equal((await admin.api('CONSUMER.RELEASE.S.w')).released, 0);
+        await Promise.all([admin.nc.close(), app.nc.close()]);
+        return peer;
+    },
+
+    async 'a full account moves its jobs to the dead-letter stream'() {
+        const peer = await Peer.start('jetstream {}\naccounts { A { jetstream { max_store: 10000 }, users: [ { user: a } ] } }\nno_auth_user: a');
+        const a = await Admin.connect(peer, 1);
+        await a.stream({ name: 'DEAD', subjects: ['dead'] });
+        await a.stream({ name: 'Q', subjects: ['q'], retention: 'workqueue' });
+        await a.consumer('Q', 'w', dead('dead'));
+        for (let i = 0; i < 9; i++)
+            await a.publish('q', Buffer.alloc(1070));
+        await rejects(a.publish('q', Buffer.alloc(1070)), /resource limits/);
+        await terminate(a, 'Q', 'w', 9);
+        await holds(a, 'DEAD', 9);
+        await holds(a, 'Q', 0);
+        await rejects(a.publish('dead', '', { headers: headersOf({ 'Midge-Dead-Letter-Stream': 'Q' }) }), /resource limits/);
+        await a.nc.close();
+        return peer;
+    },
+});
