@@ -157,6 +157,31 @@ groups:
         annotations:
           summary: "The ack floor of {{ $labels.stream_name }} > {{ $labels.consumer_name }} does not advance."
 
+      - alert: MidgeCopyStopped
+        expr: >-
+          max by (job, cluster, account_name, stream_name) (jetstream_stream_mirror_stopped) == 1
+          or max by (job, cluster, account_name, stream_name) (jetstream_stream_source_stopped) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror or source of stream {{ $labels.stream_name }} has stopped."
+
+      - alert: MidgeCopyLagging
+        expr: >-
+          max by (job, cluster, account_name, stream_name) (jetstream_stream_mirror_lag) >= 10000
+          or max by (job, cluster, account_name, stream_name) (jetstream_stream_source_lag) >= 10000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Stream {{ $labels.stream_name }} is far behind its origin."
+
+      - alert: MidgeConsumerUnread
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (jetstream_consumer_unread) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No client reads the messages of {{ $labels.stream_name }} > {{ $labels.consumer_name }}."
+
       - alert: MidgeDeadLettersFailing
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (jetstream_consumer_dead_letter_failing) == 1
         for: 2m

@@ -53,6 +53,7 @@ struct consumer_config_row {
 struct consumer_row {
     slice description; /* the caller's, from `config` */
     slice name, created;
+    slice problem; /* why no client gets its messages; usually empty */
     slice config; /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
@@ -66,13 +67,25 @@ struct external_row {
     slice api, deliver;
 };
 
+struct error_row {
+    slice description;
+};
+
 /* A mirror or a source. */
 struct origin_row {
     slice name;
     struct external_row external;
+    struct error_row error;
+    slice problem;
     double lag, active;
-    bool has_external;
+    bool has_external, has_error;
 };
+
+/* Returns why the mirror or source copies nothing, or an empty slice. */
+static inline slice origin_trouble(const struct origin_row *o)
+{
+    return o->has_error ? o->error.description : o->problem;
+}
 
 struct state_row {
     double messages, bytes, first, last, subjects, consumers;

@@ -230,10 +230,17 @@ static void put_replicas(struct writer *w)
     }
 }
 
+/* The metric without an offset says whether the mirror or source has stopped. */
+static double origin_value(const struct origin_row *o, const struct metric *m)
+{
+    return m->offset == 0 ? origin_trouble(o).len > 0 : number_at(o, m);
+}
+
 static void put_mirrors(struct writer *w)
 {
     static const struct metric all[] = {
         {"stream_mirror_lag", "Messages that the mirror is behind.", offsetof(struct origin_row, lag)},
+        {"stream_mirror_stopped", "1: the mirror copies nothing, because of an error, a limit or a silent origin.", 0},
         {"stream_mirror_active_duration_ns", "Nanoseconds since the mirrored stream responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
@@ -246,7 +253,7 @@ static void put_mirrors(struct writer *w)
             metrics_put_label(w->m, "mirror_name", o->name);
             metrics_put_label(w->m, "mirror_api", o->external.api);
             metrics_put_label(w->m, "mirror_deliver", o->external.deliver);
-            metrics_end_sample(w->m, number_at(o, &all[m]));
+            metrics_end_sample(w->m, origin_value(o, &all[m]));
         }
     }
 }
@@ -256,6 +263,7 @@ static void put_sources(struct writer *w)
     static const struct metric all[] = {
         {"stream_source_lag", "Messages of the source that were not copied yet.",
          offsetof(struct origin_row, lag)},
+        {"stream_source_stopped", "1: the source copies nothing, because of an error, a limit or a silent origin.", 0},
         {"stream_source_active_duration_ns", "Nanoseconds since the source responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
@@ -270,7 +278,7 @@ static void put_sources(struct writer *w)
                 metrics_put_label(w->m, "source_api", o[k].external.api);
                 metrics_put_label(w->m, "source_deliver", o[k].external.deliver);
                 metrics_put_label(w->m, "source_index", slice_str(index));
-                metrics_end_sample(w->m, number_at(&o[k], &all[m]));
+                metrics_end_sample(w->m, origin_value(&o[k], &all[m]));
             }
         }
     }
@@ -337,7 +345,7 @@ static double worst_lag(const struct group_row *g)
 /* Each of these has samples only for the consumers to which it applies, and only on their leader. */
 static void put_consumer_features(struct writer *w)
 {
-    enum { REPLICATED, ORDERED, DEAD_LETTERS };
+    enum { REPLICATED, ORDERED, DEAD_LETTERS, ANY };
     static const struct {
         struct metric metric;
         int feature;
@@ -352,6 +360,7 @@ static void put_consumer_features(struct writer *w)
         {{"consumer_dead_letter_failures", "Failed attempts to store one under this leader.", 0},
          DEAD_LETTERS},
         {{"consumer_dead_letter_failing", "1: dead letters cannot be stored now.", 0}, DEAD_LETTERS},
+        {{"consumer_unread", "1: messages wait, and no client has read the consumer for a minute.", 0}, ANY},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->count; i++) {
@@ -359,10 +368,10 @@ static void put_consumer_features(struct writer *w)
                 const struct consumer_row *c = (const struct consumer_row *)w->rows[i].consumers.items + k;
                 const struct ordering_row *o = &c->ordering;
                 const struct dead_letter_row *d = &c->dead_letter;
-                const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter};
+                const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter, true};
                 const double values[COUNT(all)] = {
                     worst_lag(&c->group), o->active_keys, o->blocked_keys, o->waiting,      o->full,
-                    d->pending,           d->stored,      d->failures,     d->error.len > 0};
+                    d->pending,           d->stored,      d->failures,     d->error.len > 0, c->problem.len > 0};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
                 begin_consumer_sample(w, &all[m].metric, &w->rows[i], c);

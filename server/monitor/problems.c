@@ -147,10 +147,13 @@ static const struct verdict {
     {SURVEY_DAMAGED, ERROR, "has a damaged replica", "have a damaged replica"},
     {SURVEY_DEGRADED, WARNING, "has a replica that is offline or behind",
      "have a replica that is offline or behind"},
+    {SURVEY_NOT_COPYING, WARNING, "has a mirror or source that has stopped", "have a mirror or source that has stopped"},
     {SURVEY_DEAD_LETTERS_FAILING, WARNING, "cannot store its dead letters",
      "cannot store their dead letters"},
     {SURVEY_LOOK_AHEAD_FULL, WARNING, "is held up by blocked keys", "are held up by blocked keys"},
     {SURVEY_STALLED, WARNING, "is stalled at max_ack_pending", "are stalled at max_ack_pending"},
+    {SURVEY_UNREAD, WARNING, "has messages that no client reads", "have messages that no client reads"},
+    {SURVEY_LAGGING, WARNING, "is far behind its origin", "are far behind their origins"},
     {SURVEY_FULL, WARNING, "is at or near its limit", "are at or near their limits"},
 };
 

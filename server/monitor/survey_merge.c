@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #define STARTING_NS   INT64_C(10000000000) /* a younger group may still be electing its leader */
+#define LAGGING_FROM 10000 /* messages behind an origin */
 #define STALL_SECONDS 30                   /* without an ack, at max_ack_pending */
 #define FULL_SHARE    0.9
 
@@ -318,7 +319,18 @@ static struct survey_item *new_item(struct merger *m, struct survey_list *list, 
     return item;
 }
 
-static void take_stream_report(struct survey_item *item, const struct stream_row *r, bool by_leader)
+static void take_origin(struct survey *s, struct survey_item *item, const struct origin_row *o)
+{
+    slice trouble = slice_first(origin_trouble(o), 1024);
+    raise_to(&item->numbers[SURVEY_SOURCE_LAG], o->lag);
+    worsen(item, o->lag >= LAGGING_FROM ? SURVEY_LAGGING : SURVEY_OK);
+    if (trouble.len == 0 || item->state >= SURVEY_NOT_COPYING)
+        return;
+    worsen(item, SURVEY_NOT_COPYING);
+    item->error = arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name), LOG_SLICE(trouble));
+}
+
+static void take_stream_report(struct survey *s, struct survey_item *item, const struct stream_row *r, bool by_leader)
 {
     const struct origin_row *sources = r->sources.items;
     double *n = item->numbers;
@@ -328,9 +340,9 @@ static void take_stream_report(struct survey_item *item, const struct stream_row
     n[SURVEY_LAST_SEQ] = r->state.last;
     n[SURVEY_SUBJECTS] = r->state.subjects;
     if (by_leader && r->has_mirror)
-        n[SURVEY_SOURCE_LAG] = r->mirror.lag;
+        take_origin(s, item, &r->mirror);
     for (size_t i = 0; by_leader && i < r->sources.count; i++)
-        raise_to(&n[SURVEY_SOURCE_LAG], sources[i].lag);
+        take_origin(s, item, &sources[i]);
 }
 
 static void add_stream(struct merger *m, const struct evidence *e)
@@ -346,7 +358,7 @@ static void add_stream(struct merger *m, const struct evidence *e)
     m->account->numbers[SURVEY_STREAMS]++;
     if (e->report == NULL)
         return;
-    take_stream_report(item, e->report->stream, e->by_leader);
+    take_stream_report(m->survey, item, e->report->stream, e->by_leader);
     m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
@@ -384,6 +396,7 @@ static void take_consumer_report(struct survey *s, struct survey_item *item, con
         worsen(item, SURVEY_PAUSED);
     else if (c->pending > 0 && c->ack_pending >= n[SURVEY_MAX_ACK_PENDING] && has_stopped_acking(c))
         worsen(item, SURVEY_STALLED);
+    worsen(item, c->problem.len > 0 ? SURVEY_UNREAD : SURVEY_OK);
     if (c->has_ordering) {
         n[SURVEY_BLOCKED_KEYS] = c->ordering.blocked_keys;
         n[SURVEY_WAITING_MESSAGES] = c->ordering.waiting;

@@ -108,6 +108,19 @@ static void a_new_filter_without_a_leader_deletes_no_job(void)
     rig_close(&rig);
 }
 
+static void a_backlog_without_a_reader_is_reported(void)
+{
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(""), "num_pending"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 1, 20));
+    rig_run(&rig, 61 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"midge_problem\""));
+    finish_job("message-1-");
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":1"));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "midge_problem"));
+    rig_close(&rig);
+}
+
 static void a_deleted_stream_sends_an_advisory_for_its_consumer(void)
 {
     for (int replicated = 0; replicated < 2; replicated++) {
@@ -156,6 +169,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
     UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
     UNIT_TEST(a_new_filter_without_a_leader_deletes_no_job),
+    UNIT_TEST(a_backlog_without_a_reader_is_reported),
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),

@@ -316,6 +316,48 @@ tests:
           - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
             exp_annotations: {summary: "S > a cannot store its dead letters."}
 
+  - name: MidgeCopyStopped
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_stream_mirror_stopped{stream_name="M"}', values: '1x5'}
+      - {series: 'jetstream_stream_source_stopped{stream_name="S"}', values: '1x5'}
+      - {series: 'jetstream_stream_source_stopped{stream_name="T"}', values: '1 0x4'}
+    alert_rule_test:
+      - {alertname: MidgeCopyStopped, eval_time: 4m}
+      - alertname: MidgeCopyStopped
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, stream_name: M}
+            exp_annotations: {summary: "A mirror or source of stream M has stopped."}
+          - exp_labels: {severity: warning, stream_name: S}
+            exp_annotations: {summary: "A mirror or source of stream S has stopped."}
+
+  - name: MidgeCopyLagging
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_stream_mirror_lag{stream_name="M"}', values: '9999x15'}
+      - {series: 'jetstream_stream_source_lag{stream_name="S"}', values: '10000x15'}
+    alert_rule_test:
+      - {alertname: MidgeCopyLagging, eval_time: 14m}
+      - alertname: MidgeCopyLagging
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, stream_name: S}
+            exp_annotations: {summary: "Stream S is far behind its origin."}
+
+  - name: MidgeConsumerUnread
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_consumer_unread{stream_name="S",consumer_name="a"}', values: '1x15'}
+      - {series: 'jetstream_consumer_unread{stream_name="S",consumer_name="b"}', values: '0x15'}
+    alert_rule_test:
+      - {alertname: MidgeConsumerUnread, eval_time: 14m}
+      - alertname: MidgeConsumerUnread
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
+            exp_annotations: {summary: "No client reads the messages of S > a."}
+
   - name: MidgeOrderingLookAheadFull
     interval: 1m
     input_series:

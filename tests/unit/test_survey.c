@@ -159,6 +159,7 @@ static void test_consumer_states(void)
         {"'num_pending':1,'num_ack_pending':1,'num_redelivered':1", SURVEY_OK},
         {"'midge_ordering':{'blocked_keys':3}", SURVEY_OK},
         {"'midge_ordering':{'look_ahead_full':true}", SURVEY_LOOK_AHEAD_FULL},
+        {"'midge_problem':'no client'", SURVEY_UNREAD},
         {"'midge_dead_letter':{'failures':3}", SURVEY_OK},
         {"'midge_dead_letter':{'error':'no stream'}", SURVEY_DEAD_LETTERS_FAILING},
     };
@@ -174,6 +175,30 @@ static void test_consumer_states(void)
         CU_ASSERT_EQUAL_FATAL(survey->consumers.count, 1);
         CU_ASSERT_EQUAL(survey->consumers.items[0].state, cases[i].state);
         CU_ASSERT_EQUAL(says("S > c"), cases[i].state > SURVEY_UNKNOWN);
+        end();
+    }
+}
+
+static void test_states_of_copies(void)
+{
+    static const struct {
+        const char *members;
+        enum survey_state state;
+    } cases[] = {
+        {"'mirror':{'name':'O','lag':9999}", SURVEY_OK},
+        {"'mirror':{'name':'O','lag':10000}", SURVEY_LAGGING},
+        {"'mirror':{'name':'O','error':{'description':'stream not found'}}", SURVEY_NOT_COPYING},
+        {"'sources':[{'name':'O'},{'name':'P','midge_problem':'silent'}]", SURVEY_NOT_COPYING},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        begin(3);
+        assign("", "{}");
+        slice stream = arena_printf(survey->arena, "{'name':'S'," LED_BY_S0 ",%s}", cases[i].members);
+        reply_streams(0, (const char *)stream.ptr);
+        merge();
+        CU_ASSERT_EQUAL_FATAL(survey->streams.count, 1);
+        CU_ASSERT_EQUAL(survey->streams.items[0].state, cases[i].state);
+        CU_ASSERT_EQUAL(says("1 stream"), cases[i].state != SURVEY_OK);
         end();
     }
 }
@@ -245,7 +270,8 @@ static void test_requests_are_bounded(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_newer_leader_wins), UNIT_TEST(test_damage_on_a_follower_and_limits),
-    UNIT_TEST(test_consumer_states), UNIT_TEST(test_replies_that_make_no_sense),
+    UNIT_TEST(test_consumer_states), UNIT_TEST(test_states_of_copies),
+UNIT_TEST(test_replies_that_make_no_sense),
     UNIT_TEST(test_requests_are_bounded)};
 
 int main(int argc, char **argv)
