@@ -220,7 +220,8 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
         return;
     const struct asset_stream *s = meta_engine_stream(c->table, part[0], part[1]);
     const struct asset_consumer *a = s == NULL || !consumer ? NULL : names_get(&s->consumers, part[2]);
-    if (s == NULL || (consumer && a == NULL) ||
+    /* An asset that was removed during staging has no `now`. */
+    if (s == NULL || s->now == NULL || (consumer && (a == NULL || a->now == NULL)) ||
         (!consumer && js_converge_on_query(c, s, l->reply, l->data)) ||
         js_clustered_role(c, s, a) != API_LEADS)
         return;
