@@ -34,7 +34,7 @@ ROW_TABLE(consumer_config, ROW_STRING(consumer_config_row, description, "descrip
 
 ROW_TABLE(consumer, ROW_STRING(consumer_row, name, "name"), ROW_STRING(consumer_row, created, "created"),
           ROW_RAW(consumer_row, config, "config"), ROW_FLAG(consumer_row, paused, "paused"),
-ROW_STRING(consumer_row, problem, "midge_problem"),
+          ROW_STRING(consumer_row, problem, "midge_problem"),
           ROW_OBJECT(consumer_row, ordering, "midge_ordering", ordering_table),
           ROW_OBJECT(consumer_row, dead_letter, "midge_dead_letter", dead_letter_table),
           ROW_OBJECT(consumer_row, delivered, "delivered", position_table),
@@ -48,8 +48,8 @@ ROW_TABLE(external, ROW_STRING(external_row, api, "api"), ROW_STRING(external_ro
 
 ROW_TABLE(error, ROW_STRING(error_row, description, "description"));
 
-ROW_TABLE(origin, ROW_STRING(origin_row, name, "name"),
-ROW_OBJECT(origin_row, error, "error", error_table), ROW_STRING(origin_row, problem, "midge_problem"),
+ROW_TABLE(origin, ROW_STRING(origin_row, name, "name"), ROW_OBJECT(origin_row, error, "error", error_table),
+          ROW_STRING(origin_row, problem, "midge_problem"),
           ROW_OBJECT(origin_row, external, "external", external_table), ROW_NUMBER(origin_row, lag, "lag"),
           ROW_NUMBER(origin_row, active, "active"));
 

@@ -54,7 +54,7 @@ struct consumer_row {
     slice description; /* the caller's, from `config` */
     slice name, created;
     slice problem; /* why no client gets its messages; usually empty */
-    slice config; /* JSON; empty if it was not requested */
+    slice config;  /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
     struct position_row delivered, floor;

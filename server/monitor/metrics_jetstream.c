@@ -240,7 +240,8 @@ static void put_mirrors(struct writer *w)
 {
     static const struct metric all[] = {
         {"stream_mirror_lag", "Messages that the mirror is behind.", offsetof(struct origin_row, lag)},
-        {"stream_mirror_stopped", "1: the mirror copies nothing, because of an error, a limit or a silent origin.", 0},
+        {"stream_mirror_stopped",
+         "1: the mirror copies nothing, because of an error, a limit or a silent origin.", 0},
         {"stream_mirror_active_duration_ns", "Nanoseconds since the mirrored stream responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
@@ -263,7 +264,8 @@ static void put_sources(struct writer *w)
     static const struct metric all[] = {
         {"stream_source_lag", "Messages of the source that were not copied yet.",
          offsetof(struct origin_row, lag)},
-        {"stream_source_stopped", "1: the source copies nothing, because of an error, a limit or a silent origin.", 0},
+        {"stream_source_stopped",
+         "1: the source copies nothing, because of an error, a limit or a silent origin.", 0},
         {"stream_source_active_duration_ns", "Nanoseconds since the source responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
@@ -369,9 +371,16 @@ static void put_consumer_features(struct writer *w)
                 const struct ordering_row *o = &c->ordering;
                 const struct dead_letter_row *d = &c->dead_letter;
                 const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter, true};
-                const double values[COUNT(all)] = {
-                    worst_lag(&c->group), o->active_keys, o->blocked_keys, o->waiting,      o->full,
-                    d->pending,           d->stored,      d->failures,     d->error.len > 0, c->problem.len > 0};
+                const double values[COUNT(all)] = {worst_lag(&c->group),
+                                                   o->active_keys,
+                                                   o->blocked_keys,
+                                                   o->waiting,
+                                                   o->full,
+                                                   d->pending,
+                                                   d->stored,
+                                                   d->failures,
+                                                   d->error.len > 0,
+                                                   c->problem.len > 0};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
                 begin_consumer_sample(w, &all[m].metric, &w->rows[i], c);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #define STARTING_NS   INT64_C(10000000000) /* a younger group may still be electing its leader */
-#define LAGGING_FROM 10000 /* messages behind an origin */
+#define LAGGING_FROM  10000                /* messages behind an origin */
 #define STALL_SECONDS 30                   /* without an ack, at max_ack_pending */
 #define FULL_SHARE    0.9
 
@@ -327,10 +327,12 @@ static void take_origin(struct survey *s, struct survey_item *item, const struct
     if (trouble.len == 0 || item->state >= SURVEY_NOT_COPYING)
         return;
     worsen(item, SURVEY_NOT_COPYING);
-    item->error = arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name), LOG_SLICE(trouble));
+    item->error =
+        arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name), LOG_SLICE(trouble));
 }
 
-static void take_stream_report(struct survey *s, struct survey_item *item, const struct stream_row *r, bool by_leader)
+static void take_stream_report(struct survey *s, struct survey_item *item, const struct stream_row *r,
+                               bool by_leader)
 {
     const struct origin_row *sources = r->sources.items;
     double *n = item->numbers;

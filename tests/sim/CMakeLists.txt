@@ -201,6 +201,17 @@ foreach(function key_index_is_free key_index_remove consumer_state_decode dead_c
     target_link_options(test_keys_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# Mirrors, sources, a work queue and redrives, on a hub with a leaf node.
+midge_warnings_for(main_pipeline_sim.c test_pipeline_sim.c)
+add_executable(pipeline-sim main_pipeline_sim.c)
+target_link_libraries(pipeline-sim PRIVATE midge-sim)
+set_target_properties(pipeline-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_pipeline_sim test_pipeline_sim.c)
+target_compile_definitions(test_pipeline_sim PRIVATE PIPELINE_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,4,16>)
+foreach(function verify_begin sourcing_update admit_mirrored sourcing_caught_up consumer_policy_of)
+    target_link_options(test_pipeline_sim PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # Replicas whose message files are damaged.
 midge_warnings_for(main_repair_sim.c test_repair_sim.c)
 add_executable(repair-sim main_repair_sim.c)

@@ -305,7 +305,10 @@ static inline void fetch(struct rig *r, const char *reply, const char *body)
 static inline void ack_as(struct rig *r, uint64_t seq, uint64_t dseq, const char *payload, const char *reply)
 {
     char subject[128];
-    snprintf(subject, sizeof subject, "$JS.ACK.S.c.1.%llu.%llu.1.0", (unsigned long long)seq,
+    const struct seqmap_entry *again = /* the reply is for the latest delivery */
+        seqmap_get(&consumer_store_state(consumer_state_store(r->c))->redelivered, seq);
+    snprintf(subject, sizeof subject, "$JS.ACK.S.c.%llu.%llu.%llu.1.0",
+             (unsigned long long)(again == NULL ? 1 : again->a + 1), (unsigned long long)seq,
              (unsigned long long)dseq);
     const struct consumer_request q = {
         .subject = slice_str(subject), .reply = slice_str(reply), .data = slice_str(payload)};

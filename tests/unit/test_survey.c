@@ -268,11 +268,12 @@ static void test_requests_are_bounded(void)
     survey_drop(survey);
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(test_the_newer_leader_wins), UNIT_TEST(test_damage_on_a_follower_and_limits),
-    UNIT_TEST(test_consumer_states), UNIT_TEST(test_states_of_copies),
-UNIT_TEST(test_replies_that_make_no_sense),
-    UNIT_TEST(test_requests_are_bounded)};
+static const struct unit_test tests[] = {UNIT_TEST(test_the_newer_leader_wins),
+                                         UNIT_TEST(test_damage_on_a_follower_and_limits),
+                                         UNIT_TEST(test_consumer_states),
+                                         UNIT_TEST(test_states_of_copies),
+                                         UNIT_TEST(test_replies_that_make_no_sense),
+                                         UNIT_TEST(test_requests_are_bounded)};
 
 int main(int argc, char **argv)
 {

@@ -86,8 +86,8 @@ enum js_error account_usage_check(const struct account_usage *u, unsigned tier, 
     return account_usage_check_overdraft(u, tier, kind, bytes, 0);
 }
 
-enum js_error account_usage_check_overdraft(const struct account_usage *u, unsigned tier, enum store_kind kind,
-                                  uint64_t bytes, uint64_t overdraft)
+enum js_error account_usage_check_overdraft(const struct account_usage *u, unsigned tier,
+                                            enum store_kind kind, uint64_t bytes, uint64_t overdraft)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     int64_t limit = get(&u->limit[tier][kind]);
@@ -95,7 +95,9 @@ enum js_error account_usage_check_overdraft(const struct account_usage *u, unsig
         return limit == UNLIMITED ? JS_OK : JS_ERR_NO_LIMITS;
     bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
     uint64_t after = usage_sum(in_cluster(u, tiered ? tier : USAGE_ALL, kind), times(bytes, tier));
-    return after <= usage_sum(times((uint64_t)limit, tiered ? tier : 1), times(overdraft, tier)) ? JS_OK : JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
+    return after <= usage_sum(times((uint64_t)limit, tiered ? tier : 1), times(overdraft, tier))
+               ? JS_OK
+               : JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
 }
 
 int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)

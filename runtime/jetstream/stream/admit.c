@@ -154,7 +154,8 @@ enum verdict stream_admit_with(struct incoming *d, struct inflight *batch)
 enum js_error quota_reserve(const struct incoming *d, int64_t bytes)
 {
     const struct stream_options *o = &d->s->options;
-    if (o->overdraw != NULL && d->entry != NULL && slice_starts(d->entry->message.reply, SLICE_LIT(STREAM_OVERDRAFT_REPLY)) &&
+    if (o->overdraw != NULL && d->entry != NULL &&
+        slice_starts(d->entry->message.reply, SLICE_LIT(STREAM_OVERDRAFT_REPLY)) &&
         o->overdraw(o->quota.ctx, bytes))
         return JS_OK;
     return o->quota.reserve(o->quota.ctx, bytes);

@@ -219,8 +219,8 @@ struct stream_options {
     uint8_t hash_seed[16]; /* random */
     struct stream_sink sink;
     struct stream_quota quota;
-    /* Reserves bytes like quota.reserve, with its `ctx`, up to STREAM_OVERDRAFT above the limit. Returns false if
-     * they do not fit. May be NULL. */
+    /* Reserves bytes like quota.reserve, with its `ctx`, up to STREAM_OVERDRAFT above the limit. Returns
+     * false if they do not fit. May be NULL. */
     bool (*overdraw)(void *ctx, int64_t bytes);
     struct stream_batch_limits batches;
     /* Server-wide counters of open batches, which must outlive the stream. Each is required if the

@@ -523,7 +523,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .upkeep = on_upkeep,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
-.overdraw = js_quota_overdraw,
+                               .overdraw = js_quota_overdraw,
                                .batches = batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};

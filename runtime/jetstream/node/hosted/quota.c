@@ -74,8 +74,9 @@ static enum js_error reserve(void *ctx, int64_t bytes)
 bool js_quota_overdraw(void *stream, int64_t bytes)
 {
     struct hosted_stream *h = stream;
-    bool fits = account_usage_check_overdraft(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage,
-                                              (uint64_t)bytes, STREAM_OVERDRAFT) == JS_OK;
+    bool fits = account_usage_check_overdraft(&h->js_account->usage, follow_tier(h),
+                                              stream_config(h->engine)->storage, (uint64_t)bytes,
+                                              STREAM_OVERDRAFT) == JS_OK;
     if (fits)
         changed(h, bytes);
     return fits;
