@@ -304,9 +304,11 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
                             .answer = m->member && !s->recovered};
     if (!here && waits_for_restore(c, m))
         return;
-    if (!here && review_stored(c, m) == JS_STORED_WAITS && runs)
+    enum js_stored stored = here ? JS_STORED_NONE : review_stored(c, m);
+    if (stored == JS_STORED_WAITS && runs)
         return;
-    if (runs && m->old_stream == NULL && gets_backup(c, s)) {
+    /* After a crash the assignment may be applied again, although its backup has arrived. */
+    if (runs && m->old_stream == NULL && gets_backup(c, s) && stored != JS_STORED_RUNS) {
         if (here) /* the one that had its name is still on its way out */
             js_clustered_await_end(c, m);
         else
