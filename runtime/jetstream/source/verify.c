@@ -24,6 +24,13 @@
 #define SEARCH_MAX  16384 /* newest messages among which the last copy from each source is sought */
 #define SEARCH_STEP 1024
 
+/* A copy's timestamp may be behind the origin's, and only the present offset between the two clocks can be
+ * measured. An origin of the same identity therefore gets a margin. It is wider for a replicated stream,
+ * whose last copy another server may have stamped. Within the margin, only the reread detects a changed
+ * history. */
+#define CLOCK_MARGIN            (5 * INT64_C(1000000000))
+#define CLOCK_MARGIN_REPLICATED (300 * INT64_C(1000000000))
+
 /* No stream has this identity. A mirror that saves it needs a proof to go on, also after a restart. */
 #define STOPPED SLICE_LIT("stopped")
 
@@ -185,7 +192,12 @@ bool verify_note_clock(struct upstream *in, int64_t origin_now)
         return false;
     int64_t asked = stream_wall(in->all->options.stream, in->requested_at), later;
     in->last.by_origin_clock = true;
-    if (origin_now <= asked || __builtin_add_overflow(in->last.latest, origin_now - asked, &later))
+    int64_t ahead = origin_now > asked ? origin_now - asked : 0;
+    int64_t margin = upstream_has_other_identity(in)     ? 0
+                     : in->all->config->num_replicas > 1 ? CLOCK_MARGIN_REPLICATED
+                                                         : CLOCK_MARGIN;
+    if (__builtin_add_overflow(in->last.latest, ahead, &later) ||
+        __builtin_add_overflow(later, margin, &later) || later == in->last.latest)
         return false;
     in->last.latest = later;
     return true;
