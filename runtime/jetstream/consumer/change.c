@@ -51,7 +51,9 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
 
 bool consumer_note_skipped(struct consumer *c, const struct consumer_config *next, int64_t now)
 {
-    if (c->stream->config->retention != RETENTION_WORKQUEUE || state_of(c)->skipped_through >= c->next - 1 ||
+    /* A replica may have set the mark by itself. Its log needs it too, or a replay would lose it. */
+    bool marked = c->next == 1 || (c->sink->decided == NULL && state_of(c)->skipped_through >= c->next - 1);
+    if (c->stream->config->retention != RETENTION_WORKQUEUE || marked ||
         consumer_config_same_filters(&c->config, next))
         return false;
     (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);

@@ -128,6 +128,7 @@ static enum store_rc write_state_as(struct consumer_store *c, bool sync, int64_t
     }
     take_back(c);
     enum store_rc rc = encode(c, now, &bytes);
+    sync |= c->state.skipped_through > 0; /* a torn file would keep the position and lose this mark */
     if (rc == STORE_OK)
         rc = sync ? files_write(c->host.disk, c->path, buf_view(&bytes), c->dir)
                   : files_replace(c->host.disk, c->path, buf_view(&bytes));

@@ -144,6 +144,15 @@ static void mark_skipped(struct consumer_group *g)
         consumer_store_raise(g->options.state, s->delivered.stream);
 }
 
+/* A replay lowers the mark, and without a leader it may end before the entry that raised it. */
+static void keep_recovered_mark(struct consumer_group *g)
+{
+    const struct consumer_state *s = consumer_store_state(g->options.state);
+    uint64_t mark = g->recovered_mark < s->delivered.stream ? g->recovered_mark : s->delivered.stream;
+    if (s->skipped_through < mark)
+        consumer_store_raise(g->options.state, mark);
+}
+
 void consumer_group_note_filters(struct consumer_group *g, uint64_t index)
 {
     g->old_filters_through = index;
@@ -153,6 +162,8 @@ void consumer_group_note_filters(struct consumer_group *g, uint64_t index)
 void consumer_group_apply(struct consumer_group *g, int64_t now)
 {
     struct raft_entry e;
+    if (g->processed == 0 && g->recovered_mark == 0)
+        g->recovered_mark = consumer_store_state(g->options.state)->skipped_through;
     for (struct committed *c; (c = g->log.first) != NULL && !g->stopped; committed_drop(&g->log)) {
         if (c->is_state)
             take_state(g, slice_make(c->bytes, c->len), now);
@@ -169,6 +180,7 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         }
         if (g->stopped)
             return;
+        keep_recovered_mark(g);
         if (c->index <= g->old_filters_through)
             mark_skipped(g);
         g->processed = c->index;
