@@ -140,6 +140,14 @@ static bool is_name(slice s)
            memchr(s.ptr, 0, s.len) == NULL;
 }
 
+/* The files must be durable themselves, because their directory is about to be renamed. */
+static struct store_host without_journal(const struct restore *r)
+{
+    struct store_host host = *r->opt.store.host;
+    host.port = NULL;
+    return host;
+}
+
 static enum store_rc write_consumer(struct restore *r, slice name, slice config, struct consumer_state *state)
 {
     char dir[DISK_PATH_MAX], why[64] = "";
@@ -149,13 +157,13 @@ static enum store_rc write_consumer(struct restore *r, slice name, slice config,
     int n = snprintf(dir, sizeof dir, "%s/obs/%.*s", r->opt.staging, (int)name.len, (const char *)name.ptr);
     backup_put_consumer_meta(&meta, name, config, now);
     enum store_rc rc = meta.failed ? STORE_NO_MEMORY : n >= (int)sizeof dir ? STORE_INVALID : STORE_OK;
-    struct consumer_store_options o = {.host = r->opt.store.host,
+    const struct store_host host = without_journal(r);
+    struct consumer_store_options o = {.host = &host,
                                        .dir = dir,
                                        .stream = r->opt.store.name,
                                        .name = name,
                                        .meta = buf_view(&meta),
-                                       .keys = r->opt.store.keys,
-                                       .sync = true};
+                                       .keys = r->opt.store.keys};
     if (rc == STORE_OK)
         rc = consumer_store_open(&o, &c, why);
     if (rc == STORE_OK) {
@@ -447,15 +455,18 @@ static enum store_rc check_tar_consumers(struct restore *r)
         whole = whole && files_path(path, dir, "meta.inf") && disk_stat(r->disk, path, &st) == 0;
         whole = whole && files_path(path, dir, "meta.sum") && disk_stat(r->disk, path, &st) == 0;
         struct consumer_store *c;
-        struct consumer_store_options o = {.host = r->opt.store.host,
+        const struct store_host host = without_journal(r);
+        struct consumer_store_options o = {.host = &host,
                                            .dir = dir,
                                            .stream = r->opt.store.name,
                                            .name = slice_str(l.names[i]),
-                                           .keys = r->opt.store.keys,
-                                           .sync = true};
+                                           .keys = r->opt.store.keys};
         rc = whole ? consumer_store_open(&o, &c, why) : STORE_NOT_FOUND;
-        if (rc == STORE_OK)
+        if (rc == STORE_OK) {
+            bool damaged = why[0] != 0 && !consumer_store_has_state(c);
             rc = consumer_store_close(c, r->opt.store.now);
+            rc = damaged ? STORE_BAD_STATE : rc;
+        }
         if (rc != STORE_OK)
             fail(r, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
                  why[0] != 0 ? why : store_rc_text(rc));

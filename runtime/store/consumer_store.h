@@ -1,32 +1,28 @@
-/* consumer_store.h: a consumer's state, kept in its folder (obs/NAME: meta.inf, meta.sum, meta.key, o.dat) or
- * only in memory. The rules of change are consumer_state.h's; this adds the files.
+/* consumer_store.h: a consumer's state, kept in its directory (obs/NAME) or only in memory. The rules of
+ * change are those of consumer_state.h; this adds the files.
  *
- * Changes are in memory at once; consumer_store_flush hands them to the storage, whole, at most every 100 ms
- * and one write at a time. A crash loses at most what changed since the last write: then messages are
- * delivered again, never skipped. With `sync` what was written is on disk, too; without, a power cut may lose
- * more of it.
+ * A change is in memory at once. A *write* appends what has changed to o.log (consumer/state_log.h), through
+ * the journal (storage_edit.h), so it costs what it changes and shares the fsync of its group. A store has
+ * one write out at a time. It writes when somebody waits (consumer_store_when_durable), and otherwise when
+ * its owner flushes it. A crash loses only changes for which nobody has waited: messages are then delivered
+ * again, never skipped.
  *
- * A write costs all entries (pending and redelivered) however few have changed. A large state with few
- * deliveries and acks therefore waits 100 ms for each CONSUMER_FLUSH_ENTRIES entries, but no longer than
- * CONSUMER_FLUSH_MAX_NS, and only until one entry in CONSUMER_FLUSH_SHARE has changed.
+ * A *checkpoint* is a write that replaces o.dat and starts a new log. The store makes one when the log has
+ * outgrown the state or is old, after a failure, and when it closes. The directory and the metadata are
+ * created, updated and removed through the journal, too.
  *
- * A write also costs one replaced file. Without `sync`, the deliveries and acks of many busy consumers on one
- * port therefore take turns (storage_book_replacement), again within CONSUMER_FLUSH_MAX_NS. No other change
- * waits.
+ * With a sync interval, the owner's thread appends to the log without the journal and without an fsync, and
+ * a checkpoint follows within the interval.
  *
- * Owner: the stream's thread. Transitions and flush never wait for the disk, all others may. (A host without
- * a port has no storage: there flush writes itself.) STORE_BAD_STATE at open means that o.dat cannot be read:
- * nothing was changed on disk. */
+ * Owner: the stream's thread. Only consumer_store_open and consumer_store_sync_now wait for the disk. A host
+ * without a port has no journal: there every write is a checkpoint with fsyncs of its own. */
 #ifndef STORE_CONSUMER_STORE_H
 #define STORE_CONSUMER_STORE_H
 
 #include "store/consumer/consumer_state.h"
 #include "store/file_store.h"
 
-#define CONSUMER_FLUSH_NS      100000000LL
-#define CONSUMER_FLUSH_MAX_NS  1000000000LL
-#define CONSUMER_FLUSH_ENTRIES 50000
-#define CONSUMER_FLUSH_SHARE   1000
+#define CONSUMER_FLUSH_NS 100000000LL /* from a change to its flush, and from a failed write to the next */
 
 struct consumer_store;
 
@@ -38,23 +34,23 @@ struct consumer_store_options {
     slice meta;             /* meta.inf document, written when there is none */
     struct store_keys keys; /* lent for the consumer's life */
     struct consumer_policy policy;
-    bool sync;
-    bool logged; /* a log has the state, too: one that can not be read is none */
-    /* A power cut may tear o.dat, which is not synced. With `salvage` such a state opens as that of a
-     * consumer that has delivered nothing, and `why` says so. A state of an unknown version is still refused.
-     */
-    bool salvage;
-    bool sync_start; /* sync the first state: the start cannot be chosen again later */
-    bool brief;      /* it ends when nobody uses it: a new one is not synced, and a power cut may take it */
+    int64_t sync_interval_ns; /* 0: every write is fsynced */
 };
 
-/* `why` gets the Go server's words for a STORE_BAD_STATE, valid until the next call of this
- * function. */
+/* Loads the consumer, or prepares a new one, whose first write creates the directory. Returns
+ * STORE_BAD_STATE if o.dat has an unknown version, with the Go server's words in `why`.
+ *
+ * If o.dat is empty or damaged, the result is STORE_OK and `why` names the fault. The state is then the last
+ * good one from o.log. Without that an empty file is the state of a new consumer, and a damaged one is no
+ * state (consumer_store_has_state). Otherwise `why` is empty. */
 enum store_rc consumer_store_open(const struct consumer_store_options *, struct consumer_store **out,
                                   char why[64]);
-/* Write what is not written yet, free. What the storage has not begun to write is taken back. */
+/* Hands a last checkpoint to the storage, if anything has changed, and frees the store. The waiters get
+ * STORE_CLOSED. */
 enum store_rc consumer_store_close(struct consumer_store *, int64_t now);
-/* Remove the folder, free. After an error the consumer is there whole at the next start, or not at all. */
+/* Hands the removal of the directory to the storage, and frees the store. The waiters get STORE_OK. The
+ * removal is durable after storage_await_edits if storage_removal_error is 0. After a crash
+ * before that, the consumer is there whole or not at all. */
 enum store_rc consumer_store_destroy(struct consumer_store *);
 
 /* The present state; good until the next change. */
@@ -72,28 +68,39 @@ void consumer_store_set_lasts_through(struct consumer_store *, uint64_t sseq);
 /* Adds `step` to the delivery time of every pending message, after the wall clock has stepped. */
 void consumer_store_shift_times(struct consumer_store *, int64_t step);
 /* Replace the state (taken over, left empty). STORE_INVALID with the reason in `why`, or STORE_OLD_UPDATE.
- * `force`: no age check, and written at once. */
+ * `force`: no age check, and the write starts at once. */
 enum store_rc consumer_store_update(struct consumer_store *, struct consumer_state *, bool force, int64_t now,
                                     char why[64]);
-/* Start (over) behind a stream sequence: written at once. */
+/* Starts (again) after a stream sequence. The write starts at once. */
 enum store_rc consumer_store_reset(struct consumer_store *, uint64_t start, int64_t now);
 void consumer_store_raise(struct consumer_store *, uint64_t start);
 /* true when the state was ahead of the stream and had to change. */
 bool consumer_store_reconcile(struct consumer_store *, uint64_t last);
 
-/* Changes the option `sync`. */
-void consumer_store_set_sync(struct consumer_store *, bool on);
-/* Turns `sync` on, and writes the state at once unless it is durable. After an error a later flush writes it
- * again. */
-enum store_rc consumer_store_sync_now(struct consumer_store *, int64_t now);
 void consumer_store_set_policy(struct consumer_store *, const struct consumer_policy *);
-enum store_rc consumer_store_write_meta(struct consumer_store *, slice meta);
+/* Replaces the document, together with the changes of the state so far. The write starts at once. */
+enum store_rc consumer_store_write_meta(struct consumer_store *, slice meta, int64_t now);
 
-/* Hand over what there is to write, if the last write is old enough and over; *due (may be NULL): when to
- * call again (STORE_TIME_NONE: not before the next change). The result is that of the write before; what
- * failed is written again. */
+/* Starts a write if one is needed and none is out. Sets *due (may be NULL) to when to call again, or to
+ * STORE_TIME_NONE for not before the next change. Returns the error of the write before, which is repeated.
+ */
 enum store_rc consumer_store_flush(struct consumer_store *, int64_t now, int64_t *due);
-/* All changes are written, and so is the state that was found at the start: each change writes that again. */
+/* Returns true unless the creation of the directory is still to become durable. */
+bool consumer_store_is_created(const struct consumer_store *);
+/* Returns true if all changes are written. */
 bool consumer_store_is_saved(const struct consumer_store *);
+
+struct consumer_store_waiter {
+    /* Called once, possibly from inside storage_poll. It must not call the store. */
+    void (*done)(struct consumer_store_waiter *, enum store_rc);
+    struct consumer_store_waiter *next; /* from here on the store's */
+    uint64_t mark;
+};
+
+/* Starts a write, and calls the waiter when all changes so far are durable or that has failed. With a sync
+ * interval it waits only for a new document. The call may come before this returns. */
+void consumer_store_when_durable(struct consumer_store *, struct consumer_store_waiter *, int64_t now);
+/* Makes a checkpoint and waits for it, whatever the sync interval. */
+enum store_rc consumer_store_sync_now(struct consumer_store *, int64_t now);
 
 #endif

@@ -9,11 +9,10 @@
 #include <stdio.h>
 
 #define MAGIC       "MIDGEJNL"
-#define VERSION     1
+#define VERSION     2
 #define HEADER      48
 #define ENTRY_HEAD  32
-#define KIND_BYTES  1
-#define KIND_VOID   2
+#define CONTINUED   1u /* a flag of an entry */
 #define SEGMENT_MAX (4ULL << 30)
 #define SALT_SIZE   16
 #define SPARE       "midge.journal.spare"
@@ -22,6 +21,7 @@
 /* A segment that a crash has left, and what of it is still claimed. */
 struct leftover {
     uint64_t generation;
+    bool old_name; /* of version 1 */
     struct byte_buf bytes;
     size_t live; /* claims that point into it */
 };
@@ -62,12 +62,25 @@ struct journal {
     size_t claim_count;
     size_t claim_cap;
     struct bucket buckets[BUCKETS]; /* claims by path */
+    uint64_t first;                 /* the first generation of this process */
+    struct journal_entry *edits;    /* of the leftovers */
+    size_t edit_count;
+    size_t edit_cap;
+    bool may_repeat;
 };
+
+/* Version 2 writes a zero before the number. A release that knows only version 1 would skip and delete a
+ * segment of another version. This way it looks for the name without the zero, and refuses to start. */
+static bool path_as(const struct journal *j, uint64_t generation, bool old_name, char out[DISK_PATH_MAX])
+{
+    int n = snprintf(out, DISK_PATH_MAX, "%s/%s%s%llu", j->dir, JOURNAL_PREFIX, old_name ? "" : "0",
+                     (unsigned long long)generation);
+    return n > 0 && n < DISK_PATH_MAX;
+}
 
 static bool segment_path(const struct journal *j, uint64_t generation, char out[DISK_PATH_MAX])
 {
-    int n = snprintf(out, DISK_PATH_MAX, "%s/%s%llu", j->dir, JOURNAL_PREFIX, (unsigned long long)generation);
-    return n > 0 && n < DISK_PATH_MAX;
+    return path_as(j, generation, false, out);
 }
 
 static struct hash_key key_of(const uint8_t salt[SALT_SIZE])
@@ -135,38 +148,83 @@ static size_t read_entry(slice s, const struct hash_key *key, uint64_t generatio
     uint32_t size = get_u32(s.ptr);
     uint16_t path = get_u16(s.ptr + 4), kind = get_u16(s.ptr + 6);
     if (size < ENTRY_HEAD + STORE_SUM_SIZE || size > s.len || path > size - ENTRY_HEAD - STORE_SUM_SIZE ||
-        get_u64(s.ptr + 8) != generation || (kind != KIND_BYTES && kind != KIND_VOID) ||
+        get_u64(s.ptr + 8) != generation || kind == 0 || kind > JOURNAL_KINDS ||
         hash64(key, s.ptr, size - STORE_SUM_SIZE) != get_u64(s.ptr + size - STORE_SUM_SIZE))
         return 0;
     *e = (struct journal_entry){.path = slice_make(s.ptr + ENTRY_HEAD, path),
                                 .block = get_u32(s.ptr + 16),
                                 .offset = get_u64(s.ptr + 24),
-                                .is_void = kind == KIND_VOID};
+                                .kind = (enum journal_kind)(kind - 1),
+                                .continued = (get_u32(s.ptr + 20) & CONTINUED) != 0};
     e->bytes = slice_make(s.ptr + ENTRY_HEAD + path, size - ENTRY_HEAD - STORE_SUM_SIZE - path);
     return size;
+}
+
+static int add_edit(struct journal *j, const struct journal_entry *e)
+{
+    if (j->edit_count == j->edit_cap) {
+        size_t cap = j->edit_cap == 0 ? 256 : j->edit_cap * 2;
+        struct journal_entry *grown = realloc(j->edits, cap * sizeof *grown);
+        if (grown == NULL)
+            return -ENOMEM;
+        j->edits = grown;
+        j->edit_cap = cap;
+    }
+    j->edits[j->edit_count++] = *e;
+    return 0;
+}
+
+/* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Two
+ * kinds state what was durable before they were written, so they still cancel earlier edits: otherwise
+ * damage could make an old removal hit the stream that has the name now. */
+static int read_past_damage(struct journal *j, slice s, const struct hash_key *key, uint64_t generation)
+{
+    struct journal_entry e;
+    int rc = 0;
+    while (rc == 0 && s.len >= ENTRY_HEAD + STORE_SUM_SIZE) {
+        size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, key, generation, &e) : 0;
+        if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_FORGET))
+            rc = add_edit(j, &(struct journal_entry){.kind = JOURNAL_FORGET, .path = e.path});
+        s = slice_from(s, n > 0 ? n : 1);
+    }
+    return rc;
+}
+
+static int read_entries(struct journal *j, size_t index, slice s, const struct hash_key *key)
+{
+    uint64_t generation = j->left[index].generation;
+    struct journal_entry e;
+    size_t n, whole = j->edit_count;
+    int rc = 0;
+    for (; rc == 0 && (n = read_entry(s, key, generation, &e)) > 0; s = slice_from(s, n)) {
+        if (e.kind == JOURNAL_VOID || e.kind == JOURNAL_REMOVE || e.kind == JOURNAL_MKDIR)
+            drop_claims(j, e.path);
+        if (e.kind != JOURNAL_VOID)
+            rc = e.kind == JOURNAL_BYTES ? add_claim(j, index, &e) : add_edit(j, &e);
+        if (!e.continued)
+            whole = j->edit_count;
+    }
+    j->edit_count = whole;
+    return rc == 0 && j->edit_count > 0 ? read_past_damage(j, s, key, generation) : rc;
 }
 
 static int read_segment(struct journal *j, size_t index)
 {
     struct leftover *l = &j->left[index];
     slice s = buf_view(&l->bytes);
-    if (s.len < HEADER || memcmp(s.ptr, MAGIC, 8) != 0 || get_u32(s.ptr + 8) != VERSION ||
-        get_u64(s.ptr + 16) != l->generation)
+    if (s.len < HEADER || memcmp(s.ptr, MAGIC, 8) != 0 || get_u64(s.ptr + 16) != l->generation)
         return 0; /* never finished: nothing was acknowledged through it */
     struct hash_key key = key_of(s.ptr + 24);
     if (hash64(&key, s.ptr, HEADER - STORE_SUM_SIZE) != get_u64(s.ptr + HEADER - STORE_SUM_SIZE))
         return 0;
-    struct journal_entry e;
-    size_t n;
-    int rc = 0;
-    for (s = slice_from(s, HEADER); rc == 0 && (n = read_entry(s, &key, l->generation, &e)) > 0;
-         s = slice_from(s, n)) {
-        if (e.is_void)
-            drop_claims(j, e.path);
-        else
-            rc = add_claim(j, index, &e);
-    }
-    return rc;
+    if (get_u32(s.ptr + 8) > VERSION)
+        return -EPROTONOSUPPORT;
+    /* The header names the first generation of its process, which had repeated all earlier edits. */
+    uint64_t first = l->generation - get_u32(s.ptr + 12);
+    if (first != j->first)
+        j->edit_count = 0;
+    j->first = first;
+    return read_entries(j, index, slice_from(s, HEADER), &key);
 }
 
 /* The zeros behind the last entry need no memory; its sum may end with some. */
@@ -200,11 +258,13 @@ static int load_leftovers(struct journal *j, const struct files_list *l)
         char *end, path[DISK_PATH_MAX];
         if (l->is_dir[i] || strncmp(l->names[i], JOURNAL_PREFIX, strlen(JOURNAL_PREFIX)) != 0)
             continue;
-        uint64_t generation = strtoull(l->names[i] + strlen(JOURNAL_PREFIX), &end, 10);
-        if (*end != 0 || generation == 0 || !segment_path(j, generation, path))
+        const char *number = l->names[i] + strlen(JOURNAL_PREFIX);
+        uint64_t generation = strtoull(number, &end, 10);
+        if (*end != 0 || generation == 0 || !path_as(j, generation, number[0] != '0', path))
             continue;
         struct leftover *x = &j->left[j->left_count++];
         x->generation = generation;
+        x->old_name = number[0] != '0';
         enum store_rc rc = files_read(j->disk, path, SEGMENT_MAX, &x->bytes);
         if (rc != STORE_OK)
             return files_errno(rc);
@@ -220,10 +280,10 @@ static int load_leftovers(struct journal *j, const struct files_list *l)
     return 0;
 }
 
-static int remove_segment(struct journal *j, uint64_t generation)
+static int remove_segment(struct journal *j, uint64_t generation, bool old_name)
 {
     char path[DISK_PATH_MAX];
-    segment_path(j, generation, path);
+    path_as(j, generation, old_name, path);
     int rc = disk_unlink(j->disk, path);
     return rc < 0 && rc != -ENOENT ? rc : disk_sync_dir(j->disk, j->dir);
 }
@@ -234,7 +294,7 @@ static int drop_leftovers(struct journal *j)
 {
     for (size_t i = 0; i < j->left_count && j->left[i].live == 0; i++) {
         struct leftover *l = &j->left[i];
-        int rc = l->generation == 0 ? 0 : remove_segment(j, l->generation);
+        int rc = l->generation == 0 ? 0 : remove_segment(j, l->generation, l->old_name);
         if (rc < 0)
             return rc;
         buf_free(&l->bytes);
@@ -260,15 +320,43 @@ int journal_open(struct disk *d, const char *dir, uint64_t segment_bytes, struct
     } else if (listed != STORE_NOT_FOUND) {
         rc = files_errno(listed);
     }
-    if (rc == 0)
-        rc = drop_leftovers(j);
-    j->oldest = j->generation + 1;
+    j->first = j->oldest = j->generation + 1;
     if (rc < 0) {
         journal_close(j, false);
         return rc;
     }
     *out = j;
     return 0;
+}
+
+const struct journal_entry *journal_edits(const struct journal *j, size_t *count)
+{
+    *count = j->edit_count;
+    return j->edits;
+}
+
+static bool has_leftovers(const struct journal *j)
+{
+    for (size_t i = 0; i < j->left_count; i++) {
+        if (j->left[i].generation != 0)
+            return true;
+    }
+    return false;
+}
+
+int journal_replayed(struct journal *j)
+{
+    int rc = drop_leftovers(j);
+    j->may_repeat = j->edit_count > 0 && has_leftovers(j);
+    free(j->edits);
+    j->edits = NULL;
+    j->edit_count = j->edit_cap = 0;
+    return rc;
+}
+
+bool journal_may_repeat(const struct journal *j)
+{
+    return j->may_repeat;
 }
 
 /* Folders below the journal's own go without it, so that a directory that was moved, or is spelled otherwise,
@@ -319,7 +407,7 @@ static int write_header(struct journal *j)
     /* Eight bytes, no string: NOLINTNEXTLINE(bugprone-not-null-terminated-result) */
     memcpy(h, MAGIC, 8);
     put_u32(h + 8, VERSION);
-    put_u32(h + 12, 0);
+    put_u32(h + 12, (uint32_t)(j->generation - j->first));
     put_u64(h + 16, j->generation);
     /* The salt tells entries of this segment from anything else that could lie in a reused file. The
      * generation is never used twice in a folder, so it is salt enough; sums guard against damage, not
@@ -346,6 +434,8 @@ int journal_roll(struct journal *j)
     if (j->has_spare && files_path(old, j->dir, SPARE))
         rc = disk_rename(j->disk, old, path);
     j->has_spare = false;
+    if (rc == 0 && disk_stat(j->disk, j->dir, &there) == -ENOENT)
+        rc = files_errno(files_make_dirs(j->disk, j->dir, false));
     if (rc == 0 || rc == -ENOENT)
         rc = disk_open(j->disk, path, DISK_WRITE | DISK_CREATE | DISK_DIRECT, &j->file);
     if (rc < 0)
@@ -357,6 +447,7 @@ int journal_roll(struct journal *j)
     if (rc == 0)
         rc = disk_sync_dir(j->disk, j->dir);
     j->end = there.size;
+    j->may_repeat &= rc < 0;
     if (rc < 0 && j->file != NULL) {
         disk_close(j->file);
         j->file = NULL;
@@ -370,9 +461,11 @@ static uint64_t grown_to(const struct journal *j)
     return disk_whole_pages(j->end > j->out.size ? j->end : j->out.size);
 }
 
+/* The space ahead follows the entries, so a quiet server keeps a small journal. */
 bool journal_can_grow(const struct journal *j)
 {
-    return j->file != NULL && grown_to(j) < j->segment_bytes;
+    return j->file != NULL && grown_to(j) < j->segment_bytes && j->out.size > DISK_PAGE &&
+           grown_to(j) < 2 * j->out.size;
 }
 
 int journal_grow(struct journal *j)
@@ -411,19 +504,10 @@ static int carry_claims(struct journal *j)
     for (size_t i = 0; rc == 0 && i < j->left_count; i++) {
         if (j->left[i].generation == 0)
             continue;
-        rc = remove_segment(j, j->left[i].generation);
+        rc = remove_segment(j, j->left[i].generation, j->left[i].old_name);
         j->left[i].generation = rc == 0 ? 0 : j->left[i].generation;
     }
     return rc;
-}
-
-static bool has_leftovers(const struct journal *j)
-{
-    for (size_t i = 0; i < j->left_count; i++) {
-        if (j->left[i].generation != 0)
-            return true;
-    }
-    return false;
 }
 
 /* A retired segment may not come back after a crash, and never without those behind it: its entries are older
@@ -459,10 +543,10 @@ void journal_add(struct journal *j, const struct journal_entry *e)
         return;
     put_u32(p, (uint32_t)(summed + STORE_SUM_SIZE));
     put_u16(p + 4, (uint16_t)path.len);
-    put_u16(p + 6, e->is_void ? KIND_VOID : KIND_BYTES);
+    put_u16(p + 6, (uint16_t)(e->kind + 1));
     put_u64(p + 8, j->generation);
     put_u32(p + 16, e->block);
-    put_u32(p + 20, 0);
+    put_u32(p + 20, e->continued ? CONTINUED : 0);
     put_u64(p + 24, e->offset);
     memcpy(p + ENTRY_HEAD, slice_ptr(path), path.len);
     memcpy(p + ENTRY_HEAD + path.len, slice_ptr(e->bytes), e->bytes.len);
@@ -506,7 +590,7 @@ static int remove_segments(struct journal *j)
     if (rc == 0)
         rc = carry_claims(j);
     for (uint64_t g = j->oldest; rc == 0 && g <= last; g++)
-        rc = remove_segment(j, g);
+        rc = remove_segment(j, g, false);
     files_path(path, j->dir, SPARE);
     disk_unlink(j->disk, path);
     return rc;
@@ -523,6 +607,7 @@ int journal_close(struct journal *j, bool clean)
     appender_free(&j->out);
     free(j->left);
     free(j->claims);
+    free(j->edits);
     free(j->dir);
     free(j);
     return rc;

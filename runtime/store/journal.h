@@ -1,18 +1,14 @@
-/* journal.h: the shared journal that takes the sync when many block files are dirty. For storage.c.
+/* journal.h: the write-ahead log that all stores share, so that one fsync covers them all. For the storage.
  *
- * A row of segment files (<dir>/midge.journal.GENERATION, decimal). Each holds a header and entries: bytes
- * that belong at an offset of a block of a store, or "void", which cancels all earlier entries of a store. A
- * group of entries is one write and one sync. A segment is retired when every file whose bytes it holds has
- * been synced itself.
+ * The journal is a row of segment files, <dir>/midge.journal.0GENERATION. A group of entries is one
+ * synchronous write. A segment is retired when every file that its entries name has been fsynced itself.
+ * docs/internals/file-formats.md has the bytes.
  *
- *   header  "MIDGEJNL" | u32 version 1 | u32 0 | u64 generation | 16 bytes salt | u64 sum
- *   entry   u32 size | u16 path length | u16 kind (1 bytes, 2 void) | u64 generation | u32 block | u32 0 |
- * u64 offset | path | bytes | u64 sum          (size counts all of it; sums are HighwayHash-64 keyed by the
- * salt)
+ * A crash leaves segments whose entries are valid up to the first that is not (torn, zeros, or of an older
+ * generation in a reused file). journal_open reads them into memory, as two classes:
  *
- * What a crash leaves: segments whose entries are good up to the first that is not (torn, zeros, or of an
- * older generation in a reused file). At open they are read into memory as claims, by store; a store claims
- * its own when it is opened.
+ *   claims  bytes of blocks. Only their store can check them, so it claims them when it is opened.
+ *   edits   changes of small files and of names. The storage repeats them before anything reads the store.
  *
  * The claims are used under a lock of the caller's, everything else by one thread at a time. Errors are
  * -errno. */
@@ -27,12 +23,26 @@
 struct journal;
 struct storage_file;
 
+/* The file format stores these values plus 1. */
+enum journal_kind {
+    JOURNAL_BYTES, /* a claim: `bytes` belong at `offset` of block `block` of the store `path` */
+    JOURNAL_VOID,  /* cancels the earlier claims of the store `path`, as MKDIR and REMOVE do */
+    /* The edits: */
+    JOURNAL_PUT,    /* the file `path` holds exactly `bytes` */
+    JOURNAL_WRITE,  /* the file has `bytes` at `offset`. Offset 0 starts the file, and creates it. */
+    JOURNAL_MKDIR,  /* `path` is a new directory; up to `offset` missing parents are created, too */
+    JOURNAL_REMOVE, /* the file, or with `offset` 1 the tree, `path` is gone */
+    JOURNAL_FORGET, /* the earlier edits at and below `path` are durable in their files */
+    JOURNAL_KINDS
+};
+
 struct journal_entry {
-    slice path; /* the store's folder; on disk relative to the journal's when it lies below that */
+    enum journal_kind kind;
+    slice path; /* on disk relative to the journal's directory when it lies below that */
     uint32_t block;
     uint64_t offset;
     slice bytes;
-    bool is_void;
+    bool continued; /* an edit that counts only together with the next entry */
 };
 
 /* `dir` must exist or be creatable. Leftovers become claims. */
@@ -61,6 +71,15 @@ bool journal_can_grow(const struct journal *);
 int journal_grow(struct journal *);
 /* All segments up to this generation are no longer needed. */
 int journal_retire(struct journal *, uint64_t generation);
+
+/* Returns the edits that a crash has left, in order, and sets *count. They are valid until journal_replayed.
+ */
+const struct journal_entry *journal_edits(const struct journal *, size_t *count);
+/* Those edits are durable in their files. Removes the leftover segments without claims. A later start may
+ * repeat the edits of the others, until this process has begun a segment. Call it before journal_roll. */
+int journal_replayed(struct journal *);
+/* Returns true while a later start could repeat those edits. */
+bool journal_may_repeat(const struct journal *);
 
 /* Claims: call fn for each entry of the store, in order, until it returns non-zero, which is then the result.
  */

@@ -146,15 +146,19 @@ enum store_rc meta_write(struct disk *d, const char *dir, const struct hash_key 
     return rc;
 }
 
-enum store_rc meta_write_brief(struct disk *d, const char *dir, const struct hash_key *sum_key, slice json)
+void meta_add_edits(struct storage_edits *edits, const char *dir, const struct hash_key *sum_key,
+                    const struct crypt_key *key, random_fn random, void *random_ctx, slice json)
 {
-    char path[DISK_PATH_MAX], sum[16];
-    hash_hex(sum_key, json, sum);
-    enum store_rc rc = files_path(path, dir, "meta.sum") ? files_replace(d, path, slice_make(sum, sizeof sum))
-                                                         : STORE_INVALID;
-    if (rc != STORE_OK)
-        return rc;
-    return files_path(path, dir, "meta.inf") ? files_replace(d, path, json) : STORE_INVALID;
+    struct byte_buf inf = {0};
+    char sum[16];
+    if (inner_form(key, random, random_ctx, json, &inf)) {
+        hash_hex(sum_key, buf_view(&inf), sum);
+        storage_edits_add(edits, JOURNAL_PUT, dir, "meta.sum", 0, slice_make(sum, sizeof sum));
+        storage_edits_add(edits, JOURNAL_PUT, dir, "meta.inf", 0, buf_view(&inf));
+    } else {
+        edits->error = -ENOMEM;
+    }
+    buf_free(&inf);
 }
 
 enum store_rc meta_write_keyed(struct disk *d, const char *dir, const struct hash_key *sum_key,

@@ -9,6 +9,7 @@
 #include "store/format/hash.h"
 #include "store/keyring.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 
 /* What can be wrong, in the order in which it is looked for. */
 enum meta_fault {
@@ -44,17 +45,17 @@ void meta_free(struct meta_file *);
 /* Write the document, sealed under `key` when that is not NULL. */
 enum store_rc meta_write(struct disk *, const char *dir, const struct hash_key *sum_key,
                          const struct crypt_key *key, random_fn, void *random_ctx, slice json);
-/* The same in a folder that has none, without any sync: a power cut may leave none, or one that can not be
- * read. */
-enum store_rc meta_write_brief(struct disk *, const char *dir, const struct hash_key *sum_key, slice json);
+/* Adds the edits that write the document through the journal. */
+void meta_add_edits(struct storage_edits *, const char *dir, const struct hash_key *sum_key,
+                    const struct crypt_key *key, random_fn, void *random_ctx, slice json);
 /* A new key (returned in *key) and the document sealed under it: meta.inf, meta.sum and meta.key as one, and
  * with them the consumer's o.dat when `state` (its plain bytes) is given. */
 enum store_rc meta_write_keyed(struct disk *, const char *dir, const struct hash_key *sum_key,
                                const struct store_keys *, slice context, random_fn, void *random_ctx,
                                slice json, const slice *state, struct crypt_key *key);
 
-/* Remove the document for good, and replacements of it that had not been moved into place: without it nothing
- * else in the folder counts. It may be absent. */
+/* Removes the document for good, with its unfinished replacements: without it nothing else in the directory
+ * counts. It may be absent. */
 enum store_rc meta_remove(struct disk *, const char *dir);
 
 #endif

@@ -5,11 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define JOURNAL_ABOVE 2 /* files that are synced one by one */
-#define JOURNAL_BYTES (64ULL << 20)
-#define IDLE_SYNCS    16 /* files synced in the background between two looks at the queue */
-#define IDLE_REPLACED 64 /* ... and replaced */
-#define BUSY_REPLACED 8  /* behind a group, so that they come to their turn while there is always another */
+#define JOURNAL_ABOVE 1 /* files that are synced themselves */
+#define SEGMENT_BYTES (64ULL << 20)
 
 static void queue_init(struct job_queue *q)
 {
@@ -52,22 +49,35 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     if (st->opt.journal_above == 0)
         st->opt.journal_above = JOURNAL_ABOVE;
     if (st->opt.journal_bytes == 0)
-        st->opt.journal_bytes = JOURNAL_BYTES;
+        st->opt.journal_bytes = SEGMENT_BYTES;
     st->dir = strdup(opt->dir);
     int rc =
         st->dir == NULL ? -ENOMEM : journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
+    if (rc == 0)
+        rc = storage_replay_edits(st);
+    if (rc == 0)
+        rc = journal_replayed(st->journal);
     if (rc < 0) {
+        if (st->journal != NULL)
+            journal_close(st->journal, false);
         free(st->dir);
         free(st);
         return rc;
     }
+    st->may_repeat = journal_may_repeat(st->journal);
     queue_init(&st->waiting);
     queue_init(&st->bulk);
-    queue_init(&st->replacing);
     pthread_mutex_init(&st->lock, NULL);
     pthread_mutex_init(&st->claim_lock, NULL);
+    pthread_mutex_init(&st->edit_lock, NULL);
+    pthread_cond_init(&st->changed, NULL);
     *out = st;
     return 0;
+}
+
+void storage_begin(struct storage *st)
+{
+    (void)storage_ready_segment(st);
 }
 
 struct storage_port *storage_port_new(struct storage *st, void (*notify)(void *ctx), void *ctx)
@@ -88,18 +98,22 @@ void storage_port_free(struct storage_port *p)
     free(p);
 }
 
+static void run_group(struct storage *st, struct storage_job *jobs);
+
 int storage_close(struct storage *st)
 {
-    int rc = 0, done;
-    if (st->opt.parallel)
-        storage_sync_dirty(st);
-    while (storage_close_released(st)) {
+    st->opt.wake_bulk = NULL;
+    st->opt.wake = NULL;
+    st->retiring = NULL;
+    if (st->waiting.first != NULL)
+        run_group(st, queue_take_all(&st->waiting));
+    while (storage_sync_laggard(st) || storage_close_released(st)) {
     }
-    while ((done = storage_retire_some(st, SIZE_MAX, true)) > 0) {
-    }
-    rc = done;
+    int rc = storage_retire_all(st);
     storage_free_lists(st); /* what could not be synced stays in the journal */
     int closed = journal_close(st->journal, rc == 0);
+    pthread_cond_destroy(&st->changed);
+    pthread_mutex_destroy(&st->edit_lock);
     pthread_mutex_destroy(&st->claim_lock);
     pthread_mutex_destroy(&st->lock);
     free(st->dir);
@@ -145,6 +159,8 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
 /* A job that the journal can stand in for: bytes, and nothing that asks for the file itself to be synced. */
 static bool can_journal(const struct storage_job *j)
 {
+    if (j->edits.count > 0)
+        return j->rc == 0;
     for (size_t i = 0; i < j->write_count; i++) {
         if (j->writes[i].len == 0 && !j->in_order)
             return false;
@@ -162,18 +178,24 @@ static void add_to_journal(struct storage *st, const struct storage_job *j)
                                   .bytes = slice_make(w->ptr, w->told > 0 ? w->told : w->len)};
         journal_add(st->journal, &e);
     }
+    for (size_t i = 0; i < j->edits.count; i++) {
+        struct journal_entry e = j->edits.items[i];
+        e.continued = i + 1 < j->edits.count;
+        journal_add(st->journal, &e);
+    }
 }
 
-/* One sync for all: the group's bytes into the journal, which are counted. Jobs that it cannot serve are left
- * to sync_each. */
-static size_t sync_by_journal(struct storage *st, struct storage_job *jobs)
+/* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
+ * sync_each. */
+static void sync_by_journal(struct storage *st, struct storage_job *jobs)
 {
     int rc = storage_ready_segment(st);
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
         if (can_journal(j))
+            j->rc = storage_edits_list(st, &j->edits);
+        if (can_journal(j))
             add_to_journal(st, j);
     }
-    size_t grown = journal_group_size(st->journal);
     if (rc == 0)
         rc = journal_flush(st->journal);
     if (rc < 0)
@@ -185,8 +207,11 @@ static size_t sync_by_journal(struct storage *st, struct storage_job *jobs)
         j->journaled = rc == 0;
         for (size_t i = 0; j->rc == 0 && i < j->write_count; i++)
             j->rc = storage_list_dirty(st, j->writes[i].file);
+        if (rc < 0 && j->edits.count > 0) {
+            j->rc = storage_edits_without_journal(st, j, rc);
+            j->journaled = j->rc == 0;
+        }
     }
-    return grown;
 }
 
 static void sync_each(struct storage_job *jobs, struct storage_file *files)
@@ -221,31 +246,58 @@ static int finish_job(struct storage *st, struct storage_job *j)
         rc = j->then(j);
     if (rc == 0 && j->new_names != NULL && !j->in_order)
         rc = disk_sync_dir(st->opt.disk, j->new_names);
-    if (rc == 0 && j->settle)
-        rc = storage_settle(st, j->dir);
+    if (rc == 0 && (j->settle || j->forget != NULL))
+        rc = storage_settle(st, j);
     j->safe = rc == 0;
+    if (rc == 0 && j->journaled)
+        rc = storage_edits_apply(st, &j->edits);
     return rc == 0 ? remove_files(st->opt.disk, j) : rc;
+}
+
+static void free_detached(const struct storage *st, struct storage_job *j)
+{
+    if (j->rc < 0 && st->opt.lost != NULL)
+        st->opt.lost(st->opt.lost_ctx, j->dir, j->rc);
+    storage_edits_free(&j->edits);
+    free(j);
+}
+
+/* Under the lock. */
+static void note_applied(struct storage *st, const struct storage_job *j)
+{
+    *(j->newer != NULL ? &j->newer->older : &st->unapplied) = j->older;
+    if (j->older != NULL)
+        j->older->newer = j->newer;
+    pthread_cond_broadcast(&st->changed);
 }
 
 /* The port is notified under the lock: once its shard has taken the job, it may be gone. */
 static void deliver(struct storage *st, struct storage_job *j)
 {
-    struct storage_port *p = j->port;
     pthread_mutex_lock(&st->lock);
-    bool was_empty = p->done.first == NULL;
-    queue_push(&p->done, j);
-    pthread_cond_broadcast(&p->completed);
-    if (was_empty && p->notify != NULL)
-        p->notify(p->ctx);
+    struct storage_port *p = j->port;
+    if (j->edits.count > 0)
+        note_applied(st, j);
+    if (p != NULL) {
+        bool was_empty = p->done.first == NULL;
+        queue_push(&p->done, j);
+        pthread_cond_broadcast(&p->completed);
+        if (was_empty && p->notify != NULL)
+            p->notify(p->ctx);
+    }
     pthread_mutex_unlock(&st->lock);
+    if (p == NULL)
+        free_detached(st, j);
 }
 
 /* A promise in the journal counts as soon as it is there. So the files of the entries that it speaks of have
  * their names by then, or a power cut would leave the promise alone. */
-static int begin_job(const struct storage *st, const struct storage_job *j)
+static int begin_job(struct storage *st, const struct storage_job *j)
 {
-    if (!j->in_order)
-        return write_all(j);
+    if (!j->in_order) {
+        int rc = storage_edits_begin(st, &j->edits);
+        return rc == 0 ? write_all(j) : rc;
+    }
     return j->new_names != NULL ? disk_sync_dir(st->opt.disk, j->new_names) : 0;
 }
 
@@ -269,7 +321,7 @@ static bool begins_with_sync(const struct storage_job *j)
 }
 
 struct job_cursor {
-    const struct storage *storage;
+    struct storage *storage;
     struct storage_job *next;
 };
 
@@ -291,52 +343,31 @@ static void begin_with_sync(void *ctx, void *job)
 
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
-    size_t count, grown = 0, syncs = 0;
-    bool ordered = false;
+    size_t count, syncs = 0;
+    bool needs_journal = false;
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         if (st->opt.parallel && begins_with_sync(j))
             syncs++;
         else
             j->rc = begin_job(st, j);
-        ordered |= j->in_order && j->write_count > 0;
+        needs_journal |= (j->in_order && j->write_count > 0) || j->edits.count > 0;
     }
     if (syncs > 0) {
         struct job_cursor c = {.storage = st, .next = jobs};
         storage_in_parallel(st, &(struct storage_calls){next_with_sync, begin_with_sync, &c}, syncs);
     }
     struct storage_file *files = group_files(jobs, &count);
-    if (ordered || count > st->opt.journal_above)
-        grown = sync_by_journal(st, jobs);
-    end_group(st, jobs, files);
-    if (grown > 0) /* when nobody waits for it any more */
-        storage_keep_pace(st, grown);
-}
-
-static struct storage_job *next_replacement(struct storage *st)
-{
-    pthread_mutex_lock(&st->lock);
-    struct storage_job *j = queue_take(&st->replacing);
-    pthread_mutex_unlock(&st->lock);
-    return j;
-}
-
-static int replace_file(struct disk *d, const struct storage_job *j)
-{
-    enum store_rc rc = j->sync ? files_write(d, j->replace, j->content, j->new_names)
-                               : files_replace(d, j->replace, j->content);
-    return files_errno(rc);
-}
-
-/* false: there was none. */
-static bool run_replacements(struct storage *st, unsigned most)
-{
-    struct storage_job *j;
-    unsigned n = 0;
-    for (; n < most && (j = next_replacement(st)) != NULL; n++) {
-        j->rc = replace_file(st->opt.disk, j);
-        deliver(st, j);
+    needs_journal |= count > st->opt.journal_above;
+    for (struct storage_file *f = files; !needs_journal && f != NULL; f = f->next_dirty) {
+        needs_journal = storage_names_lag(f);
+        if (needs_journal)
+            storage_note_detour(f);
     }
-    return n > 0;
+    if (needs_journal)
+        sync_by_journal(st, jobs);
+    end_group(st, jobs, files);
+    if (needs_journal) /* when nobody waits for the group any more */
+        storage_keep_pace(st);
 }
 
 bool storage_run(struct storage *st)
@@ -344,13 +375,10 @@ bool storage_run(struct storage *st)
     pthread_mutex_lock(&st->lock);
     struct storage_job *jobs = queue_take_all(&st->waiting);
     pthread_mutex_unlock(&st->lock);
-    bool closed = st->opt.wake_bulk == NULL && storage_close_released(st);
-    if (jobs == NULL)
-        return closed || run_replacements(st, IDLE_REPLACED) ||
-               storage_retire_some(st, IDLE_SYNCS, false) > 0 || storage_grow_ahead(st);
-    run_group(st, jobs);
-    run_replacements(st, BUSY_REPLACED);
-    return true;
+    if (jobs != NULL)
+        run_group(st, jobs);
+    bool closed = st->opt.wake_bulk == NULL && (storage_sync_laggard(st) || storage_close_released(st));
+    return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);
 }
 
 bool storage_run_bulk(struct storage *st)
@@ -360,11 +388,12 @@ bool storage_run_bulk(struct storage *st)
     struct storage_job *j = queue_take(&st->bulk);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
-        return storage_close_released(st);
+        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st);
     j->next = NULL;
     j->rc = begin_job(st, j);
     end_group(st, j, group_files(j, &count));
     storage_close_released(st);
+    storage_sync_retiring(st);
     return true;
 }
 
@@ -382,20 +411,47 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     j->rc = 0;
     j->journaled = j->safe = false;
     bool bulk = j->direct && st->opt.wake_bulk != NULL;
-    struct job_queue *q = j->replace != NULL ? &st->replacing : bulk ? &st->bulk : &st->waiting;
     pthread_mutex_lock(&st->lock);
-    bool was_empty = q->first == NULL;
-    queue_push(q, j);
+    queue_push(bulk ? &st->bulk : &st->waiting, j);
+    if (j->edits.count > 0) {
+        j->newer = NULL;
+        j->older = st->unapplied;
+        if (j->older != NULL)
+            j->older->newer = j;
+        st->unapplied = j;
+    }
     pthread_mutex_unlock(&st->lock);
     if (st->opt.wake == NULL)
         storage_run(st);
-    else if (was_empty)
-        (bulk ? st->opt.wake_bulk : st->opt.wake)(st->opt.wake_ctx);
+    else if (bulk)
+        st->opt.wake_bulk(st->opt.wake_ctx);
+    else if (p->plugged)
+        p->owes_wake = true;
+    else
+        st->opt.wake(st->opt.wake_ctx);
+}
+
+static void wake_if_owed(struct storage_port *p)
+{
+    if (p->owes_wake)
+        p->storage->opt.wake(p->storage->opt.wake_ctx);
+    p->owes_wake = false;
+}
+
+void storage_plug(struct storage_port *p)
+{
+    p->plugged = true;
+}
+
+void storage_unplug(struct storage_port *p)
+{
+    p->plugged = false;
+    wake_if_owed(p);
 }
 
 bool storage_do_now(struct storage_port *p, struct storage_job *j)
 {
-    if (j->sync || j->settle || j->then != NULL || j->replace != NULL || j->new_names != NULL ||
+    if (j->sync || j->settle || j->then != NULL || j->forget != NULL || j->new_names != NULL ||
         j->unlink_count > 0)
         return false;
     j->port = p;
@@ -405,32 +461,20 @@ bool storage_do_now(struct storage_port *p, struct storage_job *j)
     return true;
 }
 
-int64_t storage_book_replacement(struct storage_port *p, int64_t now, int64_t most)
+void storage_detach(struct storage_port *p, struct storage_job *j)
 {
-    int64_t earliest = now - (STORAGE_REPLACE_BURST - 1) * STORAGE_REPLACE_GAP_NS, latest = now + most;
-    if (p->replace_at < earliest || p->replace_at > latest + most) /* or the clock was set back */
-        p->replace_at = earliest;
-    int64_t at = p->replace_at < latest ? p->replace_at : latest;
-    p->replace_at = at + STORAGE_REPLACE_GAP_NS;
-    return at;
-}
-
-bool storage_withdraw(struct storage_port *p, struct storage_job *j)
-{
-    struct storage *st = p->storage;
-    struct job_queue keep;
-    bool found = false;
-    queue_init(&keep);
-    pthread_mutex_lock(&st->lock);
-    for (struct storage_job *k; (k = queue_take(&st->replacing)) != NULL;) {
-        found |= k == j;
+    bool completed = false;
+    pthread_mutex_lock(&p->storage->lock);
+    for (struct storage_job *k = queue_take_all(&p->done), *next; k != NULL; k = next) {
+        next = k->next;
+        completed |= k == j;
         if (k != j)
-            queue_push(&keep, k);
+            queue_push(&p->done, k);
     }
-    for (struct storage_job *k; (k = queue_take(&keep)) != NULL;)
-        queue_push(&st->replacing, k);
-    pthread_mutex_unlock(&st->lock);
-    return found;
+    j->port = NULL;
+    pthread_mutex_unlock(&p->storage->lock);
+    if (completed)
+        free_detached(p->storage, j);
 }
 
 static struct storage_job *next_answer(struct storage_port *p)
@@ -454,6 +498,7 @@ void storage_wait(struct storage_port *p)
 {
     blocking_call("storage_wait");
     struct storage *st = p->storage;
+    wake_if_owed(p);
     pthread_mutex_lock(&st->lock);
     while (p->done.first == NULL && st->opt.wake != NULL) {
         if (st->opt.help == NULL) {
@@ -466,6 +511,59 @@ void storage_wait(struct storage_port *p)
     }
     pthread_mutex_unlock(&st->lock);
     storage_poll(p);
+}
+
+static void note_done(struct storage_job *j, int rc)
+{
+    (void)rc;
+    j->done = NULL;
+}
+
+int storage_run_job(struct storage_port *p, struct storage_job *j)
+{
+    j->done = note_done;
+    storage_submit(p, j);
+    while (j->done != NULL)
+        storage_wait(p);
+    return j->rc;
+}
+
+/* Under the lock. */
+static bool has_unapplied(const struct storage *st, slice path)
+{
+    const struct storage_job *j = st->unapplied;
+    while (j != NULL && !storage_is_within(path, slice_str(j->dir)) &&
+           !storage_is_within(slice_str(j->dir), path))
+        j = j->older;
+    return j != NULL;
+}
+
+bool storage_edits_pending(struct storage *st, const char *path)
+{
+    pthread_mutex_lock(&st->lock);
+    bool pending = has_unapplied(st, slice_str(path));
+    pthread_mutex_unlock(&st->lock);
+    return pending;
+}
+
+void storage_await_edits(struct storage *st, const char *path)
+{
+    pthread_mutex_lock(&st->lock);
+    while (has_unapplied(st, slice_str(path))) {
+        pthread_mutex_unlock(&st->lock);
+        blocking_call("storage_wait");
+        /* The job may have come through a port that is plugged. */
+        (st->opt.help != NULL ? st->opt.help : st->opt.wake)(st->opt.wake_ctx);
+        pthread_mutex_lock(&st->lock);
+        if (st->opt.help == NULL && has_unapplied(st, slice_str(path)))
+            pthread_cond_wait(&st->changed, &st->lock);
+    }
+    pthread_mutex_unlock(&st->lock);
+}
+
+struct storage *storage_of(const struct storage_port *p)
+{
+    return p->storage;
 }
 
 int storage_claims(struct storage_port *p, const char *dir, journal_claim_fn fn, void *ctx)

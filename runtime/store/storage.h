@@ -1,15 +1,15 @@
 /* storage.h: makes writes durable, many at a time (group commit).
  *
- * Stores hand over runs of bytes for their files; a storage gathers what all stores have handed over
- * meanwhile, writes it, syncs once, and completes the runs in the order of their submission. One group is in
- * work while the next one gathers. Up to `journal_above` dirty files are synced one by one; beyond that the
- * bytes go to one shared journal too, only the journal is synced, and the files follow in the background. A
- * crash leaves what was acknowledged in the files or in the journal; file_store_open puts journalled bytes
- * back into the blocks.
+ * Stores hand over runs of bytes for their blocks, and edits of their small files (storage_edit.h). A storage
+ * gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs in the
+ * order of their submission. One group is in work while the next one gathers. A group that touches one block
+ * syncs that file. Any other group is written to the shared journal too; only the journal is synced, and the
+ * files follow in the background. A crash leaves what was acknowledged in the files or in the journal:
+ * storage_open repeats the edits, and file_store_open puts journalled bytes back into the blocks.
  *
  * Threads. storage_run is called by one thread at a time (a storage thread, or the only thread there is).
- * With `wake_bulk` there is another one beside it, for storage_run_bulk: what is synced in its own file
- * whatever the others do, as it is large or nobody's answer waits for it, then does not hold up the groups.
+ * With `wake_bulk` there is another one beside it, for storage_run_bulk. That thread takes the large writes
+ * and the fsyncs for which no reply waits, so that they never stand in front of a group.
  * Each shard has a port: what it submits completes on it, when the shard calls storage_poll. `wake` tells the
  * storage thread that there is work, `notify` tells the shard that completions wait; both may be called from
  * any thread and do nothing but signal. Without a wake hook the storage works inline: storage_submit runs the
@@ -28,21 +28,32 @@ struct storage_run;
 struct storage_options {
     struct disk *disk;
     const char *dir;        /* folder of the journal; created when missing */
-    unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 2 */
+    unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 1 */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
     bool ahead;    /* write a segment's space before it is needed, when there is nothing else to do */
     bool parallel; /* short-lived threads may help with many fsyncs */
+    /* A file below `dir` that any other server deletes when it starts, or NULL. Without that file the edits
+     * in a leftover journal are older than the store, and are discarded. */
+    const char *witness;
     void (*wake)(void *ctx);      /* NULL: inline */
     void (*wake_bulk)(void *ctx); /* NULL: storage_run does all */
     void *wake_ctx;
+    /* [any thread] Reports the failure of a detached job in that directory. May be NULL. */
+    void (*lost)(void *ctx, const char *dir, int rc);
+    void *lost_ctx;
     void (*help)(
         void *ctx); /* called instead of blocking when a store must wait for its job: where there is but one
                        thread, it calls storage_run. NULL: there is a storage thread, wait for it */
 };
 
-/* Opens the journal, if one was left behind keeps its entries for the stores to claim. */
+/* Opens the journal. If a crash has left one, this repeats its edits, and keeps the bytes of blocks for the
+ * stores to claim. */
 int storage_open(const struct storage_options *, struct storage **out);
-/* Everything submitted must be completed. Syncs all files still behind, empties the journal, frees. */
+/* Creates the first segment before any job needs it. An earlier release refuses the store from then on, until
+ * storage_close. Call it before the first job. After a failure the first job tries again. */
+void storage_begin(struct storage *);
+/* Every job that is not detached must be completed. Runs the others, syncs all files that lag behind the
+ * journal, removes the journal, and frees the storage. */
 int storage_close(struct storage *);
 
 /* A port for one shard. */
@@ -50,6 +61,11 @@ struct storage_port *storage_port_new(struct storage *, void (*notify)(void *ctx
 void storage_port_free(struct storage_port *);
 /* [owner of the port] Deliver the completions that wait: how many there were. */
 size_t storage_poll(struct storage_port *);
+
+/* [owner of the port] The jobs that the port submits between these two calls wake the storage thread once, at
+ * the end, so that they share a group. */
+void storage_plug(struct storage_port *);
+void storage_unplug(struct storage_port *);
 
 /* [storage thread] Work off one group: true when there was one. */
 bool storage_run(struct storage *);

@@ -6,6 +6,9 @@
 
 #define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too: each holds a descriptor */
 
+#define SYNCS_A_STEP 64 /* files of an old segment that are synced at once */
+#define SEGMENTS_MAX 16 /* at which the groups wait for the oldest to retire */
+
 #define RIPE  4  /* an old segment is left alone until the next one has that part of its size */
 #define ROOMY 16 /* segments that a disk has room for where their space is written ahead */
 
@@ -20,6 +23,7 @@ const char *storage_relative(const struct storage *st, const char *dir)
 static void free_file(struct storage_file *f)
 {
     pthread_mutex_destroy(&f->syncing);
+    buf_free(&f->edited.bytes);
     free(f->dir);
     free(f->path);
     free(f);
@@ -51,11 +55,34 @@ int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, b
     return 0;
 }
 
-static void unref(struct storage_file *f)
+struct storage_file *storage_edited_file(struct storage *st, slice path, bool create)
+{
+    pthread_mutex_lock(&st->lock);
+    struct storage_file *f = table_get(&st->edited, path);
+    if (f == NULL && create && (f = calloc(1, sizeof *f)) != NULL) {
+        f->storage = st;
+        f->path = strndup((const char *)path.ptr, path.len);
+        pthread_mutex_init(&f->syncing, NULL);
+        if (f->path != NULL) {
+            table_put(&st->edited, &f->edited.item, slice_str(f->path));
+        } else {
+            free_file(f);
+            f = NULL;
+        }
+    }
+    if (f != NULL)
+        f->refs++;
+    pthread_mutex_unlock(&st->lock);
+    return f;
+}
+
+void storage_file_unref(struct storage_file *f)
 {
     struct storage *st = f->storage;
     pthread_mutex_lock(&st->lock);
     bool last = --f->refs == 0;
+    if (last && f->dir == NULL)
+        table_drop(&st->edited, &f->edited.item);
     pthread_mutex_unlock(&st->lock);
     if (!last)
         return;
@@ -90,9 +117,11 @@ static void release(struct storage_file *f, bool removed)
     }
     pthread_mutex_unlock(&st->lock);
     if (last && !listed)
-        unref(f);
+        storage_file_unref(f);
     else if (last && wake != NULL)
         wake(st->opt.wake_ctx);
+    else if (last)
+        storage_close_released(st);
 }
 
 void storage_file_release(struct storage_file *f)
@@ -216,22 +245,38 @@ static int sync_file(struct storage_file *f)
             return rc;
         forget_suspect(st, f->dir, f->block); /* nobody needs its bytes any more */
     }
+    rc = storage_catch_up_names(f);
+    if (rc < 0)
+        return rc;
     rc = disk_sync(f->file);
     if (rc == 0 && atomic_exchange(&f->vote_unsynced, false))
         rc = sync_vote(f);
     if (rc < 0)
         note_suspect(st, f->dir, f->block, rc);
-    else
-        f->unsynced = false;
+    return rc;
+}
+
+/* The flag is cleared first, because the group commit may write to the file during the fsync. */
+static int sync_if(struct storage_file *f, bool always)
+{
+    int rc = 0;
+    pthread_mutex_lock(&f->syncing);
+    if (atomic_exchange(&f->unsynced, false) || always)
+        rc = f->dir == NULL ? storage_sync_edited(f) : f->file != NULL ? sync_file(f) : 0;
+    if (rc < 0)
+        f->unsynced = true;
+    pthread_mutex_unlock(&f->syncing);
     return rc;
 }
 
 int storage_sync_file(struct storage_file *f)
 {
-    pthread_mutex_lock(&f->syncing);
-    int rc = f->file == NULL ? 0 : sync_file(f);
-    pthread_mutex_unlock(&f->syncing);
-    return rc;
+    return sync_if(f, true);
+}
+
+int storage_catch_up(struct storage_file *f)
+{
+    return sync_if(f, false);
 }
 
 /* Until that is done a power cut may bring it back, and then it needs its bytes. */
@@ -240,6 +285,17 @@ static bool sync_removal(const struct storage_file *f)
     char folder[DISK_PATH_MAX];
     snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(f->path, '/') - f->path), f->path);
     return disk_sync_dir(f->storage->opt.disk, folder) == 0;
+}
+
+/* Returns true if the journal has the removal of the file, or of its store. */
+static bool is_discarded(const struct storage_file *f)
+{
+    char store[DISK_PATH_MAX];
+    struct disk_stat there;
+    snprintf(store, sizeof store, "%.*s", (int)storage_parent(storage_parent(slice_str(f->path))).len,
+             f->path);
+    return (storage_has_removal(f->storage, f->path) || storage_has_removal(f->storage, store)) &&
+           disk_stat(f->storage->opt.disk, f->path, &there) == -ENOENT;
 }
 
 /* One whose sync fails stays open, and is tried again when its segment is to be retired. */
@@ -252,7 +308,7 @@ bool storage_close_released(struct storage *st)
     pthread_mutex_unlock(&st->lock);
     if (f == NULL)
         return false;
-    if (!f->unsynced || (f->removed && sync_removal(f)) || storage_sync_file(f) == 0) {
+    if ((f->unsynced && (is_discarded(f) || (f->removed && sync_removal(f)))) || storage_catch_up(f) == 0) {
         pthread_mutex_lock(&f->syncing);
         struct disk_file *open = f->file;
         f->file = NULL;
@@ -260,7 +316,7 @@ bool storage_close_released(struct storage *st)
         pthread_mutex_unlock(&f->syncing);
         disk_close(open);
     }
-    unref(f);
+    storage_file_unref(f);
     return true;
 }
 
@@ -289,6 +345,7 @@ static int begin_segment(struct storage *st)
     else
         last->next = l;
     st->journal_broken = false;
+    st->may_repeat = false;
     return 0;
 }
 
@@ -322,9 +379,14 @@ bool storage_grow_ahead(struct storage *st)
 
 int storage_list_dirty(struct storage *st, struct storage_file *f)
 {
-    struct dirty_list *l = present_list(st);
     f->unsynced = true;
-    if (f->listed == l->generation)
+    return storage_list_file(st, f);
+}
+
+int storage_list_file(struct storage *st, struct storage_file *f)
+{
+    struct dirty_list *l = present_list(st);
+    if (l == NULL || f->listed == l->generation)
         return 0;
     if (l->count == l->cap) {
         size_t cap = l->cap == 0 ? 64 : l->cap * 2;
@@ -337,7 +399,6 @@ int storage_list_dirty(struct storage *st, struct storage_file *f)
     pthread_mutex_lock(&st->lock);
     f->refs++;
     pthread_mutex_unlock(&st->lock);
-    st->newly_listed++;
     f->listed = l->generation;
     l->files[l->count++] = f;
     return 0;
@@ -352,106 +413,162 @@ static bool is_ripe(const struct storage *st)
                             journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
 }
 
-int storage_retire_some(struct storage *st, size_t n, bool all)
-{
-    struct dirty_list *l = st->dirty;
-    if (l == NULL || (!all && !is_ripe(st)))
-        return 0;
-    for (; n > 0 && l->synced < l->count; l->synced++) {
-        struct storage_file *f = l->files[l->synced];
-        if (f->unsynced) {
-            int rc = storage_sync_file(f);
-            if (rc < 0)
-                return rc;
-            n--;
-        }
-        unref(f);
-    }
-    if (l->synced < l->count)
-        return 1;
-    st->dirty = l->next;
-    if (st->dirty != NULL) /* the present segment is removed with the journal */
-        journal_retire(st->journal, l->generation);
-    free(l->files);
-    free(l);
-    return 1;
-}
-
-struct dirty_cursor {
-    struct dirty_list *list;
-    size_t at;
+/* The files of one step. */
+struct sync_step {
+    struct storage_file **files;
+    size_t left;
+    atomic_int rc;
 };
 
-static void *next_dirty(void *ctx)
+static void *next_of_step(void *ctx)
 {
-    struct dirty_cursor *c = ctx;
-    for (; c->list != NULL; c->list = c->list->next, c->at = 0) {
-        for (c->at = c->at > c->list->synced ? c->at : c->list->synced; c->at < c->list->count;) {
-            struct storage_file *f = c->list->files[c->at++];
-            if (f->unsynced)
-                return f;
-        }
-    }
-    return NULL;
+    struct sync_step *s = ctx;
+    return s->left == 0 ? NULL : s->files[--s->left];
 }
 
-static void sync_dirty(void *ctx, void *file)
+static void sync_of_step(void *ctx, void *file)
 {
-    (void)ctx;
-    (void)storage_sync_file(file); /* A file that fails stays unsynced and suspect. */
+    int rc = storage_catch_up(file);
+    if (rc < 0)
+        atomic_store(&((struct sync_step *)ctx)->rc, rc);
 }
 
-void storage_sync_dirty(struct storage *st)
+/* Syncs the next files of a list that takes no more. After a failure the same files come next again. */
+static int sync_some(struct storage *st, struct dirty_list *l)
 {
-    size_t count = 0;
-    for (struct dirty_cursor c = {.list = st->dirty}; next_dirty(&c) != NULL;)
-        count++;
-    struct dirty_cursor c = {.list = st->dirty};
-    storage_in_parallel(st, &(struct storage_calls){next_dirty, sync_dirty, &c}, count);
+    size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_A_STEP : SYNCS_A_STEP / 4;
+    for (; l->synced + count < l->count && unsynced < most; count++)
+        unsynced += l->files[l->synced + count]->unsynced;
+    struct sync_step s = {.files = l->files + l->synced, .left = count};
+    storage_in_parallel(st, &(struct storage_calls){next_of_step, sync_of_step, &s}, unsynced);
+    if (s.rc == 0)
+        l->synced += count;
+    return s.rc;
 }
 
-void storage_keep_pace(struct storage *st, size_t grown)
+static void drop_oldest_list(struct storage *st)
 {
     struct dirty_list *l = st->dirty;
-    if (l == NULL || l->next == NULL)
-        return;
-    double left = (double)(l->count - l->synced), bytes = (double)grown / (double)st->opt.journal_bytes,
-           files = (double)st->newly_listed / SEGMENT_FILES;
-    st->newly_listed = 0;
-    storage_retire_some(st, 1 + (size_t)(left * 2 * (bytes > files ? bytes : files)), false);
+    st->dirty = l->next;
+    for (size_t i = 0; i < l->count; i++)
+        storage_file_unref(l->files[i]);
+    free(l->files);
+    free(l);
 }
 
-int storage_settle(struct storage *st, const char *dir)
+/* The list stays if its segment does, because the list is what knows that the journal has those edits. */
+static int retire_oldest(struct storage *st)
 {
-    const char *name = storage_relative(st, dir);
+    pthread_mutex_lock(&st->claim_lock);
+    /* The present segment is removed with the journal. */
+    int rc = st->dirty->next != NULL ? journal_retire(st->journal, st->dirty->generation) : 0;
+    pthread_mutex_unlock(&st->claim_lock);
+    if (rc == 0)
+        drop_oldest_list(st);
+    return rc;
+}
+
+bool storage_sync_retiring(struct storage *st)
+{
+    pthread_mutex_lock(&st->lock);
+    struct dirty_list *l = st->retiring;
+    pthread_mutex_unlock(&st->lock);
+    if (l == NULL)
+        return false;
+    int rc = sync_some(st, l);
+    if (rc == 0 && l->synced < l->count)
+        return true;
+    pthread_mutex_lock(&st->lock);
+    st->retiring = NULL;
+    pthread_cond_broadcast(&st->changed);
+    pthread_mutex_unlock(&st->lock);
+    if (rc == 0)
+        st->opt.wake(st->opt.wake_ctx);
+    return true;
+}
+
+bool storage_retire_step(struct storage *st)
+{
+    struct dirty_list *l = st->dirty;
+    if (l == NULL || !is_ripe(st))
+        return false;
+    pthread_mutex_lock(&st->lock);
+    bool busy = st->retiring != NULL;
+    bool hands_over = !busy && l->synced < l->count && st->opt.wake_bulk != NULL;
+    if (hands_over)
+        st->retiring = l;
+    pthread_mutex_unlock(&st->lock);
+    if (hands_over)
+        st->opt.wake_bulk(st->opt.wake_ctx);
+    if (busy || hands_over)
+        return false;
+    return (l->synced < l->count ? sync_some(st, l) : retire_oldest(st)) == 0;
+}
+
+int storage_retire_all(struct storage *st)
+{
+    int rc = 0;
+    while (rc == 0 && st->dirty != NULL)
+        rc = st->dirty->synced < st->dirty->count ? sync_some(st, st->dirty) : retire_oldest(st);
+    return rc;
+}
+
+void storage_keep_pace(struct storage *st)
+{
+    size_t segments = 0;
+    for (const struct dirty_list *l = st->dirty; l != NULL && segments < SEGMENTS_MAX; l = l->next)
+        segments++;
+    pthread_mutex_lock(&st->lock);
+    while (segments == SEGMENTS_MAX && st->retiring != NULL)
+        pthread_cond_wait(&st->changed, &st->lock);
+    pthread_mutex_unlock(&st->lock);
+    while (storage_retire_step(st) && segments > 2) {
+    }
+}
+
+static bool is_settled_by(const struct storage_file *f, const struct storage_job *j, const char *store)
+{
+    if (f->dir != NULL)
+        return j->settle && strcmp(f->dir, store) == 0;
+    /* The parents hold the names by which the path is reached. */
+    return j->forget != NULL && (storage_is_within(f->edited.item.key, slice_str(j->forget)) ||
+                                 storage_is_within(slice_str(j->forget), f->edited.item.key));
+}
+
+int storage_settle(struct storage *st, const struct storage_job *j)
+{
+    const char *store = j->settle ? storage_relative(st, j->dir) : NULL;
+    bool forgets = j->forget != NULL && storage_has_edits(st, j->forget);
+    int rc = 0;
     for (struct dirty_list *l = st->dirty; l != NULL; l = l->next) {
-        for (size_t i = l->synced; i < l->count; i++) {
-            struct storage_file *f = l->files[i];
-            int rc = f->unsynced && strcmp(f->dir, name) == 0 ? storage_sync_file(f) : 0;
-            if (rc < 0)
-                return rc;
+        for (size_t i = 0; rc == 0 && i < l->count; i++) {
+            if ((forgets || l->files[i]->dir != NULL) && is_settled_by(l->files[i], j, store))
+                rc = storage_catch_up(l->files[i]);
         }
     }
-    struct journal_entry e = {.path = slice_str(name), .is_void = true};
-    int rc = storage_ready_segment(st);
-    if (rc == 0) {
-        journal_add(st->journal, &e);
+    if (rc < 0 || (!j->settle && !forgets))
+        return rc;
+    rc = storage_ready_segment(st);
+    if (rc == 0 && j->settle)
+        journal_add(st->journal, &(struct journal_entry){.kind = JOURNAL_VOID, .path = slice_str(store)});
+    if (rc == 0 && forgets)
+        journal_add(st->journal,
+                    &(struct journal_entry){.kind = JOURNAL_FORGET, .path = slice_str(j->forget)});
+    if (rc == 0)
         rc = journal_flush(st->journal);
-    }
     st->journal_broken |= rc < 0;
+    struct storage_file *f = rc == 0 && forgets ? storage_edited_file(st, slice_str(j->forget), false) : NULL;
+    if (f != NULL) {
+        f->edited.in_journal = false;
+        storage_file_unref(f);
+    }
     return rc;
 }
 
 void storage_free_lists(struct storage *st)
 {
-    for (struct dirty_list *l = st->dirty; l != NULL;) {
-        struct dirty_list *next = l->next;
-        for (; l->synced < l->count; l->synced++)
-            unref(l->files[l->synced]);
-        free(l->files);
-        free(l);
-        l = next;
-    }
+    while (st->dirty != NULL)
+        drop_oldest_list(st);
     while (st->suspects != NULL) {
         struct suspect *next = st->suspects->next;
         free(st->suspects);

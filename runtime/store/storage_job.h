@@ -2,13 +2,12 @@
  *
  * A job is one store's step: writes in order, then (when it says so) everything they touched is synced with
  * the folder that got new names, then files that are no longer needed are removed and their folder synced. A
- * store has one job at a time. All memory that a job names belongs to the submitter and stays as it is until
- * `done`. */
+ * job may also carry edits (storage_edit.h), which follow its writes. A store has one job at a time. All
+ * memory that a job names belongs to the submitter and stays as it is until `done`. */
 #ifndef STORE_STORAGE_JOB_H
 #define STORE_STORAGE_JOB_H
 
-#include "store/journal.h"
-#include "store/storage.h"
+#include "store/storage_edit.h"
 
 /* A file that is written through the storage. Opened and released by its store; the storage then syncs what
  * the journal alone has of it, and closes it. Only the storage writes and syncs it. */
@@ -54,7 +53,7 @@ struct storage_job {
     size_t write_count;
     bool sync;
     bool direct; /* ... the files themselves: they hold earlier bytes that were never synced, or are many. Not
-                    with `in_order`, `settle` or `replace` */
+                    with `in_order`, `settle` or `edits` */
     bool in_order; /* ... the journal, always: read from its beginning it tells what the files were, as of a
                       raft group. A write (but for those with `told`) is in its file already, which ends
                       behind it; one of nothing cuts the file */
@@ -65,17 +64,16 @@ struct storage_job {
     const char *const *unlinks; /* paths to remove after the sync, absent ones are fine; NULL: those before it
                                    are gone for good before those behind it go */
     size_t unlink_count;
-    const char
-        *replace; /* NULL, or all that the job is about: this small file is to hold `content`. With `sync` on
-                     disk, its name in the folder `new_names`, too. Such jobs give way to all others */
-    slice content;
-    const char *unlink_dir;                     /* their folder; with `sync` it is synced after that */
+    struct storage_edits edits; /* they always go through the journal, and need `dir` and `sync` */
+    const char *forget;         /* NULL, or a path: see storage_settle_edits */
+    const char *unlink_dir;     /* their folder; with `sync` it is synced after that */
     void (*done)(struct storage_job *, int rc); /* on the port's thread; may submit again */
     bool journaled; /* result: the sync was the journal's; the files follow by themselves */
     bool safe;      /* result: all bytes are, even when something behind them has failed */
 
-    struct storage_job *next; /* from here on the storage's own */
-    struct storage_port *port;
+    struct storage_job *next;          /* from here on the storage's own */
+    struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
+    struct storage_port *port;         /* NULL: detached */
     int rc;
 };
 
@@ -87,15 +85,11 @@ void storage_submit(struct storage_port *, struct storage_job *);
  * it is one for storage_submit. Nothing of the same files may be with the storage, so the order is that of
  * the calls. */
 bool storage_do_now(struct storage_port *, struct storage_job *);
-/* Replacing a file costs the kernel about 0.1 ms, so a port spreads the replacements that can wait: after
- * STORAGE_REPLACE_BURST at once, one follows every STORAGE_REPLACE_GAP_NS. Books one and returns the time
- * from which to submit it. That may be in the past, and is at most `most` after `now`. */
-#define STORAGE_REPLACE_BURST  64
-#define STORAGE_REPLACE_GAP_NS 500000LL
-int64_t storage_book_replacement(struct storage_port *, int64_t now, int64_t most);
-/* A job that replaces a file is taken back, unless it has begun: then it completes as if nothing had been
- * said. */
-bool storage_withdraw(struct storage_port *, struct storage_job *);
+/* Gives a submitted job with edits to the storage, which still runs it but does not call `done`. It frees the
+ * edits, and the job with free(). The job's `dir` must lie in the same allocation. */
+void storage_detach(struct storage_port *, struct storage_job *);
+/* Submits a job and waits for it. Sets its `done`. Returns its result. */
+int storage_run_job(struct storage_port *, struct storage_job *);
 /* Wait until a job of this port completes and deliver it (inline: runs the storage). Nothing must be waited
  * for when no job is out. */
 void storage_wait(struct storage_port *);

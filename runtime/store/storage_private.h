@@ -2,18 +2,35 @@
  *
  *   storage.c         jobs: queued, worked off in groups, completed
  *   storage_files.c   the files they write, which of them are synced, and when the journal may forget
+ *   storage_edit.c    small files and names that change through the journal
+ *   storage_replay.c  the edits that a crash has left in the journal
  *   storage_parallel.c  many fsyncs at once
  *
  * What is not marked otherwise belongs to the thread of storage_run. */
 #ifndef STORE_STORAGE_PRIVATE_H
 #define STORE_STORAGE_PRIVATE_H
 
+#include "base/table.h"
 #include "store/storage_job.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 
+/* What is known of a path that an edit has changed. Under edit_lock. */
+struct edited {
+    struct table_item item; /* first; in storage.edited, under the lock */
+    atomic_bool removed;    /* the last edit removed it */
+    atomic_int removal_rc;  /* ... and why that may not be durable */
+    bool name_only;         /* the last edit created or removed only its name, so it has no bytes to sync */
+    bool suspect;           /* an fsync has failed, so a copy must replace the file */
+    bool owed;              /* the last edit is in the journal but failed here; a sync repeats it */
+    struct byte_buf bytes;  /* the content that is owed */
+    atomic_bool in_journal; /* the journal may hold edits at or below the path */
+};
+
+/* A file that lags behind the journal: an open block, or with `dir` NULL an edited file or directory. */
 struct storage_file {
+    struct edited edited; /* first */
     struct storage *storage;
     struct disk_file *file; /* NULL, under `syncing`: released and safe, though lists still name it */
     char *path;
@@ -38,7 +55,7 @@ struct dirty_list {
     struct storage_file **files;
     size_t count;
     size_t cap;
-    size_t synced; /* files[0..synced) are done */
+    size_t synced; /* files[0..synced) are done; the bulk thread's while the list is storage.retiring */
     struct dirty_list *next;
 };
 
@@ -61,7 +78,7 @@ struct storage_port {
     void *ctx;
     struct job_queue done;    /* under the storage's lock */
     pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
-    int64_t replace_at;       /* the owner's: the next time that storage_book_replacement gives out */
+    bool plugged, owes_wake;  /* the owner's: see storage_plug */
 };
 
 struct storage {
@@ -70,13 +87,20 @@ struct storage {
     pthread_mutex_t lock;
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
-    struct job_queue replacing;    /* under the lock: jobs that replace a file */
+    struct storage_job *unapplied; /* under the lock: the newest job whose edits are not applied yet */
+    struct table edited;           /* under the lock: storage_files by path */
+    pthread_mutex_t edit_lock;     /* held while edits change files; taken before the lock */
+    pthread_cond_t changed;        /* with the lock: edits were applied, or `retiring` has ended */
+    struct dirty_list *retiring;   /* under the lock: the list whose files the bulk thread syncs, or NULL */
+    atomic_bool may_repeat;        /* see journal_may_repeat */
     struct suspect *suspects;      /* under the lock */
     struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
+    struct storage_file
+        *laggard;     /* under the lock: a lone busy block whose names are to be synced, or NULL */
+    unsigned detours; /* groups that needed the journal only for such names, since the last one */
     struct journal *journal;
     struct dirty_list *dirty;    /* oldest first; the last is the present segment's */
-    size_t newly_listed;         /* files, since the last look at the old segments */
     bool journal_broken;         /* a write to it failed: the next group begins a new segment */
     atomic_bool stopped_growing; /* see storage_stop_growing */
 };
@@ -91,28 +115,74 @@ struct storage_calls {
 };
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
-/* Syncs every file that the journal holds bytes of. A failure is noted, and the next sync reports it. */
-void storage_sync_dirty(struct storage *st);
 
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);
+/* The same unless the file is durable already. Waits for a sync that another thread has begun. */
+int storage_catch_up(struct storage_file *f);
+void storage_file_unref(struct storage_file *f);
+/* Returns the record of an edited path with a reference, or NULL if it has none. With `create` it gets one,
+ * and NULL means allocation failure. [any thread] */
+struct storage_file *storage_edited_file(struct storage *st, slice path, bool create);
 /* [the thread of what is large] Make a released file safe and close it: one that was deleted would keep its
  * space until its segment is retired, which may be never. false: there was none. */
 bool storage_close_released(struct storage *st);
 /* The segment that takes entries now has bytes of the file: it must be synced before that can go. */
 int storage_list_dirty(struct storage *st, struct storage_file *f);
+/* The same for a file that has not changed. Without a segment it does nothing. */
+int storage_list_file(struct storage *st, struct storage_file *f);
 /* There is a segment that takes entries; a new one when the present is full or broken. */
 int storage_ready_segment(struct storage *st);
-/* Sync at most n files of the oldest segment that takes no more entries (of any segment with `all`); when
- * none is left the segment is retired. 1: something was done; 0: nothing to do; -errno. */
-int storage_retire_some(struct storage *st, size_t n, bool all);
+/* Takes the next step to retire the oldest segment that takes no more entries. Returns true if there was one.
+ * With a bulk thread it leaves the fsyncs of the files to that. */
+bool storage_retire_step(struct storage *st);
+/* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
+bool storage_sync_retiring(struct storage *st);
+/* Syncs the files of all segments and retires these, but for the present one. */
+int storage_retire_all(struct storage *st);
 /* A piece of the space that the present segment will need. true: something was done. */
 bool storage_grow_ahead(struct storage *st);
-/* As much of the old segments as the present one has grown, so that they are done when it is full. */
-void storage_keep_pace(struct storage *st, size_t grown);
-/* Sync what only the journal holds of the store, then say there that it is void. */
-int storage_settle(struct storage *st, const char *dir);
+/* After a group: goes on retiring, and waits for that if too many segments have gathered. */
+void storage_keep_pace(struct storage *st);
+/* Syncs what only the journal holds of the job's store (`settle`) and of its path `forget`, and then cancels
+ * those entries in the journal. */
+int storage_settle(struct storage *st, const struct storage_job *j);
 /* At the end: files that could not be synced are let go. */
 void storage_free_lists(struct storage *st);
+
+/* storage_edit.c */
+/* Before the journal gets the edits: makes the removal of a directory durable that they create again. */
+int storage_edits_begin(struct storage *st, const struct storage_edits *);
+/* After the journal has them: changes the files, without an fsync. */
+int storage_edits_apply(struct storage *st, const struct storage_edits *);
+/* After the journal has failed with `rc`: a job that only removes is done with fsyncs of its own, because it
+ * may be what frees a full disk. Returns the job's result. */
+int storage_edits_without_journal(struct storage *st, const struct storage_job *, int rc);
+/* Lists the paths of the edits as dirty. That precedes their write to the journal, which may fail and still
+ * leave them there. */
+int storage_edits_list(struct storage *st, const struct storage_edits *);
+/* Creates a directory and up to `parents` missing ones above it, without an fsync. */
+int storage_make_dir(struct disk *, const char *path, uint64_t parents);
+/* Fsyncs a file or directory, unless it is missing. Sets *is_file if it got as far as a file's fsync. */
+int storage_sync_path(struct disk *, const char *path, bool *is_file);
+/* Makes an edited file or directory durable. The caller holds f->syncing. */
+int storage_sync_edited(struct storage_file *f);
+/* Removes a file or a tree without an fsync, meta.inf first. */
+int storage_remove_path(struct disk *, const char *path);
+/* Returns true if the journal stands in for a directory above the file. An fsync of the file alone would not
+ * make its bytes durable then. */
+bool storage_names_lag(const struct storage_file *f);
+/* Counts a group of that file alone which the journal takes for this reason. After some, the directories are
+ * synced in the background, so that a lone stream is not written twice for long. */
+void storage_note_detour(struct storage_file *f);
+/* [bulk thread, if there is one] Does that. Returns false if there was nothing to do. */
+bool storage_sync_laggard(struct storage *st);
+/* Syncs those directories. */
+int storage_catch_up_names(const struct storage_file *f);
+bool storage_is_within(slice path, slice dir);
+
+/* storage_replay.c */
+/* Repeats the edits of a leftover journal, and makes them durable. */
+int storage_replay_edits(struct storage *st);
 
 #endif

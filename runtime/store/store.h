@@ -43,11 +43,12 @@
 
 #include <midge/slice.h>
 
-#define STORE_RECORD_MAX   (32u << 20) /* subject + headers + data + overhead (30 or 34 bytes in files) */
-#define STORE_SUBJECT_MAX  65535u
-#define STORE_SEQUENCE_MAX ((UINT64_C(1) << 62) - 1) /* the bits above are a record's flags */
-#define STORE_TTL_NEVER    (-1)
-#define STORE_TIME_NONE    INT64_MIN /* "no time": the Go zero time */
+#define STORE_RECORD_MAX       (32u << 20) /* subject + headers + data + overhead (30 or 34 bytes in files) */
+#define STORE_SUBJECT_MAX      65535u
+#define STORE_SEQUENCE_MAX     ((UINT64_C(1) << 62) - 1) /* the bits above are a record's flags */
+#define STORE_SYNC_INTERVAL_NS INT64_C(120000000000)     /* unless one is given */
+#define STORE_TTL_NEVER        (-1)
+#define STORE_TIME_NONE        INT64_MIN /* "no time": the Go zero time */
 
 enum store_rc {
     STORE_OK,

@@ -14,9 +14,10 @@
 struct subject_index {
     struct subject_tree tree;
     struct table items;
+    struct table lists;          /* by the hash of their item */
     struct subject_item *recent; /* the last that was found, or NULL: an overwrite asks for it five times */
     size_t item_memory;
-    uint64_t freed; /* the cursor of subject_index_free_some */
+    uint64_t freed, lists_freed; /* the cursors of subject_index_free_some */
 };
 
 static struct subject_item *find(struct subject_index *x, slice subject)
@@ -28,6 +29,112 @@ static struct subject_item *find(struct subject_index *x, slice subject)
         link = table_next(link);
     x->recent = CONTAINER_OF(link, struct subject_item, link);
     return x->recent;
+}
+
+/* ---- lists of sequences ---- */
+
+/* The subject's messages from seqs[0] on, rising. It is never empty. */
+struct seq_list {
+    struct table_link link; /* first */
+    const struct subject_item *item;
+    uint32_t count, cap;
+    uint64_t seqs[];
+};
+
+static size_t list_size(uint32_t cap)
+{
+    return sizeof(struct seq_list) + cap * sizeof(uint64_t);
+}
+
+static struct seq_list *list_of(const struct subject_index *x, const struct subject_item *it)
+{
+    struct table_link *link = x->lists.count > 0 ? table_first(&x->lists, it->link.hash) : NULL;
+    while (link != NULL && ((struct seq_list *)link)->item != it)
+        link = table_next(link);
+    return (struct seq_list *)link;
+}
+
+static void list_drop(struct subject_index *x, struct seq_list *l)
+{
+    if (l == NULL)
+        return;
+    table_remove(&x->lists, &l->link);
+    x->item_memory -= subject_chunk(list_size(l->cap));
+    free(l);
+}
+
+/* Returns a longer list in place of `old`, which may be NULL. On allocation failure there is none. */
+static struct seq_list *list_grow(struct subject_index *x, const struct subject_item *it,
+                                  struct seq_list *old)
+{
+    uint32_t count = old != NULL ? old->count : 0, cap = count + count / 2 + 3;
+    struct seq_list *l = malloc(list_size(cap));
+    if (l != NULL) {
+        *l = (struct seq_list){.item = it, .count = count, .cap = cap};
+        if (old != NULL)
+            memcpy(l->seqs, old->seqs, count * sizeof l->seqs[0]);
+        table_add(&x->lists, &l->link, it->link.hash);
+        x->item_memory += subject_chunk(list_size(cap));
+    }
+    list_drop(x, old);
+    return l;
+}
+
+/* Call it before the entry counts the message. A new list starts with the ends that are known. */
+static void list_add(struct subject_index *x, const struct subject_item *it, uint64_t seq, uint32_t most)
+{
+    const struct subject_entry *e = &it->entry;
+    struct seq_list *l = list_of(x, it);
+    if (e->msgs >= most || (l == NULL && e->msgs < 2)) {
+        list_drop(x, l);
+        return;
+    }
+    if ((l == NULL || l->count == l->cap) && (l = list_grow(x, it, l)) == NULL)
+        return;
+    if (l->count == 0 && !e->last_bound) {
+        if (e->msgs == 2 && !e->first_bound)
+            l->seqs[l->count++] = e->first;
+        l->seqs[l->count++] = e->last;
+    }
+    l->seqs[l->count++] = seq;
+}
+
+/* Returns the place of the first sequence at or above `seq`. */
+static uint32_t list_find(const struct seq_list *l, uint64_t seq)
+{
+    uint32_t low = 0, high = l->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (l->seqs[middle] < seq)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Call it after the entry has lost the message. `first` stays a bound, because damage may have taken the
+ * listed message. */
+static void list_remove(struct subject_index *x, struct subject_item *it, uint64_t seq)
+{
+    struct seq_list *l = list_of(x, it);
+    uint32_t at = l != NULL ? list_find(l, seq) : 0;
+    if (l != NULL && at < l->count && l->seqs[at] == seq)
+        memmove(l->seqs + at, l->seqs + at + 1, (--l->count - at) * sizeof l->seqs[0]);
+    if (l != NULL && l->count == it->entry.msgs && it->entry.first_bound && l->seqs[0] > it->entry.first)
+        it->entry.first = l->seqs[0];
+    if (l != NULL && l->count == 0)
+        list_drop(x, l);
+}
+
+uint64_t subject_index_next(struct subject_index *x, slice subject, uint64_t from)
+{
+    const struct subject_item *it = x->lists.count > 0 ? find(x, subject) : NULL;
+    const struct seq_list *l = it != NULL ? list_of(x, it) : NULL;
+    if (l == NULL || from < l->seqs[0])
+        return from;
+    uint32_t at = list_find(l, from);
+    return at < l->count ? l->seqs[at] : from;
 }
 
 /* ---- life ---- */
@@ -51,6 +158,7 @@ struct subject_index *subject_index_new_like(const struct subject_index *other)
 void subject_index_clear(struct subject_index *x)
 {
     table_free_items(&x->items);
+    table_free_items(&x->lists);
     x->recent = NULL;
     x->item_memory = 0;
     subject_tree_clear(&x->tree);
@@ -76,6 +184,8 @@ bool subject_index_free_some(struct subject_index *x, size_t *budget)
     if (x == NULL)
         return true;
     subject_tree_clear(&x->tree);
+    if (x->lists.count > 0 && !table_sweep_some(&x->lists, &x->lists_freed, budget, free_item, NULL))
+        return false;
     if (x->items.count > 0 && !table_sweep_some(&x->items, &x->freed, budget, free_item, NULL))
         return false;
     free(x);
@@ -89,7 +199,8 @@ uint64_t subject_index_count(const struct subject_index *x)
 
 size_t subject_index_memory(const struct subject_index *x)
 {
-    return subject_chunk(sizeof *x) + x->tree.memory + x->item_memory + table_memory(&x->items);
+    return subject_chunk(sizeof *x) + x->tree.memory + x->item_memory + table_memory(&x->items) +
+           table_memory(&x->lists);
 }
 
 /* ---- changes ---- */
@@ -118,6 +229,7 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
 
 static void erase(struct subject_index *x, struct subject_item *it)
 {
+    list_drop(x, list_of(x, it));
     table_remove(&x->items, &it->link);
     x->recent = NULL;
     subject_tree_remove(&x->tree, it);
@@ -127,11 +239,18 @@ static void erase(struct subject_index *x, struct subject_item *it)
 
 struct subject_entry *subject_index_add(struct subject_index *x, slice subject, uint64_t seq)
 {
+    return subject_index_add_listed(x, subject, seq, 0);
+}
+
+struct subject_entry *subject_index_add_listed(struct subject_index *x, slice subject, uint64_t seq,
+                                               uint32_t most)
+{
     struct subject_item *it = find(x, subject);
     if (it == NULL) {
         it = insert(x, subject, &(struct subject_entry){.msgs = 1, .first = seq, .last = seq});
         return it == NULL ? NULL : &it->entry;
     }
+    list_add(x, it, seq, most);
     subject_tree_count(it, 1);
     it->entry.last = seq;
     it->entry.last_bound = false;
@@ -175,6 +294,7 @@ struct subject_entry *subject_index_remove(struct subject_index *x, slice subjec
     }
     subject_tree_count(it, -1);
     trim(&it->entry, seq);
+    list_remove(x, it, seq);
     return &it->entry;
 }
 

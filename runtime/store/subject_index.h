@@ -44,6 +44,13 @@ bool subject_index_free_some(struct subject_index *, size_t *budget);
 /* One more message on this subject at seq (above every sequence added before). The entry after it; NULL when
  * out of memory, and then nothing has changed. */
 struct subject_entry *subject_index_add(struct subject_index *, slice subject, uint64_t seq);
+/* The same, and the index lists the sequences of a subject with 3 to `most` messages, at 8 bytes each. A list
+ * gives exact bounds: for `first` after a removal, and for subject_index_next. It covers the messages added
+ * this way, and is dropped by any other add. */
+struct subject_entry *subject_index_add_listed(struct subject_index *, slice subject, uint64_t seq,
+                                               uint32_t most);
+/* Returns a lower bound for the subject's first sequence at or above `from`, which is at least `from`. */
+uint64_t subject_index_next(struct subject_index *, slice subject, uint64_t from);
 /* As loaded from a file: the whole entry. false when out of memory or present already. */
 bool subject_index_put(struct subject_index *, slice subject, const struct subject_entry *);
 /* A message at seq is gone. When it was an end and others remain, that end becomes a bound (exact when one

@@ -50,15 +50,15 @@ static bool begin(const struct tool *t, struct session *s, bool writes)
                  .keys = {.key = t->tree.key, .prev_key = t->tree.prev_key, .cipher = t->tree.cipher},
                  .random = tree_random},
         .change = {.root = &s->root, .now = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec}};
-    const struct storage_options storage = {.disk = s->root.disk, .dir = s->dir};
+    const struct storage_options storage = {.disk = s->root.disk, .dir = s->dir, .witness = OWNER_FILE};
     return succeeded(s, files_path(s->dir, t->tree.dir, "jetstream") ? disk_stat(s->root.disk, s->dir, &st)
                                                                      : -ENAMETOOLONG) &&
            (!writes || is_own(s->dir) ||
             fail(s, "the store belongs to another user: run the command as that user")) &&
            (!writes || succeeded(s, dir_lock_take(&s->lock, s->root.disk, s->dir))) &&
+           (!writes || succeeded(s, storage_open(&storage, &s->root.storage))) &&
            owner_survey(&s->root, SLICE_EMPTY, &s->change.found, s->change.err) &&
-           succeeded(s, files_errno(set_aside_list(&s->root, &s->items))) &&
-           (!writes || succeeded(s, storage_open(&storage, &s->root.storage)));
+           succeeded(s, files_errno(set_aside_list(&s->root, &s->items)));
 }
 
 /* Returns the exit code. */

@@ -1,5 +1,7 @@
 #include "server/store/tree.h"
+#include "jetstream/directory/owner.h"
 #include "server/store/overlay.h"
+#include "store/consumer/state_log.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,6 +76,8 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         snprintf(why, 256, "out of memory, or the name is too long");
         return false;
     }
+    const struct storage_options so = {.disk = t->disk, .dir = root, .witness = OWNER_FILE};
+    int opened = storage_open(&so, &t->storage); /* The journal may create and remove streams. */
     enum store_rc rc = files_list_dir(t->disk, root, &l);
     if (rc != STORE_OK) {
         snprintf(why, 256,
@@ -87,8 +91,6 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
             ok = add_account(t, root, l.names[i]);
     }
     files_free_list(&l);
-    struct storage_options so = {.disk = t->disk, .dir = root};
-    int opened = ok ? storage_open(&so, &t->storage) : 0;
     if (!ok || opened < 0) {
         snprintf(why, 256, "%s",
                  ok ? "midge's journal cannot be read" : "a directory of streams cannot be read");
@@ -286,24 +288,15 @@ void opened_close(struct opened *o)
 
 static void read_state(struct opened *o, const char *dir, const struct meta_file *m, struct tree_consumer *c)
 {
-    char path[DISK_PATH_MAX], text[64] = "";
-    struct byte_buf file = {0}, plain = {0};
-    files_path(path, dir, "o.dat");
-    enum store_rc rc = files_read(o->tree->disk, path, 1ULL << 32, &file);
-    bool opened = true;
-    if (rc == STORE_OK && file.len > 0 && m->encrypted)
-        opened = crypt_open(&m->key, buf_view(&file), &plain);
-    if (rc == STORE_OK && opened)
-        rc = consumer_state_decode(&c->state, buf_view(m->encrypted ? &plain : &file), text, sizeof text);
-    c->has_state = rc == STORE_OK && file.len > 0;
-    c->good = opened && (rc == STORE_OK || rc == STORE_NOT_FOUND);
+    struct state_found found;
+    enum store_rc rc = state_log_load(o->tree->disk, dir, m->encrypted ? &m->key : NULL, &c->state, &found);
+    c->has_state = rc == STORE_OK && found.exists && (found.bad == NULL || found.has_news);
+    c->good = rc == STORE_OK && (found.exists || found.bad == NULL);
     if (!c->good)
         snprintf(c->why, sizeof c->why, "o.dat: %s",
-                 !opened        ? "it does not decrypt"
-                 : text[0] != 0 ? text
-                                : store_rc_text(rc));
-    buf_free(&file);
-    buf_free(&plain);
+                 rc == STORE_OK          ? (m->encrypted ? "it does not decrypt" : found.bad)
+                 : rc == STORE_BAD_STATE ? found.why
+                                         : store_rc_text(rc));
 }
 
 static bool read_consumer(struct opened *o, const char *obs, const char *name, struct tree_consumer *c)

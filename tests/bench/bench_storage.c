@@ -222,7 +222,7 @@ static void bench_consumers(void)
     }
     double encoding = encode_only(c, COUNT), synced = write_and_sync(c, SYNCED);
     double t = clock_us(CLOCK_MONOTONIC), cpu = clock_us(CLOCK_THREAD_CPUTIME_ID);
-    for (size_t i = 0; i < COUNT; i++) /* at times so far apart that none waits for its turn */
+    for (size_t i = 0; i < COUNT; i++)
         check(consumer_store_flush(c[i], (int64_t)(1000 + i) * CONSUMER_FLUSH_NS, NULL) == STORE_OK, "flush");
     double flush = (clock_us(CLOCK_THREAD_CPUTIME_ID) - cpu) / COUNT;
     for (size_t i = 0; i < COUNT; i++) {

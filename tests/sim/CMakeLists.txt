@@ -52,7 +52,7 @@ target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wr
 # The planted bugs of store-crash, whose other tests are in tests/unit/test_store_crash.c.
 midge_warnings_for(test_store_crash_bugs.c)
 midge_test(test_store_crash_bugs test_store_crash_bugs.c)
-foreach(function file_store_open consumer_store_open fs_tombstone hash64)
+foreach(function file_store_open consumer_store_open files_write fs_tombstone hash64)
     target_link_options(test_store_crash_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
@@ -173,7 +173,8 @@ midge_test(test_early_requests test_early_requests.c)
 midge_warnings_for(test_cluster_scaling.c test_removals.c)
 midge_test(test_cluster_scaling test_cluster_scaling.c)
 midge_test(test_removals test_removals.c)
-midge_warnings_for(test_delete_power_cut.c)
+midge_warnings_for(test_delete_power_cut.c test_guarantees.c)
+midge_test(test_guarantees test_guarantees.c)
 midge_test(test_delete_power_cut test_delete_power_cut.c)
 midge_test(test_large_start test_large_start.c)
 target_link_options(test_large_start PRIVATE -Wl,--wrap=mailbox_again -Wl,--wrap=load_config)

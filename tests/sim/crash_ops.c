@@ -287,7 +287,7 @@ static void do_consumer(struct crash_stream *t)
     }
     enum store_rc rc = consumer_store_reset(t->c, t->sseq, m->now);
     crash_consumer_tries(t);
-    consumer_answer(t, "reset", rc);
+    consumer_settles(t, rc);
 }
 
 /* ---- life ---- */

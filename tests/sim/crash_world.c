@@ -153,8 +153,7 @@ static enum store_rc open_consumer(struct crash_stream *t)
                                        .name = SLICE_LIT(CONSUMER),
                                        .meta = SLICE_LIT("{\"name\":\"C\"}"),
                                        .keys = t->o.keys,
-                                       .policy = {.ack = CONSUMER_ACK_EXPLICIT},
-                                       .sync = true};
+                                       .policy = {.ack = CONSUMER_ACK_EXPLICIT}};
     char why[64];
     struct byte_buf got = {0};
     enum store_rc rc = consumer_store_open(&o, &t->c, why);

@@ -263,7 +263,6 @@ static void open_consumer(struct group_server *s, unsigned number)
                                              .stream = SLICE_LIT("S"),
                                              .name = config->durable_name,
                                              .meta = SLICE_LIT("{}"),
-                                             .logged = true,
                                              .policy = {.ack = config->ack_policy}};
     if (consumer_store_open(&o, &c->state, why) != STORE_OK)
         abort();

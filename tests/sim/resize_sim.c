@@ -14,21 +14,15 @@
 
 enum { SERVERS = 5, STEPS = 150, SEQS = STEPS + 2 };
 
-#define STATE_WRITE_MAX (1000 * RIG_MS)
-
 static struct game {
     struct cluster_rig rig;
     FILE *log;
     bool down[SERVERS];
     bool work_queue;
-    bool single;     /* the stream may have one replica */
-    bool was_single; /* a request has asked for that */
+    bool single; /* the stream may have one replica */
     unsigned published, last_acked;
     unsigned bodies[SEQS]; /* by sequence: the number in an acknowledged or delivered message; 0: unknown */
     bool delivered[SEQS], confirmed[SEQS];
-    /* Of an ack that a single replica may have confirmed: when its state is written at the latest. Otherwise
-     * 0. */
-    int64_t written_at[SEQS];
     char violation[1024];
 } g;
 
@@ -135,9 +129,6 @@ static void consume(void)
     g.delivered[seq] = true;
     snprintf(subject, sizeof subject, "%.*s", (int)strcspn(ack, " "), ack);
     g.confirmed[seq] = strncmp(request(false, subject, "+ACK"), "MSG ", 4) == 0;
-    /* Outside work queues, a consumer with one replica confirms an ack before it writes its state, and
-     * it does not fsync the state (docs/jetstream.md). */
-    g.written_at[seq] = g.was_single && !g.work_queue ? now() + STATE_WRITE_MAX : 0;
 }
 
 /* ---- changes and faults ---- */
@@ -147,7 +138,6 @@ static const char *configure(const char *subject)
     static const unsigned sizes[] = {2, 3, 3, 5, 1, 1};
     char body[160];
     unsigned size = sizes[below(g.single ? 6 : 4)];
-    g.was_single |= size == 1;
     snprintf(body, sizeof body,
              "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"%s\",\"num_replicas\":%u}",
              g.work_queue ? "workqueue" : "limits", size);
@@ -188,10 +178,6 @@ static void fault(void)
     if (g.down[server])
         return;
     g.down[server] = true;
-    for (unsigned seq = 0; how == 1 && seq < SEQS; seq++)
-        g.confirmed[seq] &= g.written_at[seq] <= now();
-    if (how == 2 && g.was_single && !g.work_queue) /* it may tear the state file of a single replica */
-        memset(g.confirmed, 0, sizeof g.confirmed);
     if (how == 0)
         rig_stop(&g.rig, server);
     else if (how == 1)

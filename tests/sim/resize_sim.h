@@ -3,8 +3,7 @@
  * Five servers run a stream with one to five replicas. Clients scale it, move it and remove its peers, and
  * publish and consume meanwhile. Any number of servers may stop, be killed or lose power, but no disk is lost
  * and no server leaves the cluster. So no acknowledged message may be lost, and after the faults the stream
- * and the consumer must reach their targets. No confirmed ack may be forgotten, except on a limits stream
- * that has had one replica: there a kill may undo the acks of the last second, and a power cut all of them.
+ * and the consumer must reach their targets. No confirmed ack may be forgotten.
  * Single-threaded; the seed determines the run. */
 #ifndef SIM_RESIZE_SIM_H
 #define SIM_RESIZE_SIM_H

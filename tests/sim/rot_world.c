@@ -1,5 +1,7 @@
 #include "sim/rot_world.h"
 
+#include "store/storage_edit.h"
+
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -72,8 +74,7 @@ static void open_consumer(struct rot_stream *t)
                                        .name = SLICE_LIT("C"),
                                        .meta = SLICE_LIT("{\"name\":\"C\"}"),
                                        .keys = t->o.keys,
-                                       .policy = {.ack = CONSUMER_ACK_EXPLICIT},
-                                       .sync = true};
+                                       .policy = {.ack = CONSUMER_ACK_EXPLICIT}};
     char why[64], path[DISK_PATH_MAX];
     struct byte_buf got = {0};
     enum store_rc rc = consumer_store_open(&o, &t->c, why);
@@ -104,7 +105,8 @@ static void open_consumer(struct rot_stream *t)
         return;
     }
     consumer_state_encode(consumer_store_state(t->c), SIM_EPOCH_NS, &got);
-    if (!t->o_dat_hit && t->c_state.len > 0 && !slice_eq(buf_view(&got), buf_view(&t->c_state)))
+    /* Damage to the journal ends it early, so a start repeats an earlier state. */
+    if (!t->m->journal_hit && t->c_state.len > 0 && !slice_eq(buf_view(&got), buf_view(&t->c_state)))
         rot_fail(t, "the consumer's state is another one");
     buf_free(&got);
 }
@@ -174,6 +176,8 @@ void rot_down(struct rot_world *m)
         do
             storage_poll(m->host.port);
         while (!consumer_store_is_saved(t->c) && storage_run(m->storage));
+        /* The damage is chosen among the files that the crash leaves, so their names must be durable. */
+        rot_want_ok(t, "settle", files_rc(storage_settle_edits(m->host.port, t->dir)));
         t->c_state.len = 0;
         consumer_state_encode(consumer_store_state(t->c), SIM_EPOCH_NS, &t->c_state);
     }

@@ -1,5 +1,6 @@
 /* What is removed stays removed, and nothing else goes with it: deletes, interest, expiry and limits, each at
  * a chosen moment. All times are virtual. */
+#include "base/blocking.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
 #include "unit.h"
@@ -108,8 +109,10 @@ static void a_mirror_expires_a_message_by_its_timestamp(void)
 /* Stops the server's jobs when it opens the state of C, which it does right after it has opened S. */
 static void hold_jobs_after_the_open(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
 {
+    struct blocking_policy *loop = blocking_set_policy(NULL); /* The replay of the journal runs on none. */
+    blocking_set_policy(loop);
     (void)bytes;
-    if (op == SIM_OPEN && strcmp(path, RIG_STREAM_DIR "/obs/C/o.dat") == 0)
+    if (op == SIM_OPEN && loop != NULL && strcmp(path, RIG_STREAM_DIR "/obs/C/o.dat") == 0)
         sim_hold_jobs(ctx, true);
 }
 

@@ -15,6 +15,7 @@ static enum bug {
     NO_BUG,
     MESSAGES_NOT_SYNCED, /* a store acknowledges messages without an fsync */
     STATE_NOT_SYNCED,    /* a consumer's state is written without an fsync */
+    STATE_REPLACED_BARE, /* o.dat is replaced by a file that is neither fsynced nor in the journal */
     NO_TOMBSTONES,       /* a removal leaves no record */
     CONSTANT_CHECKSUM,   /* every record has the same checksum */
 } bug;
@@ -39,8 +40,23 @@ enum store_rc __wrap_consumer_store_open(const struct consumer_store_options *o,
                                          char why[64])
 {
     struct consumer_store_options changed = *o;
-    changed.sync = o->sync && bug != STATE_NOT_SYNCED;
+    struct store_host no_journal = *o->host;
+    no_journal.port = NULL;
+    if (bug == STATE_NOT_SYNCED)
+        changed.sync_interval_ns = STORE_SYNC_INTERVAL_NS;
+    if (bug == STATE_REPLACED_BARE)
+        changed.host = &no_journal;
     return __real_consumer_store_open(&changed, out, why);
+}
+
+/* The name is durable and the bytes are not, as on XFS when any later fsync commits the rename. */
+__typeof__(files_write) __real_files_write, __wrap_files_write;
+enum store_rc __wrap_files_write(struct disk *d, const char *path, slice bytes, const char *sync_dir)
+{
+    if (bug != STATE_REPLACED_BARE || strstr(path, "/o.") == NULL)
+        return __real_files_write(d, path, bytes, sync_dir);
+    enum store_rc rc = files_replace(d, path, bytes);
+    return rc == STORE_OK ? files_rc(disk_sync_dir(d, sync_dir)) : rc;
 }
 
 enum store_rc __real_fs_tombstone(struct file_store *fs, uint64_t seq, int64_t ts);
@@ -89,6 +105,11 @@ static void a_consumer_state_without_fsync_is_found(void)
     is_found(STATE_NOT_SYNCED, run_crashes);
 }
 
+static void a_state_file_that_is_replaced_without_fsync_is_found(void)
+{
+    is_found(STATE_REPLACED_BARE, run_crashes);
+}
+
 static void a_removal_without_a_tombstone_is_found(void)
 {
     is_found(NO_TOMBSTONES, run_crashes);
@@ -102,6 +123,7 @@ static void a_checksum_that_misses_damage_is_found(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(an_ack_before_the_fsync_is_found),
     UNIT_TEST(a_consumer_state_without_fsync_is_found),
+    UNIT_TEST(a_state_file_that_is_replaced_without_fsync_is_found),
     UNIT_TEST(a_removal_without_a_tombstone_is_found),
     UNIT_TEST(a_checksum_that_misses_damage_is_found),
 };

@@ -1,7 +1,7 @@
 /* A server with real threads, on a disk that stalls: only those who need the stalled files wait.
  *
- * The disk holds every call that changes a path with "SLOW" in it until the test releases it. No test
- * measures time: a reply that waited for the disk would never come. */
+ * The disk holds every mkdir of a path with "SLOW" in it, and every stat of one with "STUCK", until the test
+ * releases it. No test measures time: a reply that waited for the disk would never come. */
 #include "net/env_uv.h"
 #include "server/server_private.h"
 #include "sim/sim_server.h"
@@ -26,12 +26,10 @@ static struct {
     unsigned held;
 } gate = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
-static int gated_mkdir(struct disk *d, const char *path)
+static void pass_gate(bool is_held)
 {
-    (void)d;
-    blocking_call("mkdir");
     pthread_mutex_lock(&gate.lock);
-    if (strstr(path, "SLOW") != NULL) {
+    if (is_held) {
         gate.held++;
         pthread_cond_broadcast(&gate.changed);
         while (gate.stalls)
@@ -39,7 +37,22 @@ static int gated_mkdir(struct disk *d, const char *path)
         gate.held--;
     }
     pthread_mutex_unlock(&gate.lock);
+}
+
+static int gated_mkdir(struct disk *d, const char *path)
+{
+    (void)d;
+    blocking_call("mkdir");
+    pass_gate(strstr(path, "SLOW") != NULL);
     return disk_mkdir(disk_posix(), path);
+}
+
+static int gated_stat(struct disk *d, const char *path, struct disk_stat *out)
+{
+    (void)d;
+    blocking_call("stat");
+    pass_gate(strstr(path, "STUCK") != NULL);
+    return disk_stat(disk_posix(), path, out);
 }
 
 static void stall(bool on)
@@ -91,6 +104,7 @@ static void begin(void)
     alarm(PATIENCE_S);
     gate.ops = *disk_posix()->ops;
     gate.ops.mkdir = gated_mkdir;
+    gate.ops.stat = gated_stat;
     gate.base.ops = &gate.ops;
     snprintf(world.dir, sizeof world.dir, "/tmp/midge-stall-XXXXXX");
     CU_ASSERT_FATAL(mkdtemp(world.dir) != NULL);
@@ -239,6 +253,7 @@ static void streams_are_created_together_and_beside_the_others(void)
     end();
 }
 
+/* The storage thread creates their directories, so the shard goes on. */
 static void consumers_are_created_together_and_in_order(void)
 {
     char name[16];
@@ -247,14 +262,14 @@ static void consumers_are_created_together_and_in_order(void)
         snprintf(name, sizeof name, "SLOW%d", i);
         create_consumer(&first, name, true);
     }
+    await_held(1);
+    request(&first, "$JS.API.STREAM.INFO.S", "");
+    CU_ASSERT(expect(&first, "\"consumer_count\":20"));
     request(&first, "$JS.API.CONSUMER.DELETE.S.SLOW0", "");
     create_consumer(&first, "SLOW0", true);
-    request(&first, "$JS.API.STREAM.INFO.S", "");
-    await_held(AT_ONCE);
-    request(&first, "S", "x");
-    CU_ASSERT(expect(&first, "\"seq\":1"));
     stall(false);
     CU_ASSERT(expect(&first, "\"success\":true"));
+    request(&first, "$JS.API.STREAM.INFO.S", "");
     CU_ASSERT(expect(&first, "\"consumer_count\":20"));
     close(first.fd);
     end();
@@ -274,12 +289,12 @@ static void a_stop_ends_creations_that_wait(void)
     end();
 }
 
-/* The shard itself creates the directory of an ephemeral consumer, which needs no fsync. */
+/* The shard itself looks for the directory of a new consumer. */
 static void a_stalled_shard_holds_up_no_client_probe_or_reload(void)
 {
     char err[512];
     begin_with_stream(&first);
-    create_consumer(&first, "SLOW", false);
+    create_consumer(&first, "STUCK", false);
     await_held(1);
     ping(&first);
     connect_client(&second);
@@ -294,7 +309,7 @@ static void a_stalled_shard_holds_up_no_client_probe_or_reload(void)
     CU_ASSERT(server_reload(world.server, sim_options_of(world.config), err));
     server_await_reload(world.server);
     stall(false);
-    CU_ASSERT(expect(&first, "\"name\":\"SLOW\""));
+    CU_ASSERT(expect(&first, "\"name\":\"STUCK\""));
     close(first.fd);
     close(second.fd);
     end();

@@ -314,7 +314,9 @@ static void test_golden_restores(void)
 static void check_nothing_left(struct fixture *f)
 {
     char cmd[256];
-    snprintf(cmd, sizeof cmd, "test -z \"$(find '%s' -type f)\" && test ! -e '%s/" WORK "'", f->dir, f->dir);
+    snprintf(cmd, sizeof cmd,
+             "test -z \"$(find '%s' -type f ! -name 'midge.journal.*')\" && test ! -e '%s/" WORK "'", f->dir,
+             f->dir);
     CU_ASSERT_EQUAL(system(cmd), 0);
 }
 

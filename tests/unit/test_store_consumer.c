@@ -241,14 +241,11 @@ static void test_when_it_is_written(void)
     CU_ASSERT(slice_eq(slice_make(bytes, len), slice_make(want, sizeof want)));
     free(bytes);
     CU_ASSERT_EQUAL(deliver(c, 1, 5, 1), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_flush(c, FIXTURE_NOW + 10, &due), STORE_OK); /* not before 100 ms */
-    CU_ASSERT_EQUAL(due, FIXTURE_NOW + CONSUMER_FLUSH_NS);
-    CU_ASSERT_EQUAL(disk_stat(f.disk, file, &st), 0);
-    CU_ASSERT_EQUAL(st.size, 8);
+    CU_ASSERT_FALSE(consumer_store_is_saved(c));
     CU_ASSERT_EQUAL(consumer_store_flush(c, FIXTURE_NOW + CONSUMER_FLUSH_NS, &due), STORE_OK);
     CU_ASSERT_EQUAL(due, STORE_TIME_NONE);
     CU_ASSERT_EQUAL(disk_stat(f.disk, file, &st), 0);
-    CU_ASSERT(st.size > 8);
+    CU_ASSERT_EQUAL(st.size, 8); /* The change is in the log. */
     CU_ASSERT_EQUAL(deliver(c, 2, 6, 1), STORE_OK);
     close_one(c); /* what is not written is written */
     c = open_one(&f, 1, explicit_policy);
@@ -381,7 +378,8 @@ static void test_files(void)
     char path[160];
     size_t len = 0;
     snprintf(path, sizeof path, "%s/meta.inf", consumer_dir);
-    CU_ASSERT_EQUAL(consumer_store_write_meta(c, SLICE_LIT("{\"Name\":\"c\",\"max_deliver\":3}")), STORE_OK);
+    CU_ASSERT_EQUAL(
+        consumer_store_write_meta(c, SLICE_LIT("{\"Name\":\"c\",\"max_deliver\":3}"), FIXTURE_NOW), STORE_OK);
     char *meta = json_read_file(path, &len), want[17] = {0};
     CU_ASSERT_STRING_EQUAL(meta, "{\"Name\":\"c\",\"max_deliver\":3}");
     struct hash_key key = hash_key_consumer(SLICE_LIT("S"), SLICE_LIT("c"));

@@ -1,31 +1,45 @@
-/* Consumers' states on their way through the storage: flush returns at once, streams go first, and whoever
- * leaves takes back what has not begun. */
+/* A consumer's files through the journal: what a write costs, and what a kill, a power cut, a failing disk or
+ * damage leaves. */
 #include "store_rig.h"
 #include "store/consumer_store.h"
 #include "store/files.h"
+#include "store/meta_file.h"
 #include "store/storage_job.h"
 
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 
-#define MANY 500
-#define STEP CONSUMER_FLUSH_NS
+#define MANY     500
+#define STEP     CONSUMER_FLUSH_NS
+#define INTERVAL (100 * STEP)
+#define DIR      "/js/S/obs/c0"
+#define OLD_META SLICE_LIT("{\"max_deliver\":1}")
+#define NEW_META SLICE_LIT("{\"max_deliver\":22}")
 
-static struct consumer_store *open_one(struct store_host *host, size_t i, bool sync)
+static char fault[64];
+static struct store_keys keys;
+
+static enum store_rc try_open(struct rig *r, size_t i, int64_t interval, struct consumer_store **c)
 {
-    char dir[64], name[16], why[64];
+    char dir[64], name[16];
     snprintf(dir, sizeof dir, "/js/S/obs/c%zu", i);
     snprintf(name, sizeof name, "c%zu", i);
-    struct consumer_store_options o = {.host = host,
+    struct consumer_store_options o = {.host = &r->host,
                                        .dir = dir,
                                        .stream = SLICE_LIT("S"),
                                        .name = slice_str(name),
-                                       .meta = SLICE_LIT("{}"),
+                                       .meta = OLD_META,
+                                       .keys = keys,
                                        .policy = {.ack = CONSUMER_ACK_EXPLICIT},
-                                       .sync = sync};
+                                       .sync_interval_ns = interval};
+    return consumer_store_open(&o, c, fault);
+}
+
+static struct consumer_store *open_one(struct rig *r, size_t i, int64_t interval)
+{
     struct consumer_store *c = NULL;
-    CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &c, why), STORE_OK);
+    CU_ASSERT_EQUAL_FATAL(try_open(r, i, interval, &c), STORE_OK);
     return c;
 }
 
@@ -41,145 +55,402 @@ static void deliver(struct consumer_store *c)
     CU_ASSERT_EQUAL(consumer_store_delivered(c, &d), STORE_OK);
 }
 
-static uint64_t calls_of(const struct rig *r)
+static uint64_t syncs_of(const struct rig *r)
 {
-    uint64_t n = 0;
-    for (int op = 0; op < SIM_OP_COUNT; op++)
-        n += sim_disk_counts(r->sim)->calls[op];
-    return n;
+    return sim_disk_counts(r->sim)->calls[SIM_SYNC] + sim_disk_counts(r->sim)->calls[SIM_SYNC_DIR];
 }
 
 static void let_run(struct rig *r)
 {
-    while (storage_run(r->storage)) {
+    while (storage_run(r->storage) || storage_poll(r->host.port) > 0) {
     }
-    storage_poll(r->host.port);
 }
 
-/* The owner's thread does not touch the disk, and a message does not wait for thousands of states. */
-static void test_flush_returns_at_once(void)
+struct wait {
+    struct consumer_store_waiter waiter; /* first */
+    bool ended;
+    enum store_rc rc;
+};
+
+static void on_durable(struct consumer_store_waiter *w, enum store_rc rc)
+{
+    ((struct wait *)w)->ended = true;
+    ((struct wait *)w)->rc = rc;
+}
+
+static enum store_rc confirm(struct rig *r, struct consumer_store *c)
+{
+    struct wait w = {.waiter.done = on_durable};
+    consumer_store_when_durable(c, &w.waiter, NOW);
+    while (!w.ended)
+        storage_wait(r->host.port);
+    return w.rc;
+}
+
+/* Closes the consumer after the process or the power has gone, and starts again. */
+static void lose(struct rig *r, struct consumer_store *c, bool power)
+{
+    (power ? sim_disk_crash : sim_disk_kill)(r->sim);
+    if (c != NULL)
+        (void)consumer_store_close(c, NOW);
+    sim_disk_heal(r->sim);
+    die(r, power);
+}
+
+static void begin(struct rig *r, uint64_t seed, bool encrypted)
+{
+    keys = encrypted ? (struct store_keys){.key = SLICE_LIT("k"), .info = SLICE_LIT("$G")}
+                     : (struct store_keys){0};
+    start(r, seed);
+    up(r);
+    storage_begin(r->storage);
+}
+
+/* ---- costs ---- */
+
+static void test_many_consumers_and_a_message_share_one_fsync(void)
 {
     struct rig r;
     static struct consumer_store *c[MANY];
     int64_t due;
-    start(&r, 1);
-    up(&r);
+    begin(&r, 1, false);
+    put(&r, "a");
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    uint64_t syncs = syncs_of(&r), changing = sim_disk_counts(r.sim)->changing;
     for (size_t i = 0; i < MANY; i++) {
-        c[i] = open_one(&r.host, i, i % 2);
+        c[i] = open_one(&r, i, 0);
         deliver(c[i]);
+        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW, &due), STORE_OK);
+        CU_ASSERT(due == NOW + STEP && !consumer_store_is_saved(c[i]));
     }
-    uint64_t before = calls_of(&r);
-    for (size_t i = 0; i < MANY; i++) {
-        int64_t now =
-            NOW - (int64_t)(MANY - i) * STORAGE_REPLACE_GAP_NS; /* so that none waits for its turn */
-        CU_ASSERT_EQUAL(consumer_store_flush(c[i], now, &due), STORE_OK);
-        CU_ASSERT_EQUAL(due, now + STEP);
-        CU_ASSERT_FALSE(consumer_store_is_saved(c[i]));
-    }
-    CU_ASSERT_EQUAL(calls_of(&r), before);
+    CU_ASSERT_EQUAL(sim_disk_counts(r.sim)->changing, changing); /* The owner's thread writes nothing. */
     put(&r, "a");
     CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
-    storage_run(r.storage);
-    storage_poll(r.host.port);
-    CU_ASSERT_EQUAL(r.durable_seq, 1);
-    CU_ASSERT_FALSE(consumer_store_is_saved(c[MANY - 1]));
     let_run(&r);
+    CU_ASSERT(r.durable_seq == 2 && syncs_of(&r) == syncs + 1);
+    sim_disk_crash(r.sim);
     for (size_t i = 0; i < MANY; i++) {
         CU_ASSERT_TRUE(consumer_store_is_saved(c[i]));
-        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW + STEP, &due), STORE_OK);
-        CU_ASSERT_EQUAL(due, STORE_TIME_NONE);
-    }
-    sim_disk_kill(r.sim);
-    for (size_t i = 0; i < MANY; i++)
         consumer_store_close(c[i], NOW);
-    die(&r, false);
+    }
+    die(&r, true);
     for (size_t i = 0; i < MANY; i++) {
-        struct consumer_store *again = open_one(&r.host, i, false);
+        struct consumer_store *again = open_one(&r, i, 0);
         CU_ASSERT_EQUAL(delivered(again), 1);
         CU_ASSERT_EQUAL(consumer_store_close(again, NOW), STORE_OK);
     }
     stop(&r);
 }
 
-/* One write at a time; what changes meanwhile is written by the next. */
-static void test_changes_while_it_is_written(void)
+static uint64_t bytes_of_100_acks(uint64_t pending)
 {
     struct rig r;
-    int64_t due;
-    start(&r, 1);
-    up(&r);
-    struct consumer_store *c = open_one(&r.host, 0, false);
-    deliver(c);
-    CU_ASSERT_EQUAL(consumer_store_flush(c, NOW, &due), STORE_OK);
-    deliver(c);
-    CU_ASSERT_EQUAL(consumer_store_flush(c, NOW + 5 * STEP, &due), STORE_OK);
-    let_run(&r);
-    CU_ASSERT_FALSE(consumer_store_is_saved(c));
-    CU_ASSERT_EQUAL(consumer_store_flush(c, NOW + 6 * STEP, &due), STORE_OK);
-    CU_ASSERT_EQUAL(due, NOW + 7 * STEP);
-    let_run(&r);
-    CU_ASSERT_TRUE(consumer_store_is_saved(c));
-    CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
-    c = open_one(&r.host, 0, false);
-    CU_ASSERT_EQUAL(delivered(c), 2);
-    CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
+    begin(&r, 1, false);
+    struct consumer_store *c = open_one(&r, 0, 0);
+    for (uint64_t i = 0; i < pending; i++)
+        deliver(c);
+    CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+    uint64_t before = sim_disk_counts(r.sim)->bytes_written;
+    for (uint64_t seq = 2; seq <= 200; seq += 2)
+        CU_ASSERT(consumer_store_acked(c, seq, seq) == STORE_OK && confirm(&r, c) == STORE_OK);
+    uint64_t bytes = sim_disk_counts(r.sim)->bytes_written - before;
+    lose(&r, c, true);
+    c = open_one(&r, 0, 0);
+    CU_ASSERT_EQUAL(consumer_store_state(c)->pending.count, pending - 100);
+    consumer_store_close(c, NOW);
     stop(&r);
+    return bytes;
 }
 
-/* A write that fails is told by the next flush, and made again. */
-static void test_failure_is_told_later(void)
+static void test_an_ack_costs_the_same_among_any_number_of_pending_messages(void)
 {
-    struct rig r;
-    int64_t due;
-    start(&r, 1);
-    up(&r);
-    struct consumer_store *c = open_one(&r.host, 0, true);
-    deliver(c);
-    sim_disk_fail(r.sim, (struct sim_disk_rule){
-                             .ops = SIM_OP(SIM_SYNC), .path = "*o.dat*", .times = 1, .error = -ENOSPC});
-    CU_ASSERT_EQUAL(consumer_store_flush(c, NOW, &due), STORE_OK);
-    let_run(&r);
-    CU_ASSERT_FALSE(consumer_store_is_saved(c));
-    CU_ASSERT_EQUAL(consumer_store_flush(c, due, &due), STORE_NO_SPACE);
-    CU_ASSERT_EQUAL(due, NOW + 2 * STEP);
-    let_run(&r);
-    CU_ASSERT_EQUAL(consumer_store_flush(c, due, &due), STORE_OK);
-    CU_ASSERT_EQUAL(due, STORE_TIME_NONE);
-    CU_ASSERT_TRUE(consumer_store_is_saved(c));
-    CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
-    stop(&r);
+    CU_ASSERT(bytes_of_100_acks(200000) < bytes_of_100_acks(200) * 5 / 4);
 }
 
-/* Whoever closes or removes a consumer does not wait for all the others, and an old state comes not behind
- * it. */
-static void test_leaving_takes_back(void)
+static void test_the_log_stays_small(void)
 {
     struct rig r;
-    struct consumer_store *c[4];
-    start(&r, 1);
-    up(&r);
-    for (size_t i = 0; i < 4; i++) {
-        c[i] = open_one(&r.host, i, false);
-        deliver(c[i]);
-        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW, NULL), STORE_OK);
+    struct disk_stat st;
+    begin(&r, 1, false);
+    struct consumer_store *c = open_one(&r, 0, 0);
+    for (uint64_t seq = 1; seq <= 100000; seq++) {
+        deliver(c);
+        if (seq > 100)
+            CU_ASSERT_EQUAL(consumer_store_acked(c, seq - 100, seq - 100), STORE_OK);
+        if (seq % 50 == 0)
+            CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
     }
-    deliver(c[1]);
-    CU_ASSERT_EQUAL(consumer_store_close(c[1], NOW), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_destroy(c[2]), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_reset(c[3], 70, NOW), STORE_OK); /* on disk when it returns */
-    CU_ASSERT_FALSE(consumer_store_is_saved(c[0]));
-    CU_ASSERT_TRUE(consumer_store_is_saved(c[3]));
-    let_run(&r);
-    CU_ASSERT_FALSE(exists(&r, "/js/S/obs/c2"));
-    c[1] = open_one(&r.host, 1, false);
-    CU_ASSERT_EQUAL(delivered(c[1]), 2);
-    CU_ASSERT_EQUAL(consumer_store_close(c[3], NOW), STORE_OK);
-    c[3] = open_one(&r.host, 3, false);
-    CU_ASSERT_EQUAL(delivered(c[3]), 70);
-    CU_ASSERT_EQUAL(consumer_store_close(c[0], NOW), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_close(c[1], NOW), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_close(c[3], NOW), STORE_OK);
+    CU_ASSERT(disk_stat(r.disk, DIR "/o.log", &st) == 0 && st.size < 300000);
+    consumer_store_close(c, NOW);
     stop(&r);
+}
+
+/* ---- the log holds the state ---- */
+
+static void change_by_chance(struct rig *r, struct consumer_store *c)
+{
+    struct rng *rng = sched_rng(r->sched, RNG_DISK);
+    const struct consumer_state *s = consumer_store_state(c);
+    uint64_t old = s->floor.stream + rng_below(rng, delivered(c) - s->floor.stream + 1) + 1;
+    struct consumer_delivery again = {s->delivered.consumer + 1, old, 2 + rng_below(rng, 3), NOW};
+    struct consumer_delivery next = {again.dseq, delivered(c) + 1, 1,
+                                     rng_below(rng, 4) ? NOW : CONSUMER_WAITING};
+    uint64_t pick = rng_below(rng, 100);
+    if (pick < 60)
+        (void)consumer_store_delivered(c, pick < 45 ? &next : &again);
+    else if (pick < 90)
+        (void)consumer_store_acked(c, s->delivered.consumer, old);
+    else if (pick < 96)
+        consumer_store_forget(c, old);
+    else if (pick < 97)
+        (void)consumer_store_reconcile(c, old);
+    else if (pick < 98)
+        (void)consumer_store_reset(c, old, NOW);
+    else
+        consumer_store_set_lasts_through(c, delivered(c) + 5);
+}
+
+static void test_any_changes_come_back(void)
+{
+    for (uint64_t seed = 0; seed < 40; seed++) {
+        struct rig r;
+        begin(&r, seed, seed & 1);
+        const struct consumer_policy policy = {.ack = seed & 2 ? CONSUMER_ACK_ALL : CONSUMER_ACK_EXPLICIT,
+                                               .max_deliver = 3};
+        struct consumer_store *c = open_one(&r, 0, 0);
+        for (int round = 0; round < 5; round++) {
+            struct byte_buf want = {0}, got = {0};
+            consumer_store_set_policy(c, &policy);
+            for (int i = 1; i <= 300; i++) {
+                change_by_chance(&r, c);
+                if (i % 10 == 0)
+                    CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+            }
+            uint64_t waiting = consumer_store_state(c)->waiting;
+            consumer_state_encode(consumer_store_state(c), NOW, &want);
+            lose(&r, c, round % 2);
+            c = open_one(&r, 0, 0);
+            consumer_state_encode(consumer_store_state(c), NOW, &got);
+            CU_ASSERT(slice_eq(buf_view(&got), buf_view(&want)) &&
+                      consumer_store_state(c)->waiting == waiting);
+            buf_free(&want);
+            buf_free(&got);
+        }
+        consumer_store_close(c, NOW);
+        stop(&r);
+    }
+}
+
+/* ---- a whole life, cut or failing at each call ---- */
+
+struct life {
+    uint64_t confirmed, handed; /* deliveries */
+    bool tried, updated;        /* the new document */
+    bool leaving, removed;
+    struct consumer_store *c;
+};
+
+static bool deliver_some(struct rig *r, struct life *l)
+{
+    for (int i = 0; i < 2; i++) {
+        deliver(l->c);
+        l->handed++;
+        if (confirm(r, l->c) != STORE_OK)
+            return false;
+        l->confirmed++;
+    }
+    return true;
+}
+
+static void live(struct rig *r, struct life *l)
+{
+    if (try_open(r, 0, 0, &l->c) != STORE_OK || !deliver_some(r, l))
+        return;
+    l->tried = true;
+    l->updated = consumer_store_write_meta(l->c, NEW_META, NOW) == STORE_OK && confirm(r, l->c) == STORE_OK;
+    if (!l->updated || consumer_store_sync_now(l->c, NOW) != STORE_OK || !deliver_some(r, l))
+        return;
+    l->leaving = true;
+    enum store_rc rc = consumer_store_destroy(l->c);
+    l->c = NULL;
+    storage_await_edits(r->storage, DIR);
+    l->removed = rc == STORE_OK && storage_removal_error(r->storage, DIR) == 0;
+    let_run(r);
+}
+
+static void check_found(struct rig *r, const struct life *l)
+{
+    struct meta_file m;
+    const struct hash_key sum = hash_key_consumer(SLICE_LIT("S"), SLICE_LIT("c0"));
+    enum meta_fault found = meta_read(r->disk, DIR, &sum, true, &keys, SLICE_LIT("S.c0"), &m);
+    bool is_old = slice_eq(buf_view(&m.json), OLD_META), is_new = slice_eq(buf_view(&m.json), NEW_META);
+    meta_free(&m);
+    if (found == META_MISSING) {
+        CU_ASSERT(l->confirmed == 0 || l->leaving);
+        return;
+    }
+    CU_ASSERT(found == META_GOOD && !l->removed);
+    CU_ASSERT((is_old && !l->updated) || (is_new && l->tried));
+    struct consumer_store *c = open_one(r, 0, 0);
+    CU_ASSERT(fault[0] == 0 && delivered(c) >= l->confirmed && delivered(c) <= l->handed);
+    consumer_store_close(c, NOW);
+}
+
+/* With a journal of 1 byte every group begins a segment, so the files are synced all along. */
+static void begin_life(struct rig *r, uint64_t seed, unsigned how)
+{
+    keys = how & 1 ? (struct store_keys){.key = SLICE_LIT("k"), .info = SLICE_LIT("$G")}
+                   : (struct store_keys){0};
+    start(r, seed);
+    r->journal_bytes = how & 2 ? 1 : 0;
+    up(r);
+}
+
+static void test_the_power_goes_in_each_call(void)
+{
+    for (unsigned how = 0; how < 16; how++) {
+        bool cut = true;
+        for (uint64_t n = 1; cut; n++) {
+            struct rig r;
+            struct life l = {0};
+            begin_life(&r, n * 16 + how, how);
+            sim_disk_cut_at(r.sim, n);
+            live(&r, &l);
+            cut = sim_disk_is_off(r.sim);
+            CU_ASSERT(cut || l.removed);
+            lose(&r, l.c, true);
+            check_found(&r, &l);
+            stop(&r);
+        }
+    }
+}
+
+static void test_each_call_fails(void)
+{
+    for (unsigned how = 0; how < 16; how++) {
+        bool failed = true;
+        for (uint64_t n = 0; failed; n++) {
+            struct rig r;
+            struct life l = {0};
+            begin_life(&r, n * 16 + how, how);
+            sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_ALL_OPS,
+                                                        .after = n,
+                                                        .times = how & 4 ? 1 : 0,
+                                                        .error = how & 4 ? -EIO : -ENOSPC});
+            live(&r, &l);
+            failed = sim_disk_counts(r.sim)->faults > 0;
+            CU_ASSERT(failed || l.removed);
+            lose(&r, l.c, how & 8);
+            check_found(&r, &l);
+            stop(&r);
+        }
+    }
+}
+
+static void test_a_failed_write_is_reported_and_repeated(void)
+{
+    struct rig r;
+    int64_t due;
+    begin(&r, 1, false);
+    struct consumer_store *c = open_one(&r, 0, 0);
+    deliver(c);
+    sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -ENOSPC});
+    CU_ASSERT_EQUAL(confirm(&r, c), STORE_NO_SPACE);
+    CU_ASSERT_EQUAL(consumer_store_flush(c, NOW, &due), STORE_NO_SPACE);
+    let_run(&r);
+    CU_ASSERT(consumer_store_flush(c, due, &due) == STORE_OK && due == STORE_TIME_NONE);
+    lose(&r, c, true);
+    c = open_one(&r, 0, 0);
+    CU_ASSERT_EQUAL(delivered(c), 1);
+    consumer_store_close(c, NOW);
+    stop(&r);
+}
+
+/* The old removal is still in the journal, and must not take the successor's writes that are not. */
+static void test_a_name_is_used_again(void)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct rig r;
+        begin(&r, seed, false);
+        struct consumer_store *c = open_one(&r, 0, 0);
+        CU_ASSERT_EQUAL(consumer_store_reset(c, 70, NOW), STORE_OK);
+        CU_ASSERT_EQUAL(consumer_store_destroy(c), STORE_OK);
+        c = open_one(&r, 0, INTERVAL);
+        CU_ASSERT_FALSE(consumer_store_has_state(c));
+        for (int i = 0; i < 3; i++) {
+            deliver(c);
+            CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+        }
+        lose(&r, c, seed % 2);
+        c = open_one(&r, 0, 0);
+        CU_ASSERT(delivered(c) == 3 || (seed % 2 && delivered(c) >= 1 && delivered(c) < 3));
+        consumer_store_close(c, NOW);
+        stop(&r);
+    }
+}
+
+/* ---- with a sync interval ---- */
+
+static void test_a_sync_interval_costs_one_fsync_and_bounds_the_loss(void)
+{
+    for (uint64_t seed = 0; seed < 4 * SEEDS; seed++) {
+        struct rig r;
+        int64_t due;
+        begin(&r, seed, seed & 2);
+        struct consumer_store *c = open_one(&r, 0, INTERVAL);
+        CU_ASSERT(consumer_store_reset(c, 0, NOW) == STORE_OK && confirm(&r, c) == STORE_OK);
+        uint64_t syncs = syncs_of(&r);
+        for (int i = 1; i <= 20; i++) {
+            deliver(c);
+            CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+            if (i != 10)
+                continue;
+            CU_ASSERT(consumer_store_flush(c, NOW, &due) == STORE_OK && due == NOW + INTERVAL);
+            CU_ASSERT_EQUAL(syncs_of(&r), syncs);
+            CU_ASSERT_EQUAL(consumer_store_flush(c, due, NULL), STORE_OK);
+            let_run(&r);
+        }
+        CU_ASSERT_EQUAL(syncs_of(&r), syncs + 1);
+        lose(&r, c, seed & 1);
+        c = open_one(&r, 0, INTERVAL);
+        CU_ASSERT(fault[0] == 0 && delivered(c) >= (seed & 1 ? 10 : 20));
+        consumer_store_close(c, NOW);
+        stop(&r);
+    }
+}
+
+/* ---- o.dat and the log disagree ---- */
+
+static void test_a_bad_state_file_falls_back_to_the_log(void)
+{
+    static const struct {
+        slice bytes;
+        const char *fault;
+        uint64_t delivered;
+    } cases[] = {
+        {{(const uint8_t *)"", 0}, "empty state file", 5},
+        {{(const uint8_t *)"\26\2\0\0\5", 5}, "torn state file", 5},
+        {{(const uint8_t *)"\0\0\0\0\0\0\0\0", 8}, "corrupt state file", 5},
+        {{(const uint8_t *)"\26\2\11\11\11\11\0\0", 8}, "", 9}, /* Another server has written it. */
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct rig r;
+        begin(&r, i, false);
+        struct consumer_store *c = open_one(&r, 0, 0);
+        for (int n = 0; n < 5; n++)
+            deliver(c);
+        CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
+        down(&r);
+        CU_ASSERT_EQUAL(files_write(r.disk, DIR "/o.dat", cases[i].bytes, DIR), STORE_OK);
+        up(&r);
+        for (int opened = 0; opened < 2; opened++) { /* The first close repairs the file. */
+            c = open_one(&r, 0, 0);
+            CU_ASSERT_STRING_EQUAL(fault, opened == 0 ? cases[i].fault : "");
+            CU_ASSERT_EQUAL(delivered(c), cases[i].delivered);
+            consumer_store_close(c, NOW);
+        }
+        stop(&r);
+    }
 }
 
 /* ---- with a thread of its own ---- */
@@ -276,221 +547,18 @@ static void test_beside_a_thread(void)
     CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
 }
 
-/* A time in the past would make the consumer's timer fire in every turn until the write has ended. */
-static void test_a_slow_write_is_not_polled_in_a_loop(void)
-{
-    struct rig r;
-    int64_t due;
-    start(&r, 1);
-    up(&r);
-    struct consumer_store *c = open_one(&r.host, 0, false);
-    deliver(c);
-    for (int64_t now = NOW; now < NOW + 5 * STEP; now += STEP) {
-        if (now == NOW + 3 * STEP)
-            deliver(c);
-        CU_ASSERT_EQUAL(consumer_store_flush(c, now, &due), STORE_OK);
-        CU_ASSERT_EQUAL(due, now + STEP);
-    }
-    let_run(&r);
-    CU_ASSERT_EQUAL(consumer_store_flush(c, due, &due), STORE_OK);
-    let_run(&r);
-    CU_ASSERT_TRUE(consumer_store_is_saved(c));
-    CU_ASSERT_EQUAL(consumer_store_close(c, NOW), STORE_OK);
-    stop(&r);
-}
-
-/* ---- many busy consumers ---- */
-
-enum { CROWD_MAX = 3000 };
-
-struct crowd {
-    unsigned writes;
-    int64_t longest_lag; /* from a change to its write */
-};
-
-/* Each consumer changes again as soon as it was written, and flushes when it is due, for two seconds. */
-static struct crowd keep_busy(size_t count, bool sync)
-{
-    static struct consumer_store *c[CROWD_MAX];
-    static int64_t changed[CROWD_MAX], due[CROWD_MAX];
-    struct crowd seen = {0};
-    struct rig r;
-    start(&r, 1);
-    up(&r);
-    for (size_t i = 0; i < count; i++) {
-        c[i] = open_one(&r.host, i, sync);
-        deliver(c[i]);
-        changed[i] = NOW;
-        due[i] = NOW + STEP;
-    }
-    for (int64_t now = NOW; now <= NOW + 20 * STEP; now += STEP / 20) {
-        for (size_t i = 0; i < count; i++) {
-            if (due[i] > now)
-                continue;
-            CU_ASSERT_EQUAL(consumer_store_flush(c[i], now, &due[i]), STORE_OK);
-            CU_ASSERT(due[i] > now);
-            let_run(&r);
-            seen.longest_lag = now - changed[i] > seen.longest_lag ? now - changed[i] : seen.longest_lag;
-            if (!consumer_store_is_saved(c[i]))
-                continue;
-            seen.writes++;
-            deliver(c[i]);
-            changed[i] = now;
-        }
-    }
-    sim_disk_kill(r.sim);
-    for (size_t i = 0; i < count; i++)
-        consumer_store_close(c[i], NOW);
-    stop(&r);
-    return seen;
-}
-
-static void test_busy_consumers_share_one_rate_of_writes(void)
-{
-    const unsigned rate = (unsigned)(20 * STEP / STORAGE_REPLACE_GAP_NS);
-    struct crowd few = keep_busy(STORAGE_REPLACE_BURST, false), many = keep_busy(1000, false);
-    CU_ASSERT(few.writes == 20 * STORAGE_REPLACE_BURST && few.longest_lag == STEP);
-    CU_ASSERT(many.writes > rate * 9 / 10 && many.writes <= rate && many.longest_lag <= 6 * STEP);
-    CU_ASSERT_EQUAL(keep_busy(CROWD_MAX, false).longest_lag, CONSUMER_FLUSH_MAX_NS);
-    CU_ASSERT_EQUAL(keep_busy(STORAGE_REPLACE_BURST + 20, true).longest_lag, STEP);
-}
-
-static void test_what_ends_the_wait_for_a_turn(void)
-{
-    struct rig r;
-    struct consumer_store *c[3];
-    int64_t due;
-    start(&r, 1);
-    up(&r);
-    for (int i = 0; i < 1000; i++)
-        (void)storage_book_replacement(r.host.port, NOW, CONSUMER_FLUSH_MAX_NS);
-    for (size_t i = 0; i < 3; i++) {
-        c[i] = open_one(&r.host, i, false);
-        deliver(c[i]);
-        CU_ASSERT_EQUAL(consumer_store_flush(c[i], NOW, &due), STORE_OK);
-        let_run(&r);
-        CU_ASSERT_FALSE(consumer_store_is_saved(c[i]));
-    }
-    CU_ASSERT_EQUAL(consumer_store_close(c[0], NOW), STORE_OK);
-    c[0] = open_one(&r.host, 0, false);
-    CU_ASSERT_EQUAL(delivered(c[0]), 1);
-    CU_ASSERT_TRUE(consumer_store_reconcile(c[1], 0)); /* the stream will use that sequence again */
-    CU_ASSERT_EQUAL(consumer_store_flush(c[1], due, NULL), STORE_OK);
-    CU_ASSERT_EQUAL(consumer_store_flush(c[2], NOW - 600 * STEP, NULL), STORE_OK); /* the clock is set back */
-    let_run(&r);
-    CU_ASSERT(consumer_store_is_saved(c[1]) && consumer_store_is_saved(c[2]));
-    for (size_t i = 0; i < 3; i++)
-        CU_ASSERT_EQUAL(consumer_store_close(c[i], NOW), STORE_OK);
-    stop(&r);
-}
-
-/* ---- large states ---- */
-
-struct large {
-    struct rig rig;
-    struct consumer_store *c;
-    int64_t now;
-    uint64_t acked;
-};
-
-/* Lets one step pass, and returns whether the state was written then. */
-static bool step_writes(struct large *l)
-{
-    int64_t due;
-    l->now += STEP;
-    CU_ASSERT_EQUAL(consumer_store_flush(l->c, l->now, &due), STORE_OK);
-    CU_ASSERT_EQUAL(due, l->now + STEP);
-    let_run(&l->rig);
-    return consumer_store_is_saved(l->c);
-}
-
-static void begin_large(struct large *l, uint64_t pending)
-{
-    *l = (struct large){.now = NOW};
-    start(&l->rig, 1);
-    up(&l->rig);
-    l->c = open_one(&l->rig.host, 0, false);
-    for (uint64_t seq = 1; seq <= pending; seq++)
-        (void)consumer_store_delivered(l->c, &(struct consumer_delivery){seq, seq, 1, NOW});
-    CU_ASSERT_EQUAL(consumer_store_state(l->c)->pending.count, pending);
-    CU_ASSERT_TRUE(step_writes(l));
-}
-
-static void ack_next(struct large *l, uint64_t count)
-{
-    for (; count > 0; count--) {
-        l->acked++;
-        CU_ASSERT_EQUAL(consumer_store_acked(l->c, l->acked, l->acked), STORE_OK);
-    }
-}
-
-/* A close writes what has waited. */
-static void end_large(struct large *l)
-{
-    uint64_t last = delivered(l->c);
-    ack_next(l, 1);
-    CU_ASSERT_EQUAL(consumer_store_close(l->c, l->now), STORE_OK);
-    l->c = open_one(&l->rig.host, 0, false);
-    CU_ASSERT_EQUAL(consumer_store_state(l->c)->floor.stream, l->acked);
-    CU_ASSERT_EQUAL(consumer_store_state(l->c)->pending.count, last - l->acked);
-    CU_ASSERT_EQUAL(consumer_store_close(l->c, l->now), STORE_OK);
-    stop(&l->rig);
-}
-
-/* Returns the writes of two seconds with one ack in each step. */
-static unsigned writes_of_a_trickle(uint64_t pending)
-{
-    struct large l;
-    unsigned writes = 0;
-    begin_large(&l, pending);
-    for (int64_t end = l.now + 20 * STEP; l.now < end; writes += step_writes(&l))
-        ack_next(&l, 1);
-    end_large(&l);
-    return writes;
-}
-
-static void test_a_trickle_of_acks_costs_the_same_among_more_pending(void)
-{
-    CU_ASSERT_EQUAL(writes_of_a_trickle(CONSUMER_FLUSH_ENTRIES), 20);
-    CU_ASSERT_EQUAL(writes_of_a_trickle(UINT64_C(4) * CONSUMER_FLUSH_ENTRIES), 5);
-    CU_ASSERT_EQUAL(writes_of_a_trickle(UINT64_C(11) * CONSUMER_FLUSH_ENTRIES), 2); /* once a second */
-}
-
-static void test_only_a_trickle_waits(void)
-{
-    enum { PENDING = 3 * CONSUMER_FLUSH_ENTRIES, ENOUGH = PENDING / CONSUMER_FLUSH_SHARE };
-    struct large l;
-    begin_large(&l, PENDING);
-    ack_next(&l, 1);
-    CU_ASSERT_FALSE(step_writes(&l));
-    ack_next(&l, ENOUGH);
-    CU_ASSERT_TRUE(step_writes(&l));
-
-    consumer_store_set_policy(l.c, &(struct consumer_policy){.ack = CONSUMER_ACK_ALL});
-    l.acked += ENOUGH;
-    ack_next(&l, 1); /* one ack that settles many */
-    CU_ASSERT_TRUE(step_writes(&l));
-
-    CU_ASSERT_TRUE(consumer_store_reconcile(l.c, PENDING - 1)); /* the stream will use that sequence again */
-    CU_ASSERT_TRUE(step_writes(&l));
-
-    l.now += 3 * STEP; /* the first change after a pause */
-    ack_next(&l, 1);
-    CU_ASSERT_TRUE(step_writes(&l));
-    end_large(&l);
-}
-
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_flush_returns_at_once),
-    UNIT_TEST(test_changes_while_it_is_written),
-    UNIT_TEST(test_failure_is_told_later),
-    UNIT_TEST(test_leaving_takes_back),
+    UNIT_TEST(test_many_consumers_and_a_message_share_one_fsync),
+    UNIT_TEST(test_an_ack_costs_the_same_among_any_number_of_pending_messages),
+    UNIT_TEST(test_the_log_stays_small),
+    UNIT_TEST(test_any_changes_come_back),
+    UNIT_TEST(test_the_power_goes_in_each_call),
+    UNIT_TEST(test_each_call_fails),
+    UNIT_TEST(test_a_failed_write_is_reported_and_repeated),
+    UNIT_TEST(test_a_name_is_used_again),
+    UNIT_TEST(test_a_sync_interval_costs_one_fsync_and_bounds_the_loss),
+    UNIT_TEST(test_a_bad_state_file_falls_back_to_the_log),
     UNIT_TEST(test_beside_a_thread),
-    UNIT_TEST(test_a_slow_write_is_not_polled_in_a_loop),
-    UNIT_TEST(test_busy_consumers_share_one_rate_of_writes),
-    UNIT_TEST(test_what_ends_the_wait_for_a_turn),
-    UNIT_TEST(test_a_trickle_of_acks_costs_the_same_among_more_pending),
-    UNIT_TEST(test_only_a_trickle_waits),
 };
 
 UNIT_MAIN("store consumer jobs", tests)

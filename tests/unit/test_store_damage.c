@@ -218,11 +218,11 @@ static void test_replay_over_a_compressed_block(void)
     CU_ASSERT_EQUAL(store_maintain(r.s, NOW), STORE_OK);
     CU_ASSERT_EQUAL(disk_stat(r.disk, "/js/S/msgs/1.blk", &st), 0);
     CU_ASSERT(st.size < 300);
-    CU_ASSERT_EQUAL(disk_stat(r.disk, "/js/midge.journal.1", &st), 0);
+    CU_ASSERT_EQUAL(disk_stat(r.disk, "/js/midge.journal.01", &st), 0);
     sim_disk_kill(r.sim);
     store_close(other, NOW);
     down(&r);
-    flip(&r, "/js/midge.journal.1", st.size - 1, 1);
+    flip(&r, "/js/midge.journal.01", st.size - 1, 1);
     sim_disk_start(r.sim);
     up(&r);
     CHECK(&r, 1, 2, 3, 4);
@@ -238,11 +238,11 @@ static void lose_the_void(struct rig *r, struct store *other)
     CU_ASSERT_EQUAL(store_maintain(r->s, NOW), STORE_OK);
     CU_ASSERT_EQUAL(disk_stat(r->disk, "/js/S/msgs/1.blk", &st), 0);
     CU_ASSERT(st.size <= 100);
-    CU_ASSERT_EQUAL(disk_stat(r->disk, "/js/midge.journal.1", &st), 0);
+    CU_ASSERT_EQUAL(disk_stat(r->disk, "/js/midge.journal.01", &st), 0);
     sim_disk_kill(r->sim);
     store_close(other, NOW);
     down(r);
-    flip(r, "/js/midge.journal.1", st.size - 1, 1);
+    flip(r, "/js/midge.journal.01", st.size - 1, 1);
     sim_disk_start(r->sim);
     up(r);
 }
@@ -331,8 +331,9 @@ static void test_replay_without_the_key(void)
         start(&r, seed);
         r.o.keys = (struct store_keys){.key = SLICE_LIT("secret"), .info = SLICE_LIT("ACC")};
         up(&r);
+        put(&r, "a"); /* The journal would restore the key of an empty block. */
         down(&r);
-        up(&r); /* with an index.db that says that the block is empty, as it may be again */
+        up(&r);
         struct store *other = journaled_pair(&r);
         sim_disk_crash(r.sim);
         store_close(other, NOW);
@@ -340,7 +341,7 @@ static void test_replay_without_the_key(void)
         flip(&r, "/js/S/msgs/1.key", 40, 3);
         sim_disk_start(r.sim);
         up(&r);
-        check(&r, NULL, 0);
+        CU_ASSERT(!has(&r, 1) && !has(&r, 2));
         CU_ASSERT(r.losses > 0);
         stop(&r);
     }

@@ -110,7 +110,7 @@ static void test_no_spoiled_spare(void)
         start(&r, seed);
         CU_ASSERT_EQUAL_FATAL(journal_open(r.disk, "/js", 1000, &j), 0);
         CU_ASSERT_EQUAL(journal_roll(j), 0);
-        fail_syncs(&r, "/js/midge.journal.1", 0, 1);
+        fail_syncs(&r, "/js/midge.journal.01", 0, 1);
         journal_add(j, &e);
         CU_ASSERT_EQUAL(journal_flush(j), -EIO);
         CU_ASSERT_EQUAL(journal_roll(j), 0);
@@ -140,6 +140,8 @@ static void test_seen_after_a_kill(void)
         up(&r);
         put(&r, "aa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        down(&r); /* Once its name is durable, a lone block is synced without the journal. */
+        up(&r);
         put(&r, "a");
         fail_syncs(&r, "/js/S/msgs/1.blk", 0, 1);
         CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);

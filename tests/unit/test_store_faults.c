@@ -344,6 +344,8 @@ static void test_failed_write(void)
         up(&r);
         put(&r, "aa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        down(&r); /* Once its name is durable, a lone block is synced without the journal. */
+        up(&r);
         fail(&r, SIM_OP(ops[seed % 2]), "*.blk", 0, 0);
         for (unsigned i = 1; i <= 3; i++) {
             if (append(&r, "a") == STORE_OK)
@@ -401,7 +403,8 @@ static void test_erased_last_without_tombstone(void)
             up(&r);
             put(&r, others > 0 ? "aaaa" : "a");
             CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
-            fail(&r, SIM_OP(ops[op]), others > 0 ? "*/3.blk" : "*/2.blk", 0, 0);
+            const char *block = others > 0 ? "*/3.blk" : "*/2.blk";
+            fail(&r, SIM_OP(ops[op]), ops[op] == SIM_SYNC ? "*/midge.journal.*" : block, 0, 0);
             bool removed;
             CU_ASSERT_EQUAL(store_remove(r.s, others > 0 ? 4 : 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
             sim_disk_heal(r.sim);
@@ -429,7 +432,7 @@ static void test_refused_removal(void)
         put(&r, "aaaa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
         fail(&r, SIM_OP(ops[op]), "*/3.blk", 0, 0);
-        CU_ASSERT_EQUAL(store_remove(r.s, 4, STORE_REMOVE, &removed), STORE_IO);
+        CU_ASSERT_EQUAL(store_remove(r.s, 4, STORE_REMOVE_ERASE, &removed), STORE_IO);
         CU_ASSERT_FALSE(removed);
         CHECK(&r, 1, 2, 3, 4);
         sim_disk_heal(r.sim);
@@ -442,7 +445,7 @@ static void test_refused_removal(void)
     }
 }
 
-/* An erase that happened, though its folder could not be synced, is one that succeeded. */
+/* An erase that fails may have removed its message, and then for good. */
 static void test_erase_is_done_or_not(void)
 {
     for (uint64_t after = 0; after < 6; after++) {
@@ -456,10 +459,11 @@ static void test_erase_is_done_or_not(void)
         enum store_rc rc = store_remove(r.s, 2, STORE_REMOVE_ERASE, &removed);
         sim_disk_heal(r.sim);
         CU_ASSERT_EQUAL(removed, rc == STORE_OK);
-        CU_ASSERT_EQUAL(has(&r, 2), !removed);
+        bool stays = has(&r, 2);
+        CU_ASSERT_FALSE(removed && stays);
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
         die(&r, true);
-        CU_ASSERT_EQUAL(has(&r, 2), !removed);
+        CU_ASSERT_EQUAL(has(&r, 2), stays);
         check_next(&r, 3);
         stop(&r);
     }
@@ -485,7 +489,7 @@ static void test_skipped_last_is_kept(void)
     }
 }
 
-/* A file is gone, and then its folder is not synced: what was written instead of it stays. */
+/* A file cannot be unlinked: what was written instead of it stays. */
 static void test_failure_behind_a_removal(void)
 {
     struct rig r;
@@ -494,12 +498,11 @@ static void test_failure_behind_a_removal(void)
     up(&r);
     put(&r, "a");
     CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
-    drop(&r, 1, STORE_REMOVE); /* the second block remembers it */
-    fail(&r, SIM_OP(SIM_SYNC_DIR), "/js/S/msgs", 1, 1);
+    drop(&r, 1, STORE_REMOVE_LIMIT); /* the second block remembers it */
+    fail(&r, SIM_OP(SIM_UNLINK), "/js/S/msgs/1.blk", 0, 1);
     CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_IO);
-    CU_ASSERT_FALSE(exists(&r, "/js/S/msgs/1.blk"));
     store_state(r.s, &st);
-    CU_ASSERT_EQUAL(st.last, 1);
+    CU_ASSERT(st.last == 1 && st.msgs == 0);
     stop(&r);
 }
 
@@ -535,6 +538,8 @@ static void test_cut_after_a_failed_sync(void)
         up(&r);
         put(&r, "aab");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        down(&r); /* The block is synced itself now, and not only in the journal. */
+        up(&r);
         fail(&r, SIM_OP(SIM_SYNC), "/js/S/msgs/1.blk", 0, 1);
         CU_ASSERT_EQUAL(store_truncate(r.s, 2, NOW), STORE_IO);
         CHECK(&r, 1, 2);
@@ -594,6 +599,7 @@ static void test_purge_is_made_durable(void)
         uint64_t purged;
         struct store_state st;
         start(&r, seed);
+        r.o.sync = STORE_SYNC_INTERVAL; /* Such a store purges by moving its directory. */
         up(&r);
         put(&r, "aaaa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
@@ -618,7 +624,7 @@ static void test_update_that_can_not_be_undone(void)
         struct hash_key sum = hash_key_of(SLICE_LIT("S"));
         start(&r, seed);
         up(&r);
-        fail(&r, SIM_OP(SIM_SYNC_DIR), "/js/S", 1, 2);
+        fail(&r, SIM_OP(SIM_RENAME), "/js/S/meta.inf.tmp", 0, 2);
         CU_ASSERT_EQUAL(store_update(r.s, &r.o.limits, SLICE_LIT("{\"new\":1}"), NOW), STORE_IO);
         down(&r);
         up(&r);

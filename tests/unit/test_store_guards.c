@@ -473,7 +473,9 @@ static void test_failed_update(void)
             CU_ASSERT_EQUAL(put(s, "a"), STORE_OK);
         struct store_limits l = o.limits;
         l.max_msgs = 2;
-        sim_disk_fail(x.disk, (struct sim_disk_rule){.ops = ops[i], .path = "*meta.*", .error = -5});
+        CU_ASSERT_EQUAL(store_sync_now(s), STORE_OK);
+        const char *path = ops[i] == SIM_OP(SIM_SYNC) ? "*journal*" : "*meta.*";
+        sim_disk_fail(x.disk, (struct sim_disk_rule){.ops = ops[i], .path = path, .error = -5});
         CU_ASSERT_EQUAL(store_update(s, &l, slice_str(fresh), FIXTURE_NOW), STORE_IO);
         sim_disk_heal(x.disk);
         CU_ASSERT_EQUAL(put(s, "a"), STORE_OK);

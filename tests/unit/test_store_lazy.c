@@ -41,7 +41,7 @@ static void test_synced_ones_wait(void)
     stop(&r);
 }
 
-/* What is appended behind a removal is written behind it. */
+/* With a sync interval, appends do not wait for the fsync that precedes an unlink. */
 static void test_order_behind_a_removal(void)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -57,7 +57,7 @@ static void test_order_behind_a_removal(void)
         CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
         put(&r, "a");
         CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
-        CU_ASSERT_EQUAL(r.durable_seq, 3);
+        CU_ASSERT_EQUAL(r.durable_seq, modes[i] == STORE_SYNC_INTERVAL ? 5 : 3);
         CU_ASSERT_TRUE(exists(&r, "/js/S/msgs/2.blk"));
         while (storage_run(r.storage) || storage_poll(r.host.port) > 0) {
         }

@@ -89,6 +89,7 @@ static void test_full_stream_writes_only_its_messages(void)
     start(&r, 1);
     r.o.limits.max_msgs = 10;
     r.o.block_size = 3000;
+    r.o.sync = STORE_SYNC_NEVER; /* The journal would count, too. */
     up(&r);
     uint64_t before = sim_disk_counts(r.sim)->bytes_written;
     for (int i = 0; i < 200; i++) {

@@ -413,7 +413,7 @@ static int counting_sync_dir(struct disk *d, const char *path)
     return disk_sync_dir(disk_posix(), path);
 }
 
-/* Whoever makes a stream or a consumer waits for them one after another. */
+/* The journal stands in for the fsyncs of a new stream's directories. */
 static void test_few_syncs(void)
 {
     struct fixture f;
@@ -425,29 +425,6 @@ static void test_few_syncs(void)
     struct file_store_options o = options(&f);
     folder_syncs = 0;
     struct store *s = fixture_open(&o);
-    CU_ASSERT(folder_syncs >= 3 && folder_syncs <= 6);
-
-    char dir[128], why[64];
-    snprintf(dir, sizeof dir, "%s/obs/c", o.dir);
-    const struct consumer_store_options co = {.host = &f.host,
-                                              .dir = dir,
-                                              .stream = SLICE_LIT("S"),
-                                              .name = SLICE_LIT("c"),
-                                              .meta = SLICE_LIT("{\"Name\":\"c\"}")};
-    struct consumer_store *c;
-    folder_syncs = 0;
-    CU_ASSERT_EQUAL_FATAL(consumer_store_open(&co, &c, why), STORE_OK);
-    CU_ASSERT_EQUAL(folder_syncs, 3);
-    CU_ASSERT_EQUAL(consumer_store_close(c, FIXTURE_NOW), STORE_OK);
-
-    struct consumer_store_options brief = co;
-    brief.brief = true;
-    snprintf(dir, sizeof dir, "%s/obs/b", o.dir);
-    folder_syncs = 0;
-    for (int i = 0; i < 2; i++) {
-        CU_ASSERT_EQUAL_FATAL(consumer_store_open(&brief, &c, why), STORE_OK);
-        CU_ASSERT_EQUAL(consumer_store_close(c, FIXTURE_NOW), STORE_OK);
-    }
     CU_ASSERT_EQUAL(folder_syncs, 0);
     fixture_close(s);
     fixture_stop(&f);

@@ -151,7 +151,7 @@ static off_t present_size(const struct manual *m)
         newest = n > newest ? n : newest;
     }
     closedir(d);
-    snprintf(path, sizeof path, "%s/%s%llu", m->f.dir, JOURNAL_PREFIX, newest);
+    snprintf(path, sizeof path, "%s/%s0%llu", m->f.dir, JOURNAL_PREFIX, newest);
     CU_ASSERT_EQUAL(stat(path, &st), 0);
     return st.st_size;
 }
@@ -378,17 +378,20 @@ static void test_void(void)
     sweep(&after);
 }
 
-/* Segments are retired behind the syncs of their files: the journal does not grow for ever. */
-static void check_segments(bool ahead)
+/* Segments are retired behind the syncs of their files: the journal does not grow for ever. Returns the
+ * first round after which a segment has its full size. */
+static size_t check_segments(bool ahead)
 {
     struct manual m;
     start_with(&m, (struct storage_options){.journal_above = 2, .journal_bytes = 20000, .ahead = ahead});
+    size_t whole = 0;
     open_all(&m, NULL);
     for (size_t k = 1; k <= 200; k++) {
         append_round(&m, k);
         let_run(&m);
         CU_ASSERT(journal_files(&m) <= 4);
-        CU_ASSERT(!ahead || present_size(&m) >= 20000);
+        if (whole == 0 && present_size(&m) >= 20000)
+            whole = k;
     }
     for (size_t i = 0; i < STREAMS; i++)
         check_texts(&m, i, 200);
@@ -401,12 +404,13 @@ static void check_segments(bool ahead)
     close_all(&m);
     sweep(&m);
     sweep(&after);
+    return whole;
 }
 
 static void test_segments(void)
 {
-    check_segments(false);
-    check_segments(true);
+    size_t ahead = check_segments(true);
+    CU_ASSERT(ahead > 0 && ahead < check_segments(false));
 }
 
 /* A server that stops does not first fill its journal segment with zeros. */

@@ -99,7 +99,7 @@ void catch_up(struct consumer *c, int64_t now)
 
 void flush_soon(struct consumer *c, int64_t now)
 {
-    if (c->timers[TIMER_FLUSH] == CONSUMER_IDLE)
+    if (c->timers[TIMER_FLUSH] > now + CONSUMER_FLUSH_NS)
         set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
 }
 
@@ -107,6 +107,9 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
+    if (e->ts == CONSUMER_EXHAUSTED ||
+        e->ts == CONSUMER_TERMINATED) /* Its dead letter is about to be sent. */
+        set_timer(c, TIMER_FLUSH, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
     if (rc == STORE_OK && c->sink->decided != NULL)
@@ -345,6 +348,8 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->pending_checked = c->is_new;
     if (!c->is_new)
         go_on(c, now);
+    if (!consumer_store_is_saved(c->store))
+        flush_soon(c, now);
     c->begun = state_of(c)->delivered;
     set_inactive_after(c, now);
     reset_pace(c, now);

@@ -200,6 +200,7 @@ bool owner_is_stranger(const struct store_root *r, slice system_account, slice s
 struct key_check {
     const struct store_root *root;
     bool locked, opens;
+    bool may_be_torn; /* a stream's key */
 };
 
 static bool try_stream_key(void *ctx, slice account, slice stream)
@@ -217,7 +218,7 @@ static bool try_stream_key(void *ctx, slice account, slice stream)
     if (fault == META_GOOD)
         stream_config_free(&config);
     k->opens = fault == META_GOOD;
-    k->locked |= fault == META_NO_KEY || fault == META_WRONG_KEY;
+    k->locked |= fault == META_NO_KEY || (fault == META_WRONG_KEY && !k->may_be_torn);
     return !k->opens;
 }
 
@@ -253,7 +254,7 @@ static void try_log_keys(struct key_check *k, slice system_account)
  * meta group's log may have no block just now, so the streams are tried too. */
 static bool check_key(const struct store_root *r, const struct owner_survey *v, char err[OWNER_ERROR_MAX])
 {
-    struct key_check k = {.root = r};
+    struct key_check k = {.root = r, .may_be_torn = v->before_replay};
     if (v->owner.member && v->has_meta_group)
         try_log_keys(&k, v->owner.system_account);
     if (!k.opens && !k.locked)

@@ -6,6 +6,7 @@
 #include "raft/replay.h"
 
 #include <stdarg.h>
+#include <errno.h>
 #include <stdio.h>
 
 #define REPLAY_CACHE ((size_t)8 << 20)
@@ -174,6 +175,17 @@ static enum store_rc edit_consumer(slice json, struct codec_out *out)
     return changes && !known ? STORE_BAD_STATE : STORE_OK;
 }
 
+/* Must precede a change of files below the path, or a start would repeat the journal's edits over it. */
+static enum store_rc settle_edits(const struct store_root *r, const char *path)
+{
+    if (r->storage == NULL)
+        return STORE_OK;
+    struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
+    int rc = port == NULL ? -ENOMEM : storage_settle_edits(port, path);
+    storage_port_free(port);
+    return files_rc(rc);
+}
+
 static enum store_rc edit(const struct store_root *r, const struct asset_name *a, int64_t created)
 {
     struct document d;
@@ -198,7 +210,9 @@ enum store_rc root_make_only_copy(const struct store_root *r, const struct asset
     struct files_list list = {0};
     if (!root_asset_path(r, a, dir) || !files_path(obs, dir, "obs"))
         return STORE_INVALID;
-    enum store_rc rc = files_list_dir(r->disk, obs, &list);
+    enum store_rc rc = settle_edits(r, dir);
+    if (rc == STORE_OK)
+        rc = files_list_dir(r->disk, obs, &list);
     for (size_t i = 0; !files_trouble(rc) && rc != STORE_BAD_STATE && i < list.count; i++) {
         const struct asset_name consumer = {a->account, a->stream, slice_str(list.names[i])};
         rc = list.is_dir[i] ? edit(r, &consumer, STORE_TIME_NONE) : STORE_OK;
@@ -307,7 +321,11 @@ enum store_rc root_move(const struct store_root *r, const char *from, const char
     char old_parent[DISK_PATH_MAX], new_parent[DISK_PATH_MAX];
     split(from, old_parent);
     split(to, new_parent);
-    enum store_rc rc = files_make_dirs(r->disk, new_parent, true);
+    enum store_rc rc = settle_edits(r, from);
+    if (rc == STORE_OK)
+        rc = settle_edits(r, to);
+    if (rc == STORE_OK)
+        rc = files_make_dirs(r->disk, new_parent, true);
     if (rc == STORE_OK)
         rc = files_rc(disk_rename(r->disk, from, to));
     if (rc == STORE_OK)
@@ -328,12 +346,13 @@ static enum store_rc drop_claims(const struct store_root *r, const char *path)
 enum store_rc root_delete(const struct store_root *r, const char *path)
 {
     char parent[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    if (!root_has(r, path))
-        return STORE_NOT_FOUND;
+    enum store_rc rc = settle_edits(r, path);
+    if (rc != STORE_OK || !root_has(r, path))
+        return rc != STORE_OK ? rc : STORE_NOT_FOUND;
     snprintf(name, sizeof name, ".%s", split(path, parent)); /* The longest name loses its last byte. */
     if (!files_path(hidden, parent, name))
         return STORE_INVALID;
-    enum store_rc rc = files_remove_tree(r->disk, hidden);
+    rc = files_remove_tree(r->disk, hidden);
     if (rc == STORE_OK)
         rc = files_rc(disk_rename(r->disk, path, hidden));
     if (rc == STORE_OK)

@@ -221,8 +221,9 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .no_stale_reads = o->clustering.no_stale_reads});
-    bool ok = keep_options(n, o) && make_dir_name(n) && js_store_dir_open(n, &found, err) &&
-              js_writer_open(&n->writer, o, n->dir, err) && make_shards(n) &&
+    bool ok = keep_options(n, o) && make_dir_name(n) && js_store_dir_open(n, err) &&
+              js_store_dir_survey(n, &found, err) && js_writer_open(&n->writer, o, n->dir, err) &&
+              (!found.before_replay || js_store_dir_survey(n, &found, err)) && make_shards(n) &&
               js_store_dir_claim(n, &found, err) && js_set_aside_open(n) && make_engines(n) &&
               js_clustered_open(n);
     owner_survey_free(&found);

@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "jetstream/directory/owner.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -62,6 +63,11 @@ static void wake_bulk(void *ctx)
     wake(&((struct js_writer *)ctx)->bulk);
 }
 
+static void log_failed_write(void *log, const char *path, int rc)
+{
+    log_wrn(log, "JetStream could not write \"%s\": %s", path, store_rc_text(files_rc(rc)));
+}
+
 bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const char *dir, char err[256])
 {
     int rc = 0;
@@ -70,10 +76,13 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
     struct storage_options so = {.disk = o->env->disk,
                                  .dir = dir,
                                  .ahead = !alone,
+                                 .witness = OWNER_FILE,
                                  .parallel = !alone,
                                  .wake = wake_groups,
                                  .wake_bulk = alone ? NULL : wake_bulk,
                                  .wake_ctx = w,
+                                 .lost = log_failed_write,
+                                 .lost_ctx = o->log,
                                  .help = alone ? write_now : NULL};
     w->loops = net_loops_new(o->env, &config, &rc);
     if (w->loops == NULL) {

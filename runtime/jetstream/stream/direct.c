@@ -4,6 +4,8 @@
  * continues as a task of the stream's long work. */
 #include "jetstream/stream/stream_private.h"
 
+#include "store/absence.h"
+
 #include "jetstream/config/fields.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/expansion.h"
@@ -136,7 +138,8 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
 {
     char hdr[160];
     int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
-    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, reply_mark(s) == 0);
+    bool safe = reply_mark(s) == 0 || store_absence_is_durable(s->store, g->request.last_by_subj);
+    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, safe);
 }
 
 /* Returns false if the message has to be sent again later. */

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/stream/purge_report_private.h"
+#include "store/absence.h"
 
 #include <inttypes.h>
 #include <midge/subject.h>
@@ -179,7 +180,8 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
     else if (rc == STORE_OK)
         rc = store_load(s->store, from, m);
     store_progress(s->store, &p);
-    *safe = p.written == p.durable || (rc == STORE_OK && m->seq <= p.durable_seq);
+    *safe = p.written == p.durable || (rc == STORE_OK && m->seq <= p.durable_seq) ||
+            (rc == STORE_NOT_FOUND && store_absence_is_durable(s->store, r->last_by_subj));
     return rc;
 }
 

@@ -1,22 +1,25 @@
 #include "store/consumer_store.h"
 
-#include "base/container_of.h"
+#include "store/consumer/state_log.h"
 #include "store/meta_file.h"
 #include "store/storage_job.h"
 
+#include <errno.h>
 #include <stdio.h>
 
-#define STATE_MAX (1ULL << 30)
+#define LOG_SMALL   (UINT64_C(256) * 1024) /* bytes that a log may always have */
+#define LOG_FACTOR  4                      /* a larger one may be so many times its checkpoint */
+#define CHANGED_FEW 1024
 
-/* What the storage has of it. */
+/* A write that the storage has. It may outlive its store (storage_detach). */
 struct state_write {
     struct storage_job job; /* first */
     struct consumer_store *store;
-    struct byte_buf bytes;
-    bool out;
-    enum store_rc rc; /* of the last one, until it is told */
+    uint64_t mark;
+    char dir[];
 };
 
+/* A mark counts changes. Invariant: durable <= written, and meta_mark <= written. */
 struct consumer_store {
     struct store_host host;
     char *dir; /* NULL: in memory */
@@ -24,20 +27,26 @@ struct consumer_store {
     char *name;
     struct store_keys keys;
     struct consumer_policy policy;
-    bool sync;
-    bool brief;
-    bool sync_start;
+    int64_t sync_interval;
     bool encrypted;
     struct crypt_key key;
+    uint8_t key_file[CRYPT_KEY_FILE_MAX]; /* of a new consumer */
     struct consumer_state state;
-    bool loaded;      /* the state was found, or set */
-    bool dirty;       /* it is written at the next opportunity */
-    uint64_t changed; /* entries that deliveries and acks have changed since the last write; see may_wait */
-    bool found;       /* as it was in the file: who wrote that may have been killed before it was safe */
-    int64_t tried_at; /* the last write, even one that failed; STORE_TIME_NONE: none */
-    int64_t booked;   /* when the next write may start; STORE_TIME_NONE: not booked */
-    char *path;       /* of o.dat */
-    struct state_write write;
+    bool loaded; /* the state was found, or set */
+
+    enum { DIR_NONE, DIR_TRIED, DIR_MADE } directory;
+    struct byte_buf meta; /* the document, until it is durable */
+    uint64_t meta_sum;    /* of the last document */
+    uint64_t meta_mark;   /* of that change */
+    uint64_t written, durable;
+    struct byte_buf changed; /* the sequences for the next record; `failed` stands for all */
+    struct state_log log;    /* as it is after the write that is out */
+    int64_t log_since;       /* the time of the log's first change; STORE_TIME_NONE: it has none */
+    int64_t now;             /* of the last call that had a time */
+    struct state_write *out;
+    bool wanted;                                          /* write again when that is over */
+    enum store_rc failure;                                /* of the last write, until a flush reports it */
+    struct consumer_store_waiter *waiters, **waiters_end; /* by rising mark */
 };
 
 static struct hash_key sum_key(const struct consumer_store *c)
@@ -52,177 +61,285 @@ static slice key_context(const struct consumer_store *c, char *buf, size_t cap)
     return slice_make(buf, n < 0 || (size_t)n >= cap ? 0 : (size_t)n);
 }
 
-static uint64_t entry_count(const struct consumer_store *c)
+static const struct crypt_key *key_of(const struct consumer_store *c)
 {
-    return (uint64_t)c->state.pending.count + c->state.redelivered.count;
+    return c->encrypted ? &c->key : NULL;
 }
 
-static bool has_changes(const struct consumer_store *c)
+static uint64_t sum_of(const struct consumer_store *c, slice meta)
 {
-    return c->dirty || c->changed > 0;
+    const struct hash_key key = sum_key(c);
+    return hash64(&key, slice_ptr(meta), meta.len);
 }
 
-/* ---- files ---- */
+/* ---- changes ---- */
 
-static enum store_rc read_state(struct consumer_store *c, struct byte_buf *plain)
+static void note_all(struct consumer_store *c)
 {
-    struct byte_buf file = {0};
-    enum store_rc rc = files_read(c->host.disk, c->path, STATE_MAX, &file);
-    if (rc == STORE_OK && c->encrypted && file.len > 0) {
-        if (!crypt_open(&c->key, buf_view(&file), plain)) /* the key is right: meta.inf is under it, too */
-            rc = STORE_BAD_STATE;
-    } else if (rc == STORE_OK) {
-        *plain = file;
-        return rc;
+    c->written++;
+    buf_free(&c->changed);
+    c->changed.failed = true;
+}
+
+/* The list is bounded: beyond the size of the state, writing all entries is cheaper. */
+static void note_entry(struct consumer_store *c, uint64_t sseq)
+{
+    size_t entries = c->state.pending.count + c->state.redelivered.count;
+    c->written++;
+    if (c->dir == NULL || c->changed.failed)
+        return;
+    if (c->changed.len / sizeof sseq > entries + CHANGED_FEW)
+        note_all(c);
+    else
+        buf_u64(&c->changed, sseq);
+}
+
+static void call_waiters(struct consumer_store *c, uint64_t mark, enum store_rc rc)
+{
+    while (c->waiters != NULL && c->waiters->mark <= mark) {
+        struct consumer_store_waiter *w = c->waiters;
+        c->waiters = w->next;
+        if (c->waiters == NULL)
+            c->waiters_end = &c->waiters;
+        w->done(w, rc);
     }
+}
+
+/* ---- writes ---- */
+
+static void end_write(struct consumer_store *c, uint64_t mark, enum store_rc rc)
+{
+    c->failure = rc;
+    if (rc == STORE_OK) {
+        c->durable = mark;
+        c->directory = DIR_MADE;
+        if (mark >= c->meta_mark)
+            buf_free(&c->meta);
+    } else {
+        c->log.size = 0; /* Nothing is known of its end, so a checkpoint comes next. */
+        c->written += c->written == c->durable;
+    }
+    call_waiters(c, mark, rc);
+}
+
+static int64_t checkpoint_time(const struct consumer_store *c)
+{
+    return c->log_since + (c->sync_interval > 0 ? c->sync_interval : STORE_SYNC_INTERVAL_NS);
+}
+
+static bool needs_checkpoint(const struct consumer_store *c)
+{
+    bool is_old = c->log_since != STORE_TIME_NONE && (c->now >= checkpoint_time(c) || c->now < c->log_since);
+    return c->log.size == 0 || c->host.port == NULL || is_old ||
+           (c->log.size > LOG_SMALL && c->log.size > LOG_FACTOR * c->log.checkpoint_size);
+}
+
+static void add_state(struct consumer_store *c, struct storage_edits *edits, bool checkpoint)
+{
+    struct byte_buf file = {0}, record = {0};
+    uint64_t at = checkpoint ? 0 : c->log.size;
+    if (checkpoint) {
+        state_log_begin(&c->log, &c->host, key_of(c), &c->state, c->now, &file, &record);
+        storage_edits_add(edits, JOURNAL_PUT, c->dir, STATE_FILE, 0, buf_view(&file));
+    } else {
+        state_log_add(&c->log, &c->host, key_of(c), &c->state, c->changed.failed ? NULL : &c->changed,
+                      &record);
+    }
+    storage_edits_add(edits, JOURNAL_WRITE, c->dir, STATE_LOG_FILE, at, buf_view(&record));
+    if (record.failed)
+        edits->error = -ENOMEM;
+    if (checkpoint || c->log_since == STORE_TIME_NONE)
+        c->log_since = checkpoint ? STORE_TIME_NONE : c->now;
+    buf_free(&c->changed);
     buf_free(&file);
+    buf_free(&record);
+}
+
+/* Gathers all that is not durable. meta.inf comes last, because it is what makes the directory a consumer. */
+static void gather(struct consumer_store *c, struct storage_edits *edits, bool checkpoint)
+{
+    if (c->directory != DIR_MADE) {
+        storage_edits_add(edits, JOURNAL_MKDIR, c->dir, NULL, 1, SLICE_EMPTY);
+        if (c->encrypted)
+            storage_edits_add(edits, JOURNAL_PUT, c->dir, "meta.key", 0,
+                              slice_make(c->key_file, crypt_key_file_size(c->key.cipher)));
+        c->directory = DIR_TRIED;
+    }
+    if (consumer_store_has_state(c))
+        add_state(c, edits, checkpoint);
+    if (c->meta_mark > c->durable) {
+        const struct hash_key sum = sum_key(c);
+        meta_add_edits(edits, c->dir, &sum, key_of(c), c->host.random, c->host.random_ctx,
+                       buf_view(&c->meta));
+    }
+}
+
+/* Writes on this thread: a record without an fsync, or without a journal a checkpoint. */
+static enum store_rc write_here(struct consumer_store *c, const struct storage_edits *edits)
+{
+    enum store_rc rc = files_rc(edits->error);
+    for (size_t i = 0; rc == STORE_OK && i < edits->count; i++) {
+        const struct journal_entry *e = &edits->items[i];
+        const char *path = (const char *)e->path.ptr;
+        rc = e->offset > 0 ? files_rc(storage_write_at(c->host.disk, path, 0, e->offset, e->bytes))
+                           : files_write(c->host.disk, path, e->bytes, c->dir);
+    }
     return rc;
 }
 
-/* The bytes of o.dat for the present state. */
-static enum store_rc encode(struct consumer_store *c, int64_t now, struct byte_buf *out)
-{
-    struct byte_buf plain = {0};
-    consumer_state_encode(&c->state, now, &plain);
-    if (!c->encrypted || plain.failed) {
-        *out = plain;
-        return plain.failed ? STORE_NO_MEMORY : STORE_OK;
-    }
-    uint8_t nonce[CRYPT_NONCE_MAX];
-    c->host.random(c->host.random_ctx, nonce, crypt_nonce_size(c->key.cipher));
-    bool sealed = crypt_seal(&c->key, nonce, buf_view(&plain), out);
-    buf_free(&plain);
-    return sealed ? STORE_OK : STORE_NO_MEMORY;
-}
+static void start_write(struct consumer_store *c, bool checkpoint);
 
 static void on_written(struct storage_job *job, int rc)
 {
-    struct consumer_store *c = CONTAINER_OF(job, struct state_write, job)->store;
-    buf_free(&c->write.bytes);
-    c->write.out = false;
-    c->write.rc = files_rc(rc);
-    c->dirty |= rc < 0;
-    c->found &= rc < 0;
+    struct state_write *w = (struct state_write *)job;
+    struct consumer_store *c = w->store;
+    uint64_t mark = w->mark;
+    storage_edits_free(&job->edits);
+    free(w);
+    c->out = NULL;
+    end_write(c, mark, files_rc(rc));
+    if (c->wanted)
+        start_write(c, false);
 }
 
-/* Nothing of it is with the storage any more. */
-static void take_back(struct consumer_store *c)
+/* Takes over the edits. Returns false on allocation failure. */
+static bool submit(struct consumer_store *c, struct storage_edits *edits)
 {
-    if (c->write.out && storage_withdraw(c->host.port, &c->write.job)) {
-        buf_free(&c->write.bytes);
-        c->write.out = false;
-        c->dirty = true;
+    size_t size = strlen(c->dir) + 1;
+    struct state_write *w = edits->error == 0 ? malloc(sizeof *w + size) : NULL;
+    if (w == NULL) {
+        storage_edits_free(edits);
+        return false;
     }
-    while (c->write.out)
-        storage_wait(c->host.port);
+    *w = (struct state_write){.store = c, .mark = c->written};
+    memcpy(w->dir, c->dir, size);
+    w->job = (struct storage_job){.edits = *edits, .dir = w->dir, .sync = true, .done = on_written};
+    c->out = w;
+    storage_submit(c->host.port, &w->job);
+    if (storage_is_inline(c->host.port))
+        storage_poll(c->host.port);
+    return true;
 }
 
-/* At once, by this thread. */
-static enum store_rc write_state_as(struct consumer_store *c, bool sync, int64_t now)
+static void start_write(struct consumer_store *c, bool checkpoint)
 {
-    struct byte_buf bytes = {0};
-    c->changed = 0;
-    if (c->dir == NULL) {
-        c->dirty = false;
-        return STORE_OK;
+    struct storage_edits edits = {0};
+    c->wanted = c->out != NULL;
+    if (c->wanted || (c->written == c->durable && !checkpoint))
+        return;
+    checkpoint = c->dir != NULL && (checkpoint || needs_checkpoint(c));
+    if (c->dir != NULL)
+        gather(c, &edits, checkpoint);
+    bool skips_journal = c->sync_interval > 0 && !checkpoint && c->meta_mark <= c->durable;
+    if (edits.count > 0 && c->host.port != NULL && !skips_journal) {
+        if (!submit(c, &edits))
+            end_write(c, c->written, STORE_NO_MEMORY);
+        return;
     }
-    take_back(c);
-    enum store_rc rc = encode(c, now, &bytes);
-    sync |= c->state.skipped_through > 0; /* a torn file would keep the position and lose this mark */
-    if (rc == STORE_OK)
-        rc = sync ? files_write(c->host.disk, c->path, buf_view(&bytes), c->dir)
-                  : files_replace(c->host.disk, c->path, buf_view(&bytes));
-    c->dirty = rc != STORE_OK;
-    c->found &= rc != STORE_OK;
-    c->tried_at = now;
-    c->booked = STORE_TIME_NONE;
-    c->write.rc = STORE_OK;
-    buf_free(&bytes);
+    end_write(c, c->written, write_here(c, &edits));
+    storage_edits_free(&edits);
+}
+
+static enum store_rc take_failure(struct consumer_store *c)
+{
+    enum store_rc rc = c->failure;
+    c->failure = STORE_OK;
     return rc;
 }
 
-static enum store_rc write_state(struct consumer_store *c, int64_t now)
+/* Starts a write, and returns its result if it has ended already. */
+static enum store_rc write_now(struct consumer_store *c, int64_t now)
 {
-    return write_state_as(c, c->sync, now);
+    c->now = now;
+    start_write(c, false);
+    return c->out == NULL ? take_failure(c) : STORE_OK;
 }
 
-/* By the storage. */
-static enum store_rc hand_over(struct consumer_store *c, int64_t now)
+/* The storage completes the write that is out by itself. */
+static void detach(struct consumer_store *c)
 {
-    c->tried_at = now;
-    c->booked = STORE_TIME_NONE;
-    enum store_rc rc = encode(c, now, &c->write.bytes);
-    if (rc != STORE_OK) {
-        buf_free(&c->write.bytes);
-        return rc;
-    }
-    c->dirty = false;
-    c->changed = 0;
-    c->write.out = true;
-    c->write.store = c;
-    c->write.job = (struct storage_job){.replace = c->path,
-                                        .content = buf_view(&c->write.bytes),
-                                        .sync = c->sync,
-                                        .new_names = c->dir,
-                                        .done = on_written};
-    storage_submit(c->host.port, &c->write.job);
-    if (storage_is_inline(c->host.port))
-        storage_poll(c->host.port);
-    return STORE_OK;
+    if (c->out != NULL)
+        storage_detach(c->host.port, &c->out->job);
+    c->out = NULL;
 }
 
-/* The metadata under a new key, and the state with it, all as one. */
+/* ---- opening ---- */
+
+/* The metadata under a new key, and the state with it, all as one. The old log no longer fits then. */
 static enum store_rc convert(struct consumer_store *c, slice json)
 {
     char context[1024];
     struct hash_key sum = sum_key(c);
     struct byte_buf plain = {0};
-    enum store_rc rc = read_state(c, &plain);
-    if (rc == STORE_OK || rc == STORE_NOT_FOUND) {
-        slice state = buf_view(&plain);
-        rc = meta_write_keyed(c->host.disk, c->dir, &sum, &c->keys, key_context(c, context, sizeof context),
-                              c->host.random, c->host.random_ctx, json, rc == STORE_OK ? &state : NULL,
-                              &c->key);
-        c->encrypted = rc == STORE_OK;
-    }
+    consumer_state_encode(&c->state, c->now, &plain);
+    slice state = buf_view(&plain);
+    enum store_rc rc =
+        plain.failed
+            ? STORE_NO_MEMORY
+            : meta_write_keyed(c->host.disk, c->dir, &sum, &c->keys, key_context(c, context, sizeof context),
+                               c->host.random, c->host.random_ctx, json, c->loaded ? &state : NULL, &c->key);
+    c->encrypted = rc == STORE_OK;
+    c->log.size = 0;
+    note_all(c); /* A checkpoint replaces the log, which is plain or under the old key. */
     buf_free(&plain);
     return rc;
 }
 
-static enum store_rc write_meta(struct consumer_store *c, slice json)
+static enum store_rc write_meta_here(struct consumer_store *c, slice json)
 {
     struct hash_key sum = sum_key(c);
-    return meta_write(c->host.disk, c->dir, &sum, c->encrypted ? &c->key : NULL, c->host.random,
-                      c->host.random_ctx, json);
+    return meta_write(c->host.disk, c->dir, &sum, key_of(c), c->host.random, c->host.random_ctx, json);
 }
 
-static enum store_rc first_meta(struct consumer_store *c, slice json)
+/* A killed process may have written the log without an fsync, so only a store with a sync interval goes on
+ * with it. */
+static enum store_rc load_state(struct consumer_store *c, char why[64])
 {
-    struct hash_key sum = sum_key(c);
-    if (c->keys.key.len > 0)
-        return convert(c, json);
-    return c->brief && !c->encrypted ? meta_write_brief(c->host.disk, c->dir, &sum, json)
-                                     : write_meta(c, json);
+    struct state_found found;
+    enum store_rc rc = state_log_load(c->host.disk, c->dir, key_of(c), &c->state, &found);
+    snprintf(why, 64, "%s",
+             rc == STORE_BAD_STATE                 ? found.why
+             : rc == STORE_OK && found.bad != NULL ? found.bad
+                                                   : "");
+    c->loaded = found.exists;
+    if (c->sync_interval > 0)
+        c->log = found.log;
+    c->log_since = found.has_news ? 0 : STORE_TIME_NONE;
+    c->written += found.has_news && c->log.size == 0;
+    return rc;
 }
 
-static enum store_rc open_meta(struct consumer_store *c, slice meta)
+/* Writes with fsyncs of its own, after the journal has let go of the directory. */
+static enum store_rc rewrite_meta(struct consumer_store *c, slice json, bool is_first)
+{
+    enum store_rc rc = c->host.port != NULL ? files_rc(storage_settle_edits(c->host.port, c->dir)) : STORE_OK;
+    if (rc == STORE_OK && is_first) {
+        rc = files_make_dir(c->host.disk, c->dir); /* in "obs", which came with the stream */
+        rc = rc == STORE_NOT_FOUND ? files_make_dirs(c->host.disk, c->dir, true) : rc;
+    }
+    if (rc != STORE_OK)
+        return rc;
+    return c->keys.key.len > 0 ? convert(c, json) : write_meta_here(c, json);
+}
+
+static enum store_rc open_files(struct consumer_store *c, slice meta, char why[64])
 {
     char context[1024];
     struct hash_key sum = sum_key(c);
     struct meta_file m;
-    bool wants_key = c->keys.key.len > 0;
-    enum store_rc rc = STORE_OK;
+    enum store_rc rc;
     enum meta_fault fault =
         meta_read(c->host.disk, c->dir, &sum, false, &c->keys, key_context(c, context, sizeof context), &m);
-    if (fault == META_GOOD && m.json.len > 0) {
+    bool has_meta = fault == META_GOOD && m.json.len > 0;
+    if (fault == META_GOOD || fault == META_MISSING || fault == META_SUM_MISSING) {
+        slice json = has_meta ? buf_view(&m.json) : meta;
         c->key = m.key;
         c->encrypted = m.encrypted;
-        if (wants_key && (!m.encrypted || m.foreign))
-            rc = convert(c, buf_view(&m.json));
-    } else if (fault == META_GOOD || fault == META_MISSING || fault == META_SUM_MISSING) {
-        c->key = m.key;
-        c->encrypted = m.encrypted;
-        rc = first_meta(c, meta);
+        c->directory = DIR_MADE;
+        c->meta_sum = sum_of(c, json);
+        rc = load_state(c, why);
+        if (rc == STORE_OK && (!has_meta || (c->keys.key.len > 0 && (!m.encrypted || m.foreign))))
+            rc = rewrite_meta(c, json, !has_meta);
     } else {
         rc = fault == META_NO_KEY                                  ? STORE_NO_KEY
              : fault == META_WRONG_KEY || fault == META_KEY_LENGTH ? STORE_WRONG_KEY
@@ -233,18 +350,45 @@ static enum store_rc open_meta(struct consumer_store *c, slice meta)
     return rc;
 }
 
-static enum store_rc load_state(struct consumer_store *c, char why[64])
+static enum store_rc set_meta(struct consumer_store *c, slice meta)
 {
-    struct byte_buf plain = {0};
-    enum store_rc rc = read_state(c, &plain);
-    if (rc == STORE_BAD_STATE)
-        snprintf(why, 64, CONSUMER_STATE_CORRUPT);
-    if (rc == STORE_OK) {
-        rc = consumer_state_decode(&c->state, buf_view(&plain), why, 64);
-        c->loaded = c->found = rc == STORE_OK;
-    }
-    buf_free(&plain);
-    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    struct byte_buf copy = {0};
+    buf_slice(&copy, meta);
+    if (copy.failed)
+        return STORE_NO_MEMORY;
+    buf_free(&c->meta);
+    c->meta = copy;
+    c->meta_sum = sum_of(c, meta);
+    c->meta_mark = ++c->written;
+    return STORE_OK;
+}
+
+static enum store_rc prepare_new(struct consumer_store *c, slice meta)
+{
+    char context[1024];
+    c->encrypted = c->keys.key.len > 0;
+    if (c->encrypted && !keyring_make(&c->keys, key_context(c, context, sizeof context), c->host.random,
+                                      c->host.random_ctx, &c->key, c->key_file))
+        return STORE_NO_MEMORY;
+    return set_meta(c, meta);
+}
+
+static enum store_rc open_dir(struct consumer_store *c, slice meta, char why[64])
+{
+    char stream[DISK_PATH_MAX];
+    struct disk_stat st;
+    if (strlen(c->dir) + 64 > DISK_PATH_MAX)
+        return STORE_INVALID;
+    if (c->host.port == NULL)
+        return open_files(c, meta, why);
+    storage_await_edits(storage_of(c->host.port), c->dir);
+    int rc = disk_stat(c->host.disk, c->dir, &st);
+    if (rc != -ENOENT)
+        return rc == 0 ? open_files(c, meta, why) : files_rc(rc);
+    /* The journal creates no stream's directory for a consumer, or it could bring a deleted one back. */
+    slice above = storage_parent(storage_parent(slice_str(c->dir)));
+    snprintf(stream, sizeof stream, "%.*s", (int)above.len, c->dir);
+    return disk_stat(c->host.disk, stream, &st) == 0 ? prepare_new(c, meta) : open_files(c, meta, why);
 }
 
 /* ---- life ---- */
@@ -264,31 +408,12 @@ static void free_store(struct consumer_store *c)
 {
     consumer_state_free(&c->state);
     crypt_forget(&c->key);
+    buf_free(&c->meta);
+    buf_free(&c->changed);
     free(c->dir);
-    free(c->path);
     free(c->stream);
     free(c->name);
     free(c);
-}
-
-/* Its folder; without its document in it that is a new one, however it came about. */
-static enum store_rc make_folder(struct consumer_store *c)
-{
-    char path[DISK_PATH_MAX];
-    struct disk_stat st;
-    if (!files_path(path, c->dir, "o.dat"))
-        return STORE_INVALID;
-    c->path = strdup(path);
-    if (c->path == NULL)
-        return STORE_NO_MEMORY;
-    if (!files_path(path, c->dir, "meta.inf"))
-        return STORE_INVALID;
-    if (disk_stat(c->host.disk, path, &st) == 0)
-        return STORE_OK;
-    if (c->brief && disk_mkdir(c->host.disk, c->dir) == 0)
-        return STORE_OK;
-    enum store_rc rc = files_make_dir(c->host.disk, c->dir); /* in "obs", which came with the stream */
-    return rc == STORE_NOT_FOUND ? files_make_dirs(c->host.disk, c->dir, true) : rc;
 }
 
 enum store_rc consumer_store_open(const struct consumer_store_options *o, struct consumer_store **out,
@@ -298,11 +423,10 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     if (c == NULL)
         return STORE_NO_MEMORY;
     c->policy = o->policy;
-    c->sync = o->sync;
-    c->brief = o->brief;
-    c->sync_start = o->sync_start;
+    c->sync_interval = o->sync_interval_ns;
     c->keys = o->keys;
-    c->tried_at = c->booked = STORE_TIME_NONE;
+    c->log_since = STORE_TIME_NONE;
+    c->waiters_end = &c->waiters;
     c->stream = copy_slice(o->stream);
     c->name = copy_slice(o->name);
     enum store_rc rc = c->stream == NULL || c->name == NULL ? STORE_NO_MEMORY : STORE_OK;
@@ -312,20 +436,9 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     if (rc == STORE_OK && o->host != NULL) {
         c->host = *o->host;
         c->dir = strdup(o->dir);
-        rc = c->dir == NULL ? STORE_NO_MEMORY : make_folder(c);
-        if (rc == STORE_OK)
-            rc = open_meta(c, o->meta);
-        if (rc == STORE_OK)
-            rc = load_state(c, why);
-        if (rc == STORE_BAD_STATE && o->logged) {
-            consumer_state_free(&c->state);
-            why[0] = 0;
-            rc = STORE_OK;
-        }
-        if (rc == STORE_BAD_STATE && o->salvage && strcmp(why, CONSUMER_STATE_CORRUPT) == 0) {
-            c->loaded = c->dirty = true;
-            rc = STORE_OK;
-        }
+        rc = c->dir == NULL ? STORE_NO_MEMORY : open_dir(c, o->meta, why);
+        if (rc == STORE_OK && c->host.port != NULL && storage_is_inline(c->host.port))
+            rc = write_now(c, 0);
     }
     if (rc != STORE_OK) {
         free_store(c);
@@ -335,17 +448,25 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     return STORE_OK;
 }
 
+/* A write that is out may fail, so the checkpoint repeats all of it. */
 enum store_rc consumer_store_close(struct consumer_store *c, int64_t now)
 {
-    take_back(c);
-    enum store_rc rc = has_changes(c) ? write_state(c, now) : STORE_OK;
+    bool has_changes = c->written != c->durable || c->log_since != STORE_TIME_NONE;
+    call_waiters(c, UINT64_MAX, STORE_CLOSED);
+    if (c->out != NULL && c->directory != DIR_MADE)
+        c->directory = DIR_MADE; /* A second creation would cancel the first before that is durable. */
+    detach(c);
+    c->now = now;
+    c->failure = STORE_OK;
+    if (has_changes)
+        start_write(c, true);
+    detach(c);
+    enum store_rc rc = c->failure;
     free_store(c);
     return rc;
 }
 
-/* Without its meta.inf (and what would bring one) it does not come back, whatever else a crash leaves of it.
- */
-static enum store_rc remove_files(struct consumer_store *c)
+static enum store_rc remove_here(struct consumer_store *c)
 {
     enum store_rc rc = meta_remove(c->host.disk, c->dir);
     return rc == STORE_OK ? files_remove_tree(c->host.disk, c->dir) : rc;
@@ -353,8 +474,20 @@ static enum store_rc remove_files(struct consumer_store *c)
 
 enum store_rc consumer_store_destroy(struct consumer_store *c)
 {
-    take_back(c);
-    enum store_rc rc = c->dir == NULL ? STORE_OK : remove_files(c);
+    struct storage_edits edits = {0};
+    call_waiters(c, UINT64_MAX, STORE_OK);
+    detach(c);
+    c->wanted = false;
+    c->failure = STORE_OK;
+    if (c->directory != DIR_NONE && c->dir != NULL && c->host.port == NULL) {
+        c->failure = remove_here(c);
+    } else if (c->directory != DIR_NONE && c->dir != NULL) {
+        storage_edits_add(&edits, JOURNAL_REMOVE, c->dir, NULL, 1, SLICE_EMPTY);
+        if (!submit(c, &edits))
+            c->failure = STORE_NO_MEMORY;
+    }
+    detach(c);
+    enum store_rc rc = c->failure;
     free_store(c);
     return rc;
 }
@@ -374,16 +507,16 @@ bool consumer_store_has_state(const struct consumer_store *c)
 enum store_rc consumer_store_delivered(struct consumer_store *c, const struct consumer_delivery *d)
 {
     enum store_rc rc = consumer_state_delivered(&c->state, &c->policy, d);
-    c->changed += rc == STORE_OK;
+    if (rc == STORE_OK)
+        note_entry(c, d->sseq);
     return rc;
 }
 
 enum store_rc consumer_store_acked(struct consumer_store *c, uint64_t dseq, uint64_t sseq)
 {
-    uint64_t before = entry_count(c);
     enum store_rc rc = consumer_state_acked(&c->state, &c->policy, dseq, sseq);
-    uint64_t settled = before - entry_count(c); /* many, with ack policy all */
-    c->changed += settled > 0 ? settled : 1;
+    if (rc == STORE_OK)
+        note_entry(c, sseq);
     return rc;
 }
 
@@ -395,19 +528,19 @@ void consumer_store_note_activity(struct consumer_store *c, bool ack, int64_t no
 void consumer_store_raise_floor(struct consumer_store *c)
 {
     consumer_state_raise_floor(&c->state);
-    c->dirty = true;
+    c->written++;
 }
 
 void consumer_store_forget(struct consumer_store *c, uint64_t sseq)
 {
     consumer_state_forget(&c->state, sseq);
-    c->changed++;
+    note_entry(c, sseq);
 }
 
 void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)
 {
     c->state.lasts_through = sseq;
-    c->dirty = true;
+    c->written++;
 }
 
 void consumer_store_shift_times(struct consumer_store *c, int64_t step)
@@ -415,7 +548,8 @@ void consumer_store_shift_times(struct consumer_store *c, int64_t step)
     const struct seqmap *pending = &c->state.pending;
     for (struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL; e = seqmap_after(pending, e->key))
         e->b = consumer_is_mark(e->b) ? e->b : wrap_add(e->b, step);
-    c->dirty |= pending->count > 0;
+    if (pending->count > 0)
+        note_all(c);
 }
 
 enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_state *s, bool force,
@@ -431,42 +565,34 @@ enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_st
     c->state = *s;
     *s = (struct consumer_state){0};
     consumer_state_recount(&c->state);
-    c->loaded = c->dirty = true;
-    return force ? write_state(c, now) : STORE_OK;
+    c->loaded = true;
+    note_all(c);
+    return force ? write_now(c, now) : STORE_OK;
 }
 
 enum store_rc consumer_store_reset(struct consumer_store *c, uint64_t start, int64_t now)
 {
-    bool sync = c->sync || (c->sync_start && !c->loaded);
     consumer_state_note_reset(&c->state, &c->policy, start);
     consumer_state_reset(&c->state, start);
-    c->loaded = c->dirty = true;
-    return write_state_as(c, sync, now);
+    c->loaded = true;
+    note_all(c);
+    return write_now(c, now);
 }
 
 void consumer_store_raise(struct consumer_store *c, uint64_t start)
 {
     consumer_state_raise(&c->state, &c->policy, start);
-    c->dirty = true;
+    c->written++;
 }
 
 bool consumer_store_reconcile(struct consumer_store *c, uint64_t last)
 {
     bool changed = consumer_state_reconcile(&c->state, last);
-    c->dirty |= changed;
+    if (changed) { /* The write must precede the messages that get those sequences again. */
+        note_all(c);
+        start_write(c, false);
+    }
     return changed;
-}
-
-void consumer_store_set_sync(struct consumer_store *c, bool on)
-{
-    c->dirty |= on && !c->sync && consumer_store_has_state(c); /* The last write was not fsynced. */
-    c->sync = on;
-}
-
-enum store_rc consumer_store_sync_now(struct consumer_store *c, int64_t now)
-{
-    consumer_store_set_sync(c, true);
-    return consumer_store_is_saved(c) ? STORE_OK : write_state(c, now);
 }
 
 void consumer_store_set_policy(struct consumer_store *c, const struct consumer_policy *p)
@@ -474,56 +600,67 @@ void consumer_store_set_policy(struct consumer_store *c, const struct consumer_p
     c->policy = *p;
 }
 
-enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta)
+enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta, int64_t now)
 {
-    return c->dir == NULL ? STORE_OK : write_meta(c, meta);
+    if (c->dir == NULL || c->host.port == NULL)
+        return c->dir == NULL ? STORE_OK : write_meta_here(c, meta);
+    enum store_rc rc = sum_of(c, meta) == c->meta_sum ? STORE_OK : set_meta(c, meta);
+    return rc == STORE_OK && c->meta_mark > c->durable ? write_now(c, now) : rc;
 }
 
-/* Returns whether too little of a large state has changed to write it again `age` after the last write. */
-static bool may_wait(const struct consumer_store *c, int64_t age)
-{
-    uint64_t entries = entry_count(c);
-    return !c->dirty && c->changed < entries / CONSUMER_FLUSH_SHARE && age < CONSUMER_FLUSH_MAX_NS &&
-           (uint64_t)(age / CONSUMER_FLUSH_NS) * CONSUMER_FLUSH_ENTRIES < entries;
-}
-
-/* Returns whether the write must wait for those of the port's other consumers. Books its time at the first
- * call. A large state has had its own wait. */
-static bool awaits_booking(struct consumer_store *c, int64_t now)
-{
-    const int64_t most = CONSUMER_FLUSH_MAX_NS - CONSUMER_FLUSH_NS;
-    if (c->dirty || c->sync || c->dir == NULL || c->host.port == NULL ||
-        entry_count(c) > CONSUMER_FLUSH_ENTRIES)
-        return false;
-    if (c->booked == STORE_TIME_NONE || c->booked > now + most) /* or the clock was set back */
-        c->booked = storage_book_replacement(c->host.port, now, most);
-    return c->booked > now;
-}
+/* ---- durability ---- */
 
 enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_t *due)
 {
-    if (c->tried_at > now) /* the clock was set back */
-        c->tried_at = now;
-    int64_t age = c->tried_at == STORE_TIME_NONE ? INT64_MAX : now - c->tried_at;
-    bool early = age < CONSUMER_FLUSH_NS;
-    enum store_rc rc = STORE_OK;
-    bool wanted = has_changes(c) && !early && !c->write.out && !may_wait(c, age);
-    bool waits = wanted && awaits_booking(c, now);
-    if (wanted && !waits)
-        rc = c->dir == NULL || c->host.port == NULL ? write_state(c, now) : hand_over(c, now);
+    enum store_rc rc = take_failure(c);
+    bool syncs_later = c->sync_interval > 0;
+    c->now = now;
+    if (c->out == NULL)
+        start_write(c, syncs_later && c->log_since != STORE_TIME_NONE && needs_checkpoint(c));
     if (rc == STORE_OK)
-        rc = c->write.rc;
-    c->write.rc = STORE_OK;
-    /* The caller also returns for a write in progress, which may fail or take long. */
-    int64_t next = (early ? c->tried_at : now) + CONSUMER_FLUSH_NS;
-    if (waits && c->booked < next) /* The caller also returns in between, for a change that may not wait. */
-        next = c->booked;
-    if (due != NULL)
-        *due = has_changes(c) || c->write.out ? next : STORE_TIME_NONE;
+        rc = take_failure(c);
+    if (due != NULL && !consumer_store_is_saved(c)) /* The write may fail. */
+        *due = now + CONSUMER_FLUSH_NS;
+    else if (due != NULL)
+        *due = syncs_later && c->log_since != STORE_TIME_NONE ? checkpoint_time(c) : STORE_TIME_NONE;
     return rc;
+}
+
+bool consumer_store_is_created(const struct consumer_store *c)
+{
+    return c->dir == NULL || c->directory == DIR_MADE;
 }
 
 bool consumer_store_is_saved(const struct consumer_store *c)
 {
-    return !has_changes(c) && !c->write.out && !c->found;
+    return c->written == c->durable && c->out == NULL;
+}
+
+void consumer_store_when_durable(struct consumer_store *c, struct consumer_store_waiter *w, int64_t now)
+{
+    bool is_lazy = c->sync_interval > 0 && c->meta_mark <= c->durable;
+    c->now = now;
+    if (c->out == NULL || c->out->mark < c->written)
+        start_write(c, false);
+    if (c->written == c->durable || (is_lazy && c->out != NULL)) {
+        w->done(w, STORE_OK);
+    } else if (c->out == NULL) {
+        w->done(w, c->failure != STORE_OK ? c->failure : STORE_IO);
+    } else {
+        w->mark = c->written;
+        w->next = NULL;
+        *c->waiters_end = w;
+        c->waiters_end = &w->next;
+    }
+}
+
+enum store_rc consumer_store_sync_now(struct consumer_store *c, int64_t now)
+{
+    c->now = now;
+    while (c->out != NULL)
+        storage_wait(c->host.port);
+    start_write(c, true);
+    while (c->out != NULL)
+        storage_wait(c->host.port);
+    return take_failure(c);
 }

@@ -9,6 +9,7 @@
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 #define SKIP_DELETES_MAX 65536u
+#define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
 
 /* Space on the disk for the block up to `need` bytes, taken ahead in growing steps, so that a full disk
  * refuses a message before anything has happened to it. */
@@ -57,6 +58,7 @@ static enum store_rc open_for_writing(struct block *b)
     enum store_rc rc = block_load_key(b);
     if (rc != STORE_OK)
         return rc;
+    b->new_name |= b->raw == 0; /* The name of an empty block is never synced. */
     return files_rc(storage_file_open(b->fs->host.port, b->fs->dir, b->index, true, &b->file));
 }
 
@@ -174,6 +176,13 @@ static void count_message(struct file_store *fs, struct block *b, uint64_t seq, 
     fs->last_ts_set = true;
 }
 
+/* A subject is one above its limit until the append has removed its oldest message. */
+static uint32_t listed_most(const struct file_store *fs)
+{
+    int64_t limit = fs->limits.max_per_subject;
+    return limit > 0 && limit <= HISTORY_MAX ? (uint32_t)limit + 1 : 0;
+}
+
 /* Everything that can fail, before anything is changed. */
 static enum store_rc prepare(struct file_store *fs, const struct store_append *a, uint64_t seq, uint64_t size,
                              struct block **out)
@@ -185,7 +194,7 @@ static enum store_rc prepare(struct file_store *fs, const struct store_append *a
     if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len, seq))
         return STORE_NO_MEMORY;
     bool ok = fs->subjects == NULL || a->subject.len == 0 ||
-              subject_index_add(fs->subjects, a->subject, seq) != NULL;
+              subject_index_add_listed(fs->subjects, a->subject, seq, listed_most(fs)) != NULL;
     if (ok && fs->limits.allow_ttl && a->ttl_s > 0) {
         ok = ttl_add(fs, msg_expires(a->ts, a->ttl_s), seq);
         if (!ok && fs->subjects != NULL)

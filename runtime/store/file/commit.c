@@ -9,8 +9,10 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define RELIEVE_AT  (1u << 20)   /* bytes that wait before they are handed over unasked */
-#define DIRECT_FROM (512u << 10) /* bytes of a job that are synced in their file */
+#define RELIEVE_AT   (1u << 20)   /* bytes that wait before they are handed over unasked */
+#define DIRECT_FROM  (512u << 10) /* bytes of a job that are synced in their file */
+#define SMALL_BYTES  (UINT64_C(64) << 20)
+#define SMALL_BLOCKS 256
 #define BACKLOG_MAX \
     ((size_t)2 * STORE_BLOCK_MAX) /* bytes not yet durable at which the owner waits for the disk */
 
@@ -51,6 +53,7 @@ static void release_job(struct file_store *fs)
     if (c->held != NULL)
         image_buf_release(c->held);
     free(c->cipher);
+    storage_edits_free(&c->job.edits);
     free_names(c->unlinks, c->unlink_count);
     *c = (struct commit){0};
 }
@@ -76,7 +79,7 @@ static void note_cuts(struct file_store *fs)
 
 /* Nothing behind the durable mark can be trusted to be on disk: the files are to be cut back to what is, and
  * all starts again from there. */
-static void start_again(struct file_store *fs, enum store_rc rc)
+void fs_start_again(struct file_store *fs, enum store_rc rc)
 {
     fs_log(fs, 3, "Write failed: %s", store_rc_text(rc));
     fs_note_failure(fs, rc, 0);
@@ -93,7 +96,7 @@ void fs_undo(struct file_store *fs, enum store_rc rc)
     fs->commit_wanted = false;
     if (fs->quiet || fs_wait_idle(fs) != STORE_OK || fs->generation != generation)
         return; /* undone already */
-    start_again(fs, rc);
+    fs_start_again(fs, rc);
 }
 
 /* The job is over. true: the next one is wanted. */
@@ -106,13 +109,14 @@ static bool take_result(struct file_store *fs, int rc)
     bool grew = job->write_count > 0 && c->write.len > 0;
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
+    bool has_edits = job->edits.count > 0;
     release_job(fs);
     if (safe) {
         fs->backlog -= end - b->durable;
         b->durable = end;
     }
     if (rc < 0) {
-        start_again(fs, files_rc(rc));
+        fs_start_again(fs, files_rc(rc));
         return false;
     }
     if (grew && fs->refused == 0)
@@ -120,6 +124,7 @@ static bool take_result(struct file_store *fs, int rc)
     if (wrote) /* else its file took no part in the sync */
         b->needs_sync = journaled || (!synced && (b->needs_sync || end > 0));
     fs->journaled |= journaled;
+    b->new_name &= !has_edits;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i]->index <= named; i++)
         fs->blocks[i]->new_name = false;
     settle_block(b);
@@ -132,11 +137,28 @@ static bool take_result(struct file_store *fs, int rc)
     return fs->commit_wanted;
 }
 
+static void keep_up(struct file_store *fs)
+{
+    enum store_rc rc = fs->failed == STORE_OK ? upkeep_start(fs) : STORE_OK;
+    if (rc != STORE_OK)
+        fs_start_again(fs, rc);
+}
+
 static void on_done(struct storage_job *job, int rc)
 {
     struct file_store *fs = CONTAINER_OF(job, struct commit, job)->block->fs;
     if (take_result(fs, rc))
         submit_next(fs);
+    else if (rc == 0)
+        keep_up(fs);
+}
+
+void fs_resume(struct file_store *fs)
+{
+    if (fs->failed == STORE_OK && fs->commit_wanted)
+        submit_next(fs);
+    else
+        keep_up(fs);
 }
 
 static void on_marked_done(struct storage_job *job, int rc)
@@ -146,9 +168,9 @@ static void on_marked_done(struct storage_job *job, int rc)
     on_done(job, rc);
 }
 
-/* Returns true if only a marker could tell the next start that the block's fsync failed. A start replaces the
+/* A start replaces the
  * last block and those in the journal anyway. The process before this one may have had a sync_interval. */
-static bool needs_marker(const struct block *b)
+bool fs_needs_marker(const struct block *b)
 {
     const struct file_store *fs = b->fs;
     bool starting = fs->quiet && fs->generation == 0;
@@ -175,11 +197,17 @@ static bool fill_write(struct commit *c, struct block *b, uint64_t end)
     return c->cipher != NULL && crypt_block(&b->key, b->handed, from, c->cipher, len);
 }
 
+/* Returns how many of the files that wait are for the commits to unlink. */
+static size_t unlinks_due(const struct file_store *fs)
+{
+    return fs_defers_unlinks(fs) ? 0 : fs->unlink_count;
+}
+
 /* Where the job of this block ends: before the records that are younger than a file that waits to go. */
 static uint64_t job_end(const struct file_store *fs, const struct block *b)
 {
     const struct later_unlink *u = fs->unlinks;
-    if (fs->unlink_count == 0 || u->block > b->index)
+    if (unlinks_due(fs) == 0 || u->block > b->index)
         return b->raw;
     if (u->block < b->index || u->end <= b->handed)
         return b->handed;
@@ -198,7 +226,7 @@ static enum store_rc begin_sync(struct block *b)
             return rc == -ENOENT ? STORE_NOT_FOUND : files_rc(rc);
     }
     assert(!c->out && b->handed == b->raw);
-    bool marked = needs_marker(b);
+    bool marked = fs_needs_marker(b);
     enum store_rc rc = marked ? doubt_mark(fs, b->index) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
@@ -251,7 +279,7 @@ enum store_rc fs_renew_block(struct file_store *fs, uint32_t number, uint64_t si
 enum store_rc fs_renew_suspects(struct file_store *fs)
 {
     uint32_t number;
-    while (!fs->commit.out && storage_suspect(fs->host.port, fs->dir, &number)) {
+    while (!fs_is_busy(fs) && storage_suspect(fs->host.port, fs->dir, &number)) {
         fs_log(fs, 2, "Block %u: an fsync failed, so the block is rewritten", number);
         enum store_rc rc = fs_renew_block(fs, number, UINT64_MAX);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
@@ -265,7 +293,7 @@ enum store_rc fs_renew_suspects(struct file_store *fs)
 static struct block *to_sync_before(const struct file_store *fs, const struct block *b, uint64_t end)
 {
     const struct later_unlink *u = fs->unlinks;
-    bool due = fs->unlink_count > 0 && (u->block < b->index || (u->block == b->index && u->end <= end));
+    bool due = unlinks_due(fs) > 0 && (u->block < b->index || (u->block == b->index && u->end <= end));
     if (fs->sync == STORE_SYNC_ALWAYS || !due)
         return NULL;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i]->index < b->index; i++) {
@@ -281,7 +309,7 @@ static bool take_unlinks(struct file_store *fs, struct commit *c)
 {
     const struct later_unlink *u = fs->unlinks;
     size_t n = 0;
-    while (n < fs->unlink_count &&
+    while (n < unlinks_due(fs) &&
            (u[n].block < c->block->index || (u[n].block == c->block->index && u[n].end <= c->end)))
         n++;
     if (n == 0)
@@ -301,20 +329,56 @@ static bool take_unlinks(struct file_store *fs, struct commit *c)
     return true;
 }
 
+/* An empty write creates the file if a power cut has taken its name. */
+static enum store_rc add_name(struct block *b, struct storage_edits *edits)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf key = {0};
+    block_path(b, ".key", path);
+    enum store_rc rc =
+        b->fs->encrypted ? files_read(b->fs->host.disk, path, DISK_PAGE, &key) : STORE_NOT_FOUND;
+    if (rc == STORE_OK)
+        storage_edits_add(edits, JOURNAL_PUT, path, NULL, 0, buf_view(&key));
+    buf_free(&key);
+    block_path(b, ".blk", path);
+    storage_edits_add(edits, JOURNAL_WRITE, path, NULL, 0, SLICE_EMPTY);
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
+/* Lets the journal stand in for the fsyncs of the directory, so that they do not delay the group. The
+ * removals of one job are atomic there, and need no order. */
+static enum store_rc name_by_journal(struct file_store *fs, struct commit *c)
+{
+    struct storage_job *j = &c->job;
+    if (!fs_names_by_journal(fs) || (j->unlink_count == 0 && (j->direct || !c->block->new_name)))
+        return STORE_OK;
+    enum store_rc rc = c->block->new_name ? add_name(c->block, &j->edits) : STORE_OK;
+    for (size_t i = 0; i < j->unlink_count; i++) {
+        if (j->unlinks[i] != NULL)
+            storage_edits_add(&j->edits, JOURNAL_REMOVE, j->unlinks[i], NULL, 0, SLICE_EMPTY);
+    }
+    j->dir = fs->dir;
+    j->new_names = NULL;
+    j->unlink_count = 0;
+    j->direct = false;
+    return rc == STORE_OK ? files_rc(j->edits.error) : rc;
+}
+
 /* One block a job: so the bytes of a new block reach the disk after all of the block before it. true: this
  * one is done already, and the next is wanted. */
 static bool submit_one(struct file_store *fs)
 {
     struct commit *c = &fs->commit;
     struct block *b = first_dirty(fs);
-    if (c->out)
+    fs->unlinks_lead &= fs->unlink_count > 0;
+    if (c->out || (fs->upkeep.out && unlinks_due(fs) > 0)) /* They may name the index.db that it writes. */
         return false;
     enum store_rc renewed = fs_renew_suspects(fs);
     if (renewed != STORE_OK) {
-        start_again(fs, renewed);
+        fs_start_again(fs, renewed);
         return false;
     }
-    if (b == NULL && fs->unlink_count == 0) {
+    if (b == NULL && unlinks_due(fs) == 0) {
         fs->commit_wanted = false;
         if (fs->durable != fs->written) {
             fs->durable = fs->written;
@@ -330,7 +394,7 @@ static bool submit_one(struct file_store *fs)
         if (rc == STORE_OK)
             return false; /* on_done goes on here */
         if (rc != STORE_NOT_FOUND) {
-            start_again(fs, rc);
+            fs_start_again(fs, rc);
             return false;
         }
         older->needs_sync = false;
@@ -339,18 +403,22 @@ static bool submit_one(struct file_store *fs)
     c->end = job_end(fs, b);
     c->named = last_block(fs)->index;
     c->job = (struct storage_job){.writes = &c->write, .done = on_done};
-    c->job.write_count = b->file != NULL && (c->end > b->handed || b->handed == b->raw);
+    c->job.write_count =
+        b->file != NULL && (c->end > b->handed || b->handed == b->raw || fs->sync != STORE_SYNC_ALWAYS);
     c->job.sync = fs->sync == STORE_SYNC_ALWAYS;
     /* Should it be synced for the files that go behind it; or it is so much that the journal costs more. */
     c->job.direct = !c->job.sync || c->end - b->handed >= DIRECT_FROM;
-    if (!fill_write(c, b, c->end) || !take_unlinks(fs, c)) {
+    enum store_rc rc = fill_write(c, b, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
+    c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
+    if (rc == STORE_OK)
+        rc = name_by_journal(fs, c);
+    if (rc != STORE_OK) {
         release_job(fs);
-        start_again(fs, STORE_NO_MEMORY);
+        fs_start_again(fs, rc);
         return false;
     }
     c->out = true;
-    bool whole = is_last(b) && c->end == b->raw && fs->unlink_count == 0;
-    c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
+    bool whole = is_last(b) && c->end == b->raw && unlinks_due(fs) == 0;
     if (whole) {
         c->mark = fs->written;
         c->last_seq = fs->last;
@@ -367,6 +435,7 @@ static void submit_next(struct file_store *fs)
 {
     while (submit_one(fs)) {
     }
+    keep_up(fs);
 }
 
 /* Without a storage thread the jobs are done already: take their completions, which may submit further ones.
@@ -403,7 +472,7 @@ enum store_rc fs_wait_idle(struct file_store *fs)
 {
     unsigned generation = fs->generation;
     poll_inline(fs);
-    while (fs->commit.out)
+    while (fs_is_busy(fs))
         storage_wait(fs->host.port);
     return outcome(fs, generation);
 }
@@ -416,7 +485,7 @@ void fs_relieve(struct file_store *fs)
         fs_commit(&fs->base);
     while (fs->backlog >= BACKLOG_MAX && fs->failed == STORE_OK) {
         fs_commit(&fs->base);
-        if (fs_wait_idle(fs) != STORE_OK)
+        if (fs->backlog >= BACKLOG_MAX && fs_wait_idle(fs) != STORE_OK)
             break;
     }
 }
@@ -433,7 +502,7 @@ static enum store_rc sync_block(struct block *b)
 enum store_rc fs_commit_and_wait(struct file_store *fs)
 {
     enum store_rc rc = fs_commit(&fs->base);
-    while (rc == STORE_OK && fs->commit.out)
+    while (rc == STORE_OK && fs_is_busy(fs))
         rc = fs_wait_idle(fs);
     return rc;
 }
@@ -443,7 +512,7 @@ enum store_rc fs_sync_blocks(struct file_store *fs)
     enum store_rc rc = fs_renew_suspects(fs);
     for (size_t i = 0; rc == STORE_OK && i < fs->block_count; i++) {
         struct block *b = fs->blocks[i];
-        if ((b->needs_sync || b->new_name) && b->handed == b->raw)
+        if ((b->needs_sync || (b->new_name && b->raw > 0)) && b->handed == b->raw)
             rc = sync_block(b);
     }
     return rc;
@@ -467,33 +536,35 @@ static enum store_rc void_journal(struct file_store *fs)
     c->block = last_block(fs);
     c->end = c->block->raw;
     c->out = true;
-    c->job = (struct storage_job){.settle = true, .dir = fs->dir, .sync = true, .done = on_done};
+    c->job = (struct storage_job){
+        .settle = true, .forget = fs->msgs, .dir = fs->dir, .sync = true, .done = on_done};
     storage_submit(fs->host.port, &c->job);
     enum store_rc rc = fs_wait_idle(fs);
     fs->journaled = fs->journaled && rc != STORE_OK;
     return rc;
 }
 
-struct void_job {
-    struct storage_job job;
-    bool done;
-    int rc;
-};
-
-static void on_void(struct storage_job *job, int rc)
-{
-    struct void_job *v = CONTAINER_OF(job, struct void_job, job);
-    v->done = true;
-    v->rc = rc;
-}
-
 enum store_rc fs_void_claims(struct file_store *fs)
 {
-    struct void_job v = {.job = {.settle = true, .dir = fs->dir, .sync = true, .done = on_void}};
-    storage_submit(fs->host.port, &v.job);
-    while (!v.done)
-        storage_wait(fs->host.port);
-    return files_rc(v.rc < 0 ? v.rc : storage_claimed(fs->host.port, fs->dir));
+    struct storage_job job = {.settle = true, .dir = fs->dir, .sync = true};
+    int rc = storage_run_job(fs->host.port, &job);
+    return files_rc(rc < 0 ? rc : storage_claimed(fs->host.port, fs->dir));
+}
+
+enum store_rc fs_edit(struct file_store *fs, struct storage_edits *edits)
+{
+    struct storage_job job = {.edits = *edits, .dir = fs->dir, .sync = true};
+    int rc = edits->error != 0 ? edits->error : storage_run_job(fs->host.port, &job);
+    storage_edits_free(edits);
+    return files_rc(rc);
+}
+
+bool fs_is_small(const struct file_store *fs)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < fs->block_count && i < SMALL_BLOCKS; i++)
+        bytes += fs->blocks[i]->raw;
+    return fs->block_count <= SMALL_BLOCKS && bytes <= SMALL_BYTES;
 }
 
 enum store_rc fs_settle(struct file_store *fs)

@@ -1,4 +1,5 @@
-/* A store goes with all its files: first so that it never comes back, then a little at a time. */
+/* A store goes with all its files. A small one is one removal in the journal. A large one is first hidden, so
+ * that it never comes back, and then deleted a little at a time. */
 #include "store/file/fs_private.h"
 
 #include <errno.h>
@@ -38,6 +39,7 @@ static enum store_rc end_for_good(struct file_store *fs)
     char path[DISK_PATH_MAX];
     fs_wait_idle(fs);
     (void)fs_settle(fs); /* what cannot be settled goes with the folder */
+    (void)storage_settle_edits(fs->host.port, fs->dir);
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
     fs->closed = true;
     fs->hidden = hide_folder(fs);
@@ -70,12 +72,68 @@ static enum store_rc remove_files(struct file_store *fs)
     return fs->hidden ? STORE_OK : rc;
 }
 
+struct removal_job {
+    struct storage_job job; /* first */
+    char dir[];
+};
+
+static bool goes_by_journal(struct file_store *fs)
+{
+    return !fs->closed && fs_is_small(fs) && !disk_is_link(fs->host.disk, fs->dir);
+}
+
+/* Closes the files, and returns the job that removes them; NULL on allocation failure. */
+static struct removal_job *prepare_removal(struct file_store *fs)
+{
+    size_t size = strlen(fs->dir) + 1;
+    struct removal_job *r = calloc(1, sizeof *r + size);
+    if (r == NULL)
+        return NULL;
+    memcpy(r->dir, fs->dir, size);
+    r->job = (struct storage_job){.dir = r->dir, .sync = true};
+    storage_edits_add(&r->job.edits, JOURNAL_REMOVE, r->dir, NULL, 1, SLICE_EMPTY);
+    if (r->job.edits.error != 0) {
+        storage_edits_free(&r->job.edits);
+        free(r);
+        return NULL;
+    }
+    fs_wait_idle(fs);
+    fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
+    fs->closed = true;
+    while (fs->block_count > 0)
+        block_free(fs->blocks[--fs->block_count]);
+    return r;
+}
+
+enum store_rc store_destroy_later(struct store *s)
+{
+    struct file_store *fs = fs_of(s);
+    bool later = s->kind == STORE_FILE && !storage_is_inline(fs->host.port) && goes_by_journal(fs);
+    struct removal_job *r = later ? prepare_removal(fs) : NULL;
+    if (r == NULL)
+        return store_destroy(s);
+    storage_submit(fs->host.port, &r->job);
+    storage_detach(fs->host.port, &r->job);
+    fs_free(fs);
+    return STORE_OK;
+}
+
+/* The directory is gone afterwards, so the later steps find nothing left. */
+static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job *r)
+{
+    enum store_rc rc = files_rc(storage_run_job(fs->host.port, &r->job));
+    storage_edits_free(&r->job.edits);
+    free(r);
+    return rc;
+}
+
 enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
     (void)c;
     if (!fs->closed) {
-        enum store_rc rc = end_for_good(fs);
+        struct removal_job *r = budget == STORE_AT_ONCE && goes_by_journal(fs) ? prepare_removal(fs) : NULL;
+        enum store_rc rc = r != NULL ? remove_by_journal(fs, r) : end_for_good(fs);
         if (rc != STORE_OK) {
             fs_free(fs);
             return rc;

@@ -36,7 +36,30 @@ static void fs_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 /* ---- meta ---- */
 
+static void add_meta(struct file_store *fs, struct storage_edits *edits, slice meta)
+{
+    meta_add_edits(edits, fs->dir, &fs->hash, fs->encrypted ? &fs->meta_key : NULL, fs->host.random,
+                   fs->host.random_ctx, meta);
+}
+
 enum store_rc fs_write_meta(struct file_store *fs, slice meta)
+{
+    struct storage_edits edits = {0};
+    add_meta(fs, &edits, meta);
+    enum store_rc rc = fs_edit(fs, &edits);
+    fs->meta_in_doubt |= rc != STORE_OK;
+    (void)fs_settle_meta(fs); /* Maintenance tries again. */
+    return rc;
+}
+
+enum store_rc fs_settle_meta(struct file_store *fs)
+{
+    enum store_rc rc = fs->meta_in_doubt ? files_rc(storage_settle_edits(fs->host.port, fs->dir)) : STORE_OK;
+    fs->meta_in_doubt = rc != STORE_OK;
+    return rc;
+}
+
+static enum store_rc write_meta_plain(struct file_store *fs, slice meta)
 {
     return meta_write(fs->host.disk, fs->dir, &fs->hash, fs->encrypted ? &fs->meta_key : NULL,
                       fs->host.random, fs->host.random_ctx, meta);
@@ -55,18 +78,17 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
     struct meta_file m;
     enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, false, &fs->keys, fs_name(fs), &m);
     enum store_rc rc = STORE_OK;
-    fs->encrypted = fs->keys.key.len > 0;
     switch (fault) {
     case META_GOOD:
         fs->meta_key = m.key;
         if (m.json.len == 0 && meta.len > 0)
-            rc = fs->encrypted ? write_meta_keyed(fs, meta) : fs_write_meta(fs, meta);
+            rc = fs->encrypted ? write_meta_keyed(fs, meta) : write_meta_plain(fs, meta);
         else if (fs->encrypted && (!m.encrypted || m.foreign))
             rc = write_meta_keyed(fs, buf_view(&m.json));
         break;
     case META_MISSING:
     case META_SUM_MISSING:
-        rc = fs->encrypted ? write_meta_keyed(fs, meta) : fs_write_meta(fs, meta);
+        rc = fs->encrypted ? write_meta_keyed(fs, meta) : write_meta_plain(fs, meta);
         break;
     case META_NO_KEY:
         rc = STORE_NO_KEY;
@@ -159,8 +181,6 @@ static enum store_rc make_inner(struct file_store *fs, const char *dir, bool fre
 static enum store_rc open_folders(struct file_store *fs)
 {
     char obs[DISK_PATH_MAX];
-    if (strlen(fs->dir) + 64 > DISK_PATH_MAX || fs->name_len == 0 || fs->name_len > 255)
-        return STORE_INVALID;
     files_path(obs, fs->dir, "obs");
     bool fresh = is_fresh(fs);
     enum store_rc rc = files_make_dirs(fs->host.disk, fs->dir, fresh);
@@ -169,6 +189,52 @@ static enum store_rc open_folders(struct file_store *fs)
     if (rc == STORE_OK)
         rc = make_inner(fs, fs->msgs, fresh);
     return rc == STORE_OK ? make_inner(fs, obs, fresh) : rc;
+}
+
+/* One job creates the directories, with the account's if need be, and the metadata. */
+static enum store_rc create_files(struct file_store *fs, slice meta)
+{
+    struct storage_edits edits = {0};
+    uint8_t key[CRYPT_KEY_FILE_MAX];
+    if (fs->encrypted &&
+        !keyring_make(&fs->keys, fs_name(fs), fs->host.random, fs->host.random_ctx, &fs->meta_key, key))
+        return STORE_NO_MEMORY;
+    /* The job repeats this. A mkdir that stalls here holds up no group. */
+    (void)disk_mkdir(fs->host.disk, fs->dir);
+    storage_edits_add(&edits, JOURNAL_MKDIR, fs->dir, NULL, STORAGE_PARENTS_MAX, SLICE_EMPTY);
+    storage_edits_add(&edits, JOURNAL_MKDIR, fs->dir, "msgs", 0, SLICE_EMPTY);
+    storage_edits_add(&edits, JOURNAL_MKDIR, fs->dir, "obs", 0, SLICE_EMPTY);
+    if (fs->encrypted)
+        storage_edits_add(&edits, JOURNAL_PUT, fs->dir, "meta.key", 0,
+                          slice_make(key, crypt_key_file_size(fs->meta_key.cipher)));
+    add_meta(fs, &edits, meta);
+    enum store_rc rc = fs_edit(fs, &edits);
+    if (rc != STORE_OK) { /* A start must not repeat a creation that was refused. */
+        (void)disk_rmdir(fs->host.disk, fs->dir);
+        (void)storage_settle_edits(fs->host.port, fs->dir);
+    }
+    return rc;
+}
+
+/* A directory that is there may have been moved to where the journal has removed another. */
+static enum store_rc open_files(struct file_store *fs, slice meta)
+{
+    struct disk_stat st;
+    struct storage *storage = storage_of(fs->host.port);
+    if (strlen(fs->dir) + 64 > DISK_PATH_MAX || fs->name_len == 0 || fs->name_len > 255)
+        return STORE_INVALID;
+    fs->encrypted = fs->keys.key.len > 0;
+    storage_await_edits(storage, fs->dir);
+    if (storage_has_removal(storage, fs->dir) && disk_stat(fs->host.disk, fs->dir, &st) != -ENOENT) {
+        int settled = storage_settle_edits(fs->host.port, fs->dir);
+        if (settled < 0)
+            return files_rc(settled);
+    }
+    if (disk_stat(fs->host.disk, fs->dir, &st) == -ENOENT && !disk_is_link(fs->host.disk, fs->dir) &&
+        !storage_has_claims(fs->host.port, fs->dir))
+        return create_files(fs, meta);
+    enum store_rc rc = open_folders(fs);
+    return rc == STORE_OK ? open_meta(fs, meta) : rc;
 }
 
 /* Blocks that are not encrypted as configured are rewritten now: a start with a new key leaves nothing under
@@ -257,9 +323,7 @@ static void drop_batches(struct file_store *fs)
 static enum store_rc open_all(struct file_store *fs, const struct file_store_options *o)
 {
     uint8_t seed[16];
-    enum store_rc rc = open_folders(fs);
-    if (rc == STORE_OK)
-        rc = open_meta(fs, o->meta);
+    enum store_rc rc = open_files(fs, o->meta);
     if (rc != STORE_OK)
         return rc;
     fs->host.random(fs->host.random_ctx, seed, sizeof seed);

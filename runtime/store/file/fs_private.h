@@ -22,7 +22,8 @@
  *   repair.c         what a replica lacks             failure.c     whether the store can write
  *   repair_insert.c  stores a peer's messages         doubt.c       markers of failed fsyncs
  *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
- *   tail.c           the last message after a start
+ *   tail.c           the last message after a start   absence.c     whether "not found" is durable
+ *   upkeep.c         fsyncs that run beside the appends
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
@@ -219,6 +220,7 @@ struct block {
     bool compressed;  /* on disk */
     bool needs_sync;  /* bytes were written that are not synced */
     bool new_name;    /* its folder entry is not synced */
+    bool unrecorded;  /* no record tells of some of its removals, so only the unlink does */
     bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
     bool damaged;    /* some of its records are: what is lost was reported, and it is not rewritten unasked */
     bool key_waits;  /* it is N.key.new that `key` is from */
@@ -261,6 +263,22 @@ struct commit {
     bool out;
 };
 
+/* The store's second job (upkeep.c). */
+struct upkeep {
+    struct storage_job job;
+    struct storage_write *writes; /* empty ones, for the files to sync */
+    struct synced_block *blocks;  /* one for each */
+    char **unlinks;
+    size_t unlink_count;
+    uint32_t named;              /* the last block there was when the job went out */
+    struct byte_buf index, ttls; /* index.db and thw.db; empty: none is due */
+    uint64_t index_mark;         /* the changes that they describe */
+    enum store_rc index_rc;
+    bool has_index; /* the job that is out writes them */
+    bool sync_wanted;
+    bool out;
+};
+
 /* A file to remove once everything written before it is durable, and before anything written later is on its
  * way: so a removal keeps its place among the records. */
 struct later_unlink {
@@ -283,6 +301,8 @@ struct limit_work {
     uint64_t at;     /* between these sequences */
     uint64_t last;
 };
+
+enum { ABSENCE_BUCKETS = 32 };
 
 struct file_store {
     struct store base;
@@ -340,7 +360,11 @@ struct file_store {
     uint64_t durable;
     uint64_t durable_seq;
     struct commit commit;
-    bool journaled;               /* the storage's journal may hold bytes of this store */
+    struct upkeep upkeep;
+    bool unlinks_lead; /* with a sync interval: no later record may be written before the unlinks */
+    bool journaled;    /* the storage's journal may hold bytes or names of its blocks */
+    uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
+    uint64_t removed_many_at;
     bool commit_wanted;           /* submit again when the job that is out is done */
     struct later_unlink *unlinks; /* in order */
     size_t unlink_count;
@@ -353,6 +377,7 @@ struct file_store {
     enum store_rc last_failure; /* the same, but never cleared */
     size_t refused;             /* size of a record for which there was no space; 0: none */
     unsigned failures;          /* counts those that were followed by a rollback */
+    bool meta_in_doubt;         /* a write of meta.inf has failed, and the journal may still hold it */
     bool closed;
     bool hidden;           /* its folder has another name, and is being removed */
     bool index_stale;      /* something changed since index.db was written */
@@ -553,6 +578,10 @@ enum store_rc fs_carry_tombstones(struct block *, uint64_t most);
 /* The same for the tombstones among `records`, which must include all needed ones. */
 enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
 
+/* absence.c */
+/* Notes the removal of a message with that subject, or of unknown ones if it is empty. */
+void fs_note_removal(struct file_store *, slice subject);
+
 /* erase.c */
 /* Overwrites the record of a message whose removal is recorded. */
 enum store_rc block_erase(struct block *, uint64_t seq);
@@ -589,6 +618,8 @@ uint64_t fs_oldest_record(const struct block *);
 /* A block without messages goes unless it is the last or holds tombstones that are needed. Where it is all
  * that tells of the stream's last sequence, that is remembered at the end first. */
 enum store_rc fs_drop_if_useless(struct file_store *, struct block *);
+/* Starts a new block if the last one holds only the records of removed messages. */
+enum store_rc fs_drop_empty_last(struct file_store *);
 enum store_rc fs_forget_subjects(struct file_store *, struct block *);
 /* A message that damage took is to go: start again from the blocks, which leaves it out. In a recovery it is
  * fs_recover that does. */
@@ -637,6 +668,7 @@ enum store_rc fs_update(struct store *, const struct store_limits *, slice meta,
 /* ttl.c */
 bool ttl_add(struct file_store *, int64_t expires, uint64_t seq);
 enum store_rc fs_write_side_files(struct file_store *);
+void fs_encode_ttls(struct file_store *, struct byte_buf *out);
 enum store_rc fs_drop_side_files(struct file_store *); /* the folder is not synced */
 /* `trusted`: thw.db and the state were written together, so what it leaves out has no TTL. */
 enum store_rc fs_recover_ttl(struct file_store *, bool trusted);
@@ -675,6 +707,15 @@ enum store_rc fs_settle_lasts(struct file_store *, struct store_filter, uint64_t
 /* commit.c */
 enum store_rc fs_commit(struct store *);
 enum store_rc fs_sync_now(struct store *);
+/* Returns true if the journal creates and removes the store's blocks. */
+static inline bool fs_names_by_journal(const struct file_store *fs)
+{
+    return fs->sync == STORE_SYNC_ALWAYS;
+}
+/* Returns true if removing all its files is too short to hold up a group commit. */
+bool fs_is_small(const struct file_store *);
+/* Runs the edits as one job and waits for it. Frees them. */
+enum store_rc fs_edit(struct file_store *, struct storage_edits *);
 /* Until everything written so far is durable and the files that wait have gone. */
 enum store_rc fs_commit_and_wait(struct file_store *);
 /* Sync the blocks that need it and have all their bytes in the file, while nothing is with the storage. */
@@ -698,6 +739,30 @@ static inline void fs_changed(struct file_store *fs)
     fs->written++;
     fs->index_stale = true;
 }
+
+/* Returns true if only a marker could tell the next start that the block's fsync failed. */
+bool fs_needs_marker(const struct block *);
+/* A job has failed: undoes all that is not durable, and reloads the store. */
+void fs_start_again(struct file_store *, enum store_rc);
+/* Submits what waits, after a job has ended. */
+void fs_resume(struct file_store *);
+static inline bool fs_is_busy(const struct file_store *fs)
+{
+    return fs->commit.out || fs->upkeep.out;
+}
+
+/* upkeep.c */
+/* Returns true if the files that wait are unlinked by the upkeep, while the appends go on. */
+static inline bool fs_defers_unlinks(const struct file_store *fs)
+{
+    return fs->sync == STORE_SYNC_INTERVAL && !fs->quiet && !fs->unlinks_lead;
+}
+/* Submits the job if there is work for it, and none is out. */
+enum store_rc upkeep_start(struct file_store *);
+/* Encodes index.db and thw.db, which the job writes when what they describe is durable. */
+enum store_rc upkeep_plan_index(struct file_store *);
+/* Drops them, unless the job has them already. */
+void upkeep_cancel_index(struct file_store *);
 
 /* gaps.c */
 /* Must be called whenever a message appears at a sequence that is not above the last. */
@@ -779,6 +844,8 @@ enum store_rc fs_add_unlisted(struct file_store *, const struct block_numbers *)
 /* *fits: the state was taken from index.db. Otherwise *prior is what it said of the last sequence. */
 enum store_rc fs_read_index(struct file_store *, uint32_t highest, struct store_state *prior, bool *fits);
 enum store_rc fs_write_index(struct file_store *);
+/* The bytes that it would write; none if the file is current, or the store had to be reloaded. */
+enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
 bool fs_index_is_large(const struct file_store *);
 /* Before blocks go away that an index.db on disk may name: it is the next file to be removed. */
 void fs_drop_index(struct file_store *);
@@ -790,6 +857,8 @@ enum store_rc fs_settle(struct file_store *);
 void fs_free(struct file_store *); /* the files stay */
 enum store_rc fs_destroy(struct store *, size_t budget, struct store_cursor *);
 enum store_rc fs_write_meta(struct file_store *, slice meta);
+/* After such a write has failed: makes meta.inf whole, and keeps a start from repeating the write. */
+enum store_rc fs_settle_meta(struct file_store *);
 /* The block has lost a message or is no longer the last: it may be worth compacting or compressing. */
 void fs_may_need_care(struct block *);
 enum store_rc fs_maintain(struct store *, int64_t now);

@@ -118,7 +118,7 @@ static bool is_consistent(const struct file_store *fs)
     return msgs == fs->msg_count && bytes == fs->byte_count;
 }
 
-enum store_rc fs_write_index(struct file_store *fs)
+enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
 {
     if (!fs->index_stale || fs_repair_is_pending(fs))
         return STORE_OK;
@@ -126,29 +126,39 @@ enum store_rc fs_write_index(struct file_store *fs)
         fs_log(fs, 2, "Stream state encountered internal inconsistency on write");
         return fs_reload(fs);
     }
-    struct byte_buf plain = {0}, out = {0};
-    char path[DISK_PATH_MAX];
+    struct byte_buf plain = {0};
     enum store_rc rc = plain_form(fs, &plain);
     if (rc == STORE_OK && fs->encrypted) {
         uint8_t nonce[CRYPT_NONCE_MAX];
         fs->host.random(fs->host.random_ctx, nonce, crypt_nonce_size(fs->meta_key.cipher));
-        rc = crypt_seal(&fs->meta_key, nonce, buf_view(&plain), &out) ? STORE_OK : STORE_NO_MEMORY;
+        rc = crypt_seal(&fs->meta_key, nonce, buf_view(&plain), out) ? STORE_OK : STORE_NO_MEMORY;
     } else if (rc == STORE_OK) {
-        out = plain;
+        *out = plain;
         plain = (struct byte_buf){0};
     }
     if (rc == STORE_OK) {
         uint8_t sum[STORE_SUM_SIZE];
-        hash_sum(&fs->hash, buf_view(&out), sum);
-        buf_bytes(&out, sum, sizeof sum);
-        files_path(path, fs->msgs, "index.db");
-        rc = out.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&out), fs->msgs);
+        hash_sum(&fs->hash, buf_view(out), sum);
+        buf_bytes(out, sum, sizeof sum);
+        rc = out->failed ? STORE_NO_MEMORY : STORE_OK;
     }
-    if (rc == STORE_OK) {
+    buf_free(&plain);
+    return rc;
+}
+
+enum store_rc fs_write_index(struct file_store *fs)
+{
+    struct byte_buf out = {0};
+    char path[DISK_PATH_MAX];
+    upkeep_cancel_index(fs);
+    files_path(path, fs->msgs, "index.db");
+    enum store_rc rc = fs_encode_index(fs, &out);
+    if (rc == STORE_OK && out.len > 0)
+        rc = files_write(fs->host.disk, path, buf_view(&out), fs->msgs);
+    if (rc == STORE_OK && out.len > 0) {
         fs->index_stale = false;
         fs->index_on_disk = true;
     }
-    buf_free(&plain);
     buf_free(&out);
     return rc;
 }
@@ -166,6 +176,7 @@ bool fs_index_is_large(const struct file_store *fs)
 void fs_drop_index(struct file_store *fs)
 {
     fs->index_stale = true;
+    upkeep_cancel_index(fs);
     if (!fs->index_on_disk)
         return;
     char path[DISK_PATH_MAX];
@@ -179,6 +190,12 @@ enum store_rc fs_drop_index_now(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, "index.db");
+    upkeep_cancel_index(fs);
+    unsigned generation = fs->generation;
+    while (fs->upkeep.has_index)
+        storage_wait(fs->host.port);
+    if (fs->generation != generation)
+        return fs_rollback_cause(fs);
     fs->index_stale = true;
     int rc = disk_unlink(fs->host.disk, path);
     if (rc == 0)

@@ -6,7 +6,6 @@
 #define MAJOR_GAIN     (256u << 10) /* bytes: such a compaction does not wait */
 #define MINOR_APART    1000000000LL
 #define INDEX_INTERVAL (120LL * 1000000000)
-#define SYNC_INTERVAL  (120LL * 1000000000)
 #define IDLE_CLOSE     (30LL * 1000000000)
 
 /* Less than half of the file is needed. */
@@ -157,7 +156,8 @@ static void reconsider_tombstones(struct file_store *fs)
     fs->reclaimed = false;
 }
 
-/* The last block's file is closed when nothing was written for a while; an append opens it again. */
+/* The last block's file is closed when nothing was written for a while; an append opens it again. The storage
+ * syncs what only the journal has of it. */
 static void close_idle(struct file_store *fs, int64_t now)
 {
     struct block *b = last_block(fs);
@@ -166,8 +166,8 @@ static void close_idle(struct file_store *fs, int64_t now)
         fs->idle_since = now;
         return;
     }
-    if (b->file == NULL || fs->commit.out || b->durable < b->raw || b->needs_sync ||
-        now - fs->idle_since < IDLE_CLOSE)
+    if (b->file == NULL || fs->commit.out || b->durable < b->raw ||
+        (b->needs_sync && fs->sync != STORE_SYNC_ALWAYS) || now - fs->idle_since < IDLE_CLOSE)
         return;
     storage_file_truncate(b->file, b->raw);
     storage_file_release(b->file);
@@ -179,7 +179,7 @@ static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
 {
     if (fs->sync != STORE_SYNC_INTERVAL || now < fs->sync_due)
         return STORE_OK;
-    int64_t interval = fs->sync_interval > 0 ? fs->sync_interval : SYNC_INTERVAL;
+    int64_t interval = fs->sync_interval > 0 ? fs->sync_interval : STORE_SYNC_INTERVAL_NS;
     /* The first run comes between half an interval and one, so that streams do not all sync at once. */
     if (fs->sync_due == 0) {
         uint32_t chance;
@@ -188,12 +188,13 @@ static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
         return STORE_OK;
     }
     fs->sync_due = now + interval;
-    return fs_sync_now(&fs->base);
+    fs->upkeep.sync_wanted = true;
+    return fs_commit(&fs->base);
 }
 
 static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
 {
-    if (now < fs->index_due)
+    if (now < fs->index_due || fs->upkeep.out || fs->unlink_count + fs->commit.unlink_count > 0)
         return STORE_OK;
     bool first = fs->index_due == 0;
     uint32_t chance;
@@ -206,10 +207,8 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
         fs_log(fs, 0, "store state too big for optional write");
         return STORE_OK;
     }
-    enum store_rc rc = fs_sync_now(&fs->base);
-    if (rc == STORE_OK)
-        rc = fs_write_index(fs);
-    return rc == STORE_OK ? fs_write_side_files(fs) : rc;
+    enum store_rc rc = upkeep_plan_index(fs);
+    return rc == STORE_OK ? fs_commit(&fs->base) : rc;
 }
 
 /* Again what an append could not do. */
@@ -239,8 +238,12 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         rc = enforce_again(fs);
     /* On a full disk this fails, and the rest must go on: it frees space. */
     enum store_rc recorded = rc == STORE_OK ? fs_record_removals(fs) : STORE_OK;
+    if (rc == STORE_OK && recorded == STORE_OK)
+        recorded = fs_settle_meta(fs);
     if (rc == STORE_OK)
         rc = sync_by_timer(fs, now);
+    if (rc == STORE_OK && fs->written == fs->idle_mark && now - fs->idle_since >= IDLE_CLOSE)
+        rc = fs_drop_empty_last(fs);
     if (rc == STORE_OK)
         rc = care_for_some(fs, now);
     if (rc == STORE_OK)

@@ -106,8 +106,7 @@ enum store_rc fs_finish_purge(struct file_store *fs)
     return rc == STORE_OK ? files_remove_tree(d, old) : rc;
 }
 
-/* Nothing is left but the last block: forget the others without touching their files, which go with their
- * folder. */
+/* Nothing is left but the last block: forget the others without touching their files. */
 static void forget_blocks_but_last(struct file_store *fs)
 {
     struct block *keep = last_block(fs);
@@ -115,7 +114,40 @@ static void forget_blocks_but_last(struct file_store *fs)
         block_free(fs->blocks[i]);
     fs->blocks[0] = keep;
     fs->block_count = 1;
-    fs_forget_unlinks(fs);
+}
+
+/* Queues the removal of every file but those of the last block. One job does them all, so the journal makes
+ * the purge atomic. */
+static enum store_rc unlink_all_but_last(struct file_store *fs)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list l;
+    enum store_rc rc = files_list_dir(fs->host.disk, fs->msgs, &l);
+    if (rc != STORE_OK)
+        return rc;
+    fs_drop_index(fs);
+    for (size_t i = 0; i < l.count; i++) {
+        bool of_block = fs_block_number(l.names[i], ".blk") != 0 || fs_block_number(l.names[i], ".key") != 0;
+        if (!of_block && !l.is_dir[i] && files_path(path, fs->msgs, l.names[i]))
+            fs_unlink_path_later(fs, path);
+    }
+    files_free_list(&l);
+    for (size_t i = 0; i + 1 < fs->block_count; i++)
+        fs_unlink_later(fs, fs->blocks[i], false);
+    return STORE_OK;
+}
+
+/* A large store moves its directory instead, which leaves the deleting to later steps. */
+static enum store_rc drop_all_but_last(struct file_store *fs, bool by_journal, bool keep_old)
+{
+    if (by_journal)
+        return unlink_all_but_last(fs);
+    enum store_rc rc = fs_settle(fs);
+    if (rc == STORE_OK)
+        rc = files_rc(swap_folders(fs, last_block(fs), keep_old));
+    if (rc == STORE_OK)
+        fs_forget_unlinks(fs);
+    return rc;
 }
 
 /* The subjects are forgotten, or left to the work. */
@@ -148,15 +180,13 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
         return STORE_OK;
     uint64_t last = first_seq > fs->last + 1 ? first_seq - 1 : fs->last;
     bool moved = last > fs->last;
-    enum store_rc rc = fs_sync_now(&fs->base); /* old blocks must not be written while their folder moves */
+    enum store_rc rc = fs_names_by_journal(fs) ? fs_commit_and_wait(fs) : fs_sync_now(&fs->base);
     if (rc == STORE_OK)
         rc = fs_new_block(fs);
     if (rc == STORE_OK)
         rc = fs_tombstone(fs, last, fs->last_ts_set ? fs->last_ts : RECORD_TIME_NONE);
     if (rc == STORE_OK)
-        rc = fs_sync_now(&fs->base);
-    if (rc == STORE_OK)
-        rc = files_rc(swap_folders(fs, last_block(fs), rest != NULL));
+        rc = drop_all_but_last(fs, fs_names_by_journal(fs) && fs_is_small(fs), rest != NULL);
     if (rc != STORE_OK) {
         fs_reload(fs); /* whichever folder there is now says what the store holds */
         return rc;
@@ -178,7 +208,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
     fs_changed(fs);
     if (msgs > 0 || moved)
         fs_report(fs, -(int64_t)msgs, -(int64_t)bytes, 0, SLICE_EMPTY);
-    return fs_commit(&fs->base);
+    return rest == NULL ? fs_commit_and_wait(fs) : fs_commit(&fs->base);
 }
 
 enum store_rc fs_purge_all(struct file_store *fs, uint64_t first_seq, uint64_t *purged)

@@ -287,6 +287,7 @@ void fs_forget_all(struct file_store *fs)
         subject_index_clear(fs->subjects);
     due_heap_free(&fs->ttl);
     fs_forget_unlinks(fs);
+    upkeep_cancel_index(fs);
     fs->msg_count = fs->byte_count = fs->first = fs->last = 0;
     fs->first_ts = fs->last_ts = 0;
     fs->last_ts_set = fs->ttl_counts_known = false;
@@ -404,7 +405,7 @@ enum store_rc fs_reload(struct file_store *fs)
     uint64_t msgs = fs->msg_count, bytes = fs->byte_count;
     bool was_failed = fs->failed != STORE_OK;
     fs->quiet = true;
-    if (fs->commit.out)
+    if (fs_is_busy(fs))
         fs_wait_idle(fs);
     enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_anew(fs);
     fs->failed = STORE_OK;

@@ -4,8 +4,12 @@
 #include <assert.h>
 #include <stdio.h>
 
+#define KEPT_EMPTY_MAX (UINT64_C(1) << 20) /* bytes of a last block that stays without messages */
+
 void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
+    if (msgs < 0)
+        fs_note_removal(fs, subject);
     if (fs->hooks.changed != NULL && !fs->quiet)
         fs->hooks.changed(fs->hooks.ctx, msgs, bytes, seq, subject);
 }
@@ -75,7 +79,9 @@ void fs_unlink_later(struct file_store *fs, const struct block *b, bool last)
  * removals: without them, younger records could be there and these not. */
 static enum store_rc write_out(struct file_store *fs, const struct block *b)
 {
-    return b->handed < b->raw ? fs_commit_and_wait(fs) : STORE_OK;
+    if (b->handed == b->raw)
+        return STORE_OK;
+    return fs_defers_unlinks(fs) && !fs->commit.out ? fs_commit(&fs->base) : fs_commit_and_wait(fs);
 }
 
 /* Out of the list and the memory; the file goes behind the next commit, index.db, which names it, before it,
@@ -87,6 +93,9 @@ static enum store_rc discard_block(struct file_store *fs, struct block *b)
         rc = fs_wait_idle(fs);
     if (rc != STORE_OK)
         return rc;
+    /* The upkeep unlinks late, so records have to tell of the removals meanwhile. */
+    if (fs_defers_unlinks(fs) && (b->unrecorded || fs_record_removals(fs) != STORE_OK))
+        fs->unlinks_lead = true;
     fs_drop_index(fs);
     fs_unlink_later(fs, b, !b->tombs_known || b->tomb_max > 0);
     fs->reclaimed = true;
@@ -160,20 +169,33 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
 }
 
 /* Before a block loses its last message: if it holds the stream's last sequence, that is remembered in a new
- * block. */
-static enum store_rc remember_last(struct file_store *fs, struct block *b, bool *wrote)
+ * block. With `may_stay` a small last block goes on taking appends instead, because a queue whose workers
+ * keep up runs empty after every job. */
+static enum store_rc remember_last(struct file_store *fs, struct block *b, bool may_stay, bool *wrote)
 {
     *wrote = is_last(b) || b->last == fs->last;
     if (!*wrote)
         return STORE_OK;
     uint64_t last = b->last;
     int64_t ts = last == fs->last ? fs->last_ts : b->last_ts; /* an erased record has lost its own */
-    if (is_last(b)) {
+    if (is_last(b) && (!may_stay || b->raw > KEPT_EMPTY_MAX || fs->failure != STORE_OK)) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
     }
     return fs_tombstone(fs, last, ts);
+}
+
+enum store_rc fs_drop_empty_last(struct file_store *fs)
+{
+    struct block *b = last_block(fs);
+    const struct block *holder = block_of(fs, fs->last);
+    bool wrote;
+    if (b->msgs > 0 || b->base == UINT64_MAX || b->raw <= RECORD_MIN || b->last != fs->last ||
+        (holder != NULL && block_is_live(holder, fs->last)))
+        return STORE_OK;
+    enum store_rc rc = remember_last(fs, b, false, &wrote);
+    return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
 }
 
 /* The time of the block's first message when `seq` is gone; a damaged one has that of the one before. */
@@ -233,7 +255,8 @@ static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int6
 static enum store_rc record_requested(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts)
 {
     bool needed = true;
-    enum store_rc rc = b->msgs == 1 ? fs_tombstones_needed(b, &needed) : STORE_OK;
+    enum store_rc rc = b->msgs == 1 && !fs_defers_unlinks(fs) ? fs_tombstones_needed(b, &needed) : STORE_OK;
+    b->unrecorded |= !needed;
     if (rc == STORE_OK && needed)
         return fs_tombstone(fs, seq, ts);
     return rc == STORE_OK && b != fs->blocks[0] ? fs_record_removals(fs) : rc;
@@ -246,7 +269,8 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
 {
     uint64_t before = fs->written;
     bool wrote = false;
-    enum store_rc rc = b->msgs == 1 ? remember_last(fs, b, &wrote) : STORE_OK;
+    enum store_rc rc =
+        b->msgs == 1 ? remember_last(fs, b, how == REMOVAL_TOMBSTONE && seq == b->last, &wrote) : STORE_OK;
     if (rc == STORE_OK && !(wrote && b->last == seq)) {
         if (how == REMOVAL_TOMBSTONE)
             rc = record_requested(fs, b, seq, ts);
@@ -259,6 +283,8 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
         fs_undo(fs, rc);
     if (rc == STORE_OK && how == REMOVAL_FRONT)
         fs->floor_due = seq;
+    if (rc == STORE_OK && how == REMOVAL_UNRECORDED)
+        b->unrecorded = true;
     return rc;
 }
 
@@ -340,7 +366,7 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     if (b != fs->blocks[0])
         rc = fs_record_removals(fs);
     if (rc == STORE_OK)
-        rc = remember_last(fs, b, &wrote);
+        rc = remember_last(fs, b, false, &wrote);
     if (rc == STORE_OK)
         rc = fs_carry_tombstones(b, UINT64_MAX);
     if (rc == STORE_OK && subject.len > 0)
@@ -354,6 +380,10 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     }
     if (fs->handed_up.count > 0)
         seqmap_remove_between(&fs->handed_up, b->first, b->last);
+    if (fs_defers_unlinks(fs) && msgs > 0 && b->first == fs->first)
+        fs->floor_due = b->last;
+    else
+        b->unrecorded |= msgs > 0;
     fs->msg_count -= msgs;
     fs->byte_count -= bytes;
     b->msgs = 0;

@@ -132,7 +132,7 @@ bool block_is_settled(const struct block *b)
 {
     /* Nothing of the store waits: what this block no longer remembers must have happened for good. */
     const struct file_store *fs = b->fs;
-    return fs->durable == fs->written && fs->unlink_count == 0 && !fs->commit.out && !b->needs_sync &&
+    return fs->durable == fs->written && fs->unlink_count == 0 && !fs_is_busy(fs) && !b->needs_sync &&
            !fs->journaled && !fs_has_unrecorded(fs);
 }
 

@@ -86,6 +86,8 @@ static void use_index(struct search *s)
         struct subject_entry *e = subject_index_find(s->fs->subjects, m->literal);
         if (e != NULL)
             (void)note(&n, m->literal, e);
+        if (e != NULL && s->up && n.seq == s->at)
+            n.seq = subject_index_next(s->fs->subjects, m->literal, s->at);
     } else {
         subject_index_match(s->fs->subjects, m->set.subjects, m->set.count, note, &n);
     }

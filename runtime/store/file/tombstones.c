@@ -120,6 +120,7 @@ enum store_rc fs_carry_records(struct block *b, slice records, uint64_t most)
         b->tomb_bytes += r.kind == RECORD_TOMBSTONE ? RECORD_MIN : 0;
     if (b->tomb_bytes > most)
         return STORE_OK;
+    fs->unlinks_lead |= fs->index_on_disk;
     fs_drop_index(fs); /* a copy of the record that it names as the last would make it look current */
     for (size_t at = 0; rc == STORE_OK && at < records.len &&
                         record_peek(records.ptr + at, records.len - at, &r) == RECORD_GOOD;

@@ -31,15 +31,20 @@ bool ttl_add(struct file_store *fs, int64_t expires, uint64_t seq)
 
 /* ---- the file ---- */
 
+void fs_encode_ttls(struct file_store *fs, struct byte_buf *out)
+{
+    sweep(fs);
+    side_put_head(out, fs->ttl.count, fs->last + 1);
+    for (size_t i = 0; i < fs->ttl.count; i++)
+        side_put_ttl(out, fs->ttl.items[i].at, fs->ttl.items[i].seq);
+}
+
 static enum store_rc write_ttls(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
-    files_path(path, fs->msgs, "thw.db");
-    sweep(fs);
     struct byte_buf b = {0};
-    side_put_head(&b, fs->ttl.count, fs->last + 1);
-    for (size_t i = 0; i < fs->ttl.count; i++)
-        side_put_ttl(&b, fs->ttl.items[i].at, fs->ttl.items[i].seq);
+    files_path(path, fs->msgs, "thw.db");
+    fs_encode_ttls(fs, &b);
     enum store_rc rc = b.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&b), fs->msgs);
     buf_free(&b);
     return rc;

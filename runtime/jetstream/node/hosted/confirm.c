@@ -1,88 +1,165 @@
 #include "jetstream/node/hosted/confirm.h"
 
+#include "base/container_of.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/shard.h"
 
 #include <stdlib.h>
 
+/* A confirmation is in h->confirmations until a turn starts its waits, then only known to the stores that it
+ * waits for, and then in h->confirmed. Both lists have the newest first. */
 struct confirmation {
-    struct confirmation *before, *next;
+    struct confirmation *next;
     struct hosted_stream *stream;
-    bool asked; /* the stream calls when it is safe */
-    size_t len, consumer_len;
-    uint8_t to[]; /* followed by the name of the consumer */
+    struct consumer_store_waiter saved;
+    unsigned waits; /* that have not ended */
+    enum store_rc rc;
+    void (*fn)(void *ctx, enum store_rc); /* NULL: send a reply */
+    void *ctx;
+    struct confirmation *next_removal, **at_removal; /* in h->awaiting_removal */
+    slice consumer, to, payload;
+    uint8_t bytes[];
 };
 
-static void drop(struct confirmation *c)
+static slice keep(uint8_t **to, slice s)
 {
-    *(c->before != NULL ? &c->before->next : &c->stream->confirmations) = c->next;
-    if (c->next != NULL)
-        c->next->before = c->before;
-    free(c);
+    memcpy(*to, slice_ptr(s), s.len);
+    *to += s.len;
+    return slice_make(*to - s.len, s.len);
 }
 
-static void answer(struct hosted_stream *h, slice to)
-{
-    const struct js_outgoing out = {.to = to};
-    js_shard_send(h->shard, h->account, &out);
-}
-
-void js_confirm(struct hosted_stream *h, slice consumer, slice to)
+static struct confirmation *add(struct hosted_stream *h, slice consumer, slice to, slice payload)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct confirmation *c = malloc(sizeof *c + to.len + consumer.len);
+    struct confirmation *c = malloc(sizeof *c + consumer.len + to.len + payload.len);
     if (c == NULL)
-        return; /* the client repeats its ack */
-    *c = (struct confirmation){
-        .next = h->confirmations, .stream = h, .len = to.len, .consumer_len = consumer.len};
-    memcpy(c->to, to.ptr, to.len);
-    memcpy(c->to + to.len, consumer.ptr, consumer.len);
-    if (c->next != NULL)
-        c->next->before = c;
+        return NULL;
+    uint8_t *at = c->bytes;
+    *c = (struct confirmation){.next = h->confirmations, .stream = h};
+    c->consumer = keep(&at, consumer);
+    c->to = keep(&at, to);
+    c->payload = keep(&at, payload);
     h->confirmations = c;
     hosted_stream_wake(h);
+    return c;
 }
 
-/* If the removal was rolled back, the client gets no reply and repeats its ack. */
-static void safe(void *ctx, const struct js_failure *failure, uint64_t count)
+void js_confirm(struct hosted_stream *h, slice consumer, slice to, slice payload)
+{
+    (void)add(h, consumer, to, payload);
+}
+
+void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, enum store_rc), void *ctx)
+{
+    struct confirmation *c = add(h, consumer, SLICE_EMPTY, SLICE_EMPTY);
+    if (c == NULL) {
+        fn(ctx, STORE_NO_MEMORY);
+        return;
+    }
+    c->fn = fn;
+    c->ctx = ctx;
+}
+
+/* ---- waiting ---- */
+
+/* Runs inside the calls of a store, so it only queues the confirmation. */
+static void end_wait(struct confirmation *c, enum store_rc rc)
+{
+    c->rc = c->rc != STORE_OK ? c->rc : rc;
+    if (--c->waits > 0)
+        return;
+    c->next = c->stream->confirmed;
+    c->stream->confirmed = c;
+}
+
+static void on_saved(struct consumer_store_waiter *w, enum store_rc rc)
+{
+    struct confirmation *c = CONTAINER_OF(w, struct confirmation, saved);
+    end_wait(c, rc);
+    if (c->waits == 0)
+        hosted_stream_wake(c->stream);
+}
+
+static void on_removal_durable(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct confirmation *c = ctx;
     (void)count;
-    if (failure == NULL)
-        answer(c->stream, slice_make(c->to, c->len));
-    drop(c);
+    *c->at_removal = c->next_removal;
+    if (c->next_removal != NULL)
+        c->next_removal->at_removal = c->at_removal;
+    end_wait(c, failure == NULL ? STORE_OK : STORE_IO);
+    if (c->waits == 0)
+        hosted_stream_wake(c->stream);
 }
 
-/* Returns false if the consumer has gone or got a log since the ack, or the write fails. */
-static bool save_consumer(const struct confirmation *c)
+/* An ack needs no state if its consumer was deleted since. One that has got a Raft log is confirmed when the
+ * client repeats it. */
+static void start_waits(struct confirmation *c)
 {
-    struct hosted_consumer *consumer =
-        hosted_consumer_find(c->stream, slice_make(c->to + c->len, c->consumer_len));
-    return consumer != NULL && consumer->replica == NULL &&
-           consumer_store_sync_now(consumer->instance.state, js_shard_wall(c->stream->shard)) == STORE_OK;
+    struct hosted_stream *h = c->stream;
+    const struct hosted_consumer *consumer = hosted_consumer_find(h, c->consumer);
+    bool has_store = consumer != NULL && consumer->replica == NULL;
+    bool removes = c->fn == NULL && stream_config(h->engine)->retention != RETENTION_LIMITS;
+    c->waits = 1u + has_store + removes;
+    c->saved.done = on_saved;
+    if (has_store)
+        consumer_store_when_durable(consumer->instance.state, &c->saved, js_shard_wall(h->shard));
+    if (removes) {
+        c->at_removal = &h->awaiting_removal;
+        c->next_removal = h->awaiting_removal;
+        if (c->next_removal != NULL)
+            c->next_removal->at_removal = &c->next_removal;
+        h->awaiting_removal = c;
+        stream_when_durable(h->engine, on_removal_durable, c, 0);
+    }
+    bool deleted = consumer == NULL && c->fn == NULL && consumer_replica_find(h, c->consumer) == NULL;
+    end_wait(c, has_store || deleted ? STORE_OK : STORE_CLOSED);
+}
+
+/* ---- completing ---- */
+
+/* Empties a list, and returns its members from the oldest on. */
+static struct confirmation *take_all(struct confirmation **list)
+{
+    struct confirmation *oldest = NULL;
+    while (*list != NULL) {
+        struct confirmation *c = *list;
+        *list = c->next;
+        c->next = oldest;
+        oldest = c;
+    }
+    return oldest;
+}
+
+static void complete_all(struct hosted_stream *h, struct confirmation **list)
+{
+    for (struct confirmation *c = take_all(list), *next; c != NULL; c = next) {
+        next = c->next;
+        enum store_rc rc = h->engine != NULL ? c->rc : STORE_CLOSED;
+        if (c->fn != NULL)
+            c->fn(c->ctx, rc);
+        else if (rc == STORE_OK)
+            js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = c->to, .data = c->payload});
+        free(c);
+    }
 }
 
 void js_confirm_turn(struct hosted_stream *h)
 {
-    struct confirmation *c = h->confirmations;
-    while (c != NULL && !c->asked && c->next != NULL && !c->next->asked)
-        c = c->next;
-    for (struct confirmation *later; c != NULL && !c->asked; c = later) { /* in their order */
-        later = c->before;
-        c->asked = true;
-        if (h->replica == NULL || save_consumer(c))
-            stream_when_durable(h->engine, safe, c, 0);
-        else
-            drop(c);
+    for (struct confirmation *c = take_all(&h->confirmations), *next; c != NULL; c = next) {
+        next = c->next;
+        start_waits(c);
     }
+    complete_all(h, &h->confirmed);
 }
 
 void js_confirm_close(struct hosted_stream *h)
 {
-    for (struct confirmation *c = h->confirmations, *next; c != NULL; c = next) {
-        next = c->next;
-        drop(c);
-    }
+    for (struct confirmation *c = h->awaiting_removal; c != NULL; c = c->next_removal)
+        end_wait(c, STORE_CLOSED);
+    h->awaiting_removal = NULL;
+    complete_all(h, &h->confirmed);
+    complete_all(h, &h->confirmations);
 }

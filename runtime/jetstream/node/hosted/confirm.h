@@ -1,12 +1,8 @@
-/* confirm.h: delays the reply to an ack until the removal that the ack causes is durable.
+/* confirm.h: delays a reply about an R1 consumer until what it confirms is durable.
  *
- * It serves the R1 consumers of interest and work queue streams, so that a message whose ack was confirmed
- * cannot return after a crash. If the write fails or memory is short, no reply is sent, and the client
- * repeats the ack.
- *
- * While such a stream is scaled or moved it can have a Raft log, and only its leader removes messages. The
- * reply then waits for an fsync of the consumer's state instead. That blocks the loop once for each
- * such consumer in a turn.
+ * A reply waits for the consumer's state (consumer_store_when_durable). On an interest or work queue stream
+ * it also waits for the removal that an ack causes. Both writes share one group commit. If a write fails or
+ * memory is short, no reply is sent, and the client repeats its request.
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_CONFIRM_H
@@ -14,12 +10,16 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
-/* Queues an empty reply to the subject `to`, which it copies, and wakes the stream. `consumer` names the
- * consumer whose ack it confirms. */
-void js_confirm(struct hosted_stream *, slice consumer, slice to);
-/* Makes the new replies wait for the writes so far. Call it after stream_turn, which removes the messages. */
+/* Queues a reply with that payload to the subject `to`, and wakes the stream. Copies its arguments. */
+void js_confirm(struct hosted_stream *, slice consumer, slice to, slice payload);
+/* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or that has
+ * failed. The result is STORE_CLOSED if the consumer or its stream closes first. On allocation failure the
+ * call comes at once. */
+void js_when_saved(struct hosted_stream *, slice consumer, void (*fn)(void *ctx, enum store_rc), void *ctx);
+/* Makes the new replies wait for the writes so far, and sends those that are due. Call it after stream_turn,
+ * which removes the messages. */
 void js_confirm_turn(struct hosted_stream *);
-/* Drops the unsent replies. Call it after the stream's engine was freed. */
+/* Drops the unsent replies. Call it after the stream's consumers and its engine were freed. */
 void js_confirm_close(struct hosted_stream *);
 
 #endif

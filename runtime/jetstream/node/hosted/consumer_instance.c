@@ -5,7 +5,8 @@
 #include "jetstream/node/backup/refill.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/preload.h"
+#include "store/consumer/state_log.h"
+#include "store/files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,38 +16,23 @@ static bool in_memory(const struct hosted_stream *s, const struct consumer_confi
     return config->mem_storage || stream_config(s->engine)->storage == STORE_MEMORY;
 }
 
-/* These policies would choose a later start, and so skip messages, if they had to choose again. */
-static bool starts_at_the_end(const struct consumer_config *config)
+/* Returns 0 if every confirmation waits for an fsync. */
+static int64_t sync_interval_of(const struct hosted_stream *s)
 {
-    return config->deliver_policy == DELIVER_NEW || config->deliver_policy == DELIVER_LAST ||
-           config->deliver_policy == DELIVER_LAST_PER_SUBJECT;
+    const struct js_node_options *node = &s->shard->node->options;
+    if (node->sync == STORE_SYNC_ALWAYS && stream_config(s->engine)->persist_mode != PERSIST_ASYNC)
+        return 0;
+    return node->sync_interval_ns > 0 ? node->sync_interval_ns : STORE_SYNC_INTERVAL_NS;
 }
 
-bool consumer_instance_needs_fsync(const struct hosted_stream *s, const struct consumer_config *config)
-{
-    return !in_memory(s, config) &&
-           (config->durable_name.len > 0 || s->shard->node->options.keys.key.len > 0);
-}
-
-/* A replicated consumer confirms an ack before the stream's leader has removed the message. Until then only
- * the consumer's state keeps the message from being delivered again. */
-static bool guards_removals(const struct hosted_stream *s)
-{
-    return s->replica != NULL && stream_config(s->engine)->retention != RETENTION_LIMITS;
-}
-
-bool consumer_instance_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
-                               bool logged, struct consumer_store_options *o, char dir[DISK_PATH_MAX])
+/* Fills in all options but `meta`. They point into the arguments. Returns false if the path is too long. */
+static bool make_options(struct hosted_stream *s, slice name, const struct consumer_config *config,
+                         struct consumer_store_options *o, char dir[DISK_PATH_MAX])
 {
     *o = (struct consumer_store_options){.stream = slice_str(s->name),
                                          .name = name,
                                          .keys = s->shard->node->options.keys,
-                                         .sync = !logged && guards_removals(s),
-                                         .logged = logged,
-                                         .salvage = true,
-                                         .sync_start = !logged && config->durable_name.len > 0 &&
-                                                       starts_at_the_end(config),
-                                         .brief = config->durable_name.len == 0,
+                                         .sync_interval_ns = sync_interval_of(s),
                                          .policy = consumer_policy_of(config, stream_config(s->engine))};
     o->keys.info = s->account->name;
     if (in_memory(s, config))
@@ -67,21 +53,39 @@ static enum store_rc open_store(struct consumer_store_options *o, const struct c
     return rc;
 }
 
+/* Logs a state file that could not be used. Without any state an R1 consumer starts at the stream's first
+ * message, because choosing its start again could skip messages. */
+static enum store_rc fall_back(struct consumer_instance *c, struct hosted_stream *s, slice name,
+                               const char *fault)
+{
+    const struct consumer_state *state = consumer_store_state(c->state);
+    bool has_position = state->delivered.stream > 0;
+    log_wrn(s->shard->node->options.log, "JetStream consumer '%.*s > %s > %.*s' has %s %s and %s",
+            LOG_SLICE(s->account->name), s->name, LOG_SLICE(name), fault[0] == 'e' ? "an" : "a", fault,
+            has_position ? "falls back to its last good state"
+            : c->logged  ? "takes its state from its Raft log"
+                         : "delivers the stream's messages again");
+    return c->logged || consumer_store_has_state(c->state)
+               ? STORE_OK
+               : consumer_store_reset(c->state, 0, js_shard_wall(s->shard));
+}
+
 bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s, slice name,
                             const struct consumer_config *config, int64_t created, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
-    char dir[DISK_PATH_MAX], reason[64] = "";
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX], reason[64] = "";
     struct consumer_store_options o;
-    enum store_rc rc;
-    if (!consumer_instance_options(s, name, config, c->logged, &o, dir))
+    if (!make_options(s, name, config, &o, dir))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "path too long");
-    if (!js_preload_take_store(s, name, &rc, &c->state, reason))
+    enum store_rc rc = open_store(&o, config, created, &c->state, reason);
+    if (rc == STORE_BAD_STATE && c->logged && o.host != NULL && files_path(path, dir, STATE_FILE) &&
+        disk_unlink(o.host->disk, path) == 0) /* The Raft log has the state. */
         rc = open_store(&o, config, created, &c->state, reason);
     if (rc == STORE_OK && reason[0] != '\0')
-        log_wrn(s->shard->node->options.log,
-                "JetStream consumer '%.*s > %s > %.*s' has a %s and delivers the stream's messages again",
-                LOG_SLICE(s->account->name), s->name, LOG_SLICE(name), reason);
+        rc = fall_back(c, s, name, reason);
+    if (rc == STORE_OK && c->logged) /* No engine flushes this store, and a new one needs its directory. */
+        rc = consumer_store_flush(c->state, js_shard_wall(s->shard), NULL);
     if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
         rc = js_refill_consumer(s, name, c->state);
     if (rc != STORE_OK)
@@ -133,14 +137,15 @@ bool consumer_instance_join(struct consumer_instance *c, struct hosted_stream *s
     return c->member != NULL || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-bool consumer_instance_save_config(struct consumer_instance *c, slice name,
+bool consumer_instance_save_config(struct consumer_instance *c, const struct hosted_stream *s, slice name,
                                    const struct consumer_config *config, int64_t created,
                                    struct js_failure *why)
 {
     struct codec_out meta = js_out();
     consumer_meta_write(&meta, created, name, config);
-    enum store_rc rc =
-        codec_out_ok(&meta) ? consumer_store_write_meta(c->state, codec_out_slice(&meta)) : STORE_NO_MEMORY;
+    enum store_rc rc = codec_out_ok(&meta) ? consumer_store_write_meta(c->state, codec_out_slice(&meta),
+                                                                       js_shard_wall(s->shard))
+                                           : STORE_NO_MEMORY;
     free(meta.ptr);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
 }
@@ -157,18 +162,10 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-void consumer_instance_choose_sync(struct consumer_instance *c, const struct hosted_stream *s)
-{
-    consumer_store_set_sync(c->state, !c->logged && guards_removals(s));
-}
-
-enum store_rc consumer_instance_drop_log(struct consumer_instance *c, const struct hosted_stream *s,
-                                         int64_t wall)
+enum store_rc consumer_instance_drop_log(struct consumer_instance *c, int64_t wall)
 {
     c->logged = false;
-    enum store_rc rc = consumer_store_sync_now(c->state, wall);
-    consumer_instance_choose_sync(c, s);
-    return rc;
+    return consumer_store_sync_now(c->state, wall);
 }
 
 void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *s, bool deleted)

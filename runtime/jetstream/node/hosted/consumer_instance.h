@@ -23,13 +23,7 @@ struct consumer_instance {
     bool logged;                    /* a Raft log holds the state, too */
 };
 
-/* Returns whether creating that consumer's store takes fsyncs. */
-bool consumer_instance_needs_fsync(const struct hosted_stream *, const struct consumer_config *);
-/* Fills in all options of the store but `meta`. They point into the arguments. Returns false if the path is
- * too long. */
-bool consumer_instance_options(struct hosted_stream *, slice name, const struct consumer_config *,
-                               bool logged, struct consumer_store_options *, char dir[DISK_PATH_MAX]);
-/* Creates the store, recovers it from its directory, or takes it from a preload (preload.h). */
+/* Creates the store, or recovers it from its directory. */
 bool consumer_instance_open(struct consumer_instance *, struct hosted_stream *, slice name,
                             const struct consumer_config *, int64_t created, struct js_failure *);
 /* Stores the state from a backup, given as JSON (consumer_state_json.h). Does nothing if `state` is empty or
@@ -40,18 +34,14 @@ bool consumer_instance_set_initial_state(struct consumer_instance *, slice state
 bool consumer_instance_join(struct consumer_instance *, struct hosted_stream *,
                             const struct consumer_config *, const struct stream_consumer_ops *, void *ctx,
                             struct js_failure *);
-/* Writes a validated configuration to the store. Call it before consumer_instance_update. */
-bool consumer_instance_save_config(struct consumer_instance *, slice name, const struct consumer_config *,
-                                   int64_t created, struct js_failure *);
+/* Starts to write a validated configuration to the store. Call it before consumer_instance_update. */
+bool consumer_instance_save_config(struct consumer_instance *, const struct hosted_stream *, slice name,
+                                   const struct consumer_config *, int64_t created, struct js_failure *);
 /* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
 bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
                               const struct consumer_config *, struct js_failure *);
-/* Decides again whether writes of the state are fsynced, after the consumer has got a log or its stream has
- * lost one. */
-void consumer_instance_choose_sync(struct consumer_instance *, const struct hosted_stream *);
 /* Makes the state durable in its own file, before the consumer's Raft log is deleted. */
-enum store_rc consumer_instance_drop_log(struct consumer_instance *, const struct hosted_stream *,
-                                         int64_t wall);
+enum store_rc consumer_instance_drop_log(struct consumer_instance *, int64_t wall);
 /* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
 void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
 /* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */

@@ -4,6 +4,7 @@
 #include "jetstream/node/account.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_replicas.h"
+#include "jetstream/node/hosted/confirm.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_source.h"
 #include "jetstream/node/hosted/task_queue.h"
@@ -12,6 +13,8 @@
 #include "jetstream/node/recovery/preload.h"
 #include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
+#include "store/files.h"
+#include "store/storage_edit.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -45,6 +48,64 @@ static void log_regroup(const struct js_goal *g, const char *what, const struct 
     log_err(g->shard->node->options.log, "JetStream could not %s '%.*s > %.*s%s%.*s': %s", what,
             LOG_SLICE(g->stream->account->name), LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "",
             ROOT_TEXT(g->consumer), why->text);
+}
+
+/* ---- removals ---- */
+
+static void end_removal(void *ctx)
+{
+    struct js_goal *g = ctx;
+    free(g->removed_dir);
+    g->removed_dir = NULL;
+    if (g->rc != STORE_OK)
+        js_fail_text(&g->failure, g->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_DELETE,
+                     "%s", store_rc_text(g->rc));
+    reach(g, g->rc == STORE_OK       ? JS_GOAL_ENDED
+             : g->rc == STORE_CLOSED ? JS_GOAL_INTERRUPTED
+                                     : JS_GOAL_FAILED);
+}
+
+static void removal_awaited(void *ctx)
+{
+    const struct js_goal *g = ctx;
+    struct hosted_stream *paused = g->consumer.len == 0 && !g->shard->stopped ? g->stream : NULL;
+    end_removal(ctx);
+    if (paused != NULL)
+        hosted_stream_resume(paused);
+}
+
+/* [job] */
+static void await_removal(void *ctx)
+{
+    struct js_goal *g = ctx;
+    struct storage *storage = g->shard->node->writer.storage;
+    storage_await_edits(storage, g->removed_dir);
+    g->rc = files_rc(storage_removal_error(storage, g->removed_dir));
+}
+
+/* Reaches the goal when the removal of its directory, whose result so far is g->rc, is durable. */
+static void confirm_removal(struct js_goal *g)
+{
+    char dir[DISK_PATH_MAX];
+    const struct js_node *n = g->shard->node;
+    const struct asset_name name = {g->stream->account->name, g->name, g->consumer};
+    if (g->rc != STORE_OK || !root_asset_path(&n->root, &name, dir)) {
+        end_removal(g);
+        return;
+    }
+    bool pending = storage_edits_pending(n->writer.storage, dir);
+    g->removed_dir = pending ? strdup(dir) : NULL;
+    g->rc = !pending                 ? files_rc(storage_removal_error(n->writer.storage, dir))
+            : g->removed_dir == NULL ? STORE_NO_MEMORY
+                                     : STORE_CLOSED; /* unless the job runs */
+    g->removal =
+        (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
+    if (g->removed_dir != NULL && g->consumer.len == 0)
+        hosted_stream_pause(g->stream); /* The goals for a stream end in their order. */
+    if (g->removed_dir != NULL)
+        js_open_job_submit(&g->removal);
+    else
+        end_removal(g);
 }
 
 /* ---- streams ---- */
@@ -187,9 +248,10 @@ static void end_stream(struct js_goal *g)
     if (g->advises)
         hosted_consumers_advise_deleted(h);
     g->rc = g->want == JS_WANT_REMOVED ? remove_asset(g, g->why) : hosted_stream_close(h, false);
-    if (g->rc != STORE_OK)
-        js_fail_text(&g->failure, JS_ERR_STREAM_DELETE, "%s", store_rc_text(g->rc));
-    reach(g, g->rc == STORE_OK ? JS_GOAL_ENDED : JS_GOAL_FAILED);
+    if (g->want == JS_WANT_REMOVED)
+        confirm_removal(g);
+    else
+        end_removal(g);
 }
 
 static void reconcile_stream(struct js_goal *g)
@@ -243,21 +305,108 @@ static enum js_goal_result run_replicated(struct js_goal *g)
     return r != NULL ? JS_GOAL_UPDATED : JS_GOAL_OPENED;
 }
 
-static enum js_goal_result run_alone(struct js_goal *g)
+static void on_saved(void *ctx, enum store_rc rc)
+{
+    struct js_goal *g = ctx;
+    g->rc = rc;
+    net_post(g->shard->loop, &g->post);
+}
+
+/* Continues with `next` in a task of its own, when the R1 consumer's changes are durable or g->rc says why
+ * not. */
+static void when_saved(struct js_goal *g, void (*next)(struct net_task *, struct net_loop *))
+{
+    g->post.fn = next;
+    js_when_saved(g->stream, g->consumer, on_saved, g);
+}
+
+static void fail_to_save(struct js_goal *g, enum js_goal_result result)
+{
+    js_fail_text(&g->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(g->rc));
+    reach(g, result);
+}
+
+static void consumer_created_durably(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    (void)l;
+    if (g->shard->stopped) {
+        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+        return;
+    }
+    const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
+    if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
+        reach(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
+        return;
+    }
+    (void)remove_asset(g, JS_REMOVAL_REQUESTED); /* It logs a failure. */
+    fail_to_save(g, JS_GOAL_NOT_OPENED);
+}
+
+/* The consumer gets its new configuration only after that is durable, so a failed update changes nothing. */
+static void update_saved_consumer(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    struct hosted_stream *h = g->stream;
+    (void)l;
+    if (g->shard->stopped) {
+        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+        return;
+    }
+    struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
+    if (c == NULL || c->replica != NULL) {
+        fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
+    } else if (g->rc != STORE_OK) {
+        (void)hosted_consumer_save_config(c, consumer_config(c->engine), &g->failure); /* It is retried. */
+        fail_to_save(g, JS_GOAL_FAILED);
+    } else {
+        reach(g,
+              hosted_consumer_update(c, g->consumer_config, &g->failure) ? JS_GOAL_UPDATED : JS_GOAL_FAILED);
+    }
+    hosted_stream_wake(h);
+    hosted_stream_resume(h);
+}
+
+static void update_alone(struct js_goal *g, struct hosted_consumer *c)
+{
+    hosted_group_set(&c->group, g->group);
+    if (consumer_config_equal(consumer_config(c->engine), g->consumer_config) &&
+        consumer_store_is_created(c->instance.state)) {
+        reach(g, JS_GOAL_UPDATED);
+    } else if (hosted_consumer_save_config(c, g->consumer_config, &g->failure)) {
+        hosted_stream_pause(g->stream);
+        when_saved(g, update_saved_consumer);
+    } else {
+        reach(g, JS_GOAL_FAILED);
+    }
+}
+
+/* The reply does not wait for an ephemeral consumer's files. */
+static void open_alone(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
-    if (c != NULL) {
-        hosted_group_set(&c->group, g->group);
-        return hosted_consumer_update(c, g->consumer_config, &g->failure) ? JS_GOAL_UPDATED : JS_GOAL_FAILED;
+    struct hosted_consumer *c =
+        hosted_consumer_open(h, g->consumer, g->consumer_config, g->created, g->state, &g->failure);
+    if (c == NULL) {
+        reach(g, JS_GOAL_NOT_OPENED);
+        return;
     }
-    c = hosted_consumer_open(h, g->consumer, g->consumer_config, g->created, g->state, &g->failure);
-    if (c == NULL)
-        return JS_GOAL_NOT_OPENED;
     hosted_group_set(&c->group, g->group);
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
-    return JS_GOAL_OPENED;
+    if (g->consumer_config->durable_name.len > 0 && !consumer_store_is_created(c->instance.state))
+        when_saved(g, consumer_created_durably);
+    else
+        reach(g, JS_GOAL_OPENED);
+}
+
+static void run_alone(struct js_goal *g)
+{
+    struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
+    if (c != NULL)
+        update_alone(g, c);
+    else
+        open_alone(g);
 }
 
 static void reconcile_consumer(struct js_goal *g)
@@ -274,14 +423,15 @@ static void reconcile_consumer(struct js_goal *g)
         g->led = c != NULL || !js_group_has_live_leader(consumer_replica_group(r));
         if (c != NULL)
             consumer_advise_action(c->engine, false, js_shard_now(h->shard));
-        enum store_rc rc = remove_asset(g, g->why);
-        if (rc != STORE_OK)
-            js_fail_text(&g->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
-        reach(g, rc == STORE_OK ? JS_GOAL_ENDED : JS_GOAL_FAILED);
+        g->rc = remove_asset(g, g->why);
+        confirm_removal(g);
     } else {
         js_preload_offer(g->preload);
         regroup_consumer(g);
-        reach(g, g->replica != NULL ? run_replicated(g) : run_alone(g));
+        if (g->replica != NULL)
+            reach(g, run_replicated(g));
+        else
+            run_alone(g);
     }
 }
 
@@ -290,7 +440,7 @@ static void reconcile_consumer(struct js_goal *g)
 static struct js_preload *preload_of(struct js_goal *g)
 {
     if (g->preload == NULL && opens_consumer(g))
-        g->preload = js_preload_consumer(g->stream, g->consumer, g->consumer_config, g->created, g->replica);
+        g->preload = js_preload_consumer(g->stream, g->consumer, g->replica);
     return g->preload;
 }
 

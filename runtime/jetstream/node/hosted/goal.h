@@ -10,6 +10,7 @@
 #ifndef JETSTREAM_NODE_GOAL_H
 #define JETSTREAM_NODE_GOAL_H
 
+#include "jetstream/node/hosted/open_job.h"
 #include "jetstream/node/hosted/stream_goal.h"
 #include "jetstream/node/removal.h"
 
@@ -60,12 +61,14 @@ struct js_goal {
     struct js_shard *shard;
     enum js_goal_result result;
     struct js_failure failure;
-    enum store_rc rc; /* of closing or removing a stream */
+    enum store_rc rc; /* of closing a stream, or of the disk */
     bool led;         /* This server led what it has removed, or nobody did, so it replies to the client. */
 
     struct net_task post; /* private, like the rest */
     struct stream_goal opening;
     struct js_preload *preload;
+    struct js_open_job removal; /* waits until that is durable */
+    char *removed_dir;
     uint64_t serial; /* among the goals for the stream itself; 0: it has not started */
     struct js_goal *next_updating;
 };

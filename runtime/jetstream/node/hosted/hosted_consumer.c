@@ -100,8 +100,8 @@ static void answer(void *ctx, slice to, slice reply, slice hdr)
 {
     struct hosted_consumer *c = ctx;
     const struct js_outgoing out = {.to = to, .reply = reply, .hdr = hdr};
-    if (hdr.len == 0 && c->replica == NULL && stream_config(c->stream->engine)->retention != RETENTION_LIMITS)
-        js_confirm(c->stream, consumer_name(c->engine), to); /* only acks are answered without a header */
+    if (hdr.len == 0 && c->replica == NULL) /* Only acks get a reply without a header. */
+        js_confirm(c->stream, consumer_name(c->engine), to, SLICE_EMPTY);
     else
         js_shard_send(c->stream->shard, c->stream->account, &out);
 }
@@ -347,16 +347,16 @@ static void send_reply(void *ctx, bool lost)
 /* Takes the text over. On allocation failure no reply is sent. */
 static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_out text)
 {
-    struct reply *r = codec_out_ok(&text) ? malloc(sizeof *r + to.len) : NULL;
+    if (codec_out_ok(&text) && c->replica == NULL)
+        js_confirm(c->stream, consumer_name(c->engine), to, codec_out_slice(&text));
+    struct reply *r = codec_out_ok(&text) && c->replica != NULL ? malloc(sizeof *r + to.len) : NULL;
     if (r == NULL) {
         free(text.ptr);
         return;
     }
     *r = (struct reply){.consumer = c, .text = text, .to_len = to.len};
     memcpy(r->to, slice_ptr(to), to.len);
-    if (c->replica == NULL)
-        send_reply(r, false);
-    else if (!consumer_group_when_committed(consumer_replica_engine(c->replica), send_reply, r))
+    if (!consumer_group_when_committed(consumer_replica_engine(c->replica), send_reply, r))
         send_reply(r, true);
 }
 
@@ -645,6 +645,15 @@ struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *s, slic
     return names_get(&s->consumers, name);
 }
 
+bool hosted_consumer_save_config(struct hosted_consumer *c, const struct consumer_config *config,
+                                 struct js_failure *why)
+{
+    JS_ASSERT_OWNER(c->stream->shard);
+    (void)consumer_note_skipped(c->engine, config, now_of(c));
+    return consumer_instance_save_config(&c->instance, c->stream, consumer_name(c->engine), config,
+                                         consumer_created(c->engine), why);
+}
+
 bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_config *config,
                             struct js_failure *why)
 {
@@ -654,15 +663,9 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     bool alone = c->replica == NULL;
     if (consumer_config_equal(consumer_config(c->engine), config))
         return true;
-    enum store_rc rc = alone && consumer_note_skipped(c->engine, config, now)
-                           ? consumer_store_sync_now(c->instance.state, js_shard_wall(c->stream->shard))
-                           : STORE_OK;
-    if (rc != STORE_OK)
-        return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     if (!consumer_config_copy(&next, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (alone && !consumer_instance_save_config(&c->instance, consumer_name(c->engine), config,
-                                                consumer_created(c->engine), why)) {
+    if (alone && !hosted_consumer_save_config(c, config, why)) {
         consumer_config_free(&next);
         return false;
     }

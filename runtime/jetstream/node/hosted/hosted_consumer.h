@@ -89,6 +89,9 @@ struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *, slice nam
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice name);
 /* Queues a turn of the consumer's engine. */
 void hosted_consumer_wake(struct hosted_consumer *);
+/* Starts to write a configuration of an R1 consumer, which goes on with its present one. */
+bool hosted_consumer_save_config(struct hosted_consumer *, const struct consumer_config *,
+                                 struct js_failure *);
 /* Applies a copy of a validated configuration. An R1 consumer saves it first, and keeps the old one if that
  * fails. Returns false with the failure. */
 bool hosted_consumer_update(struct hosted_consumer *, const struct consumer_config *, struct js_failure *);

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/node_state.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 
 #define SCHEDULES     "msgs/sched.db"
 #define SCHEDULES_MAX (UINT64_C(1) << 32)
@@ -38,7 +39,7 @@ void hosted_schedules_write(struct hosted_stream *h, struct byte_buf *bytes)
     enum store_rc rc = bytes->failed ? STORE_NO_MEMORY : STORE_OK;
     if (bytes->len > 0 && files_path(path, h->dir, SCHEDULES)) {
         if (rc == STORE_OK)
-            rc = files_replace(h->shard->node->options.env->disk, path, buf_view(bytes));
+            rc = files_rc(storage_put_later(h->shard->host.port, path, buf_view(bytes)));
         if (rc != STORE_OK)
             log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
                     store_rc_text(rc));

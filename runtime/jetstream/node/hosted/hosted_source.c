@@ -8,6 +8,7 @@
 #include "jetstream/node/shard.h"
 #include "jetstream/source/source.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -213,7 +214,6 @@ void hosted_source_save(struct hosted_stream *h)
     char path[DISK_PATH_MAX];
     struct byte_buf sources;
     struct store_state st;
-    struct disk *disk = h->shard->node->options.env->disk;
     if (h->source == NULL || h->source->engine == NULL || h->dir == NULL ||
         !files_path(path, h->dir, POSITIONS))
         return;
@@ -223,7 +223,7 @@ void hosted_source_save(struct hosted_stream *h)
     h->source->saved = js_shard_now(h->shard);
     stream_sources_write(h->engine, &sources);
     if (sources.len > 0 && !sources.failed) {
-        enum store_rc rc = files_replace(disk, path, buf_view(&sources));
+        enum store_rc rc = files_rc(storage_put_later(h->shard->host.port, path, buf_view(&sources)));
         if (rc != STORE_OK)
             log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
                     store_rc_text(rc));
@@ -280,7 +280,7 @@ static void keep_identity(struct hosted_source *s)
     memcpy(s->identity, now.ptr, now.len);
     s->identity_len = now.len;
     enum store_rc rc =
-        files_replace(h->shard->node->options.env->disk, path, slice_make(s->identity, s->identity_len));
+        files_rc(storage_put_later(h->shard->host.port, path, slice_make(s->identity, s->identity_len)));
     if (rc != STORE_OK)
         log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path, store_rc_text(rc));
 }

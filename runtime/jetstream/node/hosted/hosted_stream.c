@@ -130,11 +130,13 @@ void hosted_stream_run(struct hosted_stream *h)
     }
     int64_t now = js_shard_now(h->shard);
     bool was_ready = stream_ready(h->engine);
+    storage_plug(h->shard->host.port); /* An ack's two writes share a group. */
     if (h->replica != NULL)
         replica_turn(h, now);
     else
         stream_turn(h->engine, now);
     js_confirm_turn(h);
+    storage_unplug(h->shard->host.port);
     hosted_ids_turn(h, now);
     hosted_schedules_turn(h, now);
     if (atomic_load(&h->leads))
@@ -667,6 +669,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     unsubscribe(h, h->direct, 2);
     (void)hosted_redrive_listen(h, false, TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
+    storage_plug(h->shard->host.port); /* The consumers and the stream share a group. */
     while (h->consumer_replicas != NULL)
         consumer_replica_close(h->consumer_replicas, destroy);
     while (h->consumers.count > 0)
@@ -681,7 +684,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL)
-        rc = destroy ? store_destroy(store) : store_close(store, js_shard_wall(h->shard));
+        rc = destroy ? store_destroy_later(store) : store_close(store, js_shard_wall(h->shard));
+    storage_unplug(h->shard->host.port);
     hosted_schedules_write(h, &schedules);
     stream_free(h->engine);
     h->engine = NULL;

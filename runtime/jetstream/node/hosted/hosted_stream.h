@@ -94,11 +94,11 @@ struct hosted_stream {
     int64_t quota_bytes; /* what quota.c has added to the account's usage */
     unsigned quota_tier; /* and in which tier */
     struct hosted_group group;
-    struct work *works;                 /* the running tasks; task.h */
-    struct confirmation *confirmations; /* newest first; confirm.h */
-    struct hosted_source *source;       /* NULL unless it runs a mirror or sources here */
-    struct msg_trace_part *traced;      /* of the message that is being published; traced.h */
-    struct js_snapshot *snapshots;      /* the backups that are being sent; snapshot.h */
+    struct work *works;                                                /* the running tasks; task.h */
+    struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
+    struct hosted_source *source;  /* NULL unless it runs a mirror or sources here */
+    struct msg_trace_part *traced; /* of the message that is being published; traced.h */
+    struct js_snapshot *snapshots; /* the backups that are being sent; snapshot.h */
 
     /* When ids.db and sched.db are written next, and which state of the stream they hold. */
     int64_t ids_due;

@@ -14,6 +14,7 @@
 #include "jetstream/node/shard.h"
 #include "jetstream/node/view.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 #include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/hosted/stream_goal.h"
 
@@ -469,6 +470,8 @@ int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
     struct disk_stat st;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
     snprintf(own, sizeof own, "%.*s", LOG_SLICE(consumer));
+    if (js_load_dir(a, name, dir) && files_path(obs, dir, "obs") && files_path(path, obs, own))
+        storage_await_edits(a->node->writer.storage, path);
     /* A consumer that is being created has a directory before it has meta.inf. */
     struct found_consumer *c = js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
                                        files_path(path, obs, own) && files_path(dir, path, "meta.inf") &&

@@ -2,9 +2,7 @@
 
 #include "base/arena.h"
 #include "jetstream/cluster/groups/group_load.h"
-#include "jetstream/config/document.h"
 #include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/consumer_instance.h"
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -26,31 +24,21 @@ struct js_preload {
     struct account *account;      /* a reference, for its name */
     struct arena *arena;
     slice name; /* of the consumer; empty for a stream's group */
-    bool finished, awaited, offered;
+    bool finished, awaited;
     struct js_group_load *group; /* or NULL */
-
-    bool has_store;
-    struct consumer_store_options options;
-    struct consumer_store *store;
-    enum store_rc rc;
-    char why[64];
 };
 
 /* [job] */
 static void work(void *ctx)
 {
     struct js_preload *p = ctx;
-    if (p->has_store)
-        p->rc = consumer_store_open(&p->options, &p->store, p->why);
-    if (p->group != NULL && p->rc == STORE_OK)
+    if (p->group != NULL)
         js_group_load_run(p->group);
 }
 
 static void free_preload(struct js_preload *p)
 {
     struct js_shard *s = p->job.shard;
-    if (p->store != NULL)
-        (void)consumer_store_close(p->store, js_shard_wall(s)); /* Nobody has used it. */
     js_group_load_free(p->group);
     account_unref(p->account, &s->loop->reader);
     arena_free(p->arena);
@@ -97,24 +85,6 @@ static bool add_group(struct js_preload *p, const struct replica_config *c)
     return p->group != NULL;
 }
 
-static bool add_store(struct js_preload *p, const struct consumer_config *config, int64_t created,
-                      bool logged)
-{
-    char dir[DISK_PATH_MAX];
-    struct consumer_store_options *o = &p->options;
-    struct codec_out meta = js_out();
-    consumer_meta_write(&meta, created, p->name, config);
-    bool ok = codec_out_ok(&meta) && consumer_instance_options(p->stream, p->name, config, logged, o, dir);
-    p->has_store = ok && o->host != NULL;
-    if (p->has_store) {
-        o->meta = arena_copy(p->arena, codec_out_slice(&meta));
-        o->stream = arena_copy(p->arena, o->stream);
-        o->dir = (const char *)arena_copy(p->arena, slice_str(dir)).ptr;
-    }
-    free(meta.ptr);
-    return ok;
-}
-
 static struct js_preload *start(struct js_preload *p, bool complete)
 {
     if (!complete || arena_failed(p->arena)) {
@@ -138,18 +108,14 @@ static struct js_preload *find(const struct hosted_stream *h, slice name)
 }
 
 struct js_preload *js_preload_consumer(struct hosted_stream *h, slice name,
-                                       const struct consumer_config *config, int64_t created,
                                        const struct replica_config *group)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (!hosted_stream_is_open(h) || (group == NULL && !consumer_instance_needs_fsync(h, config)) ||
-        find(h, name) != NULL || hosted_consumer_find(h, name) != NULL ||
-        consumer_replica_find(h, name) != NULL)
+    if (!hosted_stream_is_open(h) || group == NULL || find(h, name) != NULL ||
+        hosted_consumer_find(h, name) != NULL || consumer_replica_find(h, name) != NULL)
         return NULL;
     struct js_preload *p = preload_new(h, name);
-    return p == NULL ? NULL
-                     : start(p, add_store(p, config, created, group != NULL) &&
-                                    (group == NULL || add_group(p, group)));
+    return p == NULL ? NULL : start(p, add_group(p, group));
 }
 
 struct js_preload *js_preload_group(struct hosted_stream *h, const struct replica_config *group)
@@ -179,25 +145,8 @@ bool js_preload_await(struct js_preload *p, struct net_task *task)
 
 void js_preload_offer(struct js_preload *p)
 {
-    if (p == NULL)
-        return;
-    p->offered = true;
-    if (p->group != NULL)
+    if (p != NULL && p->group != NULL)
         js_group_load_offer(p->group);
-}
-
-bool js_preload_take_store(struct hosted_stream *h, slice name, enum store_rc *rc,
-                           struct consumer_store **store, char why[64])
-{
-    struct js_preload *p = find(h, name);
-    if (p == NULL || !p->offered || !p->has_store)
-        return false;
-    *rc = p->rc;
-    *store = p->store;
-    memcpy(why, p->why, sizeof p->why);
-    p->store = NULL;
-    p->has_store = false;
-    return true;
 }
 
 static void unlist(const struct js_preload *p)

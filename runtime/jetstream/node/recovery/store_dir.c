@@ -4,6 +4,7 @@
 #include "base/errtext.h"
 #include "jetstream/node/node_state.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,6 +21,16 @@ static bool is_empty(struct disk *d, const char *dir)
         empty = strcmp(list.names[i], DIR_LOCK_FILE) == 0 || strcmp(list.names[i], ROOT_STAGING) == 0;
     files_free_list(&list);
     return empty;
+}
+
+static bool has_journal(const struct js_node *n)
+{
+    struct files_list list = {0};
+    bool has = false, listed = files_list_dir(n->options.env->disk, n->dir, &list) == STORE_OK;
+    for (size_t i = 0; listed && !has && i < list.count; i++)
+        has = slice_starts(slice_str(list.names[i]), SLICE_LIT(JOURNAL_PREFIX));
+    files_free_list(&list);
+    return has;
 }
 
 static int move_in(const struct js_node *n, slice account)
@@ -92,7 +103,7 @@ static struct store_owner owner_of(const struct js_node *n)
                                 .system_account = o->system_account};
 }
 
-bool js_store_dir_open(struct js_node *n, struct owner_survey *found, char err[OWNER_ERROR_MAX])
+bool js_store_dir_open(struct js_node *n, char err[OWNER_ERROR_MAX])
 {
     struct disk *d = n->options.env->disk;
     struct disk_stat st;
@@ -112,12 +123,20 @@ bool js_store_dir_open(struct js_node *n, struct owner_survey *found, char err[O
         log_wrn(n->options.log,
                 "Storage directory \"%s\" cannot be locked: make sure that no other server uses it", n->dir);
     rc = move_accounts_in(n);
-    if (rc < 0)
-        return fail(n, "could not move accounts into", rc, err);
+    return rc == 0 || fail(n, "could not move accounts into", rc, err);
+}
+
+bool js_store_dir_survey(struct js_node *n, struct owner_survey *found, char err[OWNER_ERROR_MAX])
+{
     const struct store_owner self = owner_of(n);
-    n->root = (struct store_root){.disk = d, .dir = n->dir, .keys = n->options.keys};
-    return owner_survey(&n->root, self.system_account, found, err) &&
-           owner_admits(&n->root, found, &self, err);
+    n->root = (struct store_root){.disk = n->options.env->disk, .dir = n->dir, .keys = n->options.keys};
+    owner_survey_free(found);
+    if (!owner_survey(&n->root, self.system_account, found, err))
+        return false;
+    found->before_replay = n->writer.storage == NULL && has_journal(n);
+    if (found->before_replay && found->recorded && found->owner.member && found->bound == 0)
+        found->bound = storage_count_new_stores(n->root.disk, n->dir); /* A power cut has hidden them. */
+    return owner_admits(&n->root, found, &self, err);
 }
 
 bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, char err[OWNER_ERROR_MAX])
@@ -131,6 +150,8 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
     enum store_rc rc = arena_failed(n->arena)
                            ? STORE_NO_MEMORY
                            : owner_claim(&n->root, found, &self, env_wall_ns(n->options.env));
+    if (rc == STORE_OK)
+        storage_begin(n->writer.storage);
     return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);
 }
 

@@ -9,10 +9,14 @@
 
 struct js_node;
 
-/* Creates the directory and locks it against other processes; js_writer_close releases the lock. It fills in
- * the zeroed survey, which the caller frees, and checks that this server may use the store. Returns false
- * with a message in `err`. */
-bool js_store_dir_open(struct js_node *, struct owner_survey *, char err[OWNER_ERROR_MAX]);
+/* Creates the directory and locks it against other processes; js_writer_close releases the lock. Returns
+ * false with a message in `err`. */
+bool js_store_dir_open(struct js_node *, char err[OWNER_ERROR_MAX]);
+/* Fills in the zeroed survey, which the caller frees, and checks that this server may use the store. Call it
+ * before js_writer_open, so that a refused start changes no file. If it sets `before_replay`, call it again
+ * afterwards, because the journal may have created or removed streams. Returns false with a message in `err`.
+ */
+bool js_store_dir_survey(struct js_node *, struct owner_survey *, char err[OWNER_ERROR_MAX]);
 /* Records this server as the store's owner, after the storage and the shards were made. Returns false with a
  * message in `err`. */
 bool js_store_dir_claim(struct js_node *, const struct owner_survey *, char err[OWNER_ERROR_MAX]);

@@ -365,7 +365,6 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     if (alone != NULL) {
         hosted_consumer_detach(alone, &r->instance);
         r->instance.logged = true;
-        consumer_instance_choose_sync(&r->instance, h);
     }
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
         !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_wall(h->shard), why) ||
@@ -416,7 +415,6 @@ static bool note_filters(struct consumer_replica *r, const struct consumer_confi
     js_group_status(r->group, &s);
     consumer_group_note_filters(r->engine, s.pindex);
     enum store_rc rc = consumer_store_sync_now(r->instance.state, js_shard_wall(r->shard));
-    consumer_instance_choose_sync(&r->instance, r->stream);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
 }
 
@@ -433,7 +431,8 @@ static bool change(struct consumer_replica *r, const struct consumer_config *con
     consumer_config_free(&r->config);
     r->config = copy;
     consumer_replica_stream_updated(r);
-    return consumer_instance_save_config(&r->instance, slice_str(r->name), config, r->created, why) &&
+    return consumer_instance_save_config(&r->instance, r->stream, slice_str(r->name), config, r->created,
+                                         why) &&
            consumer_instance_update(&r->instance, r->stream, config, why) &&
            (c == NULL || hosted_consumer_update(c, config, why));
 }
@@ -502,7 +501,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     memcpy(name, r->name, sizeof name);
     consumer_group_leave(r->engine);
     consumer_instance_leave(&r->instance, h, false);
-    enum store_rc rc = consumer_instance_drop_log(&r->instance, h, js_shard_wall(h->shard));
+    enum store_rc rc = consumer_instance_drop_log(&r->instance, js_shard_wall(h->shard));
     if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
         complain(r, store_rc_text(rc));
     struct consumer_instance instance = r->instance;

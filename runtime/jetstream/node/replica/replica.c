@@ -736,11 +736,6 @@ bool replica_release(struct hosted_stream *h)
     if (r->group != NULL)
         raft_group_sync_removal(r->group);
     replica_close(h, true);
-    for (size_t i = 0; i < h->consumers.count; i++) {
-        struct hosted_consumer *c = h->consumers.items[i].value;
-        if (c->replica == NULL)
-            consumer_instance_choose_sync(&c->instance, h);
-    }
     atomic_store(&h->leaderless, 0);
     atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, true);

@@ -1,0 +1,259 @@
+#include "store/consumer/state_log.h"
+
+#include "store/files.h"
+#include "store/format/hash.h"
+
+#include <stdio.h>
+
+#define FILE_MAX  (UINT64_C(1) << 32)
+#define SALT_SIZE 8
+#define SECOND    INT64_C(1000000000)
+
+enum { IS_PENDING = 1, IS_REDELIVERED = 2 };
+
+static uint64_t chained_sum(uint64_t before, slice record)
+{
+    const struct hash_key key = {{before, 0, 0, 0}};
+    return hash64(&key, record.ptr, record.len);
+}
+
+/* ---- writing ---- */
+
+static void put_record(struct state_log *log, slice head, slice body, struct byte_buf *out)
+{
+    size_t start = out->len;
+    out->failed |= head.len + body.len > UINT32_MAX;
+    buf_u32(out, (uint32_t)(head.len + body.len));
+    buf_slice(out, head);
+    buf_slice(out, body);
+    if (out->failed)
+        return;
+    log->sum = chained_sum(log->sum, slice_from(buf_view(out), start));
+    buf_u64(out, log->sum);
+    log->size += out->len - start;
+}
+
+/* Replaces the bytes by their sealed form. */
+static void seal(const struct store_host *host, const struct crypt_key *key, struct byte_buf *bytes)
+{
+    struct byte_buf sealed = {0};
+    uint8_t nonce[CRYPT_NONCE_MAX];
+    if (key == NULL || bytes->failed)
+        return;
+    host->random(host->random_ctx, nonce, crypt_nonce_size(key->cipher));
+    bool good = crypt_seal(key, nonce, buf_view(bytes), &sealed);
+    buf_free(bytes);
+    *bytes = sealed;
+    bytes->failed |= !good;
+}
+
+void state_log_begin(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
+                     const struct consumer_state *s, int64_t now, struct byte_buf *file, struct byte_buf *out)
+{
+    uint8_t salt[SALT_SIZE];
+    host->random(host->random_ctx, salt, sizeof salt);
+    consumer_state_encode(s, now, file);
+    seal(host, key, file);
+    *log = (struct state_log){0};
+    put_record(log, slice_make(salt, sizeof salt), buf_view(file), out);
+    log->checkpoint_size = log->size;
+    out->failed |= file->failed;
+}
+
+/* Returns the sequence up to which the map is empty. */
+static uint64_t empty_through(const struct seqmap *map)
+{
+    const struct seqmap_entry *first = seqmap_after(map, 0);
+    return first == NULL ? UINT64_MAX : first->key - 1;
+}
+
+static void put_entry(const struct consumer_state *s, uint64_t seq, struct byte_buf *out)
+{
+    const struct seqmap_entry *p = seqmap_get(&s->pending, seq), *r = seqmap_get(&s->redelivered, seq);
+    buf_uv(out, seq);
+    buf_u8(out, (uint8_t)((p != NULL ? IS_PENDING : 0) | (r != NULL ? IS_REDELIVERED : 0)));
+    if (p != NULL) {
+        buf_uv(out, p->a);
+        buf_sv(out, p->b / SECOND);
+    }
+    if (r != NULL)
+        buf_uv(out, r->a);
+}
+
+static void put_all_entries(const struct consumer_state *s, struct byte_buf *out)
+{
+    const struct seqmap_entry *e;
+    for (uint64_t seq = 0; (e = seqmap_after(&s->pending, seq)) != NULL; seq = e->key)
+        put_entry(s, e->key, out);
+    for (uint64_t seq = 0; (e = seqmap_after(&s->redelivered, seq)) != NULL; seq = e->key) {
+        if (seqmap_get(&s->pending, e->key) == NULL)
+            put_entry(s, e->key, out);
+    }
+}
+
+void state_log_add(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
+                   const struct consumer_state *s, const struct byte_buf *changed, struct byte_buf *out)
+{
+    struct byte_buf body = {0};
+    uint64_t pending = changed != NULL ? empty_through(&s->pending) : UINT64_MAX;
+    uint64_t redelivered = changed != NULL ? empty_through(&s->redelivered) : UINT64_MAX;
+    const uint64_t head[] = {s->floor.consumer,   s->floor.stream,  s->delivered.consumer,
+                             s->delivered.stream, s->lasts_through, s->skipped_through,
+                             pending + 1,         redelivered + 1};
+    for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
+        buf_uv(&body, head[i]);
+    if (changed == NULL)
+        put_all_entries(s, &body);
+    for (size_t at = 0; changed != NULL && at < changed->len; at += sizeof(uint64_t)) {
+        uint64_t seq = get_u64(changed->ptr + at);
+        if (seq > pending || seq > redelivered)
+            put_entry(s, seq, &body);
+    }
+    seal(host, key, &body);
+    put_record(log, SLICE_EMPTY, buf_view(&body), out);
+    out->failed |= body.failed;
+    buf_free(&body);
+}
+
+/* ---- reading ---- */
+
+/* Takes the next record, and returns false if there is none with the right checksum. */
+static bool next_record(struct state_log *log, slice file, slice *body)
+{
+    if (file.ptr == NULL)
+        return false;
+    slice rest = slice_from(file, (size_t)log->size);
+    struct byte_reader r = byte_reader_of(rest);
+    *body = take_bytes(&r, take_u32(&r));
+    uint64_t sum = take_u64(&r);
+    if (r.bad || body->len == 0 || sum != chained_sum(log->sum, slice_make(rest.ptr, 4 + body->len)))
+        return false;
+    log->sum = sum;
+    log->size += 4 + body->len + STORE_SUM_SIZE;
+    return true;
+}
+
+static enum store_rc take_value(struct seqmap *map, uint64_t seq, bool is_set, bool has_time,
+                                struct byte_reader *r)
+{
+    if (!is_set) {
+        seqmap_remove(map, seq);
+        return STORE_OK;
+    }
+    struct seqmap_entry *e = seqmap_put(map, seq);
+    if (e == NULL)
+        return STORE_NO_MEMORY;
+    e->a = take_uv(r);
+    if (has_time)
+        e->b = (int64_t)((uint64_t)take_sv(r) * (uint64_t)SECOND);
+    return STORE_OK;
+}
+
+static enum store_rc apply_changes(struct consumer_state *s, slice body)
+{
+    struct byte_reader r = byte_reader_of(body);
+    uint64_t *const head[] = {&s->floor.consumer,   &s->floor.stream,  &s->delivered.consumer,
+                              &s->delivered.stream, &s->lasts_through, &s->skipped_through};
+    for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
+        *head[i] = take_uv(&r);
+    seqmap_remove_upto(&s->pending, take_uv(&r) - 1);
+    seqmap_remove_upto(&s->redelivered, take_uv(&r) - 1);
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && !r.bad && reader_left(&r) > 0) {
+        uint64_t seq = take_uv(&r);
+        uint8_t flags = take_u8(&r);
+        if (seq == 0)
+            return STORE_BAD_STATE;
+        rc = take_value(&s->pending, seq, flags & IS_PENDING, true, &r);
+        if (rc == STORE_OK)
+            rc = take_value(&s->redelivered, seq, flags & IS_REDELIVERED, false, &r);
+    }
+    return rc == STORE_OK && r.bad ? STORE_BAD_STATE : rc;
+}
+
+static enum store_rc decode(const struct crypt_key *key, slice bytes, struct consumer_state *s, char why[64])
+{
+    struct byte_buf plain = {0};
+    enum store_rc rc = STORE_BAD_STATE;
+    snprintf(why, 64, "%s", CONSUMER_STATE_CORRUPT);
+    if (key == NULL || crypt_open(key, bytes, &plain))
+        rc = consumer_state_decode(s, key == NULL ? bytes : buf_view(&plain), why, 64);
+    rc = plain.failed ? STORE_NO_MEMORY : rc;
+    buf_free(&plain);
+    return rc;
+}
+
+/* Reads the copy of o.dat and the changes after it. */
+static enum store_rc read_log(const struct crypt_key *key, slice log, slice copy, struct consumer_state *s,
+                              struct state_found *found)
+{
+    enum store_rc rc = decode(key, copy, s, found->why);
+    for (slice body; rc == STORE_OK && next_record(&found->log, log, &body);) {
+        struct byte_buf plain = {0};
+        if (key != NULL && !crypt_open(key, body, &plain))
+            rc = plain.failed ? STORE_NO_MEMORY : STORE_BAD_STATE;
+        else
+            rc = apply_changes(s, key != NULL ? buf_view(&plain) : body);
+        buf_free(&plain);
+        found->has_news = true;
+    }
+    consumer_state_recount(s);
+    return rc;
+}
+
+static enum store_rc choose(const struct crypt_key *key, slice file, slice log, struct consumer_state *s,
+                            struct state_found *found)
+{
+    slice first = SLICE_EMPTY;
+    bool has_log = next_record(&found->log, log, &first) && first.len > SALT_SIZE;
+    slice copy = has_log ? slice_from(first, SALT_SIZE) : SLICE_EMPTY;
+    found->log.checkpoint_size = found->log.size;
+    if (file.len == 0)
+        found->bad = "empty state file";
+    else if (file.len < copy.len && slice_starts(copy, file))
+        found->bad = "torn state file";
+    enum store_rc rc = STORE_OK;
+    if (found->bad == NULL &&
+        !slice_eq(file, copy)) { /* Another server has written o.dat, or it is damaged. */
+        rc = decode(key, file, s, found->why);
+        found->exists = rc == STORE_OK;
+        if (rc != STORE_BAD_STATE || strcmp(found->why, CONSUMER_STATE_CORRUPT) != 0) {
+            found->log = (struct state_log){0};
+            return rc;
+        }
+        found->bad = CONSUMER_STATE_CORRUPT;
+    }
+    rc = has_log ? read_log(key, log, copy, s, found) : STORE_BAD_STATE;
+    found->exists = rc == STORE_OK || file.len == 0; /* The Go server takes no bytes for a new consumer. */
+    found->has_news = rc == STORE_OK && (found->has_news || found->bad != NULL);
+    if (rc != STORE_OK || found->bad != NULL)
+        found->log = (struct state_log){0};
+    if (rc != STORE_BAD_STATE)
+        return rc;
+    consumer_state_free(s);
+    found->bad = found->bad != NULL ? found->bad : CONSUMER_STATE_CORRUPT;
+    return STORE_OK;
+}
+
+static enum store_rc read_named(struct disk *d, const char *dir, const char *name, struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    return files_path(path, dir, name) ? files_read(d, path, FILE_MAX, out) : STORE_INVALID;
+}
+
+/* Without o.dat there is no state: deleting that file is how an operator makes a consumer start again. */
+enum store_rc state_log_load(struct disk *d, const char *dir, const struct crypt_key *key,
+                             struct consumer_state *s, struct state_found *found)
+{
+    struct byte_buf file = {0}, log = {0};
+    *found = (struct state_found){0};
+    enum store_rc rc = read_named(d, dir, STATE_FILE, &file);
+    enum store_rc log_rc = rc == STORE_OK ? read_named(d, dir, STATE_LOG_FILE, &log) : rc;
+    if (rc == STORE_OK)
+        rc = log_rc == STORE_OK || log_rc == STORE_NOT_FOUND
+                 ? choose(key, buf_view(&file), buf_view(&log), s, found)
+                 : log_rc;
+    buf_free(&file);
+    buf_free(&log);
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}

@@ -1,0 +1,50 @@
+/* state_log.h: o.log, the changes of a consumer's state since its last checkpoint.
+ *
+ * The first record is a copy of o.dat. Each further record holds the positions and the entries that have
+ * changed, as values rather than operations, so reading it needs no policy. Each checksum covers the one
+ * before it. A torn record therefore ends the log, and the rest of an older log never fits.
+ * docs/internals/file-formats.md has the bytes.
+ *
+ * The copy tells whether the log belongs to o.dat: another server rewrites o.dat and leaves the log. It also
+ * is the state to fall back to when o.dat is empty or torn.
+ *
+ * Any thread. The writers set out->failed on allocation failure. A `key` is NULL without encryption. */
+#ifndef STORE_CONSUMER_STATE_LOG_H
+#define STORE_CONSUMER_STATE_LOG_H
+
+#include "store/consumer/consumer_state.h"
+#include "store/file_store.h"
+#include "store/format/crypt.h"
+
+#define STATE_FILE     "o.dat"
+#define STATE_LOG_FILE "o.log"
+
+/* Where the next record goes. A size of 0 means that there is no log to continue. */
+struct state_log {
+    uint64_t size;
+    uint64_t checkpoint_size; /* of the first record */
+    uint64_t sum;             /* of the last record */
+};
+
+/* Starts a log. Writes the bytes of o.dat to `file`, and the first record to `out`. */
+void state_log_begin(struct state_log *, const struct store_host *, const struct crypt_key *key,
+                     const struct consumer_state *, int64_t now, struct byte_buf *file, struct byte_buf *out);
+/* Writes the next record to `out`. `changed` lists the stream sequences (u64) whose entries were set or
+ * removed, or is NULL for all. Removals below the lowest remaining entry need not be listed. */
+void state_log_add(struct state_log *, const struct store_host *, const struct crypt_key *key,
+                   const struct consumer_state *, const struct byte_buf *changed, struct byte_buf *out);
+
+struct state_found {
+    bool exists;     /* the directory held a state, which may be that of a new consumer */
+    bool has_news;   /* the state is not that of o.dat */
+    const char *bad; /* what is wrong with o.dat, or NULL. With `exists` the state is usable anyway. */
+    char why[64];    /* for STORE_BAD_STATE */
+    struct state_log log;
+};
+
+/* Reads the state in a consumer's directory into an empty one, and changes no file. Returns STORE_BAD_STATE
+ * if o.dat has an unknown version. */
+enum store_rc state_log_load(struct disk *, const char *dir, const struct crypt_key *key,
+                             struct consumer_state *, struct state_found *);
+
+#endif

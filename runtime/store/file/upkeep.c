@@ -1,0 +1,200 @@
+/* The fsyncs for which no reply waits: those of the sync interval, of index.db, and with a sync interval
+ * those before an unlink. They run as a job of their own on the bulk thread, and the store goes on appending.
+ *
+ * With a sync interval a block is unlinked after later records were written. That is safe because a record
+ * tells of each of its removals, so a crash that leaves the file brings no message back. Where that is not
+ * so (block.unrecorded), `unlinks_lead` is set, and commit.c unlinks before it writes anything later. */
+#include "store/file/fs_private.h"
+
+#include "base/container_of.h"
+#include "store/file/doubt.h"
+
+#include <errno.h>
+
+struct synced_block {
+    uint32_t number;
+    bool marked;
+};
+
+static struct file_store *store_of(struct storage_job *job)
+{
+    return CONTAINER_OF(job, struct file_store, upkeep.job);
+}
+
+/* ---- index.db ---- */
+
+enum store_rc upkeep_plan_index(struct file_store *fs)
+{
+    struct upkeep *u = &fs->upkeep;
+    struct byte_buf index = {0};
+    upkeep_cancel_index(fs);
+    enum store_rc rc = fs_encode_index(fs, &index);
+    if (rc != STORE_OK || index.len == 0) {
+        buf_free(&index);
+        return rc;
+    }
+    u->index = index;
+    u->index_mark = fs->written;
+    if (fs->limits.allow_ttl)
+        fs_encode_ttls(fs, &u->ttls);
+    fs->index_stale = false;
+    fs->index_on_disk = true;
+    return STORE_OK;
+}
+
+void upkeep_cancel_index(struct file_store *fs)
+{
+    struct upkeep *u = &fs->upkeep;
+    if (u->has_index)
+        return;
+    fs->index_stale |= u->index.len > 0;
+    buf_free(&u->index);
+    buf_free(&u->ttls);
+}
+
+static enum store_rc write_named(const struct file_store *fs, const char *name, const struct byte_buf *bytes)
+{
+    char path[DISK_PATH_MAX];
+    files_path(path, fs->msgs, name);
+    return bytes->failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(bytes), fs->msgs);
+}
+
+/* [storage thread] These files only speed up a start, so their failure does not fail the job. */
+static int write_index(struct storage_job *job)
+{
+    struct file_store *fs = store_of(job);
+    struct upkeep *u = &fs->upkeep;
+    u->index_rc = write_named(fs, "index.db", &u->index);
+    if (u->index_rc == STORE_OK && (u->ttls.len > 0 || u->ttls.failed))
+        u->index_rc = write_named(fs, "thw.db", &u->ttls);
+    return 0;
+}
+
+/* ---- the job ---- */
+
+static void end_index(struct file_store *fs, int rc)
+{
+    struct upkeep *u = &fs->upkeep;
+    u->has_index = false;
+    fs->index_stale |= rc < 0 || u->index_rc != STORE_OK;
+    if (rc == 0 && u->index_rc != STORE_OK)
+        fs_log(fs, 2, "index.db could not be written: %s", store_rc_text(u->index_rc));
+    buf_free(&u->index);
+    buf_free(&u->ttls);
+}
+
+/* A block whose fsync has not succeeded needs one again. */
+static void release(struct file_store *fs, bool synced, int rc)
+{
+    struct upkeep *u = &fs->upkeep;
+    for (size_t i = 0, at = 0; i < u->job.write_count; i++) {
+        while (at < fs->block_count && fs->blocks[at]->index < u->blocks[i].number)
+            at++;
+        if (at < fs->block_count && fs->blocks[at]->index == u->blocks[i].number)
+            fs->blocks[at]->needs_sync |= !synced;
+        if (u->blocks[i].marked)
+            doubt_synced(fs, u->blocks[i].number, synced ? 0 : rc);
+        storage_file_release(u->writes[i].file);
+    }
+    for (size_t i = 0; synced && u->job.new_names != NULL && i < fs->block_count; i++)
+        fs->blocks[i]->new_name &= fs->blocks[i]->index > u->named;
+    for (size_t i = 0; i < u->unlink_count; i++)
+        free(u->unlinks[i]);
+    free(u->unlinks);
+    free(u->writes);
+    free(u->blocks);
+    u->unlinks = NULL;
+    u->writes = NULL;
+    u->blocks = NULL;
+    u->unlink_count = u->job.write_count = 0;
+    u->out = false;
+}
+
+static void on_done(struct storage_job *job, int rc)
+{
+    struct file_store *fs = store_of(job);
+    if (fs->upkeep.has_index)
+        end_index(fs, rc);
+    release(fs, job->safe, rc);
+    if (rc < 0)
+        fs_start_again(fs, files_rc(rc));
+    else
+        fs_resume(fs);
+}
+
+/* A missing file is damage, which is reported elsewhere. */
+static enum store_rc add_block(struct file_store *fs, struct block *b)
+{
+    struct upkeep *u = &fs->upkeep;
+    struct storage_file *f = b->file;
+    int opened = f != NULL ? 0 : storage_file_open(fs->host.port, fs->dir, b->index, false, &f);
+    if (opened < 0)
+        return opened == -ENOENT ? STORE_OK : files_rc(opened);
+    if (f == b->file)
+        storage_file_hold(f);
+    struct synced_block *s = &u->blocks[u->job.write_count];
+    *s = (struct synced_block){b->index, fs_needs_marker(b)};
+    u->writes[u->job.write_count++] = (struct storage_write){.file = f};
+    b->needs_sync = false;
+    if (b->new_name)
+        u->job.new_names = fs->msgs;
+    return s->marked ? doubt_mark(fs, b->index) : STORE_OK;
+}
+
+/* An unlink needs the last block, and the older ones that may hold tombstones. */
+static enum store_rc add_blocks(struct file_store *fs, bool all)
+{
+    struct upkeep *u = &fs->upkeep;
+    u->writes = malloc(fs->block_count * sizeof u->writes[0]);
+    u->blocks = malloc(fs->block_count * sizeof u->blocks[0]);
+    enum store_rc rc = u->writes != NULL && u->blocks != NULL ? STORE_OK : STORE_NO_MEMORY;
+    for (size_t i = 0; rc == STORE_OK && i < fs->block_count; i++) {
+        struct block *b = fs->blocks[i];
+        if ((b->needs_sync || (b->new_name && b->raw > 0)) &&
+            (all || is_last(b) || !b->tombs_known || b->tomb_max > 0 || b->top == fs->last))
+            rc = add_block(fs, b);
+    }
+    return rc;
+}
+
+static enum store_rc add_unlinks(struct file_store *fs)
+{
+    struct upkeep *u = &fs->upkeep;
+    u->unlinks = malloc(fs->unlink_count * sizeof u->unlinks[0]);
+    if (u->unlinks == NULL)
+        return STORE_NO_MEMORY;
+    for (; u->unlink_count < fs->unlink_count; u->unlink_count++)
+        u->unlinks[u->unlink_count] = fs->unlinks[u->unlink_count].path;
+    fs->unlink_count = 0;
+    u->job.unlinks = (const char *const *)u->unlinks;
+    u->job.unlink_count = u->unlink_count;
+    u->job.unlink_dir = fs->msgs;
+    return STORE_OK;
+}
+
+enum store_rc upkeep_start(struct file_store *fs)
+{
+    struct upkeep *u = &fs->upkeep;
+    bool always = fs->sync == STORE_SYNC_ALWAYS;
+    bool indexes = u->index.len > 0 && fs->durable >= u->index_mark;
+    bool unlinks = fs_defers_unlinks(fs) && fs->unlink_count > 0;
+    if (u->out || fs->quiet || !(indexes || unlinks || u->sync_wanted) ||
+        (!always && (fs->commit.out || fs->durable != fs->written)))
+        return STORE_OK;
+    u->job = (struct storage_job){
+        .sync = true, .direct = true, .then = indexes ? write_index : NULL, .done = on_done};
+    enum store_rc rc = always ? STORE_OK : add_blocks(fs, indexes || u->sync_wanted);
+    if (rc == STORE_OK && unlinks)
+        rc = add_unlinks(fs);
+    u->sync_wanted = false;
+    if (rc != STORE_OK || (u->job.write_count == 0 && !indexes && !unlinks)) {
+        release(fs, false, files_errno(rc));
+        return rc;
+    }
+    u->job.writes = u->writes;
+    u->named = last_block(fs)->index;
+    u->has_index = indexes;
+    u->out = true;
+    storage_submit(fs->host.port, &u->job);
+    return STORE_OK;
+}

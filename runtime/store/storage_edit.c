@@ -1,0 +1,499 @@
+/* Applies edits to their files, and makes those durable later (storage_edit.h). */
+#include "store/meta_file.h"
+#include "store/storage_private.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DETOURS_MAX 32
+#define EDIT_MAX    (1u << 30) /* bytes */
+
+/* ---- lists ---- */
+
+void storage_edits_add(struct storage_edits *l, enum journal_kind kind, const char *dir, const char *name,
+                       uint64_t offset, slice bytes)
+{
+    char path[DISK_PATH_MAX];
+    int n = snprintf(path, sizeof path, "%s%s%s", dir, name != NULL ? "/" : "", name != NULL ? name : "");
+    if (l->error == 0 && (n < 0 || (size_t)n + sizeof ".tmp" > sizeof path || bytes.len > EDIT_MAX))
+        l->error = bytes.len > EDIT_MAX ? -EFBIG : -ENAMETOOLONG;
+    if (l->error != 0)
+        return;
+    size_t len = (size_t)n;
+    struct journal_entry *grown = realloc(l->items, (l->count + 1) * sizeof *grown);
+    uint8_t *copy = grown != NULL ? malloc(len + 1 + bytes.len) : NULL;
+    if (grown != NULL)
+        l->items = grown;
+    if (copy == NULL) {
+        l->error = -ENOMEM;
+        return;
+    }
+    memcpy(copy, path, len + 1);
+    memcpy(copy + len + 1, slice_ptr(bytes), bytes.len);
+    l->items[l->count++] = (struct journal_entry){.kind = kind,
+                                                  .path = slice_make(copy, len),
+                                                  .offset = offset,
+                                                  .bytes = slice_make(copy + len + 1, bytes.len)};
+}
+
+void storage_edits_free(struct storage_edits *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        free((void *)(uintptr_t)l->items[i].path.ptr);
+    free(l->items);
+    *l = (struct storage_edits){0};
+}
+
+int storage_put_later(struct storage_port *p, const char *path, slice bytes)
+{
+    struct storage_edits edits = {0};
+    size_t size = strlen(path) + 1;
+    storage_edits_add(&edits, JOURNAL_PUT, path, NULL, 0, bytes);
+    struct storage_job *j = edits.error == 0 ? malloc(sizeof *j + size) : NULL;
+    if (j == NULL) {
+        int rc = edits.error != 0 ? edits.error : -ENOMEM;
+        storage_edits_free(&edits);
+        return rc;
+    }
+    *j = (struct storage_job){.edits = edits, .dir = memcpy(j + 1, path, size), .sync = true};
+    storage_submit(p, j);
+    storage_detach(p, j);
+    return 0;
+}
+
+static const char *path_of(const struct journal_entry *e)
+{
+    return (const char *)e->path.ptr;
+}
+
+/* ---- paths and single operations ---- */
+
+slice storage_parent(slice path)
+{
+    size_t len = path.len;
+    while (len > 0 && path.ptr[len - 1] != '/')
+        len--;
+    return slice_make(path.ptr, len > 0 ? len - 1 : 0);
+}
+
+bool storage_is_within(slice path, slice dir)
+{
+    return slice_starts(path, dir) && (path.len == dir.len || path.ptr[dir.len] == '/');
+}
+
+int storage_write_at(struct disk *d, const char *path, int flags, uint64_t at, slice bytes)
+{
+    struct disk_file *f;
+    int rc = disk_open(d, path, DISK_WRITE | flags, &f);
+    if (rc < 0)
+        return rc;
+    ssize_t n = bytes.len > 0 ? disk_pwrite(f, bytes.ptr, bytes.len, at) : 0;
+    rc = disk_close(f);
+    return n < 0 ? (int)n : rc;
+}
+
+int storage_make_dir(struct disk *d, const char *path, uint64_t parents)
+{
+    char above[DISK_PATH_MAX];
+    slice parent = storage_parent(slice_str(path));
+    int rc = disk_mkdir(d, path);
+    if (rc == -ENOENT && parents > 0 && parents <= STORAGE_PARENTS_MAX && parent.len > 0) {
+        snprintf(above, sizeof above, "%.*s", (int)parent.len, path);
+        rc = storage_make_dir(d, above, parents - 1);
+        if (rc == 0)
+            rc = disk_mkdir(d, path);
+    }
+    return rc == -EEXIST ? 0 : rc;
+}
+
+/* Without its meta.inf a directory is no stream or consumer, whatever else a failure leaves of it. */
+int storage_remove_path(struct disk *d, const char *path)
+{
+    char meta[DISK_PATH_MAX];
+    struct disk_stat st;
+    int rc = disk_stat(d, path, &st);
+    if (rc == 0 && !st.is_dir)
+        rc = disk_unlink(d, path);
+    else if (rc == 0 && files_path(meta, path, "meta.inf") &&
+             ((rc = disk_unlink(d, meta)) == 0 || rc == -ENOENT))
+        rc = files_errno(files_remove_tree(d, path));
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* ---- the records of edited paths ---- */
+
+bool storage_has_edits(struct storage *st, const char *path)
+{
+    struct storage_file *f = storage_edited_file(st, slice_str(path), false);
+    bool has = f != NULL && f->edited.in_journal;
+    if (f != NULL)
+        storage_file_unref(f);
+    return has || st->may_repeat;
+}
+
+int storage_settle_edits(struct storage_port *p, const char *path)
+{
+    storage_await_edits(p->storage, path);
+    struct storage_job job = {.forget = path};
+    return storage_has_edits(p->storage, path) ? storage_run_job(p, &job) : 0;
+}
+
+bool storage_has_removal(struct storage *st, const char *path)
+{
+    struct storage_file *f = storage_edited_file(st, slice_str(path), false);
+    bool has = f != NULL && f->edited.in_journal && f->edited.removed;
+    if (f != NULL)
+        storage_file_unref(f);
+    return has;
+}
+
+int storage_removal_error(struct storage *st, const char *path)
+{
+    struct storage_file *f = storage_edited_file(st, slice_str(path), false);
+    if (f == NULL)
+        return 0;
+    int rc = f->edited.removal_rc;
+    storage_file_unref(f);
+    return rc;
+}
+
+/* Makes the present segment depend on the path. `changed` says that an edit has just changed it. */
+static int list_path(struct storage *st, slice path, bool changed)
+{
+    struct storage_file *f = storage_edited_file(st, path, true);
+    if (f == NULL)
+        return -ENOMEM;
+    f->edited.in_journal = true;
+    int rc = storage_list_file(st, f);
+    if (changed) { /* note_edit corrects this for the edit's own path. */
+        f->edited.name_only = false;
+        f->unsynced = true;
+    }
+    storage_file_unref(f);
+    return rc;
+}
+
+/* Lists the edit's path and the directories above it, up to the journal's. The first `changed` of them need
+ * an fsync. */
+static int list_with_parents(struct storage *st, const struct journal_entry *e, uint64_t changed)
+{
+    slice root = slice_str(st->dir), path = e->path;
+    int rc = 0;
+    for (uint64_t level = 0; rc == 0 && path.len > 0; level++, path = storage_parent(path)) {
+        rc = list_path(st, path, level < changed);
+        if (slice_eq(path, root))
+            break;
+    }
+    return rc;
+}
+
+int storage_edits_list(struct storage *st, const struct storage_edits *l)
+{
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < l->count; i++)
+        rc = list_with_parents(st, &l->items[i], 0);
+    return rc;
+}
+
+static bool replaces(const struct journal_entry *e)
+{
+    return e->kind == JOURNAL_PUT || (e->kind == JOURNAL_WRITE && e->offset == 0 && e->bytes.len > 0);
+}
+
+/* A store reloads after such an edit has failed, and may use the file again. */
+static bool removes_file(const struct journal_entry *e)
+{
+    return e->kind == JOURNAL_REMOVE && e->offset == 0;
+}
+
+/* Records the result of an edit that was listed. Under edit_lock. */
+static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
+{
+    bool appends = e->kind == JOURNAL_WRITE && e->offset > 0;
+    (void)list_with_parents(st, e, appends ? 1 : 2 + (e->kind == JOURNAL_MKDIR ? e->offset : 0));
+    struct storage_file *f = appends ? NULL : storage_edited_file(st, e->path, false);
+    if (f == NULL)
+        return;
+    struct edited *x = &f->edited;
+    x->removed = e->kind == JOURNAL_REMOVE;
+    x->removal_rc = x->removed ? rc : 0;
+    x->name_only = x->removed || (e->kind == JOURNAL_WRITE && !replaces(e));
+    x->suspect = false;
+    x->owed = rc < 0 && !removes_file(e);
+    buf_free(&x->bytes);
+    if (x->owed)
+        buf_slice(&x->bytes, e->bytes);
+    storage_file_unref(f);
+}
+
+/* ---- applying ---- */
+
+static int catch_up_path(struct storage *st, slice path)
+{
+    struct storage_file *f = storage_edited_file(st, path, false);
+    if (f == NULL)
+        return 0;
+    int rc = storage_catch_up(f);
+    storage_file_unref(f);
+    return rc;
+}
+
+bool storage_names_lag(const struct storage_file *f)
+{
+    struct storage *st = f->storage;
+    bool lags = false;
+    pthread_mutex_lock(&st->lock);
+    for (slice dir = storage_parent(slice_str(f->path)); !lags && dir.len > 0; dir = storage_parent(dir)) {
+        const struct storage_file *above = table_get(&st->edited, dir);
+        lags = above != NULL && above->unsynced;
+    }
+    pthread_mutex_unlock(&st->lock);
+    return lags;
+}
+
+int storage_catch_up_names(const struct storage_file *f)
+{
+    int rc = 0;
+    for (slice dir = storage_parent(slice_str(f->path)); rc == 0 && dir.len > 0; dir = storage_parent(dir))
+        rc = catch_up_path(f->storage, dir);
+    return rc;
+}
+
+void storage_note_detour(struct storage_file *f)
+{
+    struct storage *st = f->storage;
+    if (++st->detours < DETOURS_MAX)
+        return;
+    st->detours = 0;
+    pthread_mutex_lock(&st->lock);
+    if (st->laggard == NULL) {
+        st->laggard = f;
+        f->owners++;
+    }
+    pthread_mutex_unlock(&st->lock);
+    if (st->opt.wake_bulk != NULL)
+        st->opt.wake_bulk(st->opt.wake_ctx);
+}
+
+bool storage_sync_laggard(struct storage *st)
+{
+    pthread_mutex_lock(&st->lock);
+    struct storage_file *f = st->laggard;
+    st->laggard = NULL;
+    pthread_mutex_unlock(&st->lock);
+    if (f == NULL)
+        return false;
+    (void)storage_catch_up_names(f); /* After a failure the journal goes on standing in. */
+    storage_file_release(f);
+    return true;
+}
+
+/* The new directory cancels the old one's edits in the journal, its removal among them. */
+int storage_edits_begin(struct storage *st, const struct storage_edits *l)
+{
+    if (l->error != 0 || l->count == 0 || l->items[0].kind != JOURNAL_MKDIR)
+        return l->error;
+    slice path = l->items[0].path;
+    struct storage_file *f = storage_edited_file(st, path, false);
+    if (f == NULL)
+        return 0;
+    storage_file_unref(f);
+    int rc = catch_up_path(st, path);
+    return rc == 0 ? catch_up_path(st, storage_parent(path)) : rc;
+}
+
+static void name_staged(const struct journal_entry *e, char staged[DISK_PATH_MAX])
+{
+    snprintf(staged, DISK_PATH_MAX, "%s.tmp", path_of(e));
+}
+
+/* Does the part of an edit that needs space, and that changes no file which counts. */
+static int stage(struct storage *st, const struct journal_entry *e)
+{
+    char staged[DISK_PATH_MAX];
+    struct disk *d = st->opt.disk;
+    if (replaces(e)) {
+        name_staged(e, staged);
+        return storage_write_at(d, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
+    }
+    int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
+             : e->kind == JOURNAL_WRITE
+                 ? storage_write_at(d, path_of(e), e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes)
+                 : 0;
+    if (e->kind != JOURNAL_REMOVE)
+        note_edit(st, e, 0);
+    return rc;
+}
+
+static void unstage(struct storage *st, const struct storage_edits *l)
+{
+    char staged[DISK_PATH_MAX];
+    for (size_t i = l->count; i-- > 0;) {
+        name_staged(&l->items[i], staged);
+        if (replaces(&l->items[i]))
+            (void)disk_unlink(st->opt.disk, staged); /* One that stays is overwritten by the next. */
+        else if (l->items[i].kind == JOURNAL_MKDIR)
+            (void)disk_rmdir(st->opt.disk, path_of(&l->items[i]));
+    }
+}
+
+/* Until a first file has changed, a failure leaves nothing owed. */
+static int put_in_place(struct storage *st, const struct journal_entry *e, bool *begun)
+{
+    char staged[DISK_PATH_MAX];
+    if (!replaces(e) && e->kind != JOURNAL_REMOVE)
+        return 0;
+    name_staged(e, staged);
+    int rc = replaces(e) ? disk_rename(st->opt.disk, staged, path_of(e))
+                         : storage_remove_path(st->opt.disk, path_of(e));
+    *begun |= rc == 0 || !replaces(e);
+    if (*begun)
+        note_edit(st, e, rc);
+    return rc;
+}
+
+int storage_edits_apply(struct storage *st, const struct storage_edits *l)
+{
+    int rc = 0;
+    if (l->count == 0)
+        return 0;
+    pthread_mutex_lock(&st->edit_lock);
+    for (size_t i = 0; rc == 0 && i < l->count; i++)
+        rc = stage(st, &l->items[i]);
+    bool goes_on = rc == 0, begun = false;
+    for (size_t i = 0; goes_on && i < l->count; i++) {
+        int placed = put_in_place(st, &l->items[i], &begun);
+        rc = rc == 0 ? placed : rc;
+        /* The files after one that stays may hold its tombstones. */
+        goes_on = placed == 0 || (begun && !removes_file(&l->items[i]));
+    }
+    if (rc < 0 && !begun)
+        unstage(st, l);
+    pthread_mutex_unlock(&st->edit_lock);
+    return rc;
+}
+
+static int sync_parent(struct disk *d, slice path)
+{
+    char dir[DISK_PATH_MAX];
+    slice parent = storage_parent(path);
+    snprintf(dir, sizeof dir, "%.*s", (int)parent.len, (const char *)parent.ptr);
+    int rc = disk_sync_dir(d, parent.len > 0 ? dir : ".");
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* Returns true if the edits need no space. */
+static bool only_removes(const struct storage_edits *l)
+{
+    bool removes = false;
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->items[i].kind != JOURNAL_REMOVE &&
+            (l->items[i].kind != JOURNAL_WRITE || replaces(&l->items[i])))
+            return false;
+        removes |= l->items[i].kind == JOURNAL_REMOVE;
+    }
+    return removes;
+}
+
+static int remove_in_order(struct storage *st, const struct storage_job *j)
+{
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < j->write_count; i++)
+        rc = storage_sync_file(j->writes[i].file);
+    for (size_t i = 0; rc == 0 && i < j->edits.count; i++) {
+        const struct journal_entry *e = &j->edits.items[i];
+        pthread_mutex_lock(&st->edit_lock);
+        if (e->kind == JOURNAL_REMOVE && !removes_file(e))
+            rc = files_errno(meta_remove(st->opt.disk, path_of(e)));
+        if (rc == 0 && e->kind == JOURNAL_REMOVE)
+            rc = storage_remove_path(st->opt.disk, path_of(e));
+        pthread_mutex_unlock(&st->edit_lock);
+        if (rc == 0)
+            rc = sync_parent(st->opt.disk, e->path);
+    }
+    return rc;
+}
+
+/* The journal gets the removals afterwards, when there may be room. That must succeed if it has earlier edits
+ * of those paths, which a start would repeat. */
+int storage_edits_without_journal(struct storage *st, const struct storage_job *j, int rc)
+{
+    const struct storage_edits *l = &j->edits;
+    bool has_edits = false;
+    if (!only_removes(l) || (j->write_count > 0 && !files_full(files_rc(rc))))
+        return rc;
+    for (size_t i = 0; i < l->count; i++)
+        has_edits |= storage_has_edits(st, path_of(&l->items[i]));
+    rc = remove_in_order(st, j);
+    int logged = rc == 0 ? storage_ready_segment(st) : rc;
+    if (logged == 0 && (logged = storage_edits_list(st, l)) == 0) {
+        for (size_t i = 0; i < l->count; i++)
+            journal_add(st->journal, &l->items[i]);
+        logged = journal_flush(st->journal);
+        st->journal_broken = logged < 0;
+    }
+    rc = has_edits ? logged : rc;
+    pthread_mutex_lock(&st->edit_lock);
+    if (rc < 0 && l->items[0].kind == JOURNAL_REMOVE)
+        note_edit(st, &l->items[0], rc);
+    pthread_mutex_unlock(&st->edit_lock);
+    return rc;
+}
+
+/* ---- syncing ---- */
+
+/* Repeats an edit that has failed, or replaces a file whose fsync has. Under edit_lock. */
+static int repair(struct storage_file *f)
+{
+    struct disk *d = f->storage->opt.disk;
+    struct edited *x = &f->edited;
+    char dir[DISK_PATH_MAX];
+    slice parent = storage_parent(x->item.key);
+    snprintf(dir, sizeof dir, "%.*s", (int)parent.len, f->path);
+    int rc = x->removed        ? storage_remove_path(d, f->path)
+             : !x->owed        ? files_errno(files_renew(d, f->path, UINT64_MAX, dir))
+             : x->bytes.failed ? -ENOMEM
+                               : files_errno(files_write(d, f->path, buf_view(&x->bytes), dir));
+    if (rc == 0 && x->removed)
+        rc = sync_parent(d, x->item.key);
+    if (rc < 0 && rc != -ENOENT)
+        return rc;
+    x->owed = x->suspect = false;
+    buf_free(&x->bytes);
+    return 0;
+}
+
+int storage_sync_path(struct disk *d, const char *path, bool *is_file)
+{
+    struct disk_stat st;
+    struct disk_file *file;
+    int rc = disk_stat(d, path, &st);
+    *is_file = false;
+    if (rc == 0 && st.is_dir) {
+        rc = disk_sync_dir(d, path);
+    } else if (rc == 0 && (rc = disk_open(d, path, DISK_READ, &file)) == 0) {
+        *is_file = true;
+        rc = disk_sync(file);
+        disk_close(file);
+    }
+    return rc == -ENOENT || rc == -ENOTDIR ? 0 : rc; /* A later edit has removed it. */
+}
+
+int storage_sync_edited(struct storage_file *f)
+{
+    struct storage *st = f->storage;
+    bool is_file;
+    pthread_mutex_lock(&st->edit_lock);
+    bool repairs = f->edited.owed || f->edited.suspect;
+    bool is_done = repairs || f->edited.name_only;
+    int rc = repairs ? repair(f) : 0;
+    pthread_mutex_unlock(&st->edit_lock);
+    if (is_done) /* A block's own record syncs it, and must be the one to learn of a failure. */
+        return rc;
+    rc = storage_sync_path(st->opt.disk, f->path, &is_file);
+    pthread_mutex_lock(&st->edit_lock);
+    f->edited.suspect |= rc < 0 && is_file;
+    pthread_mutex_unlock(&st->edit_lock);
+    return rc;
+}

@@ -1,0 +1,67 @@
+/* storage_edit.h: small files and names that change through the journal.
+ *
+ * An edit replaces a file, appends to one, or creates or removes a name (enum journal_kind). The edits of a
+ * job take effect together or not at all, and cost the one fsync of their group:
+ *
+ *   1. The storage writes them to the journal. They are durable from here on.
+ *   2. It changes the files, without an fsync, and completes the job.
+ *   3. It fsyncs the files and their directories before it retires the segment, in the background.
+ *
+ * A start after a crash repeats step 2 from the journal. So a file is never replaced by content that is not
+ * durable. A job that fails has changed no file, unless a rename failed; it may still take effect if the
+ * process crashes soon after.
+ *
+ * Two rules follow for everybody else. Call storage_await_edits before reading a directory whose owner may
+ * have a job out. Call storage_settle_edits before moving, deleting or rewriting edited files in any other
+ * way, because a start would otherwise repeat the edits over that.
+ *
+ * A list of edits belongs to one thread. Errors are -errno. */
+#ifndef STORE_STORAGE_EDIT_H
+#define STORE_STORAGE_EDIT_H
+
+#include "store/journal.h"
+#include "store/storage.h"
+
+#define STORAGE_PARENTS_MAX 3 /* that a JOURNAL_MKDIR may create */
+
+/* Zeroed memory is an empty list. */
+struct storage_edits {
+    struct journal_entry *items; /* each path is NUL-terminated, and shares its allocation with the bytes */
+    size_t count;
+    int error; /* of the first edit that could not be added */
+};
+
+/* Adds an edit of dir/name, or of `dir` itself if `name` is NULL. Copies the arguments. */
+void storage_edits_add(struct storage_edits *, enum journal_kind, const char *dir, const char *name,
+                       uint64_t offset, slice bytes);
+void storage_edits_free(struct storage_edits *);
+
+/* Writes to a file without the journal and without an fsync. `flags` are those of disk_open. */
+int storage_write_at(struct disk *, const char *path, int flags, uint64_t at, slice bytes);
+/* Returns the path of the directory that contains `path`; it is empty for a path without a slash. */
+slice storage_parent(slice path);
+
+/* [owner of the port] Hands the replacement of one file to the storage, which reports a failure through
+ * storage_options.lost. Returns only the errors of preparing the job. */
+int storage_put_later(struct storage_port *, const char *path, slice bytes);
+
+/* Returns how many streams the journal that a crash has left in `dir` is going to create, or 0 if it cannot
+ * be read. Changes no file. */
+size_t storage_count_new_stores(struct disk *, const char *dir);
+
+struct storage *storage_of(const struct storage_port *);
+/* [any thread] Waits until no job has edits left to apply in that tree or in a directory above it. */
+void storage_await_edits(struct storage *, const char *path);
+/* [any thread] Returns true if that call would wait. */
+bool storage_edits_pending(struct storage *, const char *path);
+/* [any thread] Returns true if a start could repeat edits at or below the path. */
+bool storage_has_edits(struct storage *, const char *path);
+/* [owner of the port] Makes those edits durable in their files, cancels them in the journal, and waits for
+ * that. Costs nothing if there are none. */
+int storage_settle_edits(struct storage_port *, const char *path);
+/* [any thread] Returns true if a start could repeat a removal of that path. */
+bool storage_has_removal(struct storage *, const char *path);
+/* [any thread] Returns the error of a removal of that path that is applied but may not be durable, or 0. */
+int storage_removal_error(struct storage *, const char *path);
+
+#endif

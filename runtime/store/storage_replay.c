@@ -1,0 +1,183 @@
+/* Repeats the edits that a crash has left in the journal, before anything reads the store.
+ *
+ * Only the edits that still count are repeated: a later one may have replaced the file, removed it or a
+ * directory above it, or said that it is durable. Every file that gets bytes is replaced by a copy, because
+ * the page cache may show bytes whose fsync has failed. A crash during the replay only repeats it. */
+#include "store/files.h"
+#include "store/storage_private.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A path that the journal names. */
+struct named {
+    struct table_item item; /* first */
+    bool cancels_tree;      /* seen from the journal's end: earlier edits at and below it do not count */
+    bool renew;             /* it has got bytes in place */
+    char path[];
+};
+
+struct replay {
+    struct storage *storage;
+    struct table later;   /* the paths whose earlier edits do not count */
+    struct table changed; /* the files and directories to sync */
+    struct named *next;   /* to sync */
+    atomic_int rc;
+};
+
+/* Returns the path's item, which it adds if need be, or NULL on allocation failure. */
+static struct named *name(struct table *t, slice path)
+{
+    struct named *n = table_get(t, path);
+    if (n == NULL && (n = calloc(1, sizeof *n + path.len + 1)) != NULL) {
+        memcpy(n->path, path.ptr, path.len);
+        table_put(t, &n->item, slice_make(n->path, path.len));
+    }
+    return n;
+}
+
+static bool is_cancelled(const struct replay *r, slice path)
+{
+    if (table_get(&r->later, path) != NULL)
+        return true;
+    while ((path = storage_parent(path)).len > 0) {
+        const struct named *n = table_get(&r->later, path);
+        if (n != NULL && n->cancels_tree)
+            return true;
+    }
+    return false;
+}
+
+/* Sets counts[i] for the edits that have to be repeated. */
+static int choose(struct replay *r, const struct journal_entry *edits, size_t count, bool *counts)
+{
+    for (size_t i = count; i-- > 0;) {
+        const struct journal_entry *e = &edits[i];
+        counts[i] = e->kind != JOURNAL_FORGET && e->path.len > 0 && !is_cancelled(r, e->path);
+        if (e->kind == JOURNAL_WRITE && e->offset > 0)
+            continue;
+        struct named *n = name(&r->later, e->path);
+        if (n == NULL)
+            return -ENOMEM;
+        n->cancels_tree |= e->kind != JOURNAL_PUT && e->kind != JOURNAL_WRITE;
+    }
+    return 0;
+}
+
+/* A full disk has no room for a copy. After a kill the file has its content already. */
+static int put(struct disk *d, const char *path, slice bytes)
+{
+    struct byte_buf there = {0};
+    enum store_rc rc = files_replace(d, path, bytes);
+    if (files_full(rc) && files_read(d, path, bytes.len, &there) == STORE_OK &&
+        slice_eq(buf_view(&there), bytes))
+        rc = STORE_OK;
+    buf_free(&there);
+    return files_errno(rc);
+}
+
+static int note_changed(struct replay *r, const struct journal_entry *e, slice path)
+{
+    uint64_t levels = e->kind == JOURNAL_MKDIR && e->offset <= STORAGE_PARENTS_MAX ? 2 + e->offset : 2;
+    for (uint64_t i = 0; i < levels && path.len > 0; i++, path = storage_parent(path)) {
+        if (i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len == 0)
+            continue; /* The block's store syncs its bytes. */
+        struct named *n = name(&r->changed, path);
+        if (n == NULL)
+            return -ENOMEM;
+        n->renew |= i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len > 0;
+    }
+    return 0;
+}
+
+/* An edit whose directory is missing is skipped: an operator has deleted that, or its disk is not mounted. A
+ * write keeps what follows it in the file, which may be later writes that bypassed the journal. */
+static int repeat(struct replay *r, const struct journal_entry *e)
+{
+    char path[DISK_PATH_MAX];
+    struct disk *d = r->storage->opt.disk;
+    bool absolute = e->path.ptr[0] == '/';
+    int n = snprintf(path, sizeof path, "%s%s%.*s", absolute ? "" : r->storage->dir, absolute ? "" : "/",
+                     (int)e->path.len, (const char *)e->path.ptr);
+    if (n < 0 || n >= DISK_PATH_MAX)
+        return -ENAMETOOLONG;
+    int rc = e->kind == JOURNAL_PUT     ? put(d, path, e->bytes)
+             : e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path, e->offset)
+             : e->kind == JOURNAL_REMOVE
+                 ? storage_remove_path(d, path)
+                 : storage_write_at(d, path, e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes);
+    if (rc == -ENOENT || rc == -ENOTDIR)
+        return 0;
+    return rc < 0 ? rc : note_changed(r, e, slice_str(path));
+}
+
+static void *next_changed(void *ctx)
+{
+    struct replay *r = ctx;
+    struct named *n = r->next;
+    if (n != NULL)
+        r->next = table_item_after(&r->changed, &n->item);
+    return n;
+}
+
+static void sync_changed(void *ctx, void *item)
+{
+    struct replay *r = ctx;
+    const struct named *n = item;
+    struct disk *d = r->storage->opt.disk;
+    char dir[DISK_PATH_MAX];
+    bool is_file;
+    snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(n->item.key).len, n->path);
+    enum store_rc renewed = n->renew ? files_renew(d, n->path, UINT64_MAX, dir) : STORE_OK;
+    int rc =
+        !n->renew || files_full(renewed) ? storage_sync_path(d, n->path, &is_file) : files_errno(renewed);
+    if (rc < 0 && rc != -ENOENT)
+        atomic_store(&r->rc, rc);
+}
+
+/* Returns true if another server has used the store since the crash. */
+static bool is_outdated(const struct storage *st)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat there;
+    return st->opt.witness != NULL && files_path(path, st->dir, st->opt.witness) &&
+           disk_stat(st->opt.disk, path, &there) == -ENOENT;
+}
+
+int storage_replay_edits(struct storage *st)
+{
+    size_t count;
+    const struct journal_entry *edits = journal_edits(st->journal, &count);
+    if (count == 0 || is_outdated(st))
+        return 0;
+    struct replay r = {.storage = st};
+    bool *counts = malloc(count * sizeof *counts);
+    int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        rc = counts[i] ? repeat(&r, &edits[i]) : 0;
+    r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;
+    storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, &r}, r.changed.count);
+    free(counts);
+    table_free_items(&r.later);
+    table_free_items(&r.changed);
+    return rc < 0 ? rc : r.rc;
+}
+
+size_t storage_count_new_stores(struct disk *d, const char *dir)
+{
+    struct journal *j;
+    struct replay r = {0};
+    size_t count, stores = 0;
+    if (journal_open(d, dir, 0, &j) != 0)
+        return 0;
+    const struct journal_entry *edits = journal_edits(j, &count);
+    bool *counts = malloc((count + 1) * sizeof *counts);
+    bool chosen = counts != NULL && choose(&r, edits, count, counts) == 0;
+    for (size_t i = 0; chosen && i < count; i++)
+        stores += counts[i] && edits[i].kind == JOURNAL_MKDIR && edits[i].offset == STORAGE_PARENTS_MAX;
+    free(counts);
+    table_free_items(&r.later);
+    journal_close(j, false);
+    return stores;
+}

@@ -1,0 +1,313 @@
+/* The guarantees of docs/durability.md: what a confirmed operation leaves after a kill or a power cut, and
+ * how many fsyncs its reply waits for. */
+#include "base/blocking.h"
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "sim/sim_frame.h"
+#include "sim/sim_seeds.h"
+#include "unit.h"
+
+#define API          "$JS.API."
+#define STREAM_INFO  API "STREAM.INFO.S"
+#define CONSUMER(op) API "CONSUMER." op ".S.C"
+#define STREAM(more) "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u" more "}"
+#define DURABLE(more)                                                                                  \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\",\"deliver_" \
+    "policy\":\"all\"" more "}}"
+
+/* One request, and a read that shows its effect. A subject of NULL acknowledges the last delivery. */
+static const struct step {
+    const char *name;
+    const char *subject, *body, *confirmed;
+    const char *read, *effect; /* NULL: nothing is promised */
+    unsigned fsyncs[2];        /* at most, on the busiest server, with one replica and with three */
+} steps[] = {
+    {"create a stream",
+     API "STREAM.CREATE.S",
+     STREAM(""),
+     "did_create",
+     STREAM_INFO,
+     "\"messages\":0",
+     {1, 20}},
+    {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 4}},
+    {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 2}},
+    {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 2}},
+    {"create a durable",
+     CONSUMER("CREATE"),
+     DURABLE(""),
+     "num_pending",
+     CONSUMER("INFO"),
+     "\"num_pending\":3",
+     {1, 22}},
+    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 4}},
+    {"confirmed ack",
+     NULL,
+     "+ACK",
+     "MSG _B.",
+     CONSUMER("INFO"),
+     "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1",
+     {1, 2}},
+    {"update a durable",
+     CONSUMER("CREATE"),
+     DURABLE(",\"max_deliver\":7"),
+     "\"max_deliver\":7",
+     CONSUMER("INFO"),
+     "\"max_deliver\":7",
+     {1, 4}},
+    {"reset a durable",
+     CONSUMER("RESET"),
+     "{\"seq\":3}",
+     "reset_seq",
+     CONSUMER("INFO"),
+     "\"num_pending\":1",
+     {1, 4}},
+    {"delete a message",
+     API "STREAM.MSG.DELETE.S",
+     "{\"seq\":2,\"no_erase\":true}",
+     "success",
+     STREAM_INFO,
+     "\"messages\":2,",
+     {1, 2}},
+    {"update a stream",
+     API "STREAM.UPDATE.S",
+     STREAM(",\"max_msgs\":77"),
+     "\"max_msgs\":77",
+     STREAM_INFO,
+     "\"max_msgs\":77",
+     {1, 6}},
+    {"purge",
+     API "STREAM.PURGE.S",
+     "",
+     "success",
+     STREAM_INFO,
+     "\"messages\":0,\"bytes\":0,\"first_seq\":4",
+     {1, 4}},
+    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 6}},
+    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 8}},
+};
+enum { STEPS = sizeof steps / sizeof steps[0] };
+
+struct syncs {
+    unsigned all;
+    unsigned on_a_loop; /* made by a loop that serves streams, or while one waited */
+};
+
+struct run {
+    struct cluster_rig rig;
+    struct syncs syncs[RIG_SERVERS_MAX];
+    char ack[128];
+};
+
+static void count_sync(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    struct syncs *s = ctx;
+    struct blocking_policy *policy = blocking_set_policy(NULL);
+    blocking_set_policy(policy);
+    (void)bytes;
+    if (op != SIM_SYNC && op != SIM_SYNC_DIR)
+        return;
+    s->all++;
+    s->on_a_loop += policy != NULL;
+    if (getenv("LOG") != NULL)
+        printf("fsync of %s%s\n", path, policy != NULL ? " on a loop" : "");
+}
+
+static bool has_reply(void *ctx)
+{
+    struct sim_frame f;
+    const char *text = sim_client_text(ctx);
+    return sim_frame_next(&text, &f, NULL);
+}
+
+/* Stops the world as soon as the reply has arrived, and returns whether it has the wanted text. */
+static bool ask(struct run *r, const char *subject, const char *body, const char *wanted)
+{
+    struct sim_frame f;
+    struct sim_client *c = rig_client(&r->rig, 0, false);
+    unsigned n = ++r->rig.requests;
+    sim_client_send(c, "SUB _B.%u 2\r\n", n);
+    sim_client_sync(c);
+    rig_run(&r->rig, 20 * RIG_MS);
+    memset(r->syncs, 0, sizeof r->syncs);
+    sim_client_send(c, "PUB %s _B.%u %zu\r\n%s\r\n", subject != NULL ? subject : r->ack, n, strlen(body),
+                    body);
+    bool replied = sim_run_until(sim_server_world(r->rig.servers[0]), has_reply, c, 10 * RIG_SECOND);
+    const char *text = sim_client_text(c);
+    bool good = replied && strstr(text, wanted) != NULL && strstr(text, "\"error\"") == NULL;
+    if (!good)
+        printf("the reply lacks %s: %s\n", wanted, text);
+    if (good && sim_frame_next(&text, &f, NULL) && f.reply[0] != '\0')
+        snprintf(r->ack, sizeof r->ack, "%.127s", f.reply);
+    return good;
+}
+
+static bool take_step(struct run *r, const struct step *s)
+{
+    char body[256];
+    const char *replicas = strstr(s->body, "%u");
+    snprintf(body, sizeof body, "%s", s->body);
+    if (replicas != NULL)
+        snprintf(body + (replicas - s->body), 128, "%u%s", r->rig.count, replicas + 2);
+    return ask(r, s->subject, body, s->confirmed);
+}
+
+/* ---- what survives ---- */
+
+/* All servers lose their disks at the same instant. */
+static void crash(struct run *r, enum sim_end how)
+{
+    for (unsigned i = 0; i < r->rig.count; i++)
+        (how == SIM_END_POWER ? sim_disk_crash : sim_disk_kill)(sim_server_disk(r->rig.servers[i]));
+    for (unsigned i = 0; i < r->rig.count; i++)
+        sim_server_end(r->rig.servers[i], how);
+    for (unsigned i = 0; i < r->rig.count; i++)
+        rig_start(&r->rig, i);
+}
+
+/* Goes through the steps twice, so that the names are used again, and crashes after about every third. */
+static const char *play(uint64_t seed, unsigned servers, enum sim_end how, FILE *log)
+{
+    static char violation[128];
+    static struct run r;
+    violation[0] = '\0';
+    rig_open(&r.rig, seed, servers, seed % 2 ? "" : "key: \"secret\"");
+    sim_server_log(r.rig.servers[0], log);
+    for (unsigned i = 0; i < 2 * STEPS && violation[0] == '\0'; i++) {
+        const struct step *s = &steps[i % STEPS];
+        bool crashes = s->read != NULL && sched_below(sim_server_sched(r.rig.servers[0]), 3) == 0;
+        if (!take_step(&r, s)) {
+            snprintf(violation, sizeof violation, "\"%s\" was not confirmed", s->name);
+        } else if (crashes) {
+            crash(&r, how);
+            bool good = true;
+            for (unsigned k = 0; k < servers; k++)
+                good = good && rig_await_monitor(&r.rig, k, "HEALTHZ", "\"status\":\"ok\"");
+            if (!good || !rig_await(&r.rig, 0, s->read, "", s->effect))
+                snprintf(violation, sizeof violation, "\"%s\" was undone, or a server is unhealthy", s->name);
+        }
+    }
+    rig_close(&r.rig);
+    return violation[0] != '\0' ? violation : NULL;
+}
+
+static const char *play_r1_kill(uint64_t seed, FILE *log)
+{
+    return play(seed, 1, SIM_END_KILL, log);
+}
+
+static const char *play_r1_power_cut(uint64_t seed, FILE *log)
+{
+    return play(seed, 1, SIM_END_POWER, log);
+}
+
+static const char *play_r3_kill(uint64_t seed, FILE *log)
+{
+    return play(seed, 3, SIM_END_KILL, log);
+}
+
+static const char *play_r3_power_cut(uint64_t seed, FILE *log)
+{
+    return play(seed, 3, SIM_END_POWER, log);
+}
+
+static void r1_kill(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(10, play_r1_kill), 0);
+}
+
+static void r1_power_cut(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(20, play_r1_power_cut), 0);
+}
+
+static void r3_kill(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(4, play_r3_kill), 0);
+}
+
+static void r3_power_cut(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(6, play_r3_power_cut), 0);
+}
+
+/* ---- what it costs ---- */
+
+static void begin_counting(struct run *r, unsigned servers, const char *jetstream)
+{
+    rig_open(&r->rig, 1, servers, jetstream);
+    for (unsigned i = 0; i < servers; i++)
+        sim_disk_on_call(sim_server_disk(r->rig.servers[i]), count_sync, &r->syncs[i]);
+}
+
+static struct syncs busiest(const struct run *r)
+{
+    struct syncs most = {0};
+    for (unsigned i = 0; i < r->rig.count; i++) {
+        most.all = r->syncs[i].all > most.all ? r->syncs[i].all : most.all;
+        most.on_a_loop += r->syncs[i].on_a_loop;
+    }
+    return most;
+}
+
+static void count_steps(unsigned servers)
+{
+    static struct run r;
+    begin_counting(&r, servers, "");
+    for (const struct step *s = steps; s < steps + STEPS; s++) {
+        CU_ASSERT_FATAL(take_step(&r, s));
+        struct syncs made = busiest(&r);
+        printf("R%u, %s: %u fsyncs, %u on a loop\n", servers, s->name, made.all, made.on_a_loop);
+        CU_ASSERT(made.all <= s->fsyncs[servers > 1]);
+        /* The loop waits for the one group commit of a stream's update. */
+        CU_ASSERT(servers > 1 || made.on_a_loop <= (strcmp(s->name, "update a stream") == 0));
+    }
+    rig_close(&r.rig);
+}
+
+static void r1_fsyncs(void)
+{
+    count_steps(1);
+}
+
+static void r3_fsyncs(void)
+{
+    count_steps(3);
+}
+
+/* Returns the fsyncs of the last of some jobs on a work queue that runs empty after each. */
+static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
+{
+    static struct run r;
+    unsigned total = 0;
+    begin_counting(&r, servers, jetstream);
+    const struct step create = {.subject = API "STREAM.CREATE.S",
+                                .body = STREAM(",\"retention\":\"workqueue\""),
+                                .confirmed = "did_create"};
+    CU_ASSERT_FATAL(take_step(&r, &create) && ask(&r, CONSUMER("CREATE"), DURABLE(""), "num_pending"));
+    for (int job = 0; job < 3; job++) {
+        rig_run(&r.rig, RIG_SECOND);
+        CU_ASSERT(ask(&r, "s.a", "job", "\"seq\""));
+        total = busiest(&r).all;
+        CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "$JS.ACK."));
+        total += busiest(&r).all;
+        CU_ASSERT(ask(&r, NULL, "+ACK", "MSG _B."));
+        total += busiest(&r).all;
+    }
+    rig_close(&r.rig);
+    printf("R%u, a job with \"%s\": %u fsyncs\n", servers, jetstream, total);
+    return total;
+}
+
+static void job_fsyncs(void)
+{
+    CU_ASSERT_EQUAL(fsyncs_of_a_job(1, ""), 2);
+    /* Three are those of the Raft logs. No reply waits for the others, by which a replica's store follows. */
+    CU_ASSERT(fsyncs_of_a_job(3, "") <= 6);
+    CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(r1_kill),   UNIT_TEST(r1_power_cut), UNIT_TEST(r3_kill),    UNIT_TEST(r3_power_cut),
+    UNIT_TEST(r1_fsyncs), UNIT_TEST(r3_fsyncs),    UNIT_TEST(job_fsyncs),
+};
+UNIT_MAIN("the guarantees of durability", tests)
