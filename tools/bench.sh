@@ -9,6 +9,7 @@
 # MESSAGES (200000) and STREAMS (1000) that JetStream reads and starts with.
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
 # `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
+# `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -29,6 +30,11 @@ if [ "${1:-}" = --baseline ]; then
     baseline=${2:-}
     [ -x "$baseline" ] || die "no program at '$baseline'"
     shift 2
+fi
+if [ "${1:-}" = slow-disk ]; then
+    ./build.sh build release midge
+    [ -x "$go" ] || tests/prepare.sh
+    exec tests/bench/slow_disk.py --go "$go" "${@:2}"
 fi
 if [ "${1:-}" = speed ]; then
     ./build.sh build release midge nats-load js-load cluster-load limit-load

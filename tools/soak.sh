@@ -6,6 +6,7 @@
 #   platforms     the static binaries under qemu, musl, the image, an installation                 outside of MINUTES
 #   matrix        the whole topology matrix, on midge and on the Go server                         counts, runs to its end
 #   jitter        the tests of real processes, with random delays                                  counts, runs to its end
+#   power         power cuts on ext4 and XFS images; needs root and loop devices                   counts, runs to its end
 #   simulations   every simulation, with fresh seeds                                               half of the rest
 #   faults        real processes under faults                                                      a quarter of the rest
 #   fuzzers       every fuzzer                                                                     a quarter of the rest
@@ -14,7 +15,7 @@
 # appended to tests/sim/failed_seeds.txt. The logs are in build/soak. The last line is "N passed, N failed", in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-all_parts="tests platforms matrix jitter simulations faults fuzzers"
+all_parts="tests platforms matrix jitter power simulations faults fuzzers"
 minutes=${1:-60} parts=" ${SOAK_PARTS:-$all_parts} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
 build=build/release out=build/soak passed=0 failed=0
@@ -71,6 +72,15 @@ fi
 if [[ $parts == *" jitter "* ]]; then
     campaign jitter env LD_PRELOAD="$PWD/$build/tests/jitter.so" JITTER_MS=200 SCENARIO_TIMEOUT_SCALE=2 \
         tools/run_tests.py "$build" -R '^(scenarios_|fabric_|mixed_|client_)'
+fi
+if [[ $parts == *" power "* ]]; then
+    for system in ext4 xfs; do
+        if [ "$(id -u)" = 0 ] && [ -e /dev/loop-control ] && command -v "mkfs.$system" >/dev/null; then
+            campaign "power-$system" tests/tools/power_cuts.py "$build/midge" "$system" --seed "$first_seed"
+        else
+            echo "SKIP power-$system: it needs root, loop devices and mkfs.$system"
+        fi
+    done
 fi
 left=$((minutes * 60 - SECONDS))
 [ "$left" -ge $((minutes * 15)) ] || left=$((minutes * 15))
