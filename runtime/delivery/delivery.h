@@ -24,8 +24,8 @@
 #include <midge/memory.h>
 
 enum { DELIVERY_DEPTH_MAX = 16 };
-/* Subscriptions that one connection's messages may reach before the loop serves the others; a few ms. */
-enum { DELIVERY_OFFERS_PER_READ = 131072 };
+/* Subscriptions that one connection's messages may reach before the loop serves the others; about 1 ms. */
+enum { DELIVERY_OFFERS_PER_READ = 32768 };
 
 /* The kind of receiver that a subscription's `target` points to. */
 enum delivery_kind {

@@ -18,7 +18,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 LOGINS = 2000
@@ -180,7 +180,11 @@ def limited_rate(program: str, rate: int) -> str:
     with server(program, f"password: p, rate_limit: {{msgs: {rate}}}") as (port, _):
         sink, flood = Client(port, "sink"), Client(port, "n")
         sink.exchange(b"SUB a 1\r\n")
-        threading.Thread(target=flood.socket.sendall, args=(b"PUB a 0\r\n\r\n" * rate * 7,), daemon=True).start()
+
+        def send() -> None:
+            with suppress(ConnectionError):  # the server ends before it has read everything
+                flood.socket.sendall(b"PUB a 0\r\n\r\n" * rate * 7)
+        threading.Thread(target=send, daemon=True).start()
         sink.wait_for(b"MSG a", rate * 2)  # past the burst
         began = time.monotonic()
         sink.wait_for(b"MSG a", rate * 4)
