@@ -32,11 +32,10 @@ static void request_terms(void *ctx, bool anew)
     ((struct talk *)ctx)->asked |= anew ? ASKED_TERMS | ANEW : ASKED_TERMS;
 }
 
-/* We are 1 of three, and 2 leads in term 7; he has spoken our words before. */
+/* This replica is 1 of three, and the midge server 2 leads in term 7. */
 static void begin(struct talk *t)
 {
     *t = (struct talk){.link = {t, request_index, request_sequences, request_terms},
-                       .point = {.midge_leader = 2},
                        .scene = {.leader = 2,
                                  .term = 7,
                                  .quorum = 2,
@@ -173,9 +172,9 @@ static void a_go_server_that_leads_is_confirmed_by_the_others(void)
 {
     struct talk t;
     begin(&t);
-    t.point.midge_leader = 0;
+    t.scene.go_leads = true;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER | ASKED_ALL | ASKED_TERMS);
+    CU_ASSERT_EQUAL(asked(&t), ASKED_ALL | ASKED_TERMS);
     read_index_on_sequence(&t.point, t.point.number, 3, 5, &t.scene); /* a follower */
     read_index_on_term(&t.point, 3, 7);
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
@@ -183,6 +182,20 @@ static void a_go_server_that_leads_is_confirmed_by_the_others(void)
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
     t.scene.last = 6;
     CU_ASSERT_EQUAL(turn(&t), READ_NOW);
+}
+
+/* It has not applied the entries of earlier terms yet, so its last sequence may be old. */
+static void the_sequence_of_a_new_midge_leader_does_not_count(void)
+{
+    struct talk t;
+    begin(&t);
+    t.scene.go_leads = true;
+    CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
+    t.scene.go_leads = false;
+    t.scene.leader = 3;
+    read_index_on_sequence(&t.point, t.point.number, 3, 5, &t.scene);
+    read_index_on_term(&t.point, 3, 7);
+    CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
 }
 
 static void of_five_members_three_have_to_agree(void)
@@ -229,7 +242,7 @@ static void without_a_leader_there_is_an_answer_in_the_end(void)
     CU_ASSERT_EQUAL(asked(&t), 0);
     t.scene.leader = 3;
     CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
-    CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER | ASKED_ALL | ASKED_TERMS);
+    CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER);
 }
 
 static const struct unit_test tests[] = {
@@ -240,6 +253,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_slow_link_gets_its_replies_through),
     UNIT_TEST(a_new_leader_is_asked_at_once),
     UNIT_TEST(a_go_server_that_leads_is_confirmed_by_the_others),
+    UNIT_TEST(the_sequence_of_a_new_midge_leader_does_not_count),
     UNIT_TEST(of_five_members_three_have_to_agree),
     UNIT_TEST(who_is_far_behind_is_told_so),
     UNIT_TEST(without_a_leader_there_is_an_answer_in_the_end),

@@ -31,7 +31,7 @@ static bool is_member(const struct read_view *s, raft_id id)
     return i < s->member_count;
 }
 
-/* Can nobody but the leader of that term have acknowledged anything? */
+/* Returns whether a quorum has confirmed that no term after `term` exists. */
 static bool is_alone(const struct read_index *p, const struct read_view *s, uint64_t term)
 {
     uint32_t count = is_member(s, s->self);
@@ -55,7 +55,6 @@ void read_index_on_leader_reply(struct read_index *p, uint32_t number, raft_id l
     if (!p->open || number != p->number || v == NULL || (p->known && term <= p->term))
         return;
     v->term = term;
-    p->midge_leader = leader;
     p->known = true;
     p->by_sequence = false;
     p->term = term;
@@ -65,8 +64,7 @@ void read_index_on_leader_reply(struct read_index *p, uint32_t number, raft_id l
 void read_index_on_sequence(struct read_index *p, uint32_t number, raft_id from, uint64_t last,
                             const struct read_view *s)
 {
-    if (!p->open || number != p->number || p->known || from != s->leader || from == 0 ||
-        from == p->midge_leader)
+    if (!p->open || number != p->number || p->known || from != s->leader || !s->go_leads)
         return;
     p->known = p->by_sequence = true;
     p->term = s->term;
@@ -83,7 +81,6 @@ bool read_index_reached(const struct read_index *p, const struct read_view *s)
 static void send_request(struct read_index *p, const struct read_link *link, const struct read_view *s,
                          int64_t now)
 {
-    bool plain = s->leader != 0 && s->leader == p->midge_leader; /* the leader runs midge */
     bool first = p->tries == 0;
     for (size_t i = 0; i < READ_PEERS_MAX; i++)
         p->responses[i].term = 0;
@@ -95,10 +92,9 @@ static void send_request(struct read_index *p, const struct read_link *link, con
     p->number = (p->number + 1) % 1000000000;
     p->again = now + READ_TICK;
     if (!s->leads)
-        link->request_index(link->ctx, p->number);
-    if (!s->leads && !(plain && first))
-        link->request_sequences(link->ctx, p->number);
-    if (!s->leads && plain && first && s->quorum <= 2 && is_member(s, s->self))
+        (s->go_leads ? link->request_sequences : link->request_index)(link->ctx, p->number);
+    /* A midge leader's reply has its term, and with this replica it is a quorum of three. */
+    if (!s->leads && !s->go_leads && s->leader != 0 && first && s->quorum <= 2 && is_member(s, s->self))
         return;
     if (!first)
         memset(p->responses, 0, sizeof p->responses);

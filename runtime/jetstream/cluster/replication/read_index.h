@@ -37,6 +37,7 @@ struct read_view {
     raft_id self;
     const raft_id *members;
     size_t member_count;
+    bool go_leads;      /* the leader is known to be a Go server */
     bool leads;         /* this replica leads, and has applied all entries of earlier terms */
     uint64_t processed; /* the last log index that the stream reflects */
     uint64_t last;      /* the stream's last sequence */
@@ -76,7 +77,6 @@ struct read_index {
     bool request_leading;
     unsigned tries, waits; /* ticks spent waiting for replies, and in step 3 */
     bool leaderless;       /* no leader was found in time: reads are stale */
-    raft_id midge_leader;  /* the last leader that replied in midge's protocol */
     struct read_response responses[READ_PEERS_MAX];
 };
 
@@ -111,8 +111,8 @@ static inline int64_t read_index_deadline(const struct read_index *p)
 /* Records a midge leader's term and read index. */
 void read_index_on_leader_reply(struct read_index *, uint32_t number, raft_id leader, uint64_t term,
                                 uint64_t index);
-/* Records a replica's last sequence. It counts only if that replica is a leader that lacks midge's
- * protocol. */
+/* Records a replica's last sequence. It counts only if that replica is the leader and a Go server. A new
+ * midge leader also replies, before it has applied the entries of earlier terms. */
 void read_index_on_sequence(struct read_index *, uint32_t number, raft_id from, uint64_t last,
                             const struct read_view *);
 /* Records a peer's term. */

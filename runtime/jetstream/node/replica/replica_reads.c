@@ -133,7 +133,10 @@ static struct read_view look(const struct replica_reads *r, struct raft_status *
     js_group_status(r->group, s);
     stream_group_status(r->engine, &g);
     store_state(stream_store(r->stream->engine), &st);
+    const struct js_peer *leader =
+        js_peers_find(js_cluster_peers(r->stream->shard->node->cluster), s->leader);
     return (struct read_view){.leader = s->leader,
+                              .go_leads = leader != NULL && !leader->consumer_settings,
                               .term = s->term,
                               .quorum = s->quorum,
                               .self = js_cluster_self(r->stream->shard->node->cluster),
@@ -307,8 +310,8 @@ void reads_lead(struct replica_reads *r, bool on)
     char subject[32];
     int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
     if (on && r->leader_sub == NULL && r->name[0] != 0) {
-        r->leader_sub = internal_sub_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY,
-                                               TAG_ASKED); /* if not, the others ask as they ask Go servers */
+        r->leader_sub =
+            internal_sub_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY, TAG_ASKED);
     } else if (!on && r->leader_sub != NULL) {
         internal_sub_unsubscribe(r->box, r->system, r->leader_sub);
         r->leader_sub = NULL;
