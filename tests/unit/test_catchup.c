@@ -204,7 +204,68 @@ static unsigned flood(struct wire *w, struct catchup_feed *f, int64_t now)
     return w->messages;
 }
 
-/* No more is on its way than the other side can take. covers: JC-137 JC-138 JC-146 (the sender) */
+/* Acknowledges messages of `size` bytes. */
+static void ack(struct catchup_feed *f, unsigned count, size_t size, int64_t now)
+{
+    char subject[64];
+    snprintf(subject, sizeof subject, "$JSC.ACK.AAAAAAAA.%zu", size);
+    while (count-- > 0)
+        CU_ASSERT_FATAL(catchup_feed_on_ack(f, slice_str(subject), SLICE_EMPTY, now));
+}
+
+/* Acknowledges all that is in flight, `rounds` times. Returns the messages that the last round released. */
+static unsigned open_window(struct wire *w, struct catchup_feed *f, unsigned rounds, size_t size, int64_t now)
+{
+    unsigned sent_now = flood(w, f, now);
+    while (rounds-- > 0) {
+        ack(f, sent_now, size, now);
+        sent_now = flood(w, f, now);
+    }
+    return sent_now;
+}
+
+static void test_the_window_follows_the_acks(void)
+{
+    enum { GAP_SIZE = 28, FIRST = CATCHUP_WINDOW_MIN / GAP_SIZE };
+    static struct wire w = {.counts = true};
+    struct stream_rig r;
+    struct ledger total;
+    const struct catchup_link link = link_of(&w);
+    const struct stream_entry gap = {.kind = STREAM_SKIP, .seq = 1, .count = 1000000};
+    ledger_init(&total, 1 << 30);
+    rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
+    CU_ASSERT_EQUAL(stream_apply(r.stream, &gap, r.now, NULL), STREAM_APPLIED);
+    struct catchup_feed *f = new_feed(&link, &r, gap.count, &total);
+    CU_ASSERT_EQUAL(open_window(&w, f, 3, GAP_SIZE, r.now), 4 * FIRST);
+    r.now += 3000000000; /* the link has become slow */
+    ack(f, 3 * FIRST, GAP_SIZE, r.now);
+    CU_ASSERT_EQUAL(flood(&w, f, r.now), 2 * FIRST);
+    catchup_feed_free(f);
+    rig_stop(&r);
+}
+
+/* A reply that is late still counts after the request was repeated. */
+static void test_a_timeout_keeps_the_inbox(void)
+{
+    static struct wire w = {.counts = true};
+    struct stream_rig r;
+    struct catchup_fetch f = {0};
+    const struct catchup_link link = link_of(&w);
+    struct byte_buf body = {0};
+    rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
+    catchup_fetch_begin(&f, &link, r.stream, "BXScrY9i", 2, 1, r.now);
+    catchup_fetch_turn(&f, SLICE_LIT(SYNC), r.now);
+    catchup_fetch_turn(&f, SLICE_LIT(SYNC), f.at);
+    CU_ASSERT_EQUAL(w.messages, 2);
+    CU_ASSERT_EQUAL(w.hears, 1);
+    entry_put_range(&body, 1, 2);
+    CU_ASSERT(catchup_fetch_message(&f, SLICE_LIT("$JSC.R.AAAAAAAA"), SLICE_EMPTY, buf_view(&body), r.now));
+    catchup_fetch_end(&f);
+    buf_free(&body);
+    rig_stop(&r);
+}
+
+/* The window has upper bounds. covers: JC-137 JC-138 JC-146 (the sender) */
 static void test_window(void)
 {
     static struct wire w = {.counts = true};
@@ -213,12 +274,13 @@ static void test_window(void)
     struct ledger total, few;
     bool more;
     const struct catchup_link link = link_of(&w);
-    const struct stream_entry gap = {.kind = STREAM_SKIP, .seq = 1, .count = CATCHUP_WINDOW_MSGS + 10};
+    const struct stream_entry gap = {
+        .kind = STREAM_SKIP, .seq = 1, .count = UINT64_C(4) * CATCHUP_WINDOW_MSGS};
     ledger_init(&total, 1 << 30);
     rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
     CU_ASSERT_EQUAL(stream_apply(r.stream, &gap, r.now, NULL), STREAM_APPLIED);
     struct catchup_feed *f = new_feed(&link, &r, gap.count, &total);
-    CU_ASSERT_EQUAL(flood(&w, f, r.now), CATCHUP_WINDOW_MSGS);
+    CU_ASSERT_EQUAL(open_window(&w, f, 7, 28, r.now), CATCHUP_WINDOW_MSGS);
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 0);
     CU_ASSERT(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.28"), SLICE_EMPTY, r.now));
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 1);
@@ -228,14 +290,17 @@ static void test_window(void)
     rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
     for (size_t i = 0; i < sizeof large - 100; i++) /* nothing that could be packed */
         large[i] = (char)(1 + sched_below(r.sched, 127));
-    for (int i = 0; i < 70; i++)
+    for (int i = 0; i < 200; i++)
         rig_publish(&r, "s.a", NULL, large);
-    f = new_feed(&link, &r, 70, &total);
-    CU_ASSERT_EQUAL(flood(&w, f, r.now), 64);
+    f = new_feed(&link, &r, 200, &total);
+    const size_t size = sizeof large - 100 + 31; /* with the entry's header */
+    CU_ASSERT_EQUAL(open_window(&w, f, 7, size, r.now), 64);
+    ack(f, 1, size, r.now);
+    CU_ASSERT_EQUAL(flood(&w, f, r.now), 1);
     ledger_init(&few, 3 << 20); /* what all replicas have on their way */
     struct catchup_feed *g = new_feed(&link, &r, 70, &few);
-    CU_ASSERT_EQUAL(flood(&w, g, r.now), 3);
-    CU_ASSERT(catchup_feed_on_ack(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_EMPTY, r.now));
+    CU_ASSERT_EQUAL(open_window(&w, g, 4, size, r.now), 3);
+    ack(g, 1, size, r.now);
     CU_ASSERT_EQUAL(flood(&w, g, r.now), 1);
     w.messages = 0;
     CU_ASSERT(catchup_feed_on_ack(g, SLICE_LIT("$JSC.ACK.AAAAAAAA.2000000"), SLICE_LIT("no"), r.now));
@@ -267,7 +332,8 @@ static void test_a_turn_is_bounded_by_bytes(void)
         unsigned before = w.messages;
         runs = catchup_feed_turn(f, 0, r.now, &more);
         CU_ASSERT(w.messages - before <= CATCHUP_STEP_BYTES / SIZE + 1);
-        CU_ASSERT_FATAL(more || !runs);
+        CU_ASSERT_FATAL(w.messages > before);
+        ack(f, w.messages - before, SIZE + 31, r.now);
     }
     CU_ASSERT_EQUAL(w.messages, COUNT + 1); /* with the end */
     catchup_feed_free(f);
@@ -280,6 +346,8 @@ int main(int argc, char **argv)
         UNIT_TEST(test_request),
         UNIT_TEST(test_feed),
         UNIT_TEST(test_bad_messages),
+        UNIT_TEST(test_the_window_follows_the_acks),
+        UNIT_TEST(test_a_timeout_keeps_the_inbox),
         UNIT_TEST(test_window),
         UNIT_TEST(test_a_turn_is_bounded_by_bytes),
     };

@@ -18,8 +18,11 @@
 #include "jetstream/stream/stream.h"
 
 #define CATCHUP_SUBJECT_MAX 64
-#define CATCHUP_NAME        8                   /* length of a peer id, and of the random part of a subject */
-#define CATCHUP_WINDOW      (INT64_C(64) << 20) /* unacknowledged bytes for one replica */
+#define CATCHUP_NAME        8 /* length of a peer id, and of the random part of a subject */
+/* The window, the unacknowledged bytes for one replica, is what the replica has acknowledged in one second,
+ * within these bounds. A narrow link therefore never queues more than it carries in a second. */
+#define CATCHUP_WINDOW_MIN  (INT64_C(128) << 10)
+#define CATCHUP_WINDOW      (INT64_C(64) << 20)
 #define CATCHUP_WINDOW_MSGS 262144u
 #define CATCHUP_STEP_BYTES  (INT64_C(256) << 10) /* a turn of a feed ends with the message that reaches it */
 
@@ -76,7 +79,7 @@ static inline bool catchup_fetch_runs(const struct catchup_fetch *f)
 {
     return f->stream != NULL;
 }
-/* Sends the request to the stream's `sync` subject, or times it out and schedules a retry. Call it at the
+/* Sends the request to the stream's `sync` subject, or repeats it after a timeout. Call it at the
  * time in `at`. The fetch retries until it is ended. */
 void catchup_fetch_turn(struct catchup_fetch *, slice sync, int64_t now);
 /* Abandons the current request or pause, and schedules a new request soon. Does nothing if no fetch is

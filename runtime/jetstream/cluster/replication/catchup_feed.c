@@ -25,6 +25,8 @@ struct catchup_feed {
     bool failed;
     int64_t bytes; /* on their way */
     uint64_t msgs;
+    int64_t second;                 /* the start of the current second of measurement */
+    int64_t acked, acked_before;    /* the bytes acknowledged in it, and in the second before it */
     int64_t turned;                 /* the last turn */
     int64_t heard;                  /* its last answer */
     char acks[CATCHUP_SUBJECT_MAX]; /* $JSC.ACK.<8>.* */
@@ -46,7 +48,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->next = r->first;
     f->last = r->last;
     f->ranges = r->ranges;
-    f->heard = f->turned = now;
+    f->heard = f->turned = f->second = now;
     f->deletes = r->deletes;
     f->inbox_len = inbox.len;
     memcpy(f->inbox, slice_ptr(inbox), inbox.len);
@@ -79,14 +81,21 @@ int64_t catchup_feed_deadline(const struct catchup_feed *f)
     return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;
 }
 
-/* What was written last. With `counted` it is answered, and takes room until then; false: there is none. */
+static int64_t window(const struct catchup_feed *f)
+{
+    int64_t rate = f->acked > f->acked_before ? f->acked : f->acked_before;
+    return rate < CATCHUP_WINDOW_MIN ? CATCHUP_WINDOW_MIN : rate > CATCHUP_WINDOW ? CATCHUP_WINDOW : rate;
+}
+
+/* Sends `body`. With `counted`, the message takes room in the window until its ack. Returns false if the
+ * window is full. */
 static bool send(struct catchup_feed *f, bool counted)
 {
     char reply[CATCHUP_SUBJECT_MAX + 24] = "";
     int64_t size = (int64_t)f->body.len;
     if (counted) {
         /* One message may always go, however large. */
-        bool full = f->msgs > 0 && (f->bytes + size > CATCHUP_WINDOW || f->msgs >= CATCHUP_WINDOW_MSGS);
+        bool full = f->msgs > 0 && (f->bytes + size > window(f) || f->msgs >= CATCHUP_WINDOW_MSGS);
         if (full ||
             !(ledger_reserve(f->total, size) || (f->msgs == 0 && (ledger_take(f->total, size), true))))
             return false;
@@ -187,6 +196,12 @@ bool catchup_feed_on_ack(struct catchup_feed *f, slice subject, slice body, int6
     ledger_release(f->total, size);
     f->bytes -= size;
     f->msgs -= f->msgs > 0;
+    if (now - f->second >= S) {
+        f->acked_before = now - f->second < 2 * S ? f->acked : 0;
+        f->acked = 0;
+        f->second = now;
+    }
+    f->acked += size;
     f->heard = now;
     f->failed |= body.len > 0; /* it has told its own log why */
     return true;

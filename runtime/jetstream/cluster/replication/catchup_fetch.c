@@ -68,35 +68,36 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
                                       .deletes = true,
                                       .min_applied = f->min_applied};
     catchup_put_request(&body, &r);
-    catchup_subject(f->link, "$JSC.R.", "", f->inbox);
-    f->link->subscribe(f->link->ctx, slice_str(f->inbox), true);
+    if (!f->asked) {
+        catchup_subject(f->link, "$JSC.R.", "", f->inbox);
+        f->link->subscribe(f->link->ctx, slice_str(f->inbox), true);
+    }
     f->asked = true;
     f->link->send(f->link->ctx, sync, slice_str(f->inbox), buf_view(&body));
     buf_free(&body);
-    /* A new leader hears of the log before it hears us. */
-    f->at = now + (f->tries == 0 ? AGAIN : FIRST_WAIT);
+    /* The first request is repeated sooner: a new leader may not have subscribed yet. */
+    f->at = now + (f->tries == 0 ? AGAIN : f->tries % TRIES == 0 ? REST : FIRST_WAIT);
 }
 
-/* Not this time. */
-static void give_up(struct catchup_fetch *f, const char *why, int64_t now)
+/* Counts and logs a failed attempt. Returns whether the next pause is the long one. */
+static bool note_failure(struct catchup_fetch *f, const char *why)
 {
-    hang_up(f);
     f->tries++;
     bool rest = f->tries % TRIES == 0;
     say(f, 2, "Catchup for stream '%.*s' through %" PRIu64 " stopped at %" PRIu64 ": %s%s",
         (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr, f->last,
         last_of(f), why, rest ? "; catchup failed, too many retries" : "");
-    f->at = now + (rest ? REST : AGAIN);
+    return rest;
 }
 
 void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
 {
     if (f->stream == NULL || f->at > now)
         return;
+    /* After a timeout the inbox stays: the next sequence is good whichever request it replies to. */
     if (f->asked)
-        give_up(f, "no answer", now);
-    else
-        send_request(f, sync, now);
+        note_failure(f, "no answer");
+    send_request(f, sync, now);
 }
 
 void catchup_fetch_restart(struct catchup_fetch *f, int64_t now)
@@ -162,7 +163,8 @@ bool catchup_fetch_message(struct catchup_fetch *f, slice subject, slice reply, 
     if (why != NULL) {
         if (reply.len > 0)
             f->link->send(f->link->ctx, reply, SLICE_EMPTY, slice_str(why));
-        give_up(f, why, now);
+        hang_up(f);
+        f->at = now + (note_failure(f, why) ? REST : AGAIN);
         return false;
     }
     if (reply.len > 0)
