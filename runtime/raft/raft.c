@@ -256,6 +256,8 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         return raft_remove_peer(r, e->peer);
     case RAFT_EV_STEP_DOWN:
         return raft_step_down(r, e->peer, &e->peers);
+    case RAFT_EV_HAND_OVER:
+        return raft_hand_over(r, &e->peers);
     case RAFT_EV_APPLIED:
         return raft_applied(r, e->index, e->applied);
     case RAFT_EV_PAUSE:

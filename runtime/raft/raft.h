@@ -219,6 +219,7 @@ enum raft_event_type {
     RAFT_EV_ADD_PEER,    /* peer */
     RAFT_EV_REMOVE_PEER, /* peer; a non-leader forwards it */
     RAFT_EV_STEP_DOWN,   /* peer: preferred successor or 0; peers: those known online (NULL ids: all) */
+    RAFT_EV_HAND_OVER,   /* peers: a leader steps down only if one of them can succeed it */
     RAFT_EV_APPLIED,     /* index: processed; applied: stored */
     RAFT_EV_PAUSE,
     RAFT_EV_RESUME,

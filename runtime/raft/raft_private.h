@@ -329,6 +329,7 @@ void raft_durable(struct raft *r, uint64_t op);
 void raft_damaged(struct raft *r, uint64_t index);
 
 /* ---- transfer.c */
+enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to);
 enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft_peers *online);
 void raft_transfer_and_leave(struct raft *r);
 void raft_take_transfer(struct raft *r, raft_id to);

@@ -649,6 +649,11 @@ void raft_shard_leave(struct raft_shard *s)
     tell_all(s, &(struct raft_event){.type = RAFT_EV_STOP, .now = now_of(s)});
 }
 
+void raft_shard_hand_over(struct raft_shard *s, const struct raft_peers *to)
+{
+    tell_all(s, &(struct raft_event){.type = RAFT_EV_HAND_OVER, .now = now_of(s), .peers = *to});
+}
+
 void raft_shard_peer_gone(struct raft_shard *s, raft_id peer)
 {
     tell_all(s, &(struct raft_event){.type = RAFT_EV_PEER_GONE, .now = now_of(s), .peer = peer});

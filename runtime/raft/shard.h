@@ -69,6 +69,8 @@ struct raft_shard *raft_shard_new(const struct raft_shard_config *config);
 /* [shard] Before a stop: hand over what we lead, and lead no more, nor what is opened from now on. The peers
  * hear of it as soon as the transport has sent it. */
 void raft_shard_leave(struct raft_shard *s);
+/* [shard] Steps down in each group that this server leads and in which one of these peers can take over. */
+void raft_shard_hand_over(struct raft_shard *s, const struct raft_peers *to);
 /* [shard] The connection to that server has ended. */
 void raft_shard_peer_gone(struct raft_shard *s, raft_id peer);
 /* [shard] Close all groups; `stopped` is called when the last is gone and no sync is in work. Before the

@@ -54,6 +54,13 @@ enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft
     return RAFT_OK;
 }
 
+enum raft_rc raft_hand_over(struct raft *r, const struct raft_peers *to)
+{
+    if (r->role != RAFT_LEADER)
+        return RAFT_NOT_LEADER;
+    return choose(r, 0, to) == 0 ? RAFT_OK : raft_step_down(r, 0, to);
+}
+
 void raft_transfer_and_leave(struct raft *r)
 {
     struct raft_peers all = {0};

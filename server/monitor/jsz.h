@@ -18,8 +18,9 @@ struct jsz_options {
 /* The totals, which /varz shows too. */
 struct jsz_stats {
     uint64_t memory, storage, reserved_memory, reserved_storage, accounts, requests, errors;
-    uint64_t ha_assets; /* this server's Raft groups */
-    struct text *meta;  /* the JSON object of the meta group; NULL outside a cluster */
+    uint64_t ha_assets;  /* this server's Raft groups */
+    int64_t clock_ahead; /* see js_cluster_clock_ahead */
+    struct text *meta;   /* the JSON object of the meta group; NULL outside a cluster */
 };
 
 struct jsz_stream {

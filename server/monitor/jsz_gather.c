@@ -124,6 +124,7 @@ static void describe_meta(const struct view_request *a, struct jsz_stats *s, uns
 {
     const struct js_cluster *c = js_node_cluster(a->monitor->jetstream);
     s->ha_assets = c == NULL ? 0 : js_cluster_groups(c);
+    s->clock_ahead = c == NULL ? 0 : js_cluster_clock_ahead(c);
     if (c == NULL || js_cluster_meta(c) == NULL || (s->meta = malloc(sizeof *s->meta)) == NULL)
         return;
     text_init(s->meta);

@@ -122,9 +122,12 @@ static void put_server(struct writer *w)
                       (double)w->leaderless_consumers);
     put_server_number(w, "server_damaged_streams", "Streams whose replica on this server is damaged.",
                       (double)w->damaged_streams);
-    if (w->clustered)
-        put_server_number(w, "meta_has_leader", "1: this server knows a meta leader.",
-                          w->meta.leader.len > 0);
+    if (!w->clustered)
+        return;
+    put_server_number(w, "meta_has_leader", "1: this server knows a meta leader.", w->meta.leader.len > 0);
+    put_server_number(w, "server_clock_offset_seconds",
+                      "How far the system clock is ahead of the median of the cluster's servers.",
+                      (double)z->stats.clock_ahead / 1e9);
 }
 
 static void put_accounts(struct writer *w)

@@ -215,6 +215,7 @@ void world_restore(struct cluster_world *w)
         for (unsigned b = 0; b < w->size; b++)
             sim_cut(host(w, a), host(w, b), false);
         begin_life(w, a);
+        sim_env_skew(sim_server_env(w->servers[a]), 0);
     }
 }
 

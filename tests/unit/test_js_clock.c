@@ -124,7 +124,20 @@ static void test_pause_follows_the_wall_clock(void)
     sim_server_free(w.server);
 }
 
+/* As after the resume of a virtual machine. */
+static void test_a_publish_just_after_a_step_has_the_new_time(void)
+{
+    struct world w;
+    begin(&w, "{\"name\":\"S\",\"max_age\":60000000000}");
+    sim_env_skew(sim_server_env(w.server), STEP);
+    CU_ASSERT(says(&w, "S", "x", "\"seq\":1"));
+    sim_server_run(w.server, 5 * SECOND);
+    CU_ASSERT(says(&w, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+    sim_server_free(w.server);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_publish_just_after_a_step_has_the_new_time),
     UNIT_TEST(test_heartbeats_go_on),
     UNIT_TEST(test_ack_wait_keeps_its_length),
     UNIT_TEST(test_duplicate_window_keeps_its_length),

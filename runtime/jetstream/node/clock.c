@@ -37,6 +37,9 @@ void js_clock_start(struct js_shard *s)
 void js_clock_follow(struct js_shard *s)
 {
     JS_ASSERT_OWNER(s);
+    if (s->clock_checked == s->loop->now)
+        return;
+    s->clock_checked = s->loop->now;
     int64_t error, step = measure(s->loop->env, &error) - atomic_load(&s->clock_offset);
     if (llabs(step) <= STEP_MIN_NS + error)
         return;

@@ -49,6 +49,7 @@ struct js_shard {
     atomic_bool poll_posted;
     struct net_timer tick;
     _Atomic int64_t clock_offset;  /* [any] clock.h */
+    int64_t clock_checked;         /* the loop's time in the turn that last measured that offset */
     struct names zones;            /* zones.h */
     struct net_timer round;        /* runs the next step of `upkeep` */
     struct hosted_stream *streams; /* all that were prepared and are not released */

@@ -71,10 +71,21 @@ static void handle_expired(struct stream *s, int64_t now)
     buf_free(&expired);
 }
 
+bool stream_may_expire(const struct stream *s)
+{
+    return s->options.sink.may_expire == NULL || s->options.sink.may_expire(s->options.sink.ctx);
+}
+
 bool expire(struct stream *s, size_t budget, int64_t now)
 {
     int64_t wall = stream_wall(s, now);
-    if (s->expire_at == STORE_TIME_NONE || s->expire_at > wall || !policy_expires_by_clock(s))
+    if (s->expire_at == STORE_TIME_NONE || s->expire_at > wall)
+        return false;
+    if (!stream_may_expire(s)) {
+        s->expire_at = wall + NS_PER_S;
+        return false;
+    }
+    if (!policy_expires_by_clock(s))
         return false;
     if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
         s->expire_at = wall + NS_PER_S;

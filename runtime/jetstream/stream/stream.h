@@ -85,6 +85,8 @@ struct stream_sink {
     /* A job of the store has finished and left a backlog: the owner should call store_maintain in its next
      * turns, until store_status reports none. */
     void (*upkeep)(void *ctx);
+    /* Returns false while the wall clock cannot be trusted to expire messages. May be NULL. */
+    bool (*may_expire)(void *ctx);
     /* Reports the outcome of a traced message. `trace` is the value of stream_publish.trace. */
     void (*trace)(void *ctx, void *trace, const struct stream_trace_event *);
 };
@@ -257,6 +259,8 @@ slice stream_unreadable_schedule(const struct stream *);
 
 /* Returns the time of the wall clock at the monotonic time `now`. */
 int64_t stream_wall(const struct stream *, int64_t now);
+/* Returns the result of stream_sink.may_expire. */
+bool stream_may_expire(const struct stream *);
 /* Replaces stream_options.wall_offset. The caller then gives the stream and its consumers a turn. */
 void stream_set_wall_offset(struct stream *, int64_t offset, int64_t now);
 

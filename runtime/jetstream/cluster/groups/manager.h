@@ -107,6 +107,14 @@ unsigned js_cluster_groups(const struct js_cluster *);
  * monotonic time at which so many bytes may be read. */
 int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t bytes);
 
+/* ---- clocks ---- */
+
+/* [shard] Returns whether the wall clocks of a quorum of the group are at most 10 s behind the one that is
+ * `offset` ahead of this server's monotonic clock. A peer whose clock is unknown does not count. */
+bool js_cluster_quorum_has_reached(const struct js_cluster *, const struct raft_group *, int64_t offset);
+/* [API loop] Returns how far this server's wall clock is ahead of the median of the online servers, in ns. */
+int64_t js_cluster_clock_ahead(const struct js_cluster *);
+
 /* ---- servers ---- */
 
 /* [any] Returns the current table of servers. It is valid until the end of the loop's turn. */

@@ -86,7 +86,7 @@ struct peer_event {
     struct event_document {
         void *memory;
         struct event_server {
-            slice name, id, cluster, domain, version;
+            slice name, id, cluster, domain, version, time;
             struct codec_json_strings tags;
             bool jetstream;
             uint64_t flags;
@@ -115,8 +115,20 @@ struct peer_event {
  * Returns NULL if it is invalid or an allocation fails. */
 struct peer_event *peer_event_read(slice json, bool bare);
 void peer_event_free(struct peer_event *);
-/* Fills in a struct js_peer whose strings point into the event. */
-void peer_event_to_peer(const struct peer_event *, struct js_peer *out);
+/* Fills in a struct js_peer whose strings point into the event. `now` is the monotonic clock. */
+void peer_event_to_peer(const struct peer_event *, int64_t now, struct js_peer *out);
+
+/* ---- peer_clocks.c: this server's wall clock against its peers'; all on the API loop ---- */
+
+struct js_clocks {
+    int64_t ahead;             /* of the median of the online servers, in ns */
+    unsigned differing_checks; /* in a row */
+};
+/* Compares the clocks, logs a change of the result, and hands over the groups while this server's clock is
+ * wrong. Call it once a second. */
+void js_clocks_check(struct js_cluster *);
+/* Returns whether several checks in a row have found this server's clock far from the median. */
+bool js_clocks_differ(const struct js_cluster *);
 
 /* ---- meta_group.c: the meta group; all on the API loop ---- */
 
@@ -140,6 +152,8 @@ int js_meta_open(struct js_cluster *, unsigned expected);
 /* Requests the other servers' statistics, and starts the first election of a new group. Call it when the
  * server comes online. */
 void js_meta_online(struct js_cluster *);
+/* Requests a STATSZ event from every server. */
+void js_meta_request_statsz(const struct js_cluster *);
 /* Sends a heartbeat, so that a leader adds a new server to the group at once. */
 void js_meta_heartbeat(struct js_cluster *);
 void js_meta_close(struct js_cluster *);
@@ -175,6 +189,7 @@ struct js_cluster {
     struct peer_table *peers;
     struct js_meta_group meta;
     struct js_hub hub;
+    struct js_clocks clocks;
     atomic_bool online;        /* another server has been connected, so groups may vote */
     atomic_bool parent_synced; /* the parent directory of the groups has been fsynced */
     struct net_timer look;

@@ -29,8 +29,7 @@ static void publish(const struct js_cluster *c, slice subject, slice data)
     delivery_publish(w->delivery, &from, w->account, &m);
 }
 
-/* Servers that hear this tell how they are. */
-static void request_statsz(const struct js_cluster *c)
+void js_meta_request_statsz(const struct js_cluster *c)
 {
     publish(c, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY);
 }
@@ -108,7 +107,7 @@ static void report_leader(struct js_cluster *c)
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
     advise_elected(c);
-    request_statsz(c);
+    js_meta_request_statsz(c);
     check_size(c);
     m->size_checked = c->api_loop->now;
 }
@@ -229,12 +228,13 @@ static void watch(void *ctx)
         m->size_checked = c->api_loop->now;
         check_size(c);
     }
+    js_clocks_check(c);
     net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
 }
 
 void js_meta_online(struct js_cluster *c)
 {
-    request_statsz(c);
+    js_meta_request_statsz(c);
     if (c->meta.boots)
         js_meta_campaign(c);
 }
@@ -314,6 +314,8 @@ const char *js_cluster_health_error(const struct js_cluster *c)
         return "JetStream meta layer is not running";
     if (s.leader == 0)
         return "JetStream has not established contact with a meta leader";
+    if (js_clocks_differ(c))
+        return "JetStream found the system clock more than 10s away from those of the other servers";
     return js_group_health_error(c->meta.group) == NULL ? NULL
                                                         : "JetStream is not current with the meta leader";
 }

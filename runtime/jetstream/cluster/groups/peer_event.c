@@ -2,6 +2,7 @@
 #include "jetstream/cluster/groups/manager_private.h"
 
 #include "jetstream/config/document.h"
+#include "jetstream/config/js_time.h"
 
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@ static const struct codec_json_field server_rows[] = {
     ROW(struct event_server, cluster, "cluster", CODEC_JSON_T_STRING),
     ROW(struct event_server, domain, "domain", CODEC_JSON_T_STRING),
     ROW(struct event_server, version, "ver", CODEC_JSON_T_STRING),
+    ROW(struct event_server, time, "time", CODEC_JSON_T_STRING),
     ROW(struct event_server, tags, "tags", CODEC_JSON_T_STRINGS),
     ROW(struct event_server, jetstream, "jetstream", CODEC_JSON_T_BOOL),
     ROW(struct event_server, flags, "flags", CODEC_JSON_T_UINT),
@@ -115,11 +117,14 @@ void peer_event_free(struct peer_event *p)
     free(p);
 }
 
-void peer_event_to_peer(const struct peer_event *p, struct js_peer *out)
+void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer *out)
 {
     const struct event_server *s = &p->doc.server;
     const struct event_jetstream *js = &p->doc.stats.jetstream;
     bool told = p->doc.stats.has_jetstream && js->has_config && js->has_stats;
+    struct js_time time;
+    int64_t wall = js_time_read(s->time, &time) ? js_time_ns(time) : 0;
+    bool has_clock = wall > 0 && wall < INT64_MAX / 2; /* leaves room for sums and differences */
     *out = (struct js_peer){
         .id = js_peer_id(s->name),
         .name = s->name,
@@ -136,6 +141,8 @@ void peer_event_to_peer(const struct peer_event *p, struct js_peer *out)
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
+        .has_clock = has_clock,
+        .clock = has_clock ? wall - now : 0,
         .max_memory = js->config.max_memory,
         .max_storage = js->config.max_storage,
         .memory = js->stats.memory,

@@ -148,7 +148,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         return;
     }
     struct js_peer peer;
-    peer_event_to_peer(told, &peer);
+    peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
     struct known *k = find(b, peer.id);
     if (k != NULL && k->ended && slice_eq(k->peer.server_id, peer.server_id)) {
         peer_event_free(told);

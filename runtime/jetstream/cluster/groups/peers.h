@@ -36,6 +36,8 @@ struct js_peer {
     bool binary_snapshots, account_nrg;
     bool consumer_settings; /* it supports ordering by key and dead letters */
     bool pending_requests;  /* it announces JS_PEER_PENDING */
+    bool has_clock;
+    int64_t clock; /* its wall clock minus this server's monotonic clock, in ns */
     /* Its configured limits, in bytes. */
     int64_t max_memory, max_storage;
     /* The bytes in use, and those reserved for streams with max_bytes. */

@@ -1,7 +1,8 @@
 /* Applies committed entries to the consumer's state, in the same way on every replica. */
 #include "jetstream/cluster/replication/consumer_group_private.h"
 
-#define REQUESTS_MAX (1u << 20) /* bytes of their subjects */
+#define REQUESTS_MAX (1u << 20)          /* bytes of their subjects */
+#define SKEW_MIN     INT64_C(1000000000) /* a smaller difference between clocks is not corrected */
 
 void consumer_group_committed(struct consumer_group *g, uint64_t index, const struct raft_entry *entries,
                               size_t count)
@@ -79,6 +80,19 @@ static uint64_t lasts_through_of(slice skip_entry)
     return through > STORE_SEQUENCE_MAX ? 0 : through;
 }
 
+/* Converts a delivery time from a leader whose clock is ahead, so that the ack wait keeps its length when
+ * this replica takes over. Only a new delivery shows the leader's clock: a NAK with a delay repeats an
+ * earlier consumer sequence, and its time may lie in the future on purpose. */
+static int64_t local_time(struct consumer_group *g, const struct entry *e, int64_t now)
+{
+    int64_t ts = e->delivery.ts, wall = group_wall(g, now);
+    if (e->op != ENTRY_DELIVERED || consumer_is_mark(ts) || ts < 0 || wall < 0)
+        return ts;
+    if (e->delivery.consumer > consumer_store_state(g->options.state)->delivered.consumer)
+        g->leader_ahead = ts - wall >= SKEW_MIN ? ts - wall : 0;
+    return ts > wall && ts > g->leader_ahead ? ts - g->leader_ahead : ts;
+}
+
 static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
 {
     struct entry e;
@@ -92,11 +106,11 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
     switch (e.op) {
     case ENTRY_DELIVERED:
     case ENTRY_ACKED:
-        take_change(
-            g,
-            &(struct consumer_entry){e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
-                                     e.delivery.consumer, e.delivery.stream, e.delivery.count, e.delivery.ts},
-            now);
+        take_change(g,
+                    &(struct consumer_entry){
+                        e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
+                        e.delivery.consumer, e.delivery.stream, e.delivery.count, local_time(g, &e, now)},
+                    now);
         return;
     case ENTRY_SKIP:
     case ENTRY_RESET:

@@ -33,6 +33,7 @@ struct consumer_group {
     struct entry_scratch room;
     bool stopped;
     bool has_state;
+    int64_t leader_ahead; /* how far the time in the last delivery was ahead of this server's clock, or 0 */
     uint64_t since_entries, since_bytes;
     int64_t saved_at, save_at;
     struct byte_buf requests; /* reply subjects of the leader's waiting pulls, each after a u32 length */

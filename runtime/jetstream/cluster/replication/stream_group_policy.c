@@ -117,7 +117,7 @@ static bool has_changes(const struct stream_group *g, const struct stream_policy
 static bool propose(struct stream_group *g, int64_t now)
 {
     struct byte_buf bytes = {0};
-    int64_t wall = stream_wall(g->stream, now);
+    int64_t wall = stream_may_expire(g->stream) ? stream_wall(g->stream, now) : 0;
     buf_u8(&bytes, VERSION);
     put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
     buf_sv(&bytes, wall);

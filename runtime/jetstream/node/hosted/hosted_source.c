@@ -1,3 +1,4 @@
+#include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_source.h"
 
 #include "base/container_of.h"
@@ -160,6 +161,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
         return true;
+    js_clock_follow(s->stream->shard);
     int64_t now = js_shard_now(s->stream->shard);
     const struct sourcing_msg in = {.tag = l->tag,
                                     .subject = l->shown.len > 0 ? l->shown : l->subject,

@@ -1,3 +1,4 @@
+#include "jetstream/node/clock.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
 #include "base/container_of.h"
@@ -249,6 +250,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     }
     if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table)
         return false; /* resume_waiting offers the message again, also after the other refusals below. */
+    js_clock_follow(h->shard);
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
@@ -497,6 +499,17 @@ static enum store_rc open_memory(struct hosted_stream *h, const struct stream_co
     return mem_store_new(&o, store);
 }
 
+/* A replicated stream expires messages only by a time that a quorum of its replicas has reached. */
+static bool may_expire(void *ctx)
+{
+    const struct hosted_stream *h = ctx;
+    const struct raft_group *g = replica_group(h->replica);
+    if (h->replica == NULL)
+        return true;
+    return g != NULL &&
+           js_cluster_quorum_has_reached(h->shard->node->cluster, g, atomic_load(&h->shard->clock_offset));
+}
+
 static struct stream *make_engine(struct hosted_stream *h, const struct stream_config *c, int64_t created)
 {
     struct js_node *node = h->shard->node;
@@ -523,6 +536,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .log = log_line,
                                         .wake_at = wake_at,
                                         .upkeep = on_upkeep,
+                                        .may_expire = may_expire,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .overdraw = js_quota_overdraw,

@@ -1,0 +1,99 @@
+/* A cluster in which one server's wall clock is wrong. */
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#define DAY  (86400 * RIG_SECOND)
+#define INFO "$JS.API.STREAM.INFO.S"
+
+static struct cluster_rig rig;
+
+static void skew(unsigned server, int64_t ns)
+{
+    sim_env_skew(sim_server_env(rig.servers[server]), ns);
+}
+
+/* Server 2 leads a stream with ten messages. */
+static void open_stream(const char *config)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, config));
+    CU_ASSERT_FATAL(rig_lead(&rig, 2) && rig_publish(&rig, 0, 1, 10, 1, 20));
+}
+
+static unsigned leader(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+    return order[0];
+}
+
+static void a_wrong_clock_deletes_nothing_and_is_reported(void)
+{
+    static const char *const configs[] = {
+        "\"num_replicas\":3,\"max_age\":86400000000000",
+        "\"num_replicas\":3,\"max_age\":86400000000000,\"subject_delete_marker_ttl\":60000000000"};
+    for (unsigned i = 0; i < 4; i++) {
+        open_stream(configs[i / 2]);
+        skew(2, i % 2 == 0 ? 2 * DAY : -2 * DAY);
+        rig_run(&rig, 6 * RIG_SECOND);
+        CU_ASSERT_NOT_EQUAL(leader(), 2);
+        CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 2, "HEALTHZ"), "system clock"));
+        CU_ASSERT(rig_publish(&rig, 2, 11, 12, 1, 20));
+        CU_ASSERT(rig_await_copy(&rig, 0, 12) && rig_await_copy(&rig, 1, 12));
+        skew(2, 0);
+        CU_ASSERT(rig_await_copy(&rig, 2, 12));
+        rig_close(&rig);
+    }
+}
+
+static void messages_expire_on_time_beside_a_wrong_clock(void)
+{
+    open_stream("\"num_replicas\":3,\"max_age\":30000000000");
+    skew(2, DAY);
+    rig_run(&rig, 25 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":10,"));
+    rig_run(&rig, 7 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":0,"));
+    rig_close(&rig);
+}
+
+static void expiry_follows_a_step_of_all_clocks(void)
+{
+    open_stream("\"num_replicas\":3,\"max_age\":86400000000000");
+    for (unsigned server = 0; server < 3; server++)
+        skew(server, 2 * DAY);
+    rig_run(&rig, 6 * RIG_SECOND);
+    CU_ASSERT_EQUAL(leader(), 2);
+    for (unsigned server = 0; server < 3; server++)
+        CU_ASSERT(rig_await_copy(&rig, server, 0));
+    rig_close(&rig);
+}
+
+static void an_ack_wait_keeps_its_length_under_the_next_leader(void)
+{
+    static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C";
+    open_stream("\"num_replicas\":3");
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                               "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                               "\"explicit\",\"ack_wait\":8000000000,\"max_ack_pending\":1}}",
+                               "\"created\""));
+    CU_ASSERT_FATAL(rig_lead_consumer(&rig, 2, "C"));
+    skew(2, DAY);
+    rig_run(&rig, 1100 * RIG_MS);
+    CU_ASSERT(rig_expect(&rig, 0, next, "1", "message-1-"));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, next, "1", "message-1-"));
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_wrong_clock_deletes_nothing_and_is_reported),
+    UNIT_TEST(messages_expire_on_time_beside_a_wrong_clock),
+    UNIT_TEST(expiry_follows_a_step_of_all_clocks),
+    UNIT_TEST(an_ack_wait_keeps_its_length_under_the_next_leader),
+};
+
+int main(int argc, char **argv)
+{
+    return unit_run("cluster_clocks", tests, sizeof tests / sizeof tests[0], argc, argv);
+}
