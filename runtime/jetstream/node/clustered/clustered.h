@@ -51,15 +51,16 @@ struct js_clustered {
     bool ended;    /* the API loop has stopped; nothing is sent or started any more */
 
     /* clustered_meta.h */
-    struct meta_engine *table; /* the committed assignments */
-    struct meta_lead *lead;    /* NULL unless this server is the meta leader */
-    bool settled;              /* the table has all that was committed before this server started */
-    bool failed;               /* an entry could not be applied to the table */
-    bool staging;              /* a catch-up is running, and the table's changes are not acted on yet */
-    uint64_t applied;          /* the index of the meta group's log that the table reflects */
-    int64_t leaderless;        /* since when (monotonic) the meta group has no leader; 0: it has one */
-    int64_t led_since;         /* since when (monotonic) this server leads it */
-    uint64_t entries;          /* applied since the last snapshot */
+    struct meta_engine *table;    /* the committed assignments */
+    struct meta_lead *lead;       /* NULL unless this server is the meta leader */
+    bool settled;                 /* the table has all that was committed before this server started */
+    bool failed;                  /* an entry could not be applied to the table */
+    bool staging;                 /* a catch-up is running, and the table's changes are not acted on yet */
+    uint64_t applied;             /* the index of the meta group's log that the table reflects */
+    int64_t leaderless;           /* since when (monotonic) the meta group has no leader; 0: it has one */
+    int64_t led_since;            /* since when (monotonic) this server leads it */
+    uint64_t proposed, committed; /* counts of the entries that this server has proposed as the leader */
+    uint64_t entries;             /* applied since the last snapshot */
     struct placement_member *members; /* the input of placement; `room` entries, like `shown` */
     struct js_peer *shown;
     size_t room;

@@ -62,7 +62,7 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
     case JS_CONSUMER_CREATE:
     case JS_CONSUMER_UPDATE:
         return meta_lead_put_consumer(l, ask, t->stream, t->consumer, &t->consumer_config, f);
-    case JS_CONSUMER_PAUSE: /* answered at once */
+    case JS_CONSUMER_PAUSE: /* The meta leader replies itself. */
         return meta_lead_put_consumer(l, &silent, t->stream, t->consumer, &t->consumer_config, f);
     case JS_CONSUMER_DELETE:
         return meta_lead_delete_consumer(l, ask, t->stream, t->consumer, f);
@@ -139,7 +139,6 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         refuse(c, t, t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
-    bool at_once = t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER;
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         ask_for(t, &client, &ask, &subject);
     bool ok = decide(c, t, &ask, &why);
@@ -151,11 +150,13 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         js_clustered_complete_delete(c, t, ok ? JS_OK : why.error);
         return;
     }
-    const struct js_task_result said = {.elsewhere = ok && !at_once, .failure = ok ? NULL : &why};
-    answer(c, t, &said);
+    if (ok && (t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER))
+        js_clustered_confirm(c, t);
+    else
+        answer(c, t, &(struct js_task_result){.elsewhere = ok, .failure = ok ? NULL : &why});
 }
 
-/* Nobody waits until they have gone. */
+/* The reply follows the commit of the deletes. The servers remove the files after that. */
 static void purge_account(struct js_clustered *c, struct js_task *t)
 {
     const struct client_info client = {.account = t->account};
@@ -168,7 +169,10 @@ static void purge_account(struct js_clustered *c, struct js_task *t)
         meta_lead_delete_stream(c->lead, &ask, s->name, &why);
     }
     js_deleted_purge(c, t->account);
-    answer(c, t, &(struct js_task_result){.failure = why.error != JS_OK ? &why : NULL});
+    if (why.error != JS_OK)
+        answer(c, t, &(struct js_task_result){.failure = &why});
+    else
+        js_clustered_confirm(c, t);
 }
 
 static void step_down(struct js_clustered *c, struct js_task *t)

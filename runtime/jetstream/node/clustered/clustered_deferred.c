@@ -57,6 +57,8 @@ struct clustered_deferred {
     struct net_timer timer; /* fires at the deadline, or in the turn after a change */
     int64_t deadline;
     enum js_error outcome; /* of a delete: its reply after the commit */
+    uint64_t proposal; /* of js_clustered_confirm: its last entry, as js_clustered.proposed counts; or 0 */
+    int64_t led_since; /* the leadership in which that was proposed */
 };
 
 /* Returns whether a member has not reported its limits yet, or a configured server has not joined. A server
@@ -90,6 +92,12 @@ static void complete_delete(const struct js_clustered *c, struct js_task *t, enu
                 env_wall_ns(c->node->options.env));
 }
 
+/* The client gets no reply if the outcome is unknown. */
+static void complete_proposal(const struct js_clustered *c, struct js_task *t, bool committed)
+{
+    js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, env_wall_ns(c->node->options.env));
+}
+
 static void review(void *ctx)
 {
     struct clustered_deferred *e = ctx;
@@ -97,7 +105,10 @@ static void review(void *ctx)
     struct js_task *t = e->task;
     struct net_loop *l = c->node->api_loop;
     bool deletes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
-    if (deletes && has_target(c->table, t) && !has_target(js_clustered_table(c), t) && l->now < e->deadline) {
+    bool leads = c->lead != NULL && c->led_since == e->led_since;
+    bool uncommitted = deletes ? has_target(c->table, t) && !has_target(js_clustered_table(c), t)
+                               : leads && c->committed < e->proposal;
+    if (uncommitted && l->now < e->deadline) {
         net_arm(l, &e->timer, e->deadline, review, e);
         return;
     }
@@ -107,6 +118,8 @@ static void review(void *ctx)
     *at = e->next;
     if (deletes)
         complete_delete(c, t, e->outcome);
+    else if (e->proposal > 0)
+        complete_proposal(c, t, leads && !uncommitted);
     else
         js_clustered_task(c->node, t);
     free(e);
@@ -136,6 +149,16 @@ void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enu
 {
     if (!has_target(c->table, t) || !hold(c, t, c->node->api_loop->now + TIMEOUT, outcome))
         complete_delete(c, t, outcome);
+}
+
+void js_clustered_confirm(struct js_clustered *c, struct js_task *t)
+{
+    if (c->committed == c->proposed || !hold(c, t, c->node->api_loop->now + TIMEOUT, JS_OK)) {
+        complete_proposal(c, t, c->committed == c->proposed);
+        return;
+    }
+    c->deferred->proposal = c->proposed;
+    c->deferred->led_since = c->led_since;
 }
 
 void js_clustered_wake_deferred(void *clustered)

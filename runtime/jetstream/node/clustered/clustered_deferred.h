@@ -26,6 +26,9 @@ bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
 /* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */
 void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);
+/* Completes the task with success after all entries that this leader has proposed so far are committed. The
+ * client gets no reply if the server stops leading before that. */
+void js_clustered_confirm(struct js_clustered *, struct js_task *);
 /* Reviews the held tasks in the next turn. Call it when the table, its leader or a server's state changes. */
 void js_clustered_wake_deferred(void *clustered);
 /* Drops the held tasks without completing them, when the API loop stops. */

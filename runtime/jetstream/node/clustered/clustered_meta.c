@@ -131,8 +131,10 @@ static void look(void *ctx, struct placement_state *out)
 
 static bool propose(void *ctx, slice entry)
 {
-    const struct js_clustered *c = ctx;
-    return raft_group_propose(js_cluster_meta(c->node->cluster), entry);
+    struct js_clustered *c = ctx;
+    bool queued = raft_group_propose(js_cluster_meta(c->node->cluster), entry);
+    c->proposed += queued;
+    return queued;
 }
 
 /* The servers that streams may be placed on; those that were not met before, too. */
@@ -185,6 +187,7 @@ static void lead(struct js_clustered *c)
     meta_lead_free(c->lead);
     c->lead = meta_lead_new(&o);
     c->led_since = c->node->api_loop->now;
+    c->committed = c->proposed;
     if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
         !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
@@ -283,6 +286,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
             fail(c, &why);
             break;
         }
+        c->committed += entries[i].type == RAFT_NORMAL && c->lead != NULL && c->committed < c->proposed;
         c->entries++;
     }
     publish_index(c);
