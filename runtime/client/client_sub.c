@@ -47,7 +47,8 @@ void client_subs_exceeded(struct client *c)
 static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 {
     const struct client_settings *s = client_settings(c->host);
-    if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue))
+    if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue) ||
+        slice_starts(ev->queue, SLICE_LIT(PEERS_ONCE)))
         return refuse(c, ev);
     if (!permissions_subscribe(c->principal.perms, ev->subject, ev->queue))
         return refuse(c, ev);

@@ -146,7 +146,7 @@ static bool serves(const struct origin *from, slice queue)
 {
     if (from->from == FROM_CLIENT || from->from == FROM_INTERNAL || from->imported || from->answer ||
         from->mapped)
-        return true; /* nobody has served those of this account before */
+        return from->choice != HUB_CHOSE_OTHER; /* No frame names the groups of this account or subject. */
     for (size_t i = 0; i < from->group_count; i++) {
         if (slice_eq(from->groups[i], queue))
             return true;
@@ -279,6 +279,11 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
             return choose_remote(d, g, s);
         else
             last_resort = last_resort == NULL ? s : last_resort;
+    }
+    if (last_resort == NULL && from->choice == HUB_CHOSE_THIS && (from->imported || from->mapped)) {
+        struct sub *route = requeue_to(d, from, g, m, true);
+        if (route != NULL && atomic_load_explicit(&peer_of(route)->requeues, memory_order_relaxed))
+            last_resort = route; /* A Go server gets the message from the hub, and serves its own members. */
     }
     return choose_remote(d, g, last_resort != NULL ? last_resort : gateway);
 }

@@ -85,6 +85,10 @@ struct origin_client {
     void (*tell)(const struct origin_client *c, struct client_info *out);
 };
 
+/* A hub sends a message to every server of a leaf cluster that imports or maps its subject, and chooses one
+ * of them to serve the queue groups behind the import or mapping (leaf_choice.c). */
+enum hub_choice { HUB_CHOICE_NONE, HUB_CHOSE_THIS, HUB_CHOSE_OTHER };
+
 /* The publisher of a message. It must be valid during the call, and the publisher may reuse it. */
 struct origin {
     enum delivery_from from;
@@ -97,6 +101,7 @@ struct origin {
     const slice *groups;
     size_t group_count;
     bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
+    enum hub_choice choice;
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
     bool

@@ -19,6 +19,9 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
  * serves no plain subscriptions again, and the message visits no server twice. */
 #define PEERS_TRIED "$_TRIED_."
 
+/* The prefix of the queue group by which a hub chooses one server of a leaf cluster (leaf_choice.c). */
+#define PEERS_ONCE "$_ONCE_."
+
 static inline bool peers_is_tried_mark(slice group)
 {
     return slice_starts(group, SLICE_LIT(PEERS_TRIED));

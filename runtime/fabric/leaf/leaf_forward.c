@@ -133,8 +133,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
-        from.mapped = from.group_count == (via.len > 0 ? 1 : 0) && !from.requeued &&
-                      !slice_eq(before, m.message.subject);
+        from.choice = leaf_choice_of(f, &from, before);
+        from.mapped = !leaf_names_real_group(&from) && !from.requeued && !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0)

@@ -68,7 +68,7 @@ static void put_rights(const struct leaf *f, struct codec_info *info)
 }
 
 /* This server's cluster. A name that may still change is not told: then it is `otherwise`. */
-static slice cluster_now(const struct leaf *f, char name[ROUTE_NAME], slice otherwise)
+slice leaf_cluster_now(const struct leaf *f, char name[ROUTE_NAME], slice otherwise)
 {
     bool dynamic;
     fabric_cluster(leaf_nodes_of(f)->fabric, name, &dynamic);
@@ -88,7 +88,7 @@ static void send_info(struct leaf *f, bool answer)
         info.port = leaf_nodes_port(n);
     snprintf(ip, sizeof ip, "%.*s:%d", LOG_SLICE(info.host), (int)info.port);
     info.ip = slice_str(ip);
-    info.cluster = cluster_now(f, cluster, SLICE_EMPTY);
+    info.cluster = leaf_cluster_now(f, cluster, SLICE_EMPTY);
     info.client_id = f->link.peer.number;
     info.auth_required = true;
     info.tls_required = f->link.params->tls != NULL;
@@ -144,7 +144,7 @@ static void send_connect(struct leaf *f)
                                    .domain = o->info.domain,
                                    .name = o->info.server_name,
                                    .is_hub = remote->hub,
-                                   .cluster = cluster_now(f, cluster, o->cluster),
+                                   .cluster = leaf_cluster_now(f, cluster, o->cluster),
                                    .headers = o->info.headers,
                                    .jetstream = o->info.jetstream,
                                    .deny_pub = remote->deny_imports,
@@ -208,7 +208,7 @@ static bool refuse_stranger(struct leaf *f, const struct codec_leaf_connect *c)
 {
     struct link *l = &f->link;
     char name[ROUTE_NAME];
-    slice cluster = cluster_now(f, name, SLICE_EMPTY);
+    slice cluster = leaf_cluster_now(f, name, SLICE_EMPTY);
     if (c->lang.len > 0)
         link_refuse(l, "Incorrect Port", "attempted to connect to leaf node port");
     else if (c->cluster.len > 0 && memchr(c->cluster.ptr, ' ', c->cluster.len) != NULL)

@@ -370,6 +370,13 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
         now = 0;
     if (queue.len == 0 && now > 1)
         now = 1;
+    if (queue.len == 0 && leaf_choice_applies(f, subject)) {
+        /* This comes first, so that the hub sends no message without choosing a server for it. */
+        const struct adverts_key choice = {0, subject, slice_str(f->choice_group), SLICE_EMPTY};
+        uint64_t imported = now > 0 && is_imported(a, subject, queue);
+        if (adverts_set(&f->adverts, &choice, imported, &before) && before != imported)
+            write_line(f, t, subject, choice.queue, imported);
+    }
     if (adverts_set(&f->adverts, &key, now, &before) && before != now)
         write_line(f, t, subject, queue, now);
 }
@@ -623,6 +630,7 @@ bool leaf_begin_interest(struct leaf *f)
         return true;
     }
     f->at = at;
+    leaf_choice_begin(f);
     pthread_mutex_lock(&at->leafs->lock);
     register_leaf(at->leafs, f);
     start_replay(at->leafs, f);

@@ -78,6 +78,7 @@ struct leaf {
     char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
     char name[ROUTE_NAME], remote_account[ROUTE_NAME];
     char user[ROUTE_NAME], version[32]; /* of an accepted spoke */
+    char choice_group[32];              /* see leaf_choice.c; empty: this server is no spoke in a cluster */
     char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
     char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
     char *tags;         /* likewise, as a JSON array */
@@ -383,5 +384,19 @@ static inline const struct leaf_remote *leaf_remote_of(const struct leaf *f)
 {
     return f->link.dial == NULL ? NULL : &((const struct leaf_dial *)f->link.dial)->remote;
 }
+
+/* ---- leaf_choice.c: one server of a leaf cluster serves the queue groups behind an import or mapping ----
+ */
+
+/* Sets choice_group, before the connection advertises any interest. */
+void leaf_choice_begin(struct leaf *);
+/* Returns whether the hub is asked to choose a server for this subject, if it is imported or mapped. */
+bool leaf_choice_applies(struct leaf *, slice subject);
+/* Returns what the hub has chosen for a frame on this subject. */
+enum hub_choice leaf_choice_of(struct leaf *, const struct origin *, slice subject);
+/* Returns whether the frame names a queue group that clients can be members of. */
+bool leaf_names_real_group(const struct origin *);
+/* Returns this server's cluster name, which it may store in `text`, or `otherwise` (leaf_handshake.c). */
+slice leaf_cluster_now(const struct leaf *, char text[ROUTE_NAME], slice otherwise);
 
 #endif

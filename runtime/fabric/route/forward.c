@@ -128,7 +128,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 {
     char own[MARK_MAX];
     bool marks = to->group_count > 0 && atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
-    if (marks && from->from == FROM_ROUTE && !to->plain)
+    if (marks && (from->from == FROM_ROUTE || from->choice == HUB_CHOSE_THIS) && !to->plain)
         return requeue(d, from, a, to, m);
     /* A message that came back would no longer be known as the publisher's own, which wants no echo. A mark
      * at the start of the list keeps it away without making the frame a requeued one. */
