@@ -195,7 +195,7 @@ static void peer_reports(slice text)
     for (int bare = 0; bare < 2; bare++) {
         struct peer_event *told = peer_event_read(text, bare);
         if (told != NULL) {
-            peer_event_to_peer(told, &peer);
+            peer_event_to_peer(told, 0, &peer);
             fuzz_check(peer.name.len > 0);
             peer_event_free(told);
         }

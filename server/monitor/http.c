@@ -278,13 +278,31 @@ static void keep_authorization(struct http_conn *c, slice value)
     c->request.authorization = slice_make(c->authorization, value.len);
 }
 
-static void on_header(struct http_conn *c, slice name, slice value)
+/* Returns whether an Accept header names OpenMetrics with a weight above 0. */
+static bool accepts_openmetrics(slice value)
 {
     static const char type[] = "application/openmetrics-text";
+    const uint8_t *end = value.ptr + value.len, *at = value.ptr;
+    while ((at = memmem(at, (size_t)(end - at), type, sizeof type - 1)) != NULL) {
+        const uint8_t *comma = memchr(at, ',', (size_t)(end - at)), *stop = comma != NULL ? comma : end;
+        const uint8_t *weight = memmem(at, (size_t)(stop - at), "q=", 2);
+        if (weight == NULL)
+            return true;
+        for (weight += 2; weight < stop && *weight != ';'; weight++) {
+            if (*weight >= '1' && *weight <= '9')
+                return true;
+        }
+        at = stop;
+    }
+    return false;
+}
+
+static void on_header(struct http_conn *c, slice name, slice value)
+{
     if (name.len == 13 && strncasecmp((const char *)name.ptr, "authorization", 13) == 0)
         keep_authorization(c, value);
     if (name.len == 6 && strncasecmp((const char *)name.ptr, "accept", 6) == 0 && value.len > 0)
-        c->request.openmetrics = memmem(value.ptr, value.len, type, sizeof type - 1) != NULL;
+        c->request.openmetrics = accepts_openmetrics(value);
 }
 
 static void on_event(struct http_conn *c, const struct codec_http_event *e)

@@ -187,7 +187,9 @@ static bool is_probe(const struct monitor *m, const struct http_request *r)
 static void on_request(struct http_request *r, void *ctx)
 {
     struct monitor *m = ctx;
-    if (options_of(m)->http_password.len > 0 && r->authorization.len == 0 && is_probe(m, r))
+    /* A proxy may add a header of another scheme to a probe. */
+    bool basic = r->authorization.len >= 5 && strncasecmp((const char *)r->authorization.ptr, "basic", 5) == 0;
+    if (options_of(m)->http_password.len > 0 && !basic && is_probe(m, r))
         monitor_run(m, http_loop(r),
                     &(struct monitor_query){.view = MONITOR_HEALTHZ,
                                             .form = MONITOR_QUERY,

@@ -135,7 +135,8 @@ static double bytes_in(const char *folder, const char *file)
 
 static double memory_of(const char *folder)
 {
-    return bytes_in(folder, "memory.max");
+    double max = bytes_in(folder, "memory.max"), high = bytes_in(folder, "memory.high");
+    return high < max ? high : max;
 }
 
 static double old_memory_of(const char *folder)

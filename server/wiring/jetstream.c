@@ -22,8 +22,11 @@
 #define SYNC_INTERVAL  (INT64_C(120) * 1000000000)
 
 /* Three quarters of what the process may use. */
-static int64_t memory_for_streams(void)
+static int64_t memory_for_streams(struct log *log)
 {
+    const char *limit = getenv("GOMEMLIMIT");
+    if (limit != NULL && limit[0] != '\0' && strcmp(limit, "off") != 0 && memory_limit_of_environment() == 0)
+        log_wrn(log, "GOMEMLIMIT is ignored: it must be a number of bytes, or end in KiB, MiB, GiB or TiB");
     int64_t usable = memory_usable("");
     return usable == 0 ? MEMORY_UNKNOWN : usable / 4 * 3;
 }
@@ -171,7 +174,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .delivery = h->delivery,
         .accounts = &h->accounts,
         .dir = dir,
-        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : memory_for_streams(),
+        .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : memory_for_streams(h->log),
         .max_storage =
             js->has_max_storage && js->max_storage >= 0 ? js->max_storage : storage_for_streams(dir),
         .sync = js->sync == OPT_SYNC_INTERVAL ? STORE_SYNC_INTERVAL : STORE_SYNC_ALWAYS,

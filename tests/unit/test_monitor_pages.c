@@ -277,6 +277,15 @@ static void test_openmetrics(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(text, "Content-Type: application/openmetrics-text; version=1.0.0; "));
     CU_ASSERT_FATAL(len > 7);
     CU_ASSERT_STRING_EQUAL(text + len - 7, "\n# EOF\n");
+
+    fd = dial(midge.http);
+    send_text(fd, "GET /ops/<x>/metrics HTTP/1.0\r\nAccept: application/openmetrics-text;q=0.0,*/*;q=1\r\n\r\n");
+    len = 0;
+    for (ssize_t n; len < sizeof text - 1 && (n = read(fd, text + len, sizeof text - 1 - len)) > 0;)
+        len += (size_t)n;
+    close(fd);
+    text[len] = '\0';
+    CU_ASSERT_PTR_NOT_NULL(strstr(text, "Content-Type: text/plain"));
 }
 
 /* One document: nothing is loaded from elsewhere, and its policy forbids it, too. */

@@ -75,6 +75,8 @@ static void test_memory(void)
     CU_ASSERT(physical > 0 && memory_usable(folder) == physical);
     put("/sys/fs/cgroup/pod/memory.max", "4194304\n");
     CU_ASSERT_EQUAL(memory_usable(folder), 4 << 20);
+    put("/sys/fs/cgroup/pod/box/memory.high", "1048576\n");
+    CU_ASSERT_EQUAL(memory_usable(folder), 1 << 20);
     put("/proc/self/cgroup", "12:blkio,memory:/m\n");
     put("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
     CU_ASSERT_EQUAL(memory_usable(folder), physical);
