@@ -107,9 +107,20 @@ void principal_end_rate(struct principal *p)
 bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size)
 {
     int64_t until = rate_gate_take(p->rate, size, c->loop->now);
-    if (until != 0 && !net_conn_pause(c, until))
+    if (until != 0 && rate_gate_has_credit(p->rate))
+        c->handler->down(c, NET_DOWN_EOF, 0);
+    else if (until != 0 && !net_conn_pause(c, until))
         c->handler->down(c, NET_DOWN_NO_MEMORY, -ENOMEM);
     return until == 0;
+}
+
+bool principal_finish_input(struct principal *p, struct net_conn *c)
+{
+    if (!rate_gate_held_since(p->rate, c->loop->now - SECOND) || !env_pipe_peer_closed(c->pipe))
+        return false;
+    rate_gate_grant_credit(p->rate);
+    net_conn_end_pause(c);
+    return true;
 }
 
 /* ---- the JWT and its expiry ---- */

@@ -74,6 +74,10 @@ void principal_end_rate(struct principal *p);
  * connection is paused, and the caller must leave the message unread and ask again when it is offered next.
  */
 bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size);
+/* For a held connection that is to be closed. If its peer has closed already, lets the remaining input pass
+ * on credit and returns true: the connection then ends by itself, after that input or when the credit is
+ * spent. */
+bool principal_finish_input(struct principal *p, struct net_conn *c);
 
 /* ---- the JWT and its expiry ---- */
 

@@ -7,6 +7,7 @@
 /* A timer fires a little late. With a shorter burst than this, that delay would lower the rate. */
 #define BURST_MIN_NS (NS_PER_SECOND / 50)
 #define BURST_MAX_NS (INT64_MAX / 8)
+#define CREDIT_NS    (60 * NS_PER_SECOND)
 #define FAR_FUTURE   (INT64_MAX / 2) /* times saturate here */
 
 enum { SWEEP_BUDGET = 8 }; /* slots and buckets that each new bucket examines */
@@ -27,6 +28,9 @@ struct rate_gate {
     struct rate_limit limits[LEVELS];
     int64_t burst_ns[LEVELS];
     unsigned reserved; /* the levels at which the waiting message has reserved its share */
+    uint32_t size;     /* of that message */
+    bool draining;
+    int64_t credit_ns;
     int64_t held_until;
     uint64_t waits;
     int64_t wait_ns;
@@ -74,6 +78,14 @@ static int64_t charge(struct rate_bucket *b, const struct rate_limit *l, uint32_
         latest = b->used_until[i] > latest ? b->used_until[i] : latest;
     }
     return latest;
+}
+
+static void refund(struct rate_bucket *b, const struct rate_limit *l, uint32_t size)
+{
+    if (l->msgs > 0)
+        b->used_until[0] -= NS_PER_SECOND / l->msgs;
+    if (l->bytes > 0)
+        b->used_until[1] -= size * NS_PER_SECOND / l->bytes;
 }
 
 /* Cancels the waits that an earlier limit has caused. It grants no new burst. */
@@ -188,6 +200,9 @@ void rate_gate_free(struct rate_gate *g)
     if (g == NULL)
         return;
     latch_take(&g->buckets->lock);
+    for (unsigned level = 0; level < g->reserved; level++)
+        refund(bucket_of(g, level), &g->limits[level], g->size);
+    g->buckets->draining -= g->draining;
     change_user(g, SLICE_EMPTY, 0);
     latch_release(&g->buckets->lock);
     free(g);
@@ -205,8 +220,9 @@ static int64_t begin_wait(struct rate_gate *g, int64_t until, int64_t now)
 
 int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
 {
-    if (now < g->held_until)
+    if (now + g->credit_ns < g->held_until)
         return g->held_until;
+    g->size = size;
     while (g->reserved < LEVELS) {
         unsigned level = g->reserved++;
         if (!rate_limit_applies(&g->limits[level]))
@@ -214,11 +230,32 @@ int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
         latch_take(&g->buckets->lock);
         int64_t until = charge(bucket_of(g, level), &g->limits[level], size, now) - g->burst_ns[level];
         latch_release(&g->buckets->lock);
-        if (until > now)
+        if (until > now + g->credit_ns)
             return begin_wait(g, until, now);
     }
     g->reserved = 0;
     return 0;
+}
+
+bool rate_gate_begin_draining(struct rate_gate *g)
+{
+    latch_take(&g->buckets->lock);
+    if (!g->draining && g->buckets->draining < RATE_DRAINING_MAX) {
+        g->draining = true;
+        g->buckets->draining++;
+    }
+    latch_release(&g->buckets->lock);
+    return g->draining;
+}
+
+void rate_gate_grant_credit(struct rate_gate *g)
+{
+    g->credit_ns = CREDIT_NS;
+}
+
+bool rate_gate_has_credit(const struct rate_gate *g)
+{
+    return g->credit_ns > 0;
 }
 
 bool rate_gate_held_since(const struct rate_gate *g, int64_t since)

@@ -32,6 +32,7 @@ struct rate_buckets {
     struct rate_bucket account;
     struct table users;
     uint64_t sweep;                  /* the cursor of the search for unused buckets */
+    unsigned draining;               /* the gates for which rate_gate_begin_draining has succeeded */
     _Atomic uint64_t waits, wait_ns; /* the sums of all gates, for monitoring */
 };
 
@@ -52,11 +53,22 @@ struct rate_gate;
 bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
                    const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
                    bool *changed);
-void rate_gate_free(struct rate_gate *g); /* NULL is allowed */
+/* Frees the gate, and returns what a waiting message has reserved. NULL is allowed. */
+void rate_gate_free(struct rate_gate *g);
 
 /* Returns 0 if a message of `size` bytes may pass now. Otherwise returns the time at which the caller must
  * ask again for the same message. */
 int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now);
+
+/* Counts the gate as that of a connection whose peer has closed. Returns false if the account has
+ * RATE_DRAINING_MAX of those. */
+enum { RATE_DRAINING_MAX = 256 };
+bool rate_gate_begin_draining(struct rate_gate *g);
+
+/* Lets the remaining messages of a connection that must end pass up to a minute early. They are charged as
+ * usual, so the user's later messages wait for them. */
+void rate_gate_grant_credit(struct rate_gate *g);
+bool rate_gate_has_credit(const struct rate_gate *g);
 
 /* Returns whether a message has waited at any time after `since`. NULL is allowed. */
 bool rate_gate_held_since(const struct rate_gate *g, int64_t since);

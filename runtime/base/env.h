@@ -93,6 +93,7 @@ struct env_ops {
     ssize_t (*pipe_read)(struct env_pipe *, void *buf, size_t len);
     ssize_t (*pipe_writev)(struct env_pipe *, const struct iovec *iov, int count);
     size_t (*pipe_unsent)(struct env_pipe *);
+    bool (*pipe_peer_closed)(struct env_pipe *);
     void (*pipe_close)(struct env_pipe *, bool reset);
     int (*pipe_addrs)(struct env_pipe *, struct env_addr *local, struct env_addr *peer);
 
@@ -230,6 +231,11 @@ static inline ssize_t env_pipe_writev(struct env_pipe *p, const struct iovec *io
 static inline size_t env_pipe_unsent(struct env_pipe *p)
 {
     return p->ops->pipe_unsent(p);
+}
+/* [loop] Returns whether the peer's FIN or RST has arrived. Its earlier bytes may still be unread. */
+static inline bool env_pipe_peer_closed(struct env_pipe *p)
+{
+    return p->ops->pipe_peer_closed(p);
 }
 /* [loop, or any before it is attached] Close and free. The peer sees an end, whatever of its bytes nobody has
  * read (up to 1 MiB of them, and none that come later); with `reset` it sees a reset. */

@@ -91,8 +91,15 @@ bool client_within_rate(struct client *c, uint32_t size)
 {
     if (c->principal.rate == NULL || principal_within_rate(&c->principal, &c->conn, size))
         return true;
-    if (!c->conn.closing && rate_gate_view(c->principal.rate).waits == 1)
+    if (c->conn.closing)
+        return false;
+    if (rate_gate_view(c->principal.rate).waits == 1)
         client_log(c, LOG_INF, "Rate limit reached; reading more slowly");
+    /* A client that has closed with a backlog must not keep other tenants from connecting. */
+    if (c->counted && env_pipe_peer_closed(c->conn.pipe) && rate_gate_begin_draining(c->principal.rate)) {
+        ledger_release(&c->host->connections, 1);
+        c->counted = false;
+    }
     return false;
 }
 

@@ -35,6 +35,7 @@ static bool read_number(slice s, int64_t *out)
 slice rate_tags_read(const struct codec_json_strings *tags, struct rate_limit *out)
 {
     *out = (struct rate_limit){.given = false};
+    slice burst = SLICE_EMPTY;
     for (size_t i = 0; i < tags->count; i++) {
         slice rest = tags->items[i];
         int64_t n;
@@ -48,7 +49,8 @@ slice rate_tags_read(const struct codec_json_strings *tags, struct rate_limit *o
             return tags->items[i];
         if (*field == 0 || (n > 0 && n < *field))
             *field = n;
+        burst = field == &out->burst ? tags->items[i] : burst;
         out->given = true;
     }
-    return SLICE_EMPTY;
+    return out->burst > 0 && !rate_limit_applies(out) ? burst : SLICE_EMPTY; /* It would lift the default. */
 }

@@ -27,6 +27,9 @@ static void evict(struct mqtt_session *s, bool remote)
     char id[MQTT_FAULT_MAX];
     if (c == NULL || s->closed)
         return;
+    /* A rate limit may hold its last messages and its DISCONNECT. The new connection waits for them. */
+    if (!s->abandoned && !c->conn.closing && principal_finish_input(&c->principal, &c->conn))
+        return;
     mqtt_quoted(id, "", slice_str(s->id));
     if (remote)
         log_wrn(c->host->log,

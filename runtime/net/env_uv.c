@@ -11,6 +11,7 @@
 #include <net/if.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -548,6 +549,12 @@ static ssize_t real_pipe_writev(struct env_pipe *ep, const struct iovec *iov, in
     return n;
 }
 
+static bool real_pipe_peer_closed(struct env_pipe *ep)
+{
+    struct pollfd p = {.fd = pipe_of(ep)->fd, .events = POLLRDHUP};
+    return poll(&p, 1, 0) > 0;
+}
+
 static size_t real_pipe_unsent(struct env_pipe *ep)
 {
     int fd = pipe_of(ep)->fd, unsent = 0;
@@ -830,6 +837,7 @@ static const struct env_ops real_ops = {
     .pipe_want = real_pipe_want,
     .pipe_read = real_pipe_read,
     .pipe_writev = real_pipe_writev,
+    .pipe_peer_closed = real_pipe_peer_closed,
     .pipe_unsent = real_pipe_unsent,
     .pipe_close = real_pipe_close,
     .pipe_addrs = real_pipe_addrs,

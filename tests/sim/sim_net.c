@@ -925,6 +925,12 @@ static void say_goodbye(struct sim_conn *c, int side, bool reset)
     }
 }
 
+bool sim_pipe_peer_closed(struct env_pipe *base)
+{
+    const struct sim_pipe *p = pipe_of(base);
+    return p->error != 0 || p->conn->flow[1 - p->side].fin_arrived;
+}
+
 size_t sim_pipe_unsent(struct env_pipe *base)
 {
     struct sim_pipe *p = pipe_of(base);

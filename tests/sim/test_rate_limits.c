@@ -95,6 +95,47 @@ static void test_a_reconnect_gets_no_new_burst(void)
     sim_server_free(server);
 }
 
+static void test_closed_connections_with_a_backlog_leave_room_for_others(void)
+{
+    start("max_connections: 4\n" ACCOUNT("", "rate_limit: {msgs: 100}"));
+    for (int i = 0; i < 8; i++) {
+        struct sim_client *c = log_in("web");
+        flood(c, "PUB", "s.a", 200);
+        sim_server_run(server, SECOND / 10);
+        sim_client_close(c);
+        sim_server_run(server, SECOND / 5);
+    }
+    CU_ASSERT_FALSE(sim_client_closed(log_in("other")));
+    expect_after(14, 1600);
+    sim_server_free(server);
+}
+
+static void test_a_message_that_never_passes_is_not_charged(void)
+{
+    const struct rate_limit limit = {.bytes = 1000, .given = true}, none = {.given = false};
+    struct rate_buckets b = {.sweep = 0};
+    struct rate_gate *first = NULL, *second = NULL;
+    bool changed;
+    CU_ASSERT_FATAL(rate_gate_set(&first, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed));
+    CU_ASSERT_FATAL(rate_gate_set(&second, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed));
+    CU_ASSERT(rate_gate_take(first, 1000000, SECOND) > 0);
+    rate_gate_free(first);
+    CU_ASSERT_EQUAL(rate_gate_take(second, 1000, SECOND), 0);
+
+    rate_gate_grant_credit(second);
+    CU_ASSERT_EQUAL(rate_gate_take(second, 60000, SECOND), 0);
+    CU_ASSERT(rate_gate_take(second, 1, SECOND) > 0);
+    rate_gate_free(second);
+    rate_buckets_free(&b);
+}
+
+static void test_a_burst_without_a_rate_is_an_invalid_tag(void)
+{
+    struct rate_limit limit;
+    slice tag = SLICE_LIT("rate_limit.burst:10");
+    CU_ASSERT(slice_eq(rate_tags_read(&(struct codec_json_strings){&tag, 1}, &limit), tag));
+}
+
 static void test_users_share_the_limit_of_their_account(void)
 {
     start(ACCOUNT("rate_limit {msgs: 100}", "rate_limit: {msgs: 10}"));
@@ -177,6 +218,8 @@ static void test_a_leaf_node_is_limited_and_follows_a_reload(void)
     sim_client_expect(leaf, "LS+ s.*");
     flood(leaf, "LMSG", "s.a", 1000);
     expect_after(2, 210);
+    CU_ASSERT(sim_client_count(leaf, "PONG") >=
+              3); /* or a leaf node with a short ping interval would leave */
     CU_ASSERT(sim_server_reload(server, HUB("300")));
     expect_after(2, 815);
     sim_server_run(server, SECOND);
@@ -240,6 +283,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_flood_keeps_to_the_rate_and_its_order),
     UNIT_TEST(test_connections_share_the_limit_of_their_user_in_turn),
     UNIT_TEST(test_a_reconnect_gets_no_new_burst),
+    UNIT_TEST(test_closed_connections_with_a_backlog_leave_room_for_others),
+    UNIT_TEST(test_a_message_that_never_passes_is_not_charged),
+    UNIT_TEST(test_a_burst_without_a_rate_is_an_invalid_tag),
     UNIT_TEST(test_users_share_the_limit_of_their_account),
     UNIT_TEST(test_the_default_holds_unless_a_limit_is_given),
     UNIT_TEST(test_a_message_larger_than_the_burst_passes_after_its_wait),

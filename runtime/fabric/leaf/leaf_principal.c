@@ -46,12 +46,22 @@ static void apply_rate(struct leaf *f)
     show_rate(f);
 }
 
+#define REASSURE_EVERY INT64_C(500000000)
+
 bool leaf_admits(struct link *l, uint32_t size)
 {
     struct leaf *f = leaf_of(l);
     if (principal_within_rate(&f->principal, &l->conn, size))
         return true;
+    if (l->conn.closing)
+        return false;
     show_rate(f);
+    if (l->conn.loop->now - f->reassured_at >= REASSURE_EVERY) {
+        /* The peer's PINGs wait behind its messages, and its ping interval may be shorter than this server's.
+         */
+        f->reassured_at = l->conn.loop->now;
+        net_conn_send(&l->conn, SLICE_LIT("PONG\r\n"));
+    }
     if (f->rate.waits == 1)
         log_limited_key(l->params->log, LOG_INF, SLICE_LIT("leaf rate"),
                         "%s - Rate limit reached; reading more slowly", l->label);

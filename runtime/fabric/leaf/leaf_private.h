@@ -78,6 +78,7 @@ struct leaf {
     char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
     char name[ROUTE_NAME], remote_account[ROUTE_NAME];
     char user[ROUTE_NAME], version[32]; /* of an accepted spoke */
+    int64_t reassured_at;               /* when a held connection was last sent a PONG */
     char choice_group[32];              /* see leaf_choice.c; empty: this server is no spoke in a cluster */
     char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
     char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
