@@ -11,10 +11,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define LOOKUP_WAIT  (2 * CLI_SECOND) /* Some resolvers do not reply for an unknown account. */
 #define GATHER_PAUSE (CLI_SECOND / 4) /* without a further reply, all resolvers have answered */
 
 static const struct flag flags[] = {
     {"dir d", FLAG_TEXT, "DIR", NULL, "the operator's directory (the current one)"},
+    {"force f", FLAG_SWITCH, NULL, NULL, "replace a newer JWT of the servers, too"},
     FLAGS_END,
 };
 
@@ -27,8 +29,29 @@ static slice read_account(const char *name)
     return jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
 }
 
+/* An old copy of the operator's directory would undo revocations. */
+static void refuse_if_older(const char *name)
+{
+    char error[JWT_ERROR_MAX];
+    struct nats_message m;
+    struct jwt *own = jwt_read(read_account(name), error), *theirs = NULL;
+    if (own == NULL)
+        cli_fail(CLI_FAILED, "account %s: %s", name, error);
+    int64_t deadline = connection_deadline(), soon = cli_now() + LOOKUP_WAIT, issued = own->issued;
+    slice subject = cli_format("$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP", CLI_S(own->subject));
+    jwt_unref(own);
+    if (connection_request(subject, SLICE_EMPTY, SLICE_EMPTY, &m, soon < deadline ? soon : deadline))
+        theirs = jwt_read(m.payload, error);
+    bool older = theirs != NULL && theirs->issued > issued;
+    jwt_unref(theirs);
+    if (older)
+        cli_fail(CLI_FAILED, "the servers have a newer JWT of account %s; --force replaces it", name);
+}
+
 static void push(const char *name)
 {
+    if (!flag_on("force"))
+        refuse_if_older(name);
     slice inbox = connection_inbox();
     struct nats_message m;
     unsigned servers = 0;

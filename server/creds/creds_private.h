@@ -52,6 +52,8 @@ slice seed_text(const struct key *k);
 /* Returns a JWT for the subject `about`, signed by `by`. `nats` is the JSON of its `nats` object, and
  * `expires` is in Unix seconds, or 0 for never. */
 slice sign(const struct key *by, slice about, slice name, int64_t expires, slice nats);
+/* Does the same with another issue time than now, in Unix seconds. */
+slice sign_at(const struct key *by, slice about, slice name, int64_t issued, int64_t expires, slice nats);
 /* Reads the JWT in a file or credentials file, and verifies its signature. */
 struct jwt *read_jwt_file(const char *path);
 /* Like read_jwt_file, but leaves the claims as JSON (jwt_read_generic). */

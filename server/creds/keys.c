@@ -53,10 +53,15 @@ slice seed_text(const struct key *k)
 
 slice sign(const struct key *by, slice about, slice name, int64_t expires, slice nats)
 {
+    return sign_at(by, about, name, command_time(), expires, nats);
+}
+
+slice sign_at(const struct key *by, slice about, slice name, int64_t issued, int64_t expires, slice nats)
+{
     size_t room = 2 * nats.len + 8192;
     void *text = kept(malloc(room));
     struct codec_out out = codec_out_on(text, room);
-    struct jwt_head head = {.subject = about, .name = name, .issued = command_time(), .expires = expires};
+    struct jwt_head head = {.subject = about, .name = name, .issued = issued, .expires = expires};
     if (text == NULL || !jwt_write(&out, &head, nats, by->kind, by->seed) || !codec_out_ok(&out))
         die("the JWT could not be signed");
     if (out.len > JWT_MAX)

@@ -363,7 +363,11 @@ static slice apply_account(slice nats, const struct given *g)
 static slice sign_account(const char *name, slice key, slice nats)
 {
     struct key by = read_key(path_to("operator.seed", NULL), CODEC_NKEY_OPERATOR);
-    slice token = sign(&by, key, slice_str(name), 0, nats);
+    /* Servers keep the JWT with the later issue time, which counts whole seconds. */
+    const char *path = path_to(name, "account.jwt");
+    int64_t after = exists(path) ? read_jwt_file(path)->issued + 1 : 0;
+    slice token =
+        sign_at(&by, key, slice_str(name), after > command_time() ? after : command_time(), 0, nats);
     check_signed(token);
     return token;
 }
@@ -405,6 +409,12 @@ static void run_revoke(const struct call *c)
     const char *account = checked_name("an account", operand(c, 0, "the account"));
     operand(c, 1, "the user's name");
     only(c, 0, 0);
+    for (int i = 1; i < c->operand_count && strcmp(account, SYSTEM) == 0; i++) {
+        if (strcmp(c->operands[i], "admin") == 0)
+            fputs("midge creds: push logs in as this user; create another one of " SYSTEM
+                  ", and push with --creds\n",
+                  stderr);
+    }
     struct jwt *t = read_claims(path_to(account, "account.jwt"));
     slice revoked = json_member(t->generic.json, "revocations");
     for (int i = 1; i < c->operand_count; i++) {

@@ -389,6 +389,9 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
 {
     struct jwt t = {.subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
     memcpy(t.hash, p->hash, sizeof t.hash);
+    if (p->is_for_account && is_dir_resolver(r) && resolver_has(r, t.subject) &&
+        resolver_issued(r, t.subject) == t.issued)
+        return NULL; /* The file may have been pushed within the same second. */
     return p->is_for_account ? save(r, slice_make(p->text->bytes, p->text->len), p->text, &t, true, now)
                              : "jwt subject nkey and provided nkey do not match";
 }
