@@ -98,6 +98,17 @@ slice api_check(slice reply, slice what)
     return reply;
 }
 
+/* A page may also list what it names as missing, with a state of zeroes. */
+static bool is_missing(slice page, slice item)
+{
+    slice name = json_get_text(item, "config.name");
+    for (struct json_walk w = json_walk_of(json_get(page, "missing")); json_next(&w);) {
+        if (name.len > 0 && slice_eq(json_get_text(w.value, ""), name))
+            return true;
+    }
+    return false;
+}
+
 slice api_list(slice what, slice suffix, slice body, const char *member)
 {
     struct codec_out out = cli_buffer();
@@ -108,10 +119,12 @@ slice api_list(slice what, slice suffix, slice body, const char *member)
         slice page = api_call(what, suffix, json_set(body, "offset", json_of_int(offset)));
         slice missing = json_get_list(page, "missing");
         int64_t limit = json_get_int(page, "limit");
-        for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w);)
-            codec_json_raw(&all, w.value);
+        for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w);) {
+            if (!is_missing(page, w.value))
+                codec_json_raw(&all, w.value);
+        }
         if (missing.len > 0)
-            cli_note("not listed, because their servers did not reply: %.*s", CLI_S(missing));
+            cli_note("offline, and not listed: %.*s", CLI_S(missing));
         total = limit > 0 ? json_get_int(page, "total") : 0;
         offset += limit;
     }
@@ -132,7 +145,8 @@ slice api_publish(slice subject, slice headers, slice payload)
                      CLI_S(subject));
     } while (m.status == STATUS_NO_RESPONDERS && connection_info()->cluster.len > 0 && may_retry(deadline));
     if (m.status == STATUS_NO_RESPONDERS)
-        cli_fail(CLI_NO_REPLY, "no stream takes the subject %.*s", CLI_S(subject));
+        cli_fail(CLI_NO_REPLY, "no stream takes the subject %.*s%s", CLI_S(subject),
+                 connection_info()->cluster.len > 0 ? ", or its servers are offline" : "");
     api_check(m.payload, cli_format("the message to %.*s was refused", CLI_S(subject)));
     if (json_get_text(m.payload, "stream").len == 0)
         cli_fail(CLI_FAILED, "the reply on %.*s is not from a stream", CLI_S(subject));

@@ -9,7 +9,7 @@
 #define GATHER_PAUSE (CLI_SECOND / 2) /* without a further reply, all servers that run have answered */
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
-enum { SERVERS_MAX = 4096 };
+enum { SERVERS_MAX = 4096, API_PEER_REMAP = 10075 };
 
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
 static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
@@ -97,7 +97,7 @@ static slice state_of(slice reply, slice group)
         if (slice_eq(json_get_text(w.value, "name"), name))
             return slice_str(json_get_bool(w.value, "current") ? "current" : "behind");
     }
-    return SLICE_LIT("running");
+    return slice_str(json_get_text(group, "leader").len > 0 ? "not a member" : "running");
 }
 
 static void run_info(void)
@@ -109,7 +109,7 @@ static void run_info(void)
     slice group = meta_group(&r);
     for (size_t i = 0; i < r.count; i++) {
         slice s = r.items[i], cluster = json_get_text(s, "server.cluster");
-        all = flag_on("json") ? json_push(all, s) : all;
+        all = flag_on("json") ? json_push(all, json_set(s, "state", json_of_text(state_of(s, group)))) : all;
         output_table_add(&t, (slice[]){json_get_text(s, "server.name"), cluster.len > 0 ? cluster : none,
                                        state_of(s, group), output_count(json_get_int(s, "data.streams")),
                                        output_count(json_get_int(s, "data.consumers")),
@@ -118,11 +118,14 @@ static void run_info(void)
     }
     for (struct json_walk w = json_walk_of(json_get(group, "replicas")); json_next(&w);) {
         slice name = json_get_text(w.value, "name");
-        if (!has_answered(&r, name))
-            output_table_add(
-                &t, (slice[]){name, none,
-                              cli_format("offline, peer ID %.*s", CLI_S(json_get_text(w.value, "peer"))),
-                              none, none, none, none});
+        if (has_answered(&r, name))
+            continue;
+        slice row = json_set(SLICE_LIT("{\"state\":\"offline\"}"), "server.name", json_of_text(name));
+        all = json_push(all, json_set(row, "peer", json_get(w.value, "peer")));
+        output_table_add(&t,
+                         (slice[]){name, none,
+                                   cli_format("offline, peer ID %.*s", CLI_S(json_get_text(w.value, "peer"))),
+                                   none, none, none, none});
     }
     if (flag_on("json")) {
         json_print(all);
@@ -138,14 +141,25 @@ static slice with_text(const char *key, const char *value)
     return json_set(SLICE_LIT("{}"), key, json_of_text(slice_str(value)));
 }
 
+static void need_cluster(void)
+{
+    if (connection_info()->cluster.len == 0 && !flag_given("js-domain") && !flag_given("js-api-prefix"))
+        cli_fail(CLI_FAILED, "this server is not in a cluster");
+}
+
 static void run_step_down(void)
 {
+    need_cluster();
     const char *stream = operand_name(0, "stream"), *consumer = operand_name(1, "consumer");
     slice what = stream == NULL     ? SLICE_LIT("the meta group")
                  : consumer == NULL ? cli_format("stream %s", stream)
                                     : cli_format("consumer %s > %s", stream, consumer);
     if (stream == NULL)
         need_system_account();
+    else if (consumer == NULL &&
+             json_get_int(api_call(what, cli_format("STREAM.INFO.%s", stream), SLICE_EMPTY),
+                          "config.num_replicas") < 2)
+        cli_fail(CLI_FAILED, "%.*s has no other replica that could lead", CLI_S(what));
     api_call(what,
              stream == NULL     ? SLICE_LIT("META.LEADER.STEPDOWN")
              : consumer == NULL ? cli_format("STREAM.LEADER.STEPDOWN.%s", stream)
@@ -156,6 +170,7 @@ static void run_step_down(void)
 
 static void run_evacuate(void)
 {
+    need_cluster();
     need_system_account();
     api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.EVACUATE"),
              with_text("peer", operand(0)));
@@ -164,6 +179,7 @@ static void run_evacuate(void)
 
 static void run_remove(void)
 {
+    need_cluster();
     need_system_account();
     output_confirm("remove server %s from the cluster, with the streams that only it holds", operand(0));
     api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.REMOVE"),
@@ -173,10 +189,13 @@ static void run_remove(void)
 
 static void run_replace(void)
 {
+    need_cluster();
     const char *stream = operand_name(0, "stream");
     output_confirm("drop the copy of stream %s on server %s", stream, operand(1));
-    api_call(cli_format("stream %s", stream), cli_format("STREAM.PEER.REMOVE.%s", stream),
-             with_text("peer", operand(1)));
+    slice reply = api_try(cli_format("STREAM.PEER.REMOVE.%s", stream), with_text("peer", operand(1)));
+    if (api_error(reply) == API_PEER_REMAP)
+        cli_fail(CLI_FAILED, "stream %s: no other server can take the replica (%d)", stream, API_PEER_REMAP);
+    api_check(reply, cli_format("stream %s", stream));
     output_line("Stream %s has left %s", stream, operand(1));
 }
 
@@ -207,7 +226,7 @@ static void run_purge_account(void)
     need_system_account();
     output_confirm("delete all streams of account %s", account);
     api_call(cli_format("account %s", account), cli_format("ACCOUNT.PURGE.%s", account), SLICE_EMPTY);
-    output_line("The streams of account %s are being deleted", account);
+    output_line("The streams of account %s, if it has any, are being deleted", account);
 }
 
 static void run_rescue(void)

@@ -224,7 +224,7 @@ static const char *open_server(const struct server_url *url, bool login)
     if (o != GOT_INFO)
         return o == BROKEN ? nc.error : "no INFO came; if the server begins with TLS, use --tlsfirst";
     if (!login && (nc.info.auth_required || nc.info.tls_required))
-        return NULL;
+        return url->tls && !s->tls_first && nc.info.tls_required ? start_tls(url) : NULL;
     if (wants_tls && !s->tls_first && !nc.info.tls_required && !nc.info.tls_available)
         return "the server does not offer TLS";
     if ((wants_tls || nc.info.tls_required) && !s->tls_first && (why = start_tls(url)) != NULL)
@@ -233,6 +233,10 @@ static const char *open_server(const struct server_url *url, bool login)
     queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
     while ((o = receive(&m, deadline)) == GOT_INFO) {
     }
+    if (o == BROKEN && !nc.refused && nc.info.tls_verify)
+        return s->cert == NULL
+                   ? "the server demands a client certificate: use --tlscert and --tlskey"
+                   : cli_str(cli_format("%s; the server may not trust the client certificate", nc.error));
     if (o != GOT_PONG)
         return o == BROKEN ? nc.error : "the login has timed out";
     nc.logged_in = true;

@@ -28,6 +28,9 @@ static const struct flag config_flags[] = {
      "messages of one key without an ack (1)"},
     {"look-ahead", FLAG_TEXT, "N", "metadata.midge.look_ahead", "messages that may wait for their keys"},
     {"dead-letter", FLAG_TEXT, "SUBJECT", "metadata.midge.dead_letter", "where messages go that it gives up"},
+    {"stop-key", FLAG_CHOICE, "true|false", "metadata.midge.stop_key", "stop a key at its dead letter"},
+    {"expire-after", FLAG_TEXT, "DURATION", "metadata.midge.expire_after",
+     "make a message a dead letter if it is not delivered by this age"},
     {"pull", FLAG_SWITCH, NULL, NULL, "let clients pull the messages (the default)"},
     {"target", FLAG_TEXT, "SUBJECT", "deliver_subject", "push the messages to this subject"},
     {"deliver-group", FLAG_TEXT, "NAME", "deliver_group", "... to this queue group"},
@@ -75,6 +78,18 @@ static const struct flag reset_flags[] = {
     FLAG_FORCE,
     FLAGS_END,
 };
+
+static const struct flag redrive_flags[] = {
+    {"key", FLAG_TEXT, "KEY", "key", "only the dead letters of this key"},
+    {"count max", FLAG_NUMBER, "N", NULL, "at most N dead letters"},
+    {"from-stream", FLAG_TEXT, "NAME", "stream",
+     "the dead-letter stream (the one that listens on the subject)"},
+    {"from-domain", FLAG_TEXT, "NAME", "domain", "its JetStream domain"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+static const struct flag release_flags[] = {
+    {"key", FLAG_TEXT, "KEY", "key", "only the held messages of this key"}, FLAG_FORCE, FLAGS_END};
 
 static slice named(void)
 {
@@ -166,7 +181,9 @@ static void print_info(slice info)
     output_field("Waiting pulls", output_count(json_get_int(info, "num_waiting")));
     print_members("Ordering", json_get(info, "midge_ordering"));
     print_members("Dead letters", json_get(info, "midge_dead_letter"));
-    print_members("Warning", json_get(info, "midge_warnings"));
+    output_field("Problem", json_get_text(info, "midge_problem"));
+    for (struct json_walk w = json_walk_of(json_get(info, "midge_warnings")); json_next(&w);)
+        output_field("Warning", json_get_text(w.value, ""));
     api_print_cluster(info);
 }
 
@@ -204,6 +221,8 @@ static void run_edit(void)
 {
     slice before = json_get(call("INFO", SLICE_EMPTY), "config"),
           after = with_flags(config_from_file(before));
+    if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
+        cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff", CLI_S(named()));
     if (api_print_changes(before, after) && !flag_on("dry-run"))
         store(after, "update", "updated");
 }
@@ -325,6 +344,55 @@ static void run_reset(void)
                 (long long)json_get_int(reply, "reset_seq"));
 }
 
+static void need_midge(void)
+{
+    call("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
+    if (!slice_eq_str(connection_info()->go, "midge"))
+        cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(named()));
+}
+
+/* One request works for two seconds at most, and says where the next one goes on. */
+static void run_redrive(void)
+{
+    int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0;
+    slice request = flags_apply(SLICE_LIT("{}")), reason = SLICE_EMPTY;
+    if (most < 1)
+        cli_fail(CLI_USAGE, "--count must be above 0");
+    need_midge();
+    for (bool more = true; more && redriven < most;) {
+        slice reply =
+            api_try(cli_format("CONSUMER.REDRIVE.%s.%s", operand(0), operand(1)),
+                    flag_given("count") ? json_set(request, "max", json_of_int(most - redriven)) : request);
+        redriven += json_get_int(reply, "redriven");
+        api_check(reply, cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
+        left += json_get_int(reply, "left");
+        reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
+        more = json_get_bool(reply, "more");
+        request = json_set(request, "start_seq", json_get(reply, "next_seq"));
+    }
+    if (flag_on("json"))
+        json_print(cli_format("{\"redriven\":%lld,\"left\":%lld}", (long long)redriven, (long long)left));
+    else
+        output_line("Dead letters redriven to %s > %s: %lld", operand(0), operand(1), (long long)redriven);
+    output_flush();
+    if (left > 0)
+        cli_fail(CLI_FAILED, "dead letters that cannot be redriven: %lld; the last because: %.*s",
+                 (long long)left, CLI_S(reason));
+}
+
+static void run_release(void)
+{
+    int64_t released = 0;
+    need_midge();
+    output_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
+    for (bool more = true; more;) {
+        slice reply = call("RELEASE", flags_apply(SLICE_LIT("{}")));
+        released += json_get_int(reply, "released");
+        more = json_get_bool(reply, "more");
+    }
+    output_line("Messages released by %s > %s: %lld", operand(0), operand(1), (long long)released);
+}
+
 static void run_rm(void)
 {
     output_confirm("delete %.*s", CLI_S(named()));
@@ -345,6 +413,10 @@ const struct command consumer_commands[] = {
      "Stop deliveries for a duration or until a time.", NULL},
     {"resume", "STREAM CONSUMER", run_resume, pause_flags, NULL, "End a pause.", NULL},
     {"reset", "STREAM CONSUMER", run_reset, reset_flags, NULL, "Move a consumer to another message.", NULL},
+    {"redrive", "STREAM CONSUMER", run_redrive, redrive_flags, NULL, "Give a consumer its dead letters back.",
+     NULL},
+    {"release", "STREAM CONSUMER", run_release, release_flags, NULL,
+     "Let stopped keys go on without their dead letters.", NULL},
     {"rm delete del", "STREAM CONSUMER", run_rm, force_flags, NULL, "Delete a consumer.", NULL},
     COMMANDS_END,
 };

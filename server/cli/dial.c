@@ -42,7 +42,7 @@ struct net_tls_context *dial_tls(void)
         .pairs = &pair, .pair_count = s->cert != NULL, .ca_file = s->ca, .dials = true};
     char error[NET_TLS_ERROR_MAX];
     if (context == NULL && (context = net_tls_context_new(&config, error, sizeof error)) == NULL)
-        cli_fail(CLI_USAGE, "cannot use the TLS files: %s", error);
+        cli_fail(CLI_FAILED, "cannot use the TLS files: %s", error);
     return context;
 }
 
@@ -80,12 +80,16 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
 {
     const struct settings *s = settings_get();
     struct codec_out out = cli_buffer();
+    /* An option wins over a login in the URL. */
+    bool in_url = url->user.len > 0 && !flag_given("user") && !flag_given("token");
     struct codec_connect c = {.echo = true,
                               .tls_required = secured,
                               .jwt = slice_str(s->jwt),
                               .auth_token = slice_str(s->token),
-                              .user = url->user.len > 0 ? url->user : slice_str(s->user),
-                              .pass = url->password.len > 0 ? url->password : slice_str(s->password),
+                              .user = in_url ? url->user : slice_str(s->user),
+                              .pass = in_url && url->password.len > 0 && !flag_given("password")
+                                          ? url->password
+                                          : slice_str(s->password),
                               .name = slice_str(s->name),
                               .lang = SLICE_LIT("c"),
                               .version = slice_str(version_release()),

@@ -4,6 +4,9 @@
 #include "server/cli/output.h"
 #include "server/cli/settings.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 static const struct command commands[] = {
     {"pub publish", "SUBJECT [BODY]", run_pub, pub_flags, NULL,
      "Publish a message. Without BODY it is read from the standard input.", NULL},
@@ -28,6 +31,8 @@ int main(int argc, char **argv)
     static const struct command top = {"midge", "", NULL, NULL, NULL, "Talk to a NATS server.", commands};
     const char *name = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];
     int skipped = strcmp(name, "midge-cli") == 0;
+    if (fcntl(STDOUT_FILENO, F_GETFD) < 0) /* The socket would get its descriptor, and with it the output. */
+        cli_fail(CLI_FAILED, "the standard output is closed");
     const struct command *c = arguments_parse(argc - skipped, argv + skipped, &top, connection_flags);
     settings_get();
     c->run();

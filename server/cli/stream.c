@@ -292,10 +292,16 @@ static void run_get(void)
 
 static void run_rmm(void)
 {
+    enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
     output_confirm("delete message %lld of stream %s", seq, name);
-    api_call(named(name), cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
+    slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
+    slice why = json_get_text(reply, "error.description");
+    if (api_error(reply) == API_SEQUENCE_NOT_FOUND || slice_eq_str(why, "stream store EOF") ||
+        slice_eq_str(why, "no message found"))
+        cli_fail(CLI_NOT_FOUND, "stream %s has no message %lld", name, seq);
+    api_check(reply, named(name));
     output_line("Message %lld of stream %s was deleted", seq, name);
 }
 

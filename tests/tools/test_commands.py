@@ -6,6 +6,7 @@ import json
 import os
 import pty
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -152,6 +153,28 @@ def test_streams_and_consumers(p):
     assert "stream not found" in p.run("stream", "view", "S", code=NOT_FOUND)
 
 
+def test_dead_letters(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "Q", "--subjects", "q.*", "--retention", "work")
+    p.run("stream", "rmm", "Q", "9", "-f", code=NOT_FOUND)
+    assert "not in a cluster" in p.run("cluster", "step-down", "Q", code=REFUSED)
+    if p.program != MIDGE:
+        p.run("consumer", "add", "Q", "w")
+        assert "midge server" in p.run("consumer", "redrive", "Q", "w", code=REFUSED)
+        return
+    p.run("stream", "add", "DEAD", "--subjects", "dead")
+    p.run("consumer", "add", "Q", "w", "--order-by", "token:2", "--dead-letter", "dead", "--stop-key", "true")
+    for key in "abc":
+        p.run("pub", "-J", f"q.{key}", key)
+    p.run("consumer", "next", "Q", "w", "--term", "--count", "3")
+    while p.json("consumer", "info", "Q", "w")["midge_dead_letter"].get("held") != 3:
+        time.sleep(0.05)
+    assert p.json("consumer", "redrive", "Q", "w", "--key", "b") == {"redriven": 1, "left": 0}
+    assert p.json("consumer", "redrive", "Q", "w", "--count", "1")["redriven"] == 1
+    assert sorted(p.run("consumer", "next", "Q", "w", "--raw", "--count", "2").split()) == ["a", "b"]
+    assert p.run("consumer", "release", "Q", "w", "-f").endswith(": 1\n")
+
+
 def test_buckets(p):
     server, port = p.serve("jetstream { store_dir: js }")
     p.run("kv", "add", "b", "--history", "3")
@@ -286,11 +309,14 @@ def test_credentials(p):
     p.run("pub", "a", "x", "--creds", "B/bob.creds", code=UNREACHABLE)
     assert p.run("creds", "push").count("pushed to 1 server") == 3
     p.run("pub", "a", "x", "--creds", "B/bob.creds")
+    for name in ("SYS", "B"):
+        shutil.copytree(p.dir / name, p.dir / "old" / name)
     (p.dir / "B/bob.creds").rename(p.dir / "bob.creds")
     p.run("creds", "revoke", "B", "bob", re.search(r"cy +(U\w+)", p.run("creds", "ls"))[1])
     assert p.run("creds", "ls", "B").count("revoked") == 2
     assert "revoked" in p.run("creds", "renew", "B", "cy", "--expires", "1h", code=1)
     p.run("creds", "-d", ".", "push", "B")
+    assert "newer" in p.run("creds", "push", "-d", "old", "B", code=REFUSED)
     for creds, code in (("bob.creds", UNREACHABLE), ("B/cy.creds", UNREACHABLE), ("B/dan.creds", 0)):
         p.run("pub", "a", "x", "--creds", creds, code=code)
     p.run("creds", "push", "B", "--creds", "B/dan.creds", code=NO_REPLY)
@@ -311,6 +337,10 @@ def test_cluster(p):
     p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
     while len(re.findall("meta leader|current", p.run("cluster", "info", *system))) < 3:
         time.sleep(0.1)
+    p.run("cluster", "info", "-s", f"a:a@{p.env['NATS_URL']}", *system)
+    p.run("stream", "add", "ONE")
+    assert "no other replica" in p.run("cluster", "step-down", "ONE", code=REFUSED)
+    p.run("stream", "rm", "ONE", "-f")
     p.run("stream", "add", "S", "--replicas", "3")
     assert p.run("stream", "info", "S").count("Replica:") == 2
     assert "system account" in p.run("cluster", "remove", "n0", "-f", code=REFUSED)
@@ -319,6 +349,8 @@ def test_cluster(p):
     servers[0][0].send_signal(signal.SIGKILL)
     while not re.search("meta leader.*^n0 .* offline", p.run("cluster", "info", *system), re.M | re.S):
         time.sleep(0.1)
+    listed = p.json("cluster", "info", *system)
+    assert [s["state"] for s in listed if s["server"]["name"] == "n0"] == ["offline"]
     p.run("cluster", "remove", "n0", "-f", *system)
     while "n0" in p.run("cluster", "info", *system):
         time.sleep(0.1)
