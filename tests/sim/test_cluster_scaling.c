@@ -129,7 +129,7 @@ static void an_evacuation_during_a_scale_down_needs_a_replacement(void)
     rig_stop(&rig, stopped);
     rig_stall(&rig, leader, meta, true);
     send_change(meta, STREAM_UPDATE, STREAM("limits", 2));
-    expect(meta, EVACUATE, peer(stopped), "\"success\":true");
+    send_change(meta, EVACUATE, peer(stopped)); /* Its reply waits for the commit. */
     expect(meta, EVACUATE, peer(leader), "peer remap failed");
     rig_stall(&rig, leader, meta, false);
     rig_start(&rig, stopped);

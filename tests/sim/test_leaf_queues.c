@@ -29,6 +29,14 @@ static void start(const char *permissions)
     sim_server_run(servers[0], 5 * SECOND);
 }
 
+static unsigned count_of(const char *text, const char *part)
+{
+    unsigned n = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        n++;
+    return n;
+}
+
 /* Returns how many messages the members on the first `with_members` servers get. Every server also has a
  * plain subscriber, which must get each message once. */
 static unsigned deliveries(const char *user, const char *sent_on, const char *subject, unsigned with_members)
@@ -51,8 +59,9 @@ static unsigned deliveries(const char *user, const char *sent_on, const char *su
     snprintf(plain, sizeof plain, "MSG %s 1 ", subject);
     snprintf(member, sizeof member, "MSG %s 2 ", subject);
     for (unsigned i = 0; i < SITES; i++) {
-        CU_ASSERT_EQUAL(sim_client_count(workers[i], plain), JOBS);
-        total += sim_client_count(workers[i], member);
+        const char *text = sim_client_sync(workers[i]);
+        CU_ASSERT_EQUAL(count_of(text, plain), JOBS);
+        total += count_of(text, member);
     }
     return total;
 }

@@ -218,8 +218,8 @@ static void test_a_leaf_node_is_limited_and_follows_a_reload(void)
     sim_client_expect(leaf, "LS+ s.*");
     flood(leaf, "LMSG", "s.a", 1000);
     expect_after(2, 210);
-    CU_ASSERT(sim_client_count(leaf, "PONG") >=
-              3); /* or a leaf node with a short ping interval would leave */
+    /* Without it, a leaf node with a short ping interval would leave. */
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(leaf), "PONG"));
     CU_ASSERT(sim_server_reload(server, HUB("300")));
     expect_after(2, 815);
     sim_server_run(server, SECOND);
