@@ -11,6 +11,7 @@
  *     leaf_key.c          the credentials of a remote
  *     leaf_urls.c         URL discovery
  *     leaf_interest.c     interest in both directions
+ *     leaf_choice.c       which server of a leaf cluster serves imported queue groups
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_rules.c        decides which messages and interest may cross
