@@ -188,7 +188,8 @@ static void on_request(struct http_request *r, void *ctx)
 {
     struct monitor *m = ctx;
     /* A proxy may add a header of another scheme to a probe. */
-    bool basic = r->authorization.len >= 5 && strncasecmp((const char *)r->authorization.ptr, "basic", 5) == 0;
+    bool basic =
+        r->authorization.len >= 5 && strncasecmp((const char *)r->authorization.ptr, "basic", 5) == 0;
     if (options_of(m)->http_password.len > 0 && !basic && is_probe(m, r))
         monitor_run(m, http_loop(r),
                     &(struct monitor_query){.view = MONITOR_HEALTHZ,

@@ -1,6 +1,7 @@
 /* A server brings its own streams into its first cluster, and nothing that the cluster has deleted since
  * (clustered_adopt.h). All times are virtual. */
 #include "jetstream/directory/adopt_list.h"
+#include "jetstream/directory/set_aside.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
 #include "unit.h"
@@ -187,7 +188,65 @@ static void the_empty_file_of_an_earlier_release_lists_everything(void)
     rig_close(&rig);
 }
 
+/* ---- a stream that has started again without its only copy ---- */
+
+/* Creates S with one replica and five messages, and stops its server. Returns that server. */
+static unsigned stop_only_copy(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    rig_open(&rig, 1, 3, "");
+    create_stream(FIRST, "S", "s.>", 1);
+    CU_ASSERT_FATAL(rig_publish(&rig, FIRST, 1, 5, 1, 20) && rig_replicas(&rig, FIRST, order) == 1);
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, (order[0] + 1) % 3));
+    rig_stop(&rig, order[0]);
+    return order[0];
+}
+
+static void expect_one_item(unsigned server)
+{
+    const struct store_root root = {.disk = sim_disk_base(sim_server_disk(rig.servers[server])), .dir = DIR};
+    struct set_aside_list list = {0};
+    CU_ASSERT_FATAL(rig_await_monitor(&rig, server, "HEALTHZ", "\"status\":\"ok\""));
+    rig_run(&rig, 130 * RIG_SECOND);
+    CU_ASSERT_EQUAL(set_aside_list(&root, &list), STORE_OK);
+    CU_ASSERT_EQUAL(list.count, 1);
+    set_aside_list_free(&list);
+    rig_close(&rig);
+}
+
+static void a_delete_of_the_empty_stream_spares_the_removed_servers_copy(void)
+{
+    char peer[32];
+    unsigned host = stop_only_copy(), other = (host + 1) % 3;
+    snprintf(peer, sizeof peer, "{\"peer\":\"s%u\"}", host + 1);
+    CU_ASSERT_FATAL(rig_await_system(&rig, other, "$JS.API.SERVER.REMOVE", peer, "\"success\":true"));
+    demand(other, "$JS.API.STREAM.INFO.S", "", "\"messages\":0,");
+    demand(other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true");
+    rig_run(&rig, 400 * RIG_SECOND); /* The cluster admits a removed server again after five minutes. */
+    rig_start(&rig, host);
+    expect_one_item(host);
+}
+
+static void a_scale_up_without_the_volume_spares_its_copy(void)
+{
+    unsigned host = stop_only_copy();
+    struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[host]));
+    CU_ASSERT_EQUAL_FATAL(disk_rename(disk, DIR, "/data/volume"), 0);
+    rig_start(&rig, host);
+    CU_ASSERT_FATAL(rig_await_copy(&rig, host, 0));
+    demand(host, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}",
+           "\"created\"");
+    rig_run(&rig, 20 * RIG_SECOND);
+    rig_stop(&rig, host);
+    CU_ASSERT_EQUAL_FATAL(files_remove_tree(disk, DIR), STORE_OK);
+    CU_ASSERT_EQUAL_FATAL(disk_rename(disk, "/data/volume", DIR), 0);
+    rig_start(&rig, host);
+    expect_one_item(host);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_delete_of_the_empty_stream_spares_the_removed_servers_copy),
+    UNIT_TEST(a_scale_up_without_the_volume_spares_its_copy),
     UNIT_TEST(an_empty_server_brings_back_nothing),
     UNIT_TEST(a_server_that_lost_its_disk_brings_back_nothing),
     UNIT_TEST(a_refused_adoption_brings_back_nothing),

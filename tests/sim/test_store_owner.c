@@ -182,6 +182,7 @@ static void a_renamed_member_keeps_its_stream_and_consumer(void)
     unsigned s = open_cluster("1", NULL);
     operator_end(&o, s, SIM_END_KILL);
     snprintf(o.configs[s].name, sizeof o.configs[s].name, "new");
+    CU_ASSERT_FALSE(operator_change(&o, s, operator_rename, o.configs[(s + 1) % 3].name, 0));
     CU_ASSERT_FATAL(operator_change(&o, s, operator_rename, "new", 0));
     start(s);
     CU_ASSERT(operator_await_health(&o, s));

@@ -279,7 +279,8 @@ static void test_openmetrics(void)
     CU_ASSERT_STRING_EQUAL(text + len - 7, "\n# EOF\n");
 
     fd = dial(midge.http);
-    send_text(fd, "GET /ops/<x>/metrics HTTP/1.0\r\nAccept: application/openmetrics-text;q=0.0,*/*;q=1\r\n\r\n");
+    send_text(fd,
+              "GET /ops/<x>/metrics HTTP/1.0\r\nAccept: application/openmetrics-text;q=0.0,*/*;q=1\r\n\r\n");
     len = 0;
     for (ssize_t n; len < sizeof text - 1 && (n = read(fd, text + len, sizeof text - 1 - len)) > 0;)
         len += (size_t)n;

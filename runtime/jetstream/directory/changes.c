@@ -82,6 +82,13 @@ bool change_names(struct store_change *c, const struct store_names *names)
     if (names->server != NULL && c->found.owner.server.len == 0 && c->found.has_meta_group &&
         owner_is_stranger(c->root, o.system_account, o.server))
         return refuse(c, "the store's meta group has no member \"%s\"", names->old_server);
+    if (names->server != NULL && c->found.has_meta_group && !slice_eq_str(o.server, names->server) &&
+        !slice_eq_str(o.former_server, names->server) &&
+        owner_is_member(c->root, o.system_account, slice_str(names->server)))
+        return refuse(
+            c,
+            "the cluster has a member \"%s\" already. Are two volumes swapped? Otherwise choose another name",
+            names->server);
     if (names->server != NULL) {
         o.former_server = o.former_server.len > 0 ? o.former_server : o.server;
         o.server = slice_str(names->server);

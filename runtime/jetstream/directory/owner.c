@@ -177,7 +177,9 @@ void owner_survey_free(struct owner_survey *v)
     js_document_free(&table, &v->owner);
 }
 
-bool owner_is_stranger(const struct store_root *r, slice system_account, slice server)
+enum membership { MEMBERS_UNKNOWN, MEMBER, STRANGER };
+
+static enum membership membership_of(const struct store_root *r, slice system_account, slice server)
 {
     char path[DISK_PATH_MAX];
     struct byte_buf file = {0};
@@ -185,13 +187,24 @@ bool owner_is_stranger(const struct store_root *r, slice system_account, slice s
     raft_id ids[RAFT_PEERS_MAX];
     char self[8];
     hash_name8(server, self);
-    bool stranger = root_path(r, path, "%.*s/_js_/_meta_/peers.idx", ROOT_TEXT(system_account)) &&
-                    files_read(r->disk, path, FILE_MAX, &file) == STORE_OK &&
-                    raft_peers_decode(buf_view(&file), &peers, ids) && peers.count > 0;
-    for (uint32_t i = 0; stranger && i < peers.count; i++)
-        stranger = ids[i] != raft_id_of(self);
+    bool known = root_path(r, path, "%.*s/_js_/_meta_/peers.idx", ROOT_TEXT(system_account)) &&
+                 files_read(r->disk, path, FILE_MAX, &file) == STORE_OK &&
+                 raft_peers_decode(buf_view(&file), &peers, ids) && peers.count > 0;
+    enum membership result = known ? STRANGER : MEMBERS_UNKNOWN;
+    for (uint32_t i = 0; known && i < peers.count; i++)
+        result = ids[i] == raft_id_of(self) ? MEMBER : result;
     buf_free(&file);
-    return stranger;
+    return result;
+}
+
+bool owner_is_stranger(const struct store_root *r, slice system_account, slice server)
+{
+    return membership_of(r, system_account, server) == STRANGER;
+}
+
+bool owner_is_member(const struct store_root *r, slice system_account, slice server)
+{
+    return membership_of(r, system_account, server) == MEMBER;
 }
 
 /* ---- the key of a member ---- */

@@ -55,6 +55,8 @@ bool owner_survey(const struct store_root *, slice system_account, struct owner_
 void owner_survey_free(struct owner_survey *);
 /* Returns whether the meta group's members are known, and the server is none of them. */
 bool owner_is_stranger(const struct store_root *, slice system_account, slice server);
+/* Returns whether they are known, and the server is one of them. */
+bool owner_is_member(const struct store_root *, slice system_account, slice server);
 
 /* Returns whether `server` may start on the store, and changes no file. It also refuses a member whose key
  * does not open the store. The message names both values, and the command that changes them on purpose. */

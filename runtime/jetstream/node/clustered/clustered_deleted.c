@@ -13,9 +13,10 @@
 #define CONFIRM "DELETED.CONFIRM"
 #define PURGE   "DELETED.ACCOUNT"
 
-/* A tombstone is the creation time as a u64, and hash_name8 of "ACCOUNT/STREAM". */
+/* A tombstone is the creation time as a u64, and hash_name8 of "ACCOUNT/STREAM/PEER". A delete leaves one for
+ * each peer of the stream, and one with an empty PEER. */
 #define SIZE      ((size_t)16)
-#define KEPT_MAX  (16384 * SIZE)
+#define KEPT_MAX  (65536 * SIZE)
 #define QUERY_MAX (256 * SIZE)
 
 struct clustered_deleted {
@@ -24,10 +25,10 @@ struct clustered_deleted {
     size_t next_item; /* with which the next query begins */
 };
 
-static void make_tombstone(uint8_t out[SIZE], slice account, slice stream, int64_t created)
+static void make_tombstone(uint8_t out[SIZE], slice account, slice stream, int64_t created, slice peer)
 {
-    char name[2 * JS_NAME_MAX + 2];
-    snprintf(name, sizeof name, "%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream));
+    char name[2 * JS_NAME_MAX + 16];
+    snprintf(name, sizeof name, "%.*s/%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream), ROOT_TEXT(peer));
     put_u64(out, (uint64_t)created);
     hash_name8(slice_str(name), (char *)out + 8);
 }
@@ -52,10 +53,20 @@ bool js_deleted_open(struct js_clustered *c)
     return d != NULL;
 }
 
+static void keep(struct clustered_deleted *d, const uint8_t one[SIZE])
+{
+    if (d->kept.len >= KEPT_MAX) {
+        d->kept.len -= KEPT_MAX / 16;
+        memmove(d->kept.ptr, d->kept.ptr + KEPT_MAX / 16, d->kept.len);
+    }
+    d->kept.failed = false; /* Without its tombstone a stream is only set aside. */
+    buf_bytes(&d->kept, one, SIZE);
+    d->unsaved = true;
+}
+
 void js_deleted_note(struct js_clustered *c, slice entry)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct byte_buf *kept = &c->deleted->kept;
     struct js_failure why = {0};
     uint8_t one[SIZE];
     struct stream_assignment *a = entry.len > 0 && entry.ptr[0] == META_REMOVE_STREAM
@@ -65,17 +76,17 @@ void js_deleted_note(struct js_clustered *c, slice entry)
         return; /* The table reports an entry that cannot be read. */
     slice account = client_info_owner(&a->client);
     const struct asset_stream *s = meta_engine_stream(c->table, account, a->config.name);
-    make_tombstone(one, account, a->config.name, js_time_ns(s != NULL ? s->now->created : a->created));
-    stream_assignment_free(a);
-    if (contains(buf_view(kept), one))
-        return;
-    if (kept->len >= KEPT_MAX) {
-        kept->len -= SIZE;
-        memmove(kept->ptr, kept->ptr + SIZE, kept->len);
+    const struct stream_assignment *last = s != NULL ? s->now : a;
+    make_tombstone(one, account, a->config.name, js_time_ns(last->created), SLICE_EMPTY);
+    if (!contains(buf_view(&c->deleted->kept), one)) {
+        keep(c->deleted, one);
+        for (size_t i = 0; i < last->group.peers.count; i++) {
+            make_tombstone(one, account, a->config.name, js_time_ns(last->created),
+                           last->group.peers.items[i]);
+            keep(c->deleted, one);
+        }
     }
-    kept->failed = false; /* Without its tombstone a stream is only set aside. */
-    buf_bytes(kept, one, SIZE);
-    c->deleted->unsaved = true;
+    stream_assignment_free(a);
 }
 
 void js_deleted_save(struct js_clustered *c)
@@ -90,19 +101,19 @@ void js_deleted_save(struct js_clustered *c)
         d->unsaved = files_replace(r->disk, path, buf_view(&d->kept)) != STORE_OK;
 }
 
-bool js_deleted_has(const struct js_clustered *c, slice account, slice stream, int64_t created)
+bool js_deleted_has(const struct js_clustered *c, slice account, slice stream, int64_t created, slice peer)
 {
     uint8_t one[SIZE];
-    make_tombstone(one, account, stream, created);
+    make_tombstone(one, account, stream, created, peer);
     return contains(buf_view(&c->deleted->kept), one);
 }
 
 /* ---- between servers ---- */
 
 /* Returns false for an item that no delete can explain. */
-static bool tombstone_of(const struct set_aside_item *item, uint8_t out[SIZE])
+static bool tombstone_of(const struct js_clustered *c, const struct set_aside_item *item, uint8_t out[SIZE])
 {
-    make_tombstone(out, item->account, item->stream, item->created);
+    make_tombstone(out, item->account, item->stream, item->created, slice_str(c->self));
     return item->created != 0 && slice_eq_str(item->reason, js_removal_word(JS_REMOVAL_UNASSIGNED));
 }
 
@@ -114,7 +125,7 @@ void js_deleted_query(struct js_clustered *c)
     if (c->deleted == NULL || c->system == NULL)
         return;
     for (size_t i = 0; i < list->count && len < sizeof body; i++)
-        len += tombstone_of(&list->items[c->deleted->next_item++ % list->count], body + len) ? SIZE : 0;
+        len += tombstone_of(c, &list->items[c->deleted->next_item++ % list->count], body + len) ? SIZE : 0;
     if (len > 0)
         js_clustered_publish(c, SLICE_LIT("$SYS.JSC." QUERY), SLICE_EMPTY, slice_make(body, len));
 }
@@ -141,7 +152,7 @@ static void on_confirm(struct js_clustered *c, slice body)
         const struct set_aside_item *item = &list->items[i];
         char path[DISK_PATH_MAX];
         uint8_t one[SIZE];
-        if (!tombstone_of(item, one) || !contains(body, one) || !set_aside_path(&n->root, item, path) ||
+        if (!tombstone_of(c, item, one) || !contains(body, one) || !set_aside_path(&n->root, item, path) ||
             !root_has(&n->root, path))
             continue;
         enum store_rc rc = set_aside_discard(&n->root, item);

@@ -391,6 +391,7 @@ void js_replicas_probe(struct js_account *a, slice stream)
 struct reset {
     struct net_task post; /* first */
     bool keep_files;
+    enum js_removal_reason why; /* without keep_files */
     struct js_account *account;
     char stream[JS_NAME_MAX + 1];
 };
@@ -407,7 +408,7 @@ static void run_again(struct net_task *task, struct net_loop *l)
     if (s != NULL && s->now != NULL && g->keep_files) {
         js_reopen_schedule(c, a, s->name, true);
     } else if (s != NULL && s->now != NULL) {
-        order_end(a, s->name, JS_REMOVAL_DIVERGED, NULL);
+        order_end(a, s->name, g->why, NULL);
         again(c, a, s, false);
     }
     free(g);
@@ -422,6 +423,8 @@ static void post_again(struct hosted_stream *h, bool keep_files)
         return;
     }
     *g = (struct reset){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->js_account};
+    /* A copy that was in no group has messages that no peer can give back. */
+    g->why = h->replica != NULL ? JS_REMOVAL_DIVERGED : JS_REMOVAL_ELSEWHERE;
     memcpy(g->stream, h->name, sizeof g->stream);
     net_post(h->shard->node->api_loop, &g->post);
 }

@@ -63,7 +63,8 @@ static bool has_rival_subjects(const struct js_clustered *c, const struct stored
 static struct verdict judge_listed(const struct js_clustered *c, const struct stored_stream *s)
 {
     slice self = slice_str(c->self);
-    if (s->config.num_replicas > 1 || js_deleted_has(c, s->name->account, s->name->stream, s->created))
+    if (s->config.num_replicas > 1 ||
+        js_deleted_has(c, s->name->account, s->name->stream, s->created, SLICE_EMPTY))
         return removed(JS_REMOVAL_FORMER_REPLICA);
     if (s->assigned == NULL)
         return has_rival_subjects(c, s) ? removed(JS_REMOVAL_SUBJECTS_TAKEN)
@@ -89,7 +90,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
     if (js_adopt_is_listed(c, s->name))
         return judge_listed(c, s);
     if (!is_stream(s->assigned, s))
-        return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created)
+        return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created, slice_str(c->self))
                            ? JS_REMOVAL_REQUESTED
                            : JS_REMOVAL_UNASSIGNED);
     if (concerns(c, &s->assigned->group))
@@ -164,7 +165,7 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *c, const stru
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     if (m->effect == META_REMOVED)
-        return js_deleted_has(c, m->account, last->config.name, js_time_ns(last->created))
+        return js_deleted_has(c, m->account, last->config.name, js_time_ns(last->created), slice_str(c->self))
                    ? JS_REMOVAL_REQUESTED
                    : JS_REMOVAL_UNASSIGNED;
     return group_has_log(&last->group) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
