@@ -96,9 +96,11 @@ static bool size_read(const char *text, int64_t *bytes)
 {
     char *end;
     int64_t unit = 1;
-    double n = *text >= '0' && *text <= '9' ? strtod(text, &end) : -1;
-    if (n < 0 || codec_size_read(slice_str(text), bytes))
-        return n >= 0;
+    if (*text < '0' || *text > '9')
+        return false;
+    double n = strtod(text, &end);
+    if (codec_size_read(slice_str(text), bytes))
+        return true;
     end += *end == ' ';
     if (strcasecmp(end, "b") != 0 && (*end == '\0' || !codec_size_read(cli_format("1%s", end), &unit)))
         return false;

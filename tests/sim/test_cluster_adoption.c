@@ -196,6 +196,7 @@ static unsigned stop_only_copy(void)
     unsigned order[RIG_SERVERS_MAX];
     rig_open(&rig, 1, 3, "");
     create_stream(FIRST, "S", "s.>", 1);
+    create_consumer(FIRST, "c");
     CU_ASSERT_FATAL(rig_publish(&rig, FIRST, 1, 5, 1, 20) && rig_replicas(&rig, FIRST, order) == 1);
     CU_ASSERT_FATAL(rig_lead_meta(&rig, (order[0] + 1) % 3));
     rig_stop(&rig, order[0]);

@@ -302,7 +302,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
                             .group = s->group.name,
                             .created = js_time_ns(s->created),
                             .answer = m->member && !s->recovered};
-    if (!here && waits_for_restore(c, m))
+    if (here ? runs && js_stored_defers_founding(c, s) : waits_for_restore(c, m))
         return;
     enum js_stored stored = here ? JS_STORED_NONE : review_stored(c, m);
     if (stored == JS_STORED_WAITS && runs)

@@ -183,9 +183,14 @@ static bool review_found(void *ctx, slice account, slice stream)
                 "JetStream does not use \"%s/%.*s/streams/%.*s\", which it could not set aside. Move or "
                 "remove it",
                 c->node->dir, ROOT_TEXT(account), ROOT_TEXT(stream));
-    if (stream.ptr[0] == '.' || (a != NULL && names_get(&a->streams, stream) != NULL) ||
-        js_restore_is_running(c->node, account, stream))
+    if (stream.ptr[0] == '.' || js_restore_is_running(c->node, account, stream))
         return true;
+    if (a != NULL && names_get(&a->streams, stream) != NULL) {
+        if (s != NULL && s->stopped == NULL && a->state == JS_ACCOUNT_ON &&
+            group_founder(&s->now->group, slice_str(c->self)))
+            js_clustered_run_with_consumers(c, s); /* See js_stored_defers_founding. */
+        return true;
+    }
     if (js_stored_review(c, &(struct asset_name){.account = account, .stream = stream}, NULL) !=
             JS_STORED_WAITS &&
         s != NULL && s->stopped == NULL && concerns(c, &s->now->group) && a != NULL &&
@@ -263,6 +268,12 @@ void js_stored_wake(struct js_clustered *c)
 bool js_stored_is_current(const struct js_clustered *c)
 {
     return c->stored->current;
+}
+
+bool js_stored_defers_founding(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return !c->stored->current && s->group.store != STORE_MEMORY &&
+           group_founder(&s->group, slice_str(c->self));
 }
 
 /* ---- lifecycle ---- */

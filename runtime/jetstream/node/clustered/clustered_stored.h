@@ -39,6 +39,10 @@ void js_stored_free(struct js_clustered *);
 void js_stored_wake(struct js_clustered *);
 /* Returns whether the table has been current since the start. */
 bool js_stored_is_current(const struct js_clustered *);
+/* Returns whether an assignment that makes this server the founder of a Raft group must wait until the table
+ * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
+ */
+bool js_stored_defers_founding(const struct js_clustered *, const struct stream_assignment *);
 /* Keeps the Raft group of an assignment that concerns this server. Call it for every change of the table. */
 void js_stored_note_group(struct js_clustered *, const struct meta_change *);
 
