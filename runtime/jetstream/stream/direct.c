@@ -204,6 +204,14 @@ static bool on_multi(void *ctx, const struct store_msg *m, uint64_t remaining)
     return !is_full(x->s, x->g);
 }
 
+static bool only_count(void *ctx, const struct store_msg *m, uint64_t remaining)
+{
+    (void)ctx;
+    (void)m;
+    (void)remaining;
+    return false;
+}
+
 /* Gives the filters of multi_last, as literal subjects when they would cost too much for one store call. */
 static enum store_rc filters_of(struct stream *s, struct direct_get *g, size_t budget, uint64_t up_to,
                                 struct store_filter *out)
@@ -232,13 +240,21 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
         }
         up_to--;
     }
+    if (up_to > st.last &&
+        s->config.storage == STORE_FILE) { /* The Go server's memory store does not mind. */
+        send_status(s, g, "404 No Results");
+        return STORE_OK;
+    }
     up_to = up_to == 0 ? st.last : up_to;
     struct store_filter filter;
     enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
-    if (rc == STORE_OK)
+    if (rc == STORE_OK) {
         rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
-    else if (rc == STORE_NOT_FOUND)
+        if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
+            rc = store_last_msgs(s->store, filter, 0, up_to, MULTI_MAX, only_count, NULL, &total);
+    } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* with no results */
+    }
     if (rc == STORE_AGAIN || rc == STORE_MORE)
         return rc;
     if (rc == STORE_OK && total > 0) {
