@@ -53,11 +53,9 @@ static void freeze(unsigned server, bool on)
 
 /* ---- restores ---- */
 
-/* Creates S unless it exists, stores its backup in `backup`, and deletes it. The backup fits one chunk. */
-static void back_up_and_delete(unsigned server)
+/* Stores the backup of S in `backup`, and deletes S. The backup fits one chunk. */
+static void save_and_delete(unsigned server)
 {
-    CU_ASSERT_FATAL(rig_create(&rig, server, "\"num_replicas\":3"));
-    CU_ASSERT_FATAL(rig_publish(&rig, server, 1, MESSAGES, 1, 20));
     struct sim_client *c = rig_client(&rig, server, false);
     sim_client_send(c, "SUB chunks 2\r\n");
     sim_client_sync(c);
@@ -76,21 +74,48 @@ static void back_up_and_delete(unsigned server)
     rig_run(&rig, RIG_SECOND);
 }
 
+/* Does the same after it has created S, unless that exists, and published to it. */
+static void back_up_and_delete(unsigned server)
+{
+    CU_ASSERT_FATAL(rig_create(&rig, server, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_publish(&rig, server, 1, MESSAGES, 1, 20));
+    save_and_delete(server);
+}
+
+struct upload {
+    struct sim_client *client;
+    char subject[128];
+};
+
+static struct upload begin_restore(unsigned server, const char *config)
+{
+    char body[256];
+    struct upload u = {.client = rig_client(&rig, server, false)};
+    snprintf(body, sizeof body, "{\"config\":%s,\"state\":{}}", config);
+    send_request(u.client, "$JS.API.STREAM.RESTORE.S", body);
+    sim_client_expect(u.client, "\"deliver_subject\":\"");
+    snprintf(u.subject, sizeof u.subject, "%s", sim_client_expect(u.client, "\""));
+    rig_run(&rig, STEP); /* the subscription for the chunks has reached this server */
+    return u;
+}
+
+static void send_backup(const struct upload *u)
+{
+    sim_client_send(u->client, "PUB %s _A.2 %zu\r\n", u->subject, backup_len);
+    sim_client_put(u->client, slice_make(backup, backup_len));
+    sim_client_send(u->client, "\r\n");
+    sim_client_expect(u->client, "MSG _A.2 ");
+    send_request(u->client, u->subject, "");
+}
+
 /* Restores S with an upload that takes `pause`. Returns true if S has a leader promptly after that. */
 static bool restore(unsigned server, int64_t pause)
 {
-    char subject[128];
-    struct sim_client *c = rig_client(&rig, server, false);
+    const struct upload u = begin_restore(server, CONFIG);
+    struct sim_client *c = u.client;
     sim_client_send(c, "SUB " ELECTED " 2\r\n");
-    send_request(c, "$JS.API.STREAM.RESTORE.S", "{\"config\":" CONFIG ",\"state\":{}}");
-    sim_client_expect(c, "\"deliver_subject\":\"");
-    snprintf(subject, sizeof subject, "%s", sim_client_expect(c, "\""));
-    rig_run(&rig, STEP + pause); /* the subscription for the chunks has reached this server */
-    sim_client_send(c, "PUB %s _A.2 %zu\r\n", subject, backup_len);
-    sim_client_put(c, slice_make(backup, backup_len));
-    sim_client_send(c, "\r\n");
-    sim_client_expect(c, "MSG _A.2 ");
-    send_request(c, subject, "");
+    rig_run(&rig, pause);
+    send_backup(&u);
     bool elected = arrives(c, "MSG " ELECTED, PROMPTLY);
     sim_client_close(c);
     return elected;
@@ -128,6 +153,143 @@ static void a_restored_consumer_stays_deleted(void)
     rig_run(&rig, 12 * RIG_SECOND);
     CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":0"));
     rig_close(&rig);
+}
+
+#define CONSUMER(name) \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"" name "\",\"ack_policy\":\"explicit\"}}"
+
+#define FILTERED(subject)                                                                    \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"," \
+    "\"filter_subject\":\"" subject "\"}}"
+#define QUEUE                                                                                       \
+    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"storage\":\"file\",\"retention\":" \
+    "\"workqueue\"}"
+
+/* Copies the reply subject of the message in rig.reply. */
+static void read_ack_subject(char to[128])
+{
+    const char *subject = strstr(rig.reply, "$JS.ACK.");
+    CU_ASSERT_FATAL(subject != NULL);
+    snprintf(to, 128, "%.*s", (int)strcspn(subject, " "), subject);
+}
+
+/* Makes S with the consumer c, which gets all messages and acknowledges all but the first. */
+static void leave_first_pending(const char *stream, const char *consumer)
+{
+    char ack[128];
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", stream, "\"created\""));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", consumer, "num_pending"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    for (unsigned i = 1; i <= MESSAGES; i++) {
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "1", "$JS.ACK."));
+        read_ack_subject(ack);
+        CU_ASSERT_FATAL(i == 1 || rig_expect(&rig, 0, ack, "+ACK", "MSG"));
+    }
+}
+
+static void expect_first_pending(void)
+{
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "num_pending"));
+    CU_ASSERT(strstr(rig.reply, "\"num_ack_pending\":1,") != NULL);
+    CU_ASSERT(strstr(rig.reply, "\"num_pending\":0,") != NULL);
+}
+
+/* The consumer's leader is on each server in turn, while the stream's leader stays. */
+static void a_backup_has_the_acks_above_the_floor(void)
+{
+    static const char single[] = "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":"
+                                 "\"explicit\",\"num_replicas\":1}}";
+    for (unsigned i = 0; i < 6; i++) {
+        rig_open(&rig, 1, 3, "");
+        leave_first_pending(CONFIG, i < 3 ? CONSUMER("c") : single);
+        CU_ASSERT_FATAL(rig_lead(&rig, i % 3));
+        CU_ASSERT_FATAL(i >= 3 || rig_lead_consumer(&rig, 0, "c"));
+        save_and_delete(0);
+        CU_ASSERT_FATAL(restore(0, 0));
+        expect_first_pending();
+        rig_close(&rig);
+    }
+}
+
+/* The consumer has passed the jobs of s.1 when its filter begins to match them. Nobody has acknowledged them.
+ */
+static void restore_skipped_job(unsigned servers, const char *storage)
+{
+    char ack[128], queue[128];
+    snprintf(queue, sizeof queue,
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"storage\":\"%s\",\"retention\":"
+             "\"workqueue\"}",
+             servers, storage);
+    rig_open(&rig, 1, servers, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", queue, "\"created\""));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 2, 20));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", FILTERED("s.0"), "num_pending"));
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "1", "message-2-"));
+    read_ack_subject(ack);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, ack, "+ACK", "MSG"));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", FILTERED("s.*"), "num_pending"));
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+    save_and_delete(0);
+    const struct upload u = begin_restore(0, queue);
+    send_backup(&u);
+    CU_ASSERT_FATAL(arrives(u.client, "\"created\"", RIG_SECOND));
+    sim_client_close(u.client);
+    if (strcmp(storage, "file") == 0 && servers == 1) {
+        rig_kill(&rig, 0);
+        rig_start(&rig, 0);
+    }
+    for (unsigned i = 0; i < servers; i++) {
+        CU_ASSERT_FATAL(servers == 1 || rig_lead(&rig, i));
+        rig_run(&rig, 200 * RIG_SECOND); /* past the periodic check of retention */
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+    }
+    rig_close(&rig);
+}
+
+static void a_restored_queue_keeps_skipped_jobs(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        restore_skipped_job(servers, "file");
+        restore_skipped_job(servers, "memory");
+    }
+}
+
+/* A client asks for the backup's consumer and for one that overlaps it. It does so during the upload, and
+ * then in every millisecond around the end of the restore. */
+static void restore_beside_a_client(const char *config, uint64_t seed)
+{
+    rig_open(&rig, seed, 3, "");
+    leave_first_pending(config, CONSUMER("c"));
+    save_and_delete(0);
+    const struct upload u = begin_restore(0, config);
+    CU_ASSERT(rig_expect(&rig, 1, "$JS.API.CONSUMER.CREATE.S.c", CONSUMER("c"), "10059"));
+    CU_ASSERT(rig_expect(&rig, 2, "$JS.API.CONSUMER.CREATE.S.d", CONSUMER("d"), "10059"));
+    struct sim_client *other = rig_client(&rig, 1, false);
+    send_request(other, "$JS.API.CONSUMER.CREATE.S.d", CONSUMER("d"));
+    send_backup(&u);
+    for (unsigned i = 0; i < 100; i++) {
+        send_request(other, "$JS.API.CONSUMER.CREATE.S.c", CONSUMER("c"));
+        rig_run(&rig, RIG_MS);
+    }
+    CU_ASSERT(arrives(u.client, "\"created\"", RIG_SECOND));
+    rig_run(&rig, 6 * RIG_SECOND);
+    expect_first_pending();
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":1,"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"ok\""));
+    sim_client_close(other);
+    sim_client_close(u.client);
+    rig_close(&rig);
+}
+
+static void a_restore_refuses_new_consumers(void)
+{
+    for (uint64_t seed = 1; seed <= seeds(3); seed++) {
+        restore_beside_a_client(CONFIG, seed);
+        restore_beside_a_client("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"file\"}", seed);
+        restore_beside_a_client(QUEUE, seed);
+    }
 }
 
 /* The upload never begins. The stream is deleted and created again before the restore times out. */
@@ -315,6 +477,9 @@ static void the_delete_of_an_offline_stream_waits_for_its_commit(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
     UNIT_TEST(a_restored_consumer_stays_deleted),
+    UNIT_TEST(a_backup_has_the_acks_above_the_floor),
+    UNIT_TEST(a_restored_queue_keeps_skipped_jobs),
+    UNIT_TEST(a_restore_refuses_new_consumers),
     UNIT_TEST(a_stalled_restore_spares_a_later_stream),
     UNIT_TEST(a_late_failure_report_spares_a_later_stream),
     UNIT_TEST(a_stream_is_restored_beside_a_dead_server),

@@ -327,6 +327,14 @@ static void states_are_told_as_json(void)
     CU_ASSERT(slice_eq_str(codec_out_slice(&out), json));
     consumer_state_free(&s);
     free(out.ptr);
+    const struct consumer_state bounded = {.lasts_through = 9, .skipped_through = 4};
+    out = js_out();
+    w = codec_json_writer_on(&out);
+    CU_ASSERT_TRUE(consumer_state_put_json(&w, &bounded));
+    CU_ASSERT_TRUE(consumer_state_read_json(&s, codec_out_slice(&out)));
+    CU_ASSERT(s.lasts_through == 9 && s.skipped_through == 4);
+    consumer_state_free(&s);
+    free(out.ptr);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         CU_ASSERT_FALSE(consumer_state_read_json(&s, slice_str(bad[i])));
         CU_ASSERT(s.pending.count == 0 && s.redelivered.count == 0);

@@ -13,6 +13,7 @@ struct delivery {
 struct document {
     struct consumer_position delivered, ack_floor;
     slice pending, redelivered; /* objects with a sequence for each key */
+    uint64_t midge_lasts_through, midge_skipped_through;
 };
 
 static const struct codec_json_field position_rows[] = {
@@ -34,6 +35,8 @@ static const struct codec_json_field document_rows[] = {
     FIELD_FIXED(struct document, ack_floor, &consumer_position_table),
     FIELD(struct document, pending, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, redelivered, CODEC_JSON_T_RAW, OMIT),
+    FIELD(struct document, midge_lasts_through, CODEC_JSON_T_UINT, OMIT),
+    FIELD(struct document, midge_skipped_through, CODEC_JSON_T_UINT, OMIT),
 };
 static const struct codec_json_table document_table =
     CODEC_JSON_TABLE("server.ConsumerState", struct document, document_rows);
@@ -75,6 +78,10 @@ bool consumer_state_put_json(struct codec_json_writer *w, const struct consumer_
     codec_json_key(w, SLICE_LIT("ack_floor"));
     codec_json_write(w, &consumer_position_table, &s->floor);
     bool ok = put_map(w, "pending", &s->pending, true) && put_map(w, "redelivered", &s->redelivered, false);
+    if (s->lasts_through > s->floor.stream)
+        codec_json_put_uint(w, "midge_lasts_through", s->lasts_through);
+    if (s->skipped_through > 0)
+        codec_json_put_uint(w, "midge_skipped_through", s->skipped_through);
     codec_json_object_end(w);
     return ok;
 }
@@ -144,6 +151,8 @@ bool consumer_state_read_json(struct consumer_state *s, slice json)
         return false;
     s->delivered = d.delivered;
     s->floor = d.ack_floor;
+    s->lasts_through = d.midge_lasts_through;
+    s->skipped_through = d.midge_skipped_through;
     if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false))
         return true;
     consumer_state_free(s);

@@ -379,6 +379,10 @@ static void open_stream(struct js_restore *r)
         js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }
+    /* A cluster may have assigned consumers meanwhile. They will be deleted (clustered_restored.h), and must
+     * not take the names, the filters or the quota of the backup's. */
+    for (size_t i = m->consumers.count; i-- > 0;)
+        meta_consumer_drop(m->consumers.items[i].value);
     struct js_failure why = {0};
     struct found_consumer *consumers = js_load_restored_consumers(r->account, m, r->unpacker.place, &why);
     check_settings(r, consumers, &why);

@@ -1,18 +1,29 @@
 #include "jetstream/node/clustered/clustered_backup.h"
 
+#include "codec/bytes.h"
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/node/account.h"
 #include "jetstream/node/backup/snapshot.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_query.h"
+#include "jetstream/node/hosted/hosted_consumer.h"
+#include "jetstream/node/hosted/task_queue.h"
 #include "jetstream/node/node_state.h"
+#include "jetstream/node/shard.h"
 #include "jetstream/node/task.h"
 
 #include <stdlib.h>
 
 #define TIMEOUT INT64_C(4000000000)
+
+/* The body of a query for a consumer's whole state. A server that does not know it replies with the info. */
+#define STATE_QUERY "{\"midge_state\":true}"
+/* The reply is this byte, the length of the name as a u32, the name, and the state as in o.dat. */
+enum { STATE_REPLY = 1 };
 
 struct clustered_backup {
     struct clustered_backup *next;
@@ -85,7 +96,7 @@ static bool ask(struct clustered_backup *b, const struct asset_stream *s, const 
         return false;
     b->missing++;
     js_clustered_send_query(c, b->token, &(struct clustered_asset){s->account, s->name, k->name},
-                            SLICE_EMPTY);
+                            SLICE_LIT(STATE_QUERY));
     return true;
 }
 
@@ -116,12 +127,34 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     }
 }
 
-static void note(struct clustered_backup *b, const struct told *t)
+/* Returns the consumer of that name if its leader has not replied yet, and otherwise NULL. */
+static struct js_saved_consumer *find_missing(const struct clustered_backup *b, slice name)
 {
     struct js_saved_consumer *k = b->consumers;
-    while (k != NULL && !slice_eq_str(t->name, k->name))
+    while (k != NULL && !slice_eq_str(name, k->name))
         k = k->next;
-    if (k == NULL || k->known)
+    return k == NULL || k->known ? NULL : k;
+}
+
+static void note_state(struct clustered_backup *b, slice body)
+{
+    char why[64];
+    struct byte_reader in = byte_reader_of(body);
+    struct js_saved_consumer *k = find_missing(b, take_bytes(&in, take_u32(&in)));
+    slice state = take_bytes(&in, reader_left(&in));
+    if (k == NULL || state.len == 0)
+        return;
+    k->known = consumer_state_decode(&k->state, state, why, sizeof why) == STORE_OK;
+    if (!k->known)
+        consumer_state_free(&k->state);
+    else if (--b->missing == 0)
+        run(b);
+}
+
+static void note_info(struct clustered_backup *b, const struct told *t)
+{
+    struct js_saved_consumer *k = find_missing(b, t->name);
+    if (k == NULL)
         return;
     k->known = true;
     k->state.floor = t->ack_floor;
@@ -140,10 +173,76 @@ bool js_clustered_backup_on_reply(struct js_clustered *c, slice token, slice bod
     struct clustered_backup *b = c->backups;
     while (b != NULL && !slice_eq(slice_make(b->token, CLUSTERED_TOKEN), token))
         b = b->next;
+    if (b != NULL && body.len > 0 && body.ptr[0] == STATE_REPLY) {
+        note_state(b, slice_from(body, 1));
+        return true;
+    }
     if (b == NULL || !js_document_read(&told_table, &t, body, false, &unread))
         return b != NULL;
-    note(b, &t);
+    note_info(b, &t);
     js_document_free(&told_table, &t);
+    return true;
+}
+
+/* ---- the consumer's leader ---- */
+
+struct state_query {
+    struct net_task post; /* first */
+    struct hosted_stream *stream;
+    struct js_shard *shard;
+    struct account *system;
+    slice consumer, reply;
+    uint8_t bytes[];
+};
+
+/* [stream's loop] */
+static void send_state(const struct state_query *q, const struct hosted_consumer *k)
+{
+    struct byte_buf body = {0};
+    buf_u8(&body, STATE_REPLY);
+    buf_u32(&body, (uint32_t)q->consumer.len);
+    buf_slice(&body, q->consumer);
+    consumer_state_encode(consumer_store_state(consumer_state_store(k->engine)), js_shard_wall(q->shard),
+                          &body);
+    if (!body.failed) /* else the backup fails for want of this state */
+        js_shard_send(q->shard, q->system, &(struct js_outgoing){.to = q->reply, .data = buf_view(&body)});
+    buf_free(&body);
+}
+
+/* [stream's loop] */
+static void run_state_query(struct net_task *t, struct net_loop *l)
+{
+    struct state_query *q = (struct state_query *)t;
+    (void)l;
+    if (!q->shard->stopped) {
+        if (hosted_stream_defer(q->stream, t))
+            return;
+        const struct hosted_consumer *k = hosted_consumer_find(q->stream, q->consumer);
+        if (k != NULL && k->engine != NULL)
+            send_state(q, k);
+    }
+    free(q);
+}
+
+bool js_clustered_backup_on_query(struct js_clustered *c, const struct clustered_asset *asset, slice reply,
+                                  slice body)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    const struct js_account *a = js_account_find(c->node, asset->account);
+    struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, asset->stream);
+    if (h == NULL || !slice_eq_str(body, STATE_QUERY))
+        return false;
+    struct state_query *q = calloc(1, sizeof *q + asset->consumer.len + reply.len);
+    if (q == NULL)
+        return false;
+    uint8_t *to = q->bytes;
+    q->post.fn = run_state_query;
+    q->stream = h;
+    q->shard = h->shard;
+    q->system = c->system;
+    q->consumer = bytes_keep(&to, asset->consumer);
+    q->reply = bytes_keep(&to, reply);
+    net_post(h->shard->loop, &q->post);
     return true;
 }
 

@@ -1,7 +1,8 @@
-/* clustered_backup.h: collects the positions of a stream's consumers from their leaders before a backup.
+/* clustered_backup.h: collects the states of a stream's consumers from their leaders before a backup.
  *
- * A leader reports its delivered sequence and ack floor, but not which messages wait for an ack. A consumer
- * with such messages is saved at its ack floor, and delivers some of them again after a restore.
+ * A leader replies with the consumer's whole state. One on the Go server or on midge 0.2.0 reports only its
+ * delivered sequence and ack floor; if messages wait for an ack there, the consumer is saved at its ack
+ * floor, and delivers some of them again after a restore.
  *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_BACKUP_H
@@ -10,11 +11,17 @@
 #include "jetstream/api/api.h"
 #include "jetstream/node/clustered/clustered.h"
 
+struct clustered_asset;
+
 /* Passes a JS_STREAM_SNAPSHOT to js_task_snapshot when all leaders have replied, or after four seconds. On
  * allocation failure it completes the task with an error. */
 void js_clustered_backup(struct js_clustered *, struct js_task *);
-/* Records the consumer info in `body`. Returns false if no backup has that token. */
+/* Records the consumer state or info in `body`. Returns false if no backup has that token. */
 bool js_clustered_backup_on_reply(struct js_clustered *, slice token, slice body);
+/* Serves another server's query for a consumer's whole state, to which only the consumer's leader replies.
+ * Returns false if the query is to be served as one for the info. */
+bool js_clustered_backup_on_query(struct js_clustered *, const struct clustered_asset *, slice reply,
+                                  slice body);
 /* Drops the waiting tasks without completing them, when the API loop stops. */
 void js_clustered_drop_backups(struct js_clustered *);
 

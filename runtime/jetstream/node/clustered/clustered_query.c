@@ -225,6 +225,9 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
         (!consumer && js_converge_on_query(c, s, l->reply, l->data)) ||
         js_clustered_role(c, s, a) != API_LEADS)
         return;
+    if (consumer && js_clustered_backup_on_query(c, &(struct clustered_asset){part[0], part[1], part[2]},
+                                                 l->reply, l->data))
+        return;
     const struct js_api_request r = {
         .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};
     js_api_describe(c->node->api, &r, part[1], part[2], env_wall_ns(c->node->options.env));

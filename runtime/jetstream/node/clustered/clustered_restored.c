@@ -9,6 +9,7 @@
 #include "jetstream/node/backup/restore.h"
 #include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_replicas.h"
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/node_state.h"
@@ -19,10 +20,12 @@
 #define AGAIN INT64_C(5000000000)
 #define SOON  INT64_C(20000000)
 
+/* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. */
 struct clustered_restored_consumer {
     struct clustered_restored_consumer *next;
-    struct codec_out request;
-    int64_t created; /* the stream was */
+    struct codec_out request; /* for the backup's consumer; empty if the backup has none */
+    int64_t created;          /* creation time of the stream */
+    int64_t refused;          /* creation time of the client's consumer, or STORE_TIME_NONE */
     slice account, stream, consumer;
     uint8_t bytes[];
 };
@@ -94,63 +97,144 @@ static void drop(struct clustered_restored_consumer **at)
     free(b);
 }
 
-static bool is_missing(const struct js_clustered *c, const struct clustered_restored_consumer *b)
+/* Sends the meta leader what the table still lacks. Returns false if it lacks nothing. */
+static bool send_requests(struct js_clustered *c, const struct clustered_restored_consumer *b)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, b->account, b->stream);
-    return s != NULL && s->now != NULL && js_time_ns(s->now->created) == b->created &&
-           meta_engine_consumer(s, b->consumer) == NULL;
+    if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
+        return false;
+    const struct consumer_assignment *k = meta_engine_consumer(s, b->consumer);
+    bool refused = k != NULL && js_time_ns(k->created) == b->refused;
+    bool missing = b->request.len > 0 && (k == NULL || refused);
+    if (refused)
+        js_clustered_delete_consumer(c, b->account, b->stream, b->consumer, b->refused);
+    if (missing)
+        js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
+                             codec_out_slice(&b->request));
+    return refused || missing;
 }
 
 static void ask(void *ctx)
 {
     struct js_clustered *c = ctx;
     for (struct clustered_restored_consumer **at = &c->restored_consumers; *at != NULL;) {
-        if (!is_missing(c, *at)) {
+        if (send_requests(c, *at))
+            at = &(*at)->next;
+        else
             drop(at);
-            continue;
-        }
-        js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
-                             codec_out_slice(&(*at)->request));
-        at = &(*at)->next;
     }
     net_disarm(c->node->api_loop, &c->missing);
     if (c->restored_consumers != NULL)
         net_arm(c->node->api_loop, &c->missing, c->node->api_loop->now + AGAIN, ask, c);
 }
 
-void js_clustered_consumer_known(struct js_clustered *c, const struct meta_change *m)
+/* Returns the link to the entry, or the end of the list. */
+static struct clustered_restored_consumer **find(struct js_clustered *c, slice account,
+                                                 const struct stream_assignment *s, slice consumer)
+{
+    struct clustered_restored_consumer **at = &c->restored_consumers;
+    while (*at != NULL && !(slice_eq((*at)->consumer, consumer) && slice_eq((*at)->stream, s->config.name) &&
+                            slice_eq((*at)->account, account) && (*at)->created == js_time_ns(s->created)))
+        at = &(*at)->next;
+    return at;
+}
+
+/* Returns the link to the entry, after adding it if necessary. The entry is NULL on allocation failure. */
+static struct clustered_restored_consumer **entry(struct js_clustered *c, slice account,
+                                                  const struct stream_assignment *s, slice consumer)
+{
+    struct clustered_restored_consumer **at = find(c, account, s, consumer);
+    if (*at != NULL)
+        return at;
+    struct clustered_restored_consumer *b =
+        calloc(1, sizeof(*b) + account.len + s->config.name.len + consumer.len);
+    if (b == NULL)
+        return at;
+    uint8_t *to = b->bytes;
+    b->created = js_time_ns(s->created);
+    b->refused = STORE_TIME_NONE;
+    b->account = bytes_keep(&to, account);
+    b->stream = bytes_keep(&to, s->config.name);
+    b->consumer = bytes_keep(&to, consumer);
+    b->request = js_out();
+    *at = b;
+    return at;
+}
+
+/* Has the meta leader answer the client as a standalone server would, and remembers to delete the consumer.
+ */
+static void refuse(struct js_clustered *c, slice account, const struct stream_assignment *s,
+                   const struct consumer_assignment *k)
+{
+    const struct js_task t = {.kind = JS_CONSUMER_CREATE,
+                              .account = account,
+                              .stream = s->config.name,
+                              .consumer = k->name,
+                              .created = js_time_ns(k->created)};
+    struct clustered_restored_consumer *b = *entry(c, account, s, k->name);
+    struct js_failure why = {0};
+    if (b != NULL)
+        b->refused = t.created;
+    js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
+    js_clustered_failed(c, &t, &why);
+}
+
+bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_change *m)
 {
     JS_ASSERT_API_LOOP(c->node);
-    for (struct clustered_restored_consumer **at = &c->restored_consumers; *at != NULL; at = &(*at)->next) {
-        const struct clustered_restored_consumer *b = *at;
-        if (slice_eq(b->consumer, m->consumer->name) && slice_eq(b->stream, m->stream->config.name) &&
-            slice_eq(b->account, m->account)) {
-            drop(at);
-            return;
-        }
+    const struct consumer_assignment *k = m->consumer;
+    struct clustered_restored_consumer **at = find(c, m->account, m->stream, k->name);
+    bool removed = m->effect == META_REMOVED;
+    bool restoring =
+        js_restore_created(c->node, m->account, m->stream->config.name) == js_time_ns(m->stream->created);
+    bool awaited = *at != NULL && (*at)->request.len > 0;
+    bool refused = *at != NULL && (*at)->refused == js_time_ns(k->created);
+    /* Only a client's request has a subject. The assignment of a restored consumer has none. */
+    if (!removed && (refused || (restoring && !k->recovered) || (awaited && k->subject.len > 0))) {
+        refuse(c, m->account, m->stream, k);
+        ask(c);
+        return true;
     }
+    if (refused) { /* This server never ran it, and any files of that name are the backup's. */
+        ask(c);
+        return true;
+    }
+    if (*at != NULL)
+        drop(at);
+    return false;
 }
 
 static bool remember(struct js_clustered *c, const struct asset_stream *s,
                      const struct found_consumer_info *k)
 {
-    struct clustered_restored_consumer *b =
-        calloc(1, sizeof(*b) + s->account.len + s->name.len + k->name.len);
-    if (b == NULL)
+    struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
+    if (*at == NULL)
         return false;
-    uint8_t *to = b->bytes;
-    b->created = js_time_ns(s->now->created);
-    b->account = bytes_keep(&to, s->account);
-    b->stream = bytes_keep(&to, s->name);
-    b->consumer = bytes_keep(&to, k->name);
-    b->request = js_out();
-    b->next = c->restored_consumers;
-    c->restored_consumers = b;
-    js_clustered_put_consumer(&b->request, s, k, group_has_log(&s->now->group));
-    if (codec_out_ok(&b->request))
+    js_clustered_put_consumer(&(*at)->request, s, k, group_has_log(&s->now->group));
+    if (codec_out_ok(&(*at)->request))
         return true;
-    drop(&c->restored_consumers);
+    drop(at);
     return false;
+}
+
+/* Settles the consumers that were assigned while the stream was not open. The restore has taken them out of
+ * the view. On the meta leader that includes proposals, which are not applied yet and may still run. */
+static void settle_early_consumers(struct js_clustered *c, const struct asset_stream *s)
+{
+    const struct asset_stream *seen = meta_engine_stream(js_clustered_table(c), s->account, s->name);
+    for (size_t i = 0; seen != NULL && seen->now != NULL && i < seen->consumers.count; i++) {
+        const struct asset_consumer *k = seen->consumers.items[i].value;
+        const struct meta_change shown = {
+            .effect = META_RUN, .account = s->account, .stream = seen->now, .consumer = k->now};
+        if (k->now != NULL && c->lead != NULL)
+            js_clustered_update_view(c, &shown);
+    }
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *k = s->consumers.items[i].value;
+        const struct clustered_restored_consumer *b = *find(c, s->account, s->now, k->name);
+        if (k->now != NULL && (b == NULL || b->refused != js_time_ns(k->now->created)))
+            refuse(c, s->account, s->now, k->now);
+    }
 }
 
 void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice name,
@@ -170,6 +254,7 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
             log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
                     LOG_SLICE(k.name));
     }
+    settle_early_consumers(c, s);
     ask(c);
 }
 

@@ -4,6 +4,10 @@
  * server requests each from the meta leader, with its initial state, every five seconds until the table has
  * it.
  *
+ * The meta leader does not know when a restore ends, so it assigns the consumers that clients ask for
+ * meanwhile. This server refuses them with "stream not found" and has them deleted. After the stream has
+ * opened, it does so for the names of the backup's consumers until the table has those.
+ *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_RESTORED_H
 #define JETSTREAM_NODE_CLUSTERED_RESTORED_H
@@ -17,8 +21,10 @@
 /* Lets a restored, open stream join its Raft group, and requests its consumers. The caller keeps the list. */
 void js_clustered_restored(struct js_clustered *, struct js_account *, slice stream,
                            const struct found_consumer *);
-/* Stops requesting a restored consumer once the table has had it, so that its deletion lasts. */
-void js_clustered_consumer_known(struct js_clustered *, const struct meta_change *);
+/* Takes every change of a consumer. Returns true if a restore refuses that consumer; the caller must then not
+ * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
+ * lasts. */
+bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
 /* Appends the body of such a request, which is compressed if it has the state. After an allocation failure
  * codec_out_ok is false. */
 void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *,

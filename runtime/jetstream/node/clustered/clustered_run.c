@@ -392,8 +392,8 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
 {
     struct js_clustered *c = ctx;
     JS_ASSERT_API_LOOP(c->node);
-    if (m->consumer != NULL)
-        js_clustered_consumer_known(c, m);
+    if (m->consumer != NULL && js_clustered_restore_intercepts(c, m))
+        return;
     js_stored_note_group(c, m);
     if (js_clustered_lacks_account(c, m->account)) { /* js_clustered_account runs it later. */
         if (m->consumer == NULL && m->effect != META_RUN)
@@ -465,19 +465,26 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
         js_clustered_run_with_consumers(c, streams->items[i].value);
 }
 
-void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)
+void js_clustered_delete_consumer(struct js_clustered *c, slice account, slice stream, slice consumer,
+                                  int64_t created)
 {
-    JS_ASSERT_API_LOOP(n);
+    JS_ASSERT_API_LOOP(c->node);
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
-    codec_json_put_string(&w, "account", consumer->stream->account->name);
-    codec_json_put_string(&w, "stream", consumer->stream->name);
-    codec_json_put_string(&w, "consumer", consumer->name);
-    js_time_put(&w, "created", consumer->created);
+    codec_json_put_string(&w, "account", account);
+    codec_json_put_string(&w, "stream", stream);
+    codec_json_put_string(&w, "consumer", consumer);
+    js_time_put(&w, "created", created);
     codec_json_object_end(&w);
     if (codec_out_ok(&out))
-        js_clustered_publish(n->clustered, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), SLICE_EMPTY,
+        js_clustered_publish(c, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), SLICE_EMPTY,
                              codec_out_slice(&out));
     free(out.ptr);
+}
+
+void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)
+{
+    js_clustered_delete_consumer(n->clustered, consumer->stream->account->name, consumer->stream->name,
+                                 consumer->name, consumer->created);
 }

@@ -34,5 +34,8 @@ void js_clustered_done(struct js_node *, struct js_task *, const struct js_task_
 void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
 /* Requests the meta leader to delete an inactive consumer. The request is sent once. */
 void js_clustered_expire(struct js_node *, const struct meta_consumer *);
+/* Asks the meta leader once to delete the consumer, if it still has that creation time. */
+void js_clustered_delete_consumer(struct js_clustered *, slice account, slice stream, slice consumer,
+                                  int64_t created);
 
 #endif

@@ -120,6 +120,21 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
+/* A backup does not say which jobs of a work queue a consumer has passed without an ack, after a new filter
+ * or a reset. Any job that the backup still holds may be one, so only an ack may remove it. */
+static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
+{
+    struct consumer_store *store = consumer_state_store(c);
+    const struct consumer_state *s = consumer_store_state(store);
+    if (stream_config(h->engine)->retention != RETENTION_WORKQUEUE ||
+        s->skipped_through >= s->delivered.stream)
+        return;
+    consumer_store_raise(store, s->delivered.stream);
+    enum store_rc rc = consumer_store_sync_now(store, js_shard_wall(h->shard));
+    if (rc != STORE_OK)
+        warn(h, consumer_name(c), store_rc_text(rc));
+}
+
 /* Records the consumer's state, from which its other replicas start. */
 static void note_state(struct found_consumer *c, const struct hosted_consumer *opened)
 {
@@ -140,6 +155,8 @@ void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
             warn(h, c->name, why.text);
         if (opened != NULL && opened->engine != NULL)
             follow_stream(h, opened->engine);
+        if (opened != NULL && opened->engine != NULL && h->restored != NULL)
+            keep_passed_jobs(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL)
             note_state(c, opened);
     }
