@@ -199,6 +199,19 @@ static void test_mirror(void)
     stop(&w);
 }
 
+/* The origin's limits remove the last copied message and four more while the source has no consumer. */
+static void test_source_logs_a_gap_when_it_attaches(void)
+{
+    struct world w;
+    start(&w, SOURCES, "memory");
+    grant(&w, "c", 1);
+    deliver(&w, "c", 1, 1, 1);
+    probe(&w, 6);
+    grant(&w, "d", 6);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "source 'O' skipped sequences 2 to 5"));
+    stop(&w);
+}
+
 /* covers: JS-209 JS-212 */
 static void test_source(void)
 {
@@ -206,7 +219,9 @@ static void test_source(void)
     start(&w, SOURCES ",\"max_msgs\":2,\"discard\":\"new\"", "memory");
     grant(&w, "c", 1);
     deliver(&w, "c", 1, 3, 1);
+    CU_ASSERT_PTR_NULL(strstr(w.log, "skipped"));
     deliver(&w, "c", 1, 5, 2);
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "source 'O' skipped sequences 4 to 4"));
     message_is(&w, "1", "o.x|NATS/1.0;A: b;Nats-Stream-Source: O 3 > > o.x id;;|3");
     deliver(&w, "c", 1, 6, 3); /* there is no room */
     state_is(&w, "2 1 2");
@@ -422,6 +437,7 @@ int main(int argc, char **argv)
     static const struct unit_test tests[] = {
         UNIT_TEST(test_mirror),
         UNIT_TEST(test_source),
+        UNIT_TEST(test_source_logs_a_gap_when_it_attaches),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
         UNIT_TEST(test_mirror_verifies_its_origin),

@@ -30,9 +30,10 @@ struct body {
     void *memory;
     slice key, stream, domain;
     uint64_t start_seq, max;
+    bool has_key; /* The empty key is a key like any other. */
 };
 static const struct codec_json_field body_rows[] = {
-    FIELD(struct body, key, CODEC_JSON_T_STRING, KEEP),
+    CODEC_JSON_FIELD_HAS(struct body, key, has_key, "key", CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, stream, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, domain, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, start_seq, CODEC_JSON_T_UINT, KEEP),
@@ -282,7 +283,8 @@ static bool has_key(const struct consumer *c, slice subject, slice hdr)
 {
     uint8_t text[KEY_TEXT_MAX];
     slice key = c->redrive->body.key;
-    return key.len == 0 || slice_eq(slice_first(key, KEY_TEXT_MAX), key_text(c, subject, hdr, text));
+    return !c->redrive->body.has_key ||
+           slice_eq(slice_first(key, KEY_TEXT_MAX), key_text(c, subject, hdr, text));
 }
 
 /* Anyone who may publish to the dead-letter subject can write a letter, so it may name any subject. */

@@ -196,6 +196,7 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
         refused(in, &why, now);
         return true;
     }
+    upstream_note_gap(in, r->stream_seq);
     upstream_advance(in, r->stream_seq, r->timestamp, true);
     in->delivery = r->consumer_seq;
     in->recreated = false;

@@ -475,8 +475,10 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
-    if (in->seq < start)
+    if (in->seq < start) {
+        upstream_note_gap(in, start + 1);
         upstream_advance(in, start, origin_time(a), false);
+    }
     if (in->renamed) /* until now it has made an interest stream keep the messages */
         remove_consumer(in, in->all->config, !in->shares_origin);
     in->renamed = false;

@@ -89,6 +89,7 @@ struct upstream {
     uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */
     uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
+    uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
     bool near;                 /* it is close to the origin's end */
     int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
     int64_t began;             /* when the upstream was created */
@@ -165,6 +166,9 @@ void upstream_confirm(struct upstream *);
 /* Moves the position. `ts` is the origin's timestamp of that message if `exact`, otherwise a later time of
  * the origin's clock or STORE_TIME_NONE. */
 void upstream_advance(struct upstream *, uint64_t seq, int64_t ts, bool exact);
+/* Logs the origin's sequences that a source passes over if it goes on at `seq`, which is above its position.
+ */
+void upstream_note_gap(struct upstream *, uint64_t seq);
 /* Fill in `last` of the upstreams that are located and not yet placed. The step returns STORE_MORE or
  * STORE_AGAIN until it returns STORE_OK. */
 void source_search_begin(struct sourcing *);

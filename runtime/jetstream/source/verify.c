@@ -57,6 +57,24 @@ static bool is_filtered(const struct stream_source *c)
            c->subject_transforms.count > 0;
 }
 
+/* A mirror shows a gap in its own sequences, and a source does not. With a filter, gaps are expected. The log
+ * gets a line whenever the total has gained a binary digit, because overwritten keys make many gaps. */
+void upstream_note_gap(struct upstream *in, uint64_t seq)
+{
+    const struct sourcing *s = in->all;
+    uint64_t before = in->missed;
+    if (upstream_is_mirror(in) || in->seq == 0 || is_filtered(in->config))
+        return;
+    in->missed += seq - in->seq - 1;
+    if ((in->missed ^ before) > before)
+        source_log(s, 2,
+                   "JetStream stream '%.*s > %.*s' source '%.*s' skipped sequences %" PRIu64 " to %" PRIu64
+                   ", which the origin no longer has (%" PRIu64 " in all)",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+                   (const char *)s->config->name.ptr, (int)in->config->name.len,
+                   (const char *)in->config->name.ptr, in->seq + 1, seq - 1, in->missed);
+}
+
 /* A mirror stores the origin's timestamps. If its last sequence was skipped because of a filter, the origin's
  * message there may be newer than all of them. */
 static enum store_rc recall_mirrored(struct upstream *in, int64_t now)

@@ -263,6 +263,12 @@ static void end(struct js_restore *r, slice state)
     else
         log_inf(n->options.log, "Completed restore of %llu bytes for stream '%.*s > %s'",
                 (unsigned long long)r->bytes, LOG_SLICE(r->account->account->name), r->name);
+    if (!failed && r->config.sources.count > 0 && r->config.retention != RETENTION_LIMITS)
+        log_wrn(
+            n->options.log,
+            "Restored stream '%.*s > %s' resumes each source after the newest message that it still holds, "
+            "so acknowledged messages that the origin has kept may be copied and delivered again",
+            LOG_SLICE(r->account->account->name), r->name);
     if (!r->cancelled)
         js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));
     if (failed && n->clustered != NULL && !r->cancelled) {
