@@ -154,7 +154,9 @@ static bool is_blank(uint8_t c)
 
 slice cli_split(slice *rest, char separator)
 {
-    const uint8_t *at = memchr(slice_ptr(*rest), separator, rest->len);
+    if (rest->len == 0)
+        return SLICE_EMPTY;
+    const uint8_t *at = memchr(rest->ptr, separator, rest->len);
     slice part = slice_first(*rest, at == NULL ? rest->len : (size_t)(at - rest->ptr));
     *rest = slice_from(*rest, part.len + 1);
     while (part.len > 0 && is_blank(part.ptr[0]))

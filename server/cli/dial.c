@@ -14,7 +14,7 @@ enum { DEFAULT_PORT = 4222, CREDS_MAX = 2 << 20 };
 
 struct server_url dial_parse_url(slice text)
 {
-    const uint8_t *mark = memmem(slice_ptr(text), text.len, "://", 3);
+    const uint8_t *mark = text.len == 0 ? NULL : memmem(text.ptr, text.len, "://", 3);
     slice scheme = mark == NULL ? SLICE_LIT("nats") : slice_first(text, (size_t)(mark - text.ptr));
     struct http_url *u = cli_alloc(sizeof *u);
     if (!slice_eq_str(scheme, "nats") && !slice_eq_str(scheme, "tls"))
