@@ -168,7 +168,10 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
     if (ids != NULL && lingers)
         ids[peers->count] = js_cluster_self(o->node->cluster);
     bool is_new = sole || (fresh && !predates_start); /* whatever a sole founder has, nobody else has more */
-    bool learner = !sole && !lingers && group_learner(g, self, !fresh);
+    /* Until a restored stream's group has had a leader all its logs are empty, and only one server has the
+     * messages. So the others are learners after a restart too; one whose log has entries is promoted at
+     * once. */
+    bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     o->goal.replica = group_has_log(g) ? &o->replica : NULL;
     o->goal.founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
     o->replica = (struct replica_config){
