@@ -10,6 +10,7 @@ mkdir -p "$work"
 ln -s "$modules" "$work/node_modules"
 port=$(node -e 's = require("net").createServer().listen(0, "127.0.0.1", () => { console.log(s.address().port); s.close() })')
 PATH=$build:$PATH
+export NATS_URL=127.0.0.1:$port
 
 serve() { # what another terminal does
     midge -c midge.conf 2>"$work/server.log" &
@@ -17,10 +18,16 @@ serve() { # what another terminal does
     wait_for 'Server is ready' "$work/server.log" >/dev/null
 }
 
+listen() { # the same for `midge sub`
+    midge sub "$@" >"$work/sub.out" 2>"$work/sub.log" &
+    pids+=($!)
+    wait_for subscribed "$work/sub.log" >/dev/null
+}
+
 # commands TITLE: those of that part.
 commands() {
     sed -n "/^### $1/,/^### /p" "$manual" | sed -n '/^```sh$/,/^```$/{/^```/!p}' |
-        sed "s/4222/$port/g; s/^midge -c midge.conf$/serve/"
+        sed "s/4222/$port/g; s/^midge -c midge.conf$/serve/; s/^midge sub /listen /"
 }
 
 commands 'Create an operator' >"$work/first.sh"
@@ -30,12 +37,10 @@ set -e
 # shellcheck source=/dev/null
 . "$work/first.sh" >"$work/first.out"
 set +e
-check 'the server runs' test ${#pids[@]} = 1
-check 'billing hears what orders exports, and nothing else' same <(grep '^order' "$work/first.out") - <<'END'
-orders.placed.7 3 apples
-orders.find 7
-order 7: 3 apples
-END
+check 'the server and the subscriber run' test ${#pids[@]} = 2
+midge pub orders.placed.8 last --creds orders/shop.creds --quiet
+check 'billing hears what orders exports' wait_for orders.placed.8 "$work/sub.out" >/dev/null
+check 'and nothing else' test "$(grep -o 'orders\.[a-z.0-9]*' "$work/sub.out" | xargs)" = 'orders.placed.7 orders.placed.8'
 
 cat >"$work/stay.mjs" <<END
 import { connect, credsAuthenticator } from "@nats-io/transport-node";
@@ -54,7 +59,7 @@ set -e
 # shellcheck source=/dev/null
 . "$work/second.sh" >"$work/second.out"
 set +e
-check 'the server takes the changed account' grep -q '^orders jwt updated$' "$work/second.out"
+check 'the server takes the changed account' grep -q '^account orders was pushed to 1 server$' "$work/second.out"
 check 'who was revoked is out at once' wait_for 'clerk is out' "$work/stay.out" >/dev/null
 check 'the other one stays' test "$(grep -c 'shop is out' "$work/stay.out")" = 0
 
