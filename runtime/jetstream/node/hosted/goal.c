@@ -68,10 +68,12 @@ static void end_removal(void *ctx)
 static void removal_awaited(void *ctx)
 {
     const struct js_goal *g = ctx;
-    struct hosted_stream *paused = g->consumer.len == 0 && !g->shard->stopped ? g->stream : NULL;
+    struct hosted_stream *h = g->stream;
+    bool paused = g->consumer.len == 0 && !g->shard->stopped;
     end_removal(ctx);
-    if (paused != NULL)
-        hosted_stream_resume(paused);
+    if (paused)
+        hosted_stream_resume(h);
+    hosted_stream_unpin(h);
 }
 
 /* [job] */
@@ -102,10 +104,12 @@ static void confirm_removal(struct js_goal *g)
         (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
     if (g->removed_dir != NULL && g->consumer.len == 0)
         hosted_stream_pause(g->stream); /* The goals for a stream end in their order. */
-    if (g->removed_dir != NULL)
-        js_open_job_submit(&g->removal);
-    else
+    if (g->removed_dir == NULL) {
         end_removal(g);
+        return;
+    }
+    hosted_stream_pin(g->stream); /* A later goal may delete a consumer's stream before the job ends. */
+    js_open_job_submit(&g->removal);
 }
 
 /* ---- streams ---- */

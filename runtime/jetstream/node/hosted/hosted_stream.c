@@ -644,6 +644,9 @@ static void run_last(struct net_task *task, struct net_loop *l)
         net_post(l, task);
         return;
     }
+    h->awaits_unpin = h->pins > 0;
+    if (h->awaits_unpin)
+        return;
     account_unref(h->account, &l->reader);
     free(h->subs);
     free(h->consumers.items);
@@ -651,6 +654,13 @@ static void run_last(struct net_task *task, struct net_loop *l)
     free(h->consumer_replica_names.items);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);
+}
+
+void hosted_stream_unpin(struct hosted_stream *h)
+{
+    assert(h->pins > 0);
+    if (--h->pins == 0 && h->awaits_unpin)
+        run_last(&h->last, h->shard->loop);
 }
 
 static void box_gone(struct internal_sub *box)

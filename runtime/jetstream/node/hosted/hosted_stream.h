@@ -135,6 +135,8 @@ struct hosted_stream {
     uint64_t orders_index; /* the highest meta index among the finished ones */
 
     struct net_task last; /* frees it */
+    unsigned pins;        /* see hosted_stream_pin */
+    bool awaits_unpin;    /* `last` has run, and has found it pinned */
     struct epoch_node dead;
     char name[JS_NAME_MAX + 1];
 };
@@ -165,6 +167,12 @@ enum store_rc hosted_stream_close(struct hosted_stream *, bool destroy);
 /* Frees a NEW or CLOSED stream once no loop can see it. The API loop must have dropped its name before, and
  * may itself release a stream that it has never posted to the shard. */
 void hosted_stream_release(struct hosted_stream *);
+/* Keeps the stream's memory valid until hosted_stream_unpin, even if it is closed and released meanwhile. */
+static inline void hosted_stream_pin(struct hosted_stream *h)
+{
+    h->pins++;
+}
+void hosted_stream_unpin(struct hosted_stream *);
 
 /* ---- a stream that has an engine ---- */
 
