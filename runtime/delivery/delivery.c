@@ -342,12 +342,29 @@ static inline bool is_for_gateways(const struct delivery_host *h, const struct o
            from->from != FROM_GATEWAY;
 }
 
+enum { SPREAD_MIN = 32, SPREAD_SAMPLES = 8, SPREAD_DISCOUNT = 32 };
+
+/* Returns what a large fan-out counts toward DELIVERY_OFFERS_PER_READ. A pause makes the loop write to every
+ * receiver, so a fan-out over many connections counts less: it would otherwise cause many small writes. */
+static __attribute__((noinline)) uint32_t cost_of_fan_out(const struct sublist_result *r)
+{
+    size_t step = r->plain_count / SPREAD_SAMPLES;
+    for (size_t i = 1; i < SPREAD_SAMPLES; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (r->plain[i * step]->target == r->plain[k * step]->target)
+                return r->plain_count;
+        }
+    }
+    return r->plain_count / SPREAD_DISCOUNT;
+}
+
 static inline uint32_t deliver_all(struct delivery *d, struct origin *from, struct account *a,
                                    struct message *m)
 {
     struct delivery_level *l = &d->levels[d->depth];
     const struct payload before = payload_of(m);
-    d->offers += l->result.plain_count + l->result.group_count;
+    d->offers += l->result.group_count +
+                 (l->result.plain_count < SPREAD_MIN ? l->result.plain_count : cost_of_fan_out(&l->result));
     uint32_t n = from->requeued ? 0 : deliver_plain(d, from, &l->result, m);
     if (l->result.group_count > 0)
         n += deliver_groups(d, from, m);
