@@ -293,8 +293,8 @@ const peersAreAskedAbout = (kind, created, refused) => () => withAuthority(async
     const [first, good, bad] = ['first', 'good', 'bad'].map((name) => a.issue(name));
     a.revoked.add(bad.serial);
     const start = (name, c, more, to) => Peer.start(kind === 'route'
-        ? `cluster { name: c, listen: "127.0.0.1:-1", pool_size: -1, ${block(c, more)}, routes: [${to ? `"tls://${to}"` : ''}] }`
-        : `gateway { name: ${name}, listen: "127.0.0.1:-1", ${block(c, more)}, gateways: [${to ? `{name: one, url: "tls://${to}"}` : ''}] }`);
+        ? `ocsp_cache: false\ncluster { name: c, listen: "127.0.0.1:-1", pool_size: -1, ${block(c, more)}, routes: [${to ? `"tls://${to}"` : ''}] }`
+        : `ocsp_cache: false\ngateway { name: ${name}, listen: "127.0.0.1:-1", ${block(c, more)}, gateways: [${to ? `{name: one, url: "tls://${to}"}` : ''}] }`);
     const listener = kind === 'route' ? 'route connections' : 'gateways connections';
     for (const [accepts, dials, checker] of [[first, bad, 0], [bad, good, 1], [first, good, -1]]) {
         const one = await start('one', accepts, `ocsp_peer: ${checker !== 1}`);
