@@ -18,7 +18,7 @@ const char *write_user(const char *account, const char *user, const struct key *
     slice text = format("-----BEGIN NATS USER JWT-----\n"
                         "%.*s\n"
                         "------END NATS USER JWT------\n\n"
-                        "Anyone who has the following seed can log in as this user. Keep it secret.\n\n"
+                        "The following seed authenticates as this user. Keep it secret.\n\n"
                         "-----BEGIN USER NKEY SEED-----\n"
                         "%.*s------END USER NKEY SEED------\n",
                         (int)token.len, (const char *)token.ptr, (int)seed.len, (const char *)seed.ptr);

@@ -50,7 +50,7 @@ static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
         value = m.subject;
         break;
     case ORDER_BY_HEADER:
-        (void)restore_headers(c, &m); /* without memory, only the server's own headers look different */
+        (void)restore_headers(c, &m); /* An allocation failure affects only the server's own headers. */
         if (!codec_headers_get(m.hdr, c->settings.header, &value))
             value = SLICE_EMPTY;
         break;

@@ -38,7 +38,7 @@ struct store_owner {
 
 /* What the record and the files say about a store. */
 struct owner_survey {
-    bool before_replay; /* the journal may still mend the key of a stream that was just created */
+    bool before_replay; /* the journal may still repair the key of a stream that was just created */
     struct store_owner owner;
     bool recorded;       /* `owner` comes from the record */
     bool has_meta_group; /* under `owner.system_account` */
