@@ -13,7 +13,7 @@
 #include "jetstream/cluster/metagroup/assignment.h"
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/cluster/groups/manager_private.h"
-#include "jetstream/node/replica/peer_state.h"
+#include "jetstream/cluster/replication/peer_state.h"
 #include "jetstream/stream/decimal.h"
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/schedule.h"

@@ -2,7 +2,7 @@
 #ifndef SERVER_MONITOR_SURVEY_PRIVATE_H
 #define SERVER_MONITOR_SURVEY_PRIVATE_H
 
-#include "jetstream/node/view_assignments.h"
+#include "jetstream/node/view.h"
 #include "server/monitor/survey.h"
 
 /* ---- survey_table.c ---- */

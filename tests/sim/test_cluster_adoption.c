@@ -1,5 +1,5 @@
 /* A server brings its own streams into its first cluster, and nothing that the cluster has deleted since
- * (clustered_adopt.h). All times are virtual. */
+ * (clustered_adopt.c). All times are virtual. */
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/directory/set_aside.h"
 #include "sim/cluster_rig.h"

@@ -1,4 +1,4 @@
-/* Copies of API requests that a stalled route delays past an election (clustered_late.h). All times are
+/* Copies of API requests that a stalled route delays past an election (clustered_late.c). All times are
  * virtual. */
 #include "sim/cluster_rig.h"
 #include "unit.h"

@@ -3,7 +3,7 @@
  *
  * SEEDS in the environment: how many are run; SEED: only that one. */
 #include "jetstream/directory/changes.h"
-#include "jetstream/node/clustered/clustered_adopt.h"
+#include "jetstream/node/clustered/clustered.h"
 #include "sim/operator_sim.h"
 #include "unit.h"
 

@@ -1,4 +1,4 @@
-/* A store knows whose it is (owner.h), and nothing in it is deleted by inference (clustered_stored.h). All
+/* A store knows whose it is (owner.h), and nothing in it is deleted by inference (clustered_stored.c). All
  * times are virtual. */
 #include "sim/operator_rig.h"
 #include "sim/sim_disk.h"

@@ -22,7 +22,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
 TOP = ("cmake", "docs", "examples", "fuzz", "grammar", "runtime", "server", "tests", "tools")
-MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h")
+MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h",
+        *(f"runtime/jetstream/node/{header}.h" for header in (
+            "node_state", "backup/backup", "clustered/clustered", "hosted/hosted", "recovery/recovery",
+            "replica/replica")))
 SOURCE = re.compile(r"`(\w[\w/]*\.[ch])`")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
 counts = {"passed": 0, "failed": 0, "skipped": 0}

@@ -1,6 +1,6 @@
 /* A whole server that saves a large duplicate window in steps. The stream keeps one message, so after a
  * restart only ids.db knows the ids. */
-#include "jetstream/node/hosted/hosted_ids.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"
 #include "unit.h"

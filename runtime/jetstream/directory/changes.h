@@ -21,7 +21,7 @@ struct store_names {
     const char *server, *old_server, *cluster, *domain;
 };
 /* Gives a member other names. After a new server name, the next start takes over the streams that the old one
- * had alone (clustered_adopt.h). */
+ * had alone (clustered_adopt.c). */
 bool change_names(struct store_change *, const struct store_names *);
 /* Moves a member's Raft groups to another system account. */
 bool change_system_account(struct store_change *, slice account);

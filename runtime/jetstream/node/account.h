@@ -1,8 +1,7 @@
 /* account.h: JetStream's record of an account: its streams, its usage, and its subscription to $JS.API.>.
  *
  * Every account that is or was in the configuration has a record, also one without JetStream, whose requests
- * get an error. A record lives as long as the node. account.c applies the configuration, and account_end.c
- * closes or deletes all streams of an account.
+ * get an error. A record lives as long as the node.
  *
  * Owner thread: the API loop. Any loop may use the atomic fields. */
 #ifndef JETSTREAM_NODE_ACCOUNT_H
@@ -11,7 +10,6 @@
 #include "base/names.h"
 #include "delivery/internal_sub.h"
 #include "jetstream/node/account_usage.h"
-#include "store/store.h"
 
 struct js_node;
 struct js_task;
@@ -37,17 +35,17 @@ struct js_account {
     enum js_account_state state;
     atomic_bool has_jetstream;
     struct names streams;     /* of struct hosted_stream */
-    struct names early;       /* early.h */
+    struct names early;       /* early.c */
     size_t closing;           /* streams that have yet to close */
     enum store_rc closing_rc; /* the first error among those that have */
     struct js_task *purge;    /* completed after the last one has closed */
     struct js_loader *loader;
-    struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.h */
+    struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.c */
 
     struct account_usage usage;
     _Atomic int64_t limit_logged; /* when quota.c last logged a refusal by those limits */
 
-    /* What was last reported to the other servers; clustered_usage.h. */
+    /* What was last reported to the other servers; clustered_usage.c. */
     uint8_t sent_usage[JS_USAGE_REPORT_MAX];
     uint64_t usage_seen;
     unsigned usage_rounds;

@@ -4,7 +4,7 @@
  * limits, which cover all tiers and count every replica, or limits for each tier, which count a stream's
  * bytes once. Usage is always counted for every replica, so a tier's limit is multiplied by its replicas.
  *
- * This server's share is exact. The share of the others is their latest report (clustered_usage.h).
+ * This server's share is exact. The share of the others is their latest report (clustered_usage.c).
  *
  * Threads: any. The counters are atomic, but a check and the addition after it are two steps. */
 #ifndef JETSTREAM_NODE_ACCOUNT_USAGE_H

@@ -1,6 +1,5 @@
-#include "jetstream/node/held_queue.h"
-
 #include "codec/bytes.h"
+#include "jetstream/node/held_queue.h"
 
 #include <assert.h>
 #include <stdlib.h>

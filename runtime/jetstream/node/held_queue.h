@@ -11,11 +11,11 @@
 #include "delivery/internal_sub.h"
 
 enum held_kind {
-    HELD_EARLY_PULLS,  /* one consumer's pulls that wait for interest; early_pulls.h */
-    HELD_READS,        /* one replica's reads that wait for the read index; replica_reads.h */
-    HELD_FOR_ACCOUNTS, /* API requests that wait for the resolver; clustered_accounts.h */
-    HELD_FOR_LEAD, /* API requests that wait until the elected meta leader is ready; clustered_deferred.h */
-    HELD_LATE,     /* API requests that wait for their origin's confirmation; clustered_late.h */
+    HELD_EARLY_PULLS,  /* one consumer's pulls that wait for interest; early_pulls.c */
+    HELD_READS,        /* one replica's reads that wait for the read index; replica_reads.c */
+    HELD_FOR_ACCOUNTS, /* API requests that wait for the resolver; clustered_accounts.c */
+    HELD_FOR_LEAD, /* API requests that wait until the elected meta leader is ready; clustered_deferred.c */
+    HELD_LATE,     /* API requests that wait for their origin's confirmation; clustered_late.c */
 };
 
 struct held_budget {

@@ -1,31 +1,10 @@
-#include "jetstream/node/node.h"
-
 #include "account/mapping.h"
 #include "account/share.h"
 #include "base/arena.h"
-#include "base/container_of.h"
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/restore.h"
-#include "jetstream/node/checks.h"
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_alternates.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_decide.h"
-#include "jetstream/node/clustered/clustered_usage.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/start.h"
-#include "jetstream/node/recovery/store_dir.h"
-#include "jetstream/node/set_aside_watch.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/task.h"
 
 #include <midge/subject.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define ATOMIC_BATCHES 1000
 #define FAST_BATCHES   50000

@@ -1,15 +1,44 @@
 /* node_state.h: the state of JetStream on one server, as the parts of the node share it. Code outside
  * runtime/jetstream/node uses node.h and view.h instead.
  *
+ *   node.c        lifecycle and options        task.c     API tasks          view.c         monitoring
+ *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
+ *   shard.c       worker loops and clocks      zones.c    time zones         checks.c       assertions
+ *   held_queue.c  requests that wait           account_usage.c  an account's bytes
+ *   set_aside_watch.c  what is set aside_watch.c  items set
+ * aside
+ *
+ * Each subdirectory has one header with the map of its files: hosted.h, replica.h, clustered.h, recovery.h
+ * and backup.h. They all include this one.
+ *
  * The options, the directory, the shards, `cluster` and `clustered` do not change after js_node_new, and any
  * thread may read them. Any thread may use the atomic fields and the quota counters. The API loop owns the
- * rest. */
+ * rest, and calls the functions, unless a comment names another thread. */
 #ifndef JETSTREAM_NODE_NODE_STATE_H
 #define JETSTREAM_NODE_NODE_STATE_H
 
-#include "jetstream/directory/root.h"
+#include "base/duration.h"
+#include "codec/bytes.h"
+#include "jetstream/api/api.h"
+#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/config/document.h"
+#include "jetstream/directory/set_aside.h"
+#include "jetstream/node/account.h"
+#include "jetstream/node/held_queue.h"
+#include "jetstream/node/removal.h"
 #include "jetstream/node/shard.h"
+#include "jetstream/node/view.h"
 #include "raft/log.h"
+#include "store/files.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct found_consumer;
+struct js_restore;
+struct js_saved_consumer;
 
 struct js_node {
     struct js_node_options options; /* its strings are copies in `arena` */
@@ -17,7 +46,7 @@ struct js_node {
     char *dir;                      /* <store directory>/jetstream */
     struct store_root root;         /* the same directory, for what is not open */
     slice former_server;            /* its name before a rename that was unfinished at the start; or empty */
-    struct js_set_aside *set_aside; /* set_aside_watch.h */
+    struct js_set_aside *set_aside; /* set_aside_watch.c */
     struct js_writer writer;
     struct js_shard *shards;
     unsigned shard_count;
@@ -28,8 +57,8 @@ struct js_node {
     struct js_account *accounts; /* a list of all; account.h */
     struct names accounts_by_name;
     unsigned placed;            /* streams assigned to shards so far */
-    atomic_uint stores_opening; /* recovery jobs that run, on all shards; slow_open.h */
-    atomic_uint open_jobs;      /* open jobs that run, on all shards; open_job.h */
+    atomic_uint stores_opening; /* recovery jobs that run, on all shards; slow_open.c */
+    atomic_uint open_jobs;      /* open jobs that run, on all shards; open_job.c */
     struct ledger atomic_batches, fast_batches;
 
     /* The current values of the options that a reload may change. */
@@ -47,9 +76,9 @@ struct js_node {
     struct js_clustered *clustered;          /* clustered.h; NULL on a standalone server */
     struct raft_log_keys log_keys;
     struct net_task start;
-    struct js_restore *restores; /* the restores in progress; restore.h */
+    struct js_restore *restores; /* the restores in progress; restore.c */
 
-    /* The progress of the start; start.h. */
+    /* The progress of the start; start.c. */
     js_ready_fn ready; /* NULL after it was called */
     void *ready_ctx;
     bool has_clients; /* the server admits clients */
@@ -63,5 +92,81 @@ struct js_node {
 bool js_node_is_off(const struct js_node *);
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */
 struct js_shard *js_node_next_shard(struct js_node *);
+
+/* ==== checks.c: run-time checks of two rules of the node: only the owner's loop touches an object, and an
+ * object changes its state only as its table of transitions allows.
+ *
+ * A shard is "checked" in debug builds, sanitizer builds and the simulator, where a violation aborts the
+ * process. A release server skips the check of the loop, logs an illegal transition and continues, so that a
+ * mistake in a table cannot stop it. */
+
+/* Asserts that the caller runs on the shard's loop. The simulator runs all loops in one thread, so the check
+ * compares loops and not threads. */
+#define JS_ASSERT_OWNER(shard) ((shard)->checked ? js_check_owner(shard, __func__) : (void)0)
+/* Asserts that the caller runs on the API loop of a struct js_node. */
+#define JS_ASSERT_API_LOOP(node) JS_ASSERT_OWNER((node)->api_shard)
+
+/* [any] Implements JS_ASSERT_OWNER. `function` names the caller in the message. */
+void js_check_owner(const struct js_shard *, const char *function);
+
+/* One row of a table of transitions. The values of a state enum index the table. */
+struct js_state {
+    const char *name;
+    unsigned next; /* the JS_TO bits of the states that may follow */
+};
+#define JS_TO(state) (1u << (state))
+
+/* Checks that the table allows the step from `from` to `to`. `object` names the stream or consumer in the
+ * message. The caller stores the new state. */
+void js_check_transition(const struct js_shard *, const struct js_state *table, unsigned from, unsigned to,
+                         const char *object);
+
+/* ==== task.c: runs the tasks of the JetStream API (api/api.h) on the loops of their streams.
+ *
+ * A task is a checked request, or an R1 assignment of the meta group. The API loop posts it to the stream's
+ * loop, where the tasks of one stream start in order. The result returns to the API loop, which completes the
+ * task exactly once, unless the server stops first. One that creates, updates or deletes becomes a goal
+ * (hosted/goal.h). A task must stay valid until then. If its stream does
+ * not exist or memory is short, the task is completed with an error before the call returns. */
+
+/* [API loop] Runs a task. `node` is a struct js_node. JS_STREAM_CREATE also chooses the stream's shard. */
+void js_task_run(void *node, struct js_task *);
+/* [API loop] Runs a JS_STREAM_CREATE on the files that a restore has unpacked. The result goes to
+ * js_restore_opened. Takes ownership of the list of consumers. */
+void js_task_create_restored(struct js_node *, struct js_task *, struct js_restore *,
+                             struct found_consumer *);
+/* [API loop] Runs a JS_STREAM_SNAPSHOT. Takes ownership of the list, which holds the consumers that other
+ * servers may lead. */
+void js_task_snapshot(struct js_node *, struct js_task *, struct js_saved_consumer *);
+
+/* [stream's loop] Fails the running tasks of a stream that has closed with "stream not found". After the
+ * shard has stopped, it frees them without a reply. */
+void js_task_abandon(struct hosted_stream *);
+/* [stream's loop] Examines a deferred task for preload.c. Returns true if it is a task of this file that
+ * cannot disturb the preloads of later tasks. */
+bool js_task_look_ahead(struct net_task *);
+
+/* ==== set_aside_watch.c: keeps track of what is set aside in the store (set_aside.h), so that it fills no
+ * disk unnoticed.
+ *
+ * The totals are logged at the start and once a day, and monitoring reads them (js_view_set_aside). While
+ * there are items, the watch looks every ten seconds whether `midge store discard` has removed one.
+ *
+ * The functions wait for the disk. */
+
+/* [js_node_new] Lists the items and logs their totals. Returns false on allocation failure. */
+bool js_set_aside_open(struct js_node *);
+/* Start and stop the timer, with the API loop. */
+void js_set_aside_start(struct js_node *);
+void js_set_aside_stop(struct js_node *);
+/* [after the loops have ended] Frees the watch, if there is one. */
+void js_set_aside_free(struct js_node *);
+
+/* [any worker] Has the items listed again soon. */
+void js_set_aside_changed(struct js_node *);
+/* Returns the items as they were last listed. The list is valid until the end of the turn. */
+const struct set_aside_list *js_set_aside_items(const struct js_node *);
+/* Discards the items of an account that is purged. */
+enum store_rc js_set_aside_purge(struct js_node *, slice account);
 
 #endif

@@ -1,17 +1,5 @@
-#include "jetstream/node/removal.h"
-
-#include "jetstream/config/document.h"
 #include "jetstream/directory/owner.h"
-#include "jetstream/directory/set_aside.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
-#include "jetstream/node/set_aside_watch.h"
-
-#include <assert.h>
-#include <stdio.h>
 
 static const struct {
     const char *word, *text;
@@ -90,7 +78,7 @@ static bool path_of(const struct js_node *n, const struct js_removal *r, char pa
 }
 
 /* Takes a stream that is set aside out of its Raft groups, as a scale-down does. A log that cannot go now is
- * deleted after the next start (clustered_stored.h). */
+ * deleted after the next start (clustered_stored.c). */
 static void leave_groups(struct hosted_stream *h)
 {
     struct js_failure why = {0};

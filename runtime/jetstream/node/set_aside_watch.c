@@ -1,11 +1,4 @@
-#include "jetstream/node/set_aside_watch.h"
-
-#include "jetstream/config/document.h"
-#include "jetstream/directory/owner.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_deleted.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/view.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #define SECOND     INT64_C(1000000000)
 #define LOOK_EVERY (10 * SECOND)

@@ -11,21 +11,23 @@
 #include "base/long_work.h"
 #include "base/names.h"
 #include "jetstream/node/node.h"
+#include "jetstream/stream/schedule.h"
 #include "store/dir_lock.h"
 #include "store/storage.h"
 
 struct hosted_stream;
-struct js_view_walk;
-struct js_store_opening;
 struct js_open_job;
+struct js_shard;
+struct js_store_opening;
+struct js_view_walk;
 
-/* A shard's queue for open_job.h. */
+/* A shard's queue for open_job.c. */
 struct js_open_jobs {
     struct js_open_job *first, *last; /* jobs that have not started */
     unsigned running;
 };
 
-/* Streams whose tasks wait for the shard, oldest first; task_queue.h. */
+/* Streams whose tasks wait for the shard, oldest first; task_queue.c. */
 struct js_stream_list {
     struct hosted_stream *first, *last;
 };
@@ -43,14 +45,14 @@ struct js_shard {
     struct js_node *node;
     struct net_loop *loop;
     struct delivery *delivery;
-    bool checked; /* violations abort the process; checks.h */
+    bool checked; /* violations abort the process; checks.c */
     struct store_host host;
     struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
-    _Atomic int64_t clock_offset;  /* [any] clock.h */
+    _Atomic int64_t clock_offset;  /* [any] shard.c */
     int64_t clock_checked;         /* the loop's time in the turn that last measured that offset */
-    struct names zones;            /* zones.h */
+    struct names zones;            /* zones.c */
     struct net_timer round;        /* runs the next step of `upkeep` */
     struct hosted_stream *streams; /* all that were prepared and are not released */
     struct hosted_stream *next_maintained;
@@ -58,7 +60,7 @@ struct js_shard {
     struct long_work upkeep;    /* the stores that have a backlog of maintenance */
     bool stopped;               /* all streams are released, and nothing may be opened */
     atomic_bool over;           /* the same, for jobs on other threads */
-    unsigned opening;           /* recovery jobs that run; slow_open.h */
+    unsigned opening;           /* recovery jobs that run; slow_open.c */
     struct js_open_jobs open_jobs;
     struct js_throttle throttle;
     struct js_stream_list awaiting_groups;
@@ -73,7 +75,7 @@ struct js_storage_thread {
 
 /* The storage of all shards, with the threads that write and fsync for it. */
 struct js_writer {
-    struct dir_lock lock;          /* on the store directory; taken first (store_dir.h), released last */
+    struct dir_lock lock;          /* on the store directory; taken first (store_dir.c), released last */
     struct store_cache_pool cache; /* the budget that the shards' read caches share */
     struct net_loops *loops;
     struct storage *storage;
@@ -102,7 +104,7 @@ static inline int64_t js_shard_now(const struct js_shard *s)
 {
     return env_mono_ns(s->loop->env);
 }
-/* [any] Returns nanoseconds of the Unix epoch, for timestamps and stores; see clock.h. */
+/* [any] Returns nanoseconds of the Unix epoch, for timestamps and stores; see shard.c. */
 static inline int64_t js_shard_wall(const struct js_shard *s)
 {
     return js_shard_now(s) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
@@ -129,5 +131,52 @@ struct js_outgoing {
 enum delivery_verdict js_shard_send(struct js_shard *, struct account *, const struct js_outgoing *);
 /* [any] Logs a line at level 0 (debug), 1 (notice), 2 (warning) or 3 (error). */
 void js_shard_log(struct js_shard *, int level, const char *line);
+
+/* ==== shard.c: the offset between a shard's two clocks.
+ *
+ * Engines take the monotonic clock as `now`, so no deadline depends on the wall clock. They add the offset
+ * where they need a timestamp. The shard measures the offset once a second, and in each turn in which a
+ * stream receives messages. After a step (NTP, an operator, a resumed virtual machine) it gives the new one
+ * to its streams, and timestamps, max_age and schedules follow.
+ *
+ * js_shard_now and js_shard_wall (shard.h) read the clocks. */
+
+/* Sets the offset of a shard that has no streams yet. */
+void js_clock_start(struct js_shard *);
+/* Follows a step of the wall clock, if there was one. Must not be called from inside an engine. */
+void js_clock_follow(struct js_shard *);
+
+/* ==== zones.c: the time zones that the schedules of one shard have named.
+ *
+ * Each zone's file is read when it is first named, and again at most once a minute, so that an update of the
+ * zone database needs no restart. Only names that exist are kept, which bounds the table. */
+
+/* The find_zone of struct stream_options; `shard` is a struct js_shard. *out is valid until the shard closes.
+ */
+bool js_zones_find(void *shard, slice name, struct schedule_zone *out);
+void js_zones_free(struct js_shard *);
+
+/* ==== open_job.c: threads that create and open files for a shard.
+ *
+ * Creating a stream, a consumer or a Raft group takes five to ten fsyncs in a row. A shard hands that to a
+ * job, and serves its other streams meanwhile. Many jobs run at once, so that the file system covers their
+ * fsyncs with one commit. They have threads of their own, and delay neither reads nor logins. */
+
+/* Jobs that run at once in the whole server. A shard can always run one; the others wait in their order. */
+#define JS_OPEN_JOBS_MAX 64
+
+struct js_open_job {
+    struct js_open_job *next;
+    struct js_shard *shard;
+    void (*work)(void *ctx); /* runs on another thread, or on the shard if there is none to be had */
+    void (*done)(void *ctx); /* runs on the shard; without `work` if the shard has stopped before that */
+    void *ctx;
+};
+
+/* Queues the job. The caller owns its memory, which must stay valid until `done`, which may run before this
+ * returns. */
+void js_open_job_submit(struct js_open_job *);
+/* Cancels the jobs that have not started, and calls their `done`. The shard must have stopped. */
+void js_open_jobs_stop(struct js_shard *);
 
 #endif

@@ -1,31 +1,6 @@
-#include "jetstream/node/task.h"
-
-#include "base/container_of.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/restore.h"
-#include "jetstream/node/backup/snapshot.h"
-#include "jetstream/node/checks.h"
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/clustered/clustered_decide.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/clustered/clustered_system.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_source.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/removal.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/replica/leader_check.h"
 #include "jetstream/node/replica/replica.h"
-#include "jetstream/node/shard.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 /* A task as it is posted to the stream's loop, and back with its result. */
 struct work {

@@ -1,16 +1,7 @@
 /* Implements the functions of view.h that compare what this server should run with what it runs. */
 #include "account/loader.h"
-#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/config/js_time.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/view.h"
-#include "store/files.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 /* A stream that is being created has so long to reach its shard. */
 #define CREATION_NS INT64_C(5000000000)

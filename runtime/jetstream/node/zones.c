@@ -1,10 +1,5 @@
-#include "jetstream/node/zones.h"
-
-#include "base/names.h"
 #include "base/zone.h"
-#include "jetstream/node/shard.h"
-
-#include <stdlib.h>
+#include "jetstream/node/node_state.h"
 
 #define RELOAD_NS INT64_C(60000000000)
 

@@ -1,15 +1,6 @@
-#include "jetstream/node/backup/refill.h"
-
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/backup/backup.h"
 #include "store/mem_store.h"
 #include "store/msg_ttl.h"
-#include "jetstream/node/hosted/task_queue.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 #define BATCH      256
 #define STEP_MSGS  2048

@@ -1,28 +1,13 @@
-#include "jetstream/node/backup/restore.h"
-
-#include "base/container_of.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_restored.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/task.h"
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/clustered/clustered.h"
 #include "store/backup.h"
-#include "store/files.h"
 #include "store/meta_file.h"
 
 #include <limits.h>
 #include <midge/quote.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #define STALL_NS      INT64_C(5000000000) /* without a chunk */
 #define WAITING_MSGS  4096
@@ -385,7 +370,7 @@ static void open_stream(struct js_restore *r)
         js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }
-    /* A cluster may have assigned consumers meanwhile. They will be deleted (clustered_restored.h), and must
+    /* A cluster may have assigned consumers meanwhile. They will be deleted (clustered_restored.c), and must
      * not take the names, the filters or the quota of the backup's. */
     for (size_t i = m->consumers.count; i-- > 0;)
         meta_consumer_drop(m->consumers.items[i].value);

@@ -1,17 +1,8 @@
-#include "jetstream/node/backup/snapshot.h"
-
-#include "base/container_of.h"
 #include "jetstream/api/advisory.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/backup/backup.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 /* Without an ack the receiver has stalled. Clients wait 5 s for that error. */
 #define ACK_WAIT_NS      INT64_C(4990000000)

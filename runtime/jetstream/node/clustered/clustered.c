@@ -1,24 +1,8 @@
-#include "jetstream/node/clustered/clustered.h"
-
 #include "base/errtext.h"
 #include "jetstream/directory/adopt_list.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_accounts.h"
-#include "jetstream/node/clustered/clustered_adopt.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/clustered/clustered_deleted.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/clustered/clustered_stored.h"
-#include "jetstream/node/clustered/clustered_usage.h"
-#include "jetstream/node/node.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/view.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define CATCHUPS_MAX (INT64_C(64) << 20)
 

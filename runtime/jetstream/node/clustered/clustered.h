@@ -1,5 +1,4 @@
-/* clustered.h: the state of a server in a JetStream cluster, and its lifecycle. The other headers of this
- * directory use the terms below.
+/* clustered.h: the state of a server in a JetStream cluster, and the files that work on it.
  *
  * The "table" holds the assignments: which servers run each stream and consumer. It is the state of the meta
  * group, and every server has all of it. The "view" is the copy in meta/ against which the API checks
@@ -12,17 +11,26 @@
  * Every server receives every request, and one replies. A server opens a stream from its disk only when the
  * table assigns it, because another server may have the stream by now.
  *
+ *   clustered.c           lifecycle                 clustered_run.c        changes of the table
+ *   clustered_meta.c      the meta group            clustered_replicas.c   replicated assets
+ *   clustered_api.c       incoming requests         clustered_reopen.c     replicas that have failed
+ *   clustered_accounts.c  accounts to be fetched    clustered_waiter.c     replies after a commit
+ *   clustered_late.c      delayed requests          clustered_converge.c   moving and scaling
+ *   clustered_deferred.c  requests that wait        clustered_converge_info.c  the state of that
+ *   clustered_decide.c    proposals and reports     clustered_restored.c   restored streams
+ *   clustered_query.c     infos of other servers    clustered_stored.c     directories on disk
+ *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
+ *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
+ *   clustered_usage.c     usage reports             clustered_alternates.c  a stream's mirrors
+ *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
 #define JETSTREAM_NODE_CLUSTERED_H
 
 #include "base/table.h"
-#include "delivery/internal_sub.h"
+#include "jetstream/cluster/metagroup/api_responder.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
-#include "jetstream/node/held_queue.h"
-#include "jetstream/node/node_state.h"
-
-struct js_task;
+#include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
  */
@@ -50,7 +58,7 @@ struct js_clustered {
     bool expelled; /* this server was removed from the meta group, and runs nothing until it is admitted */
     bool ended;    /* the API loop has stopped; nothing is sent or started any more */
 
-    /* clustered_meta.h */
+    /* clustered_meta.c */
     struct meta_engine *table;    /* the committed assignments */
     struct meta_lead *lead;       /* NULL unless this server is the meta leader */
     bool settled;                 /* the table has all that was committed before this server started */
@@ -72,42 +80,42 @@ struct js_clustered {
     atomic_bool is_led;
 
     struct net_timer snapshot, late, usage;
-    struct clustered_stored *stored;     /* clustered_stored.h */
-    struct clustered_adoption *adoption; /* clustered_adopt.h */
-    struct clustered_deleted *deleted;   /* clustered_deleted.h */
-    struct clustered_query *queries;     /* clustered_query.h */
-    struct clustered_backup *backups;    /* clustered_backup.h */
-    struct clustered_deferred *deferred; /* clustered_deferred.h */
-    struct converging *converging;       /* clustered_converge.h */
-    struct clustered_reopen *reopens;    /* clustered_reopen.h */
-    struct names usages;                 /* clustered_usage.h */
+    struct clustered_stored *stored;     /* clustered_stored.c */
+    struct clustered_adoption *adoption; /* clustered_adopt.c */
+    struct clustered_deleted *deleted;   /* clustered_deleted.c */
+    struct clustered_query *queries;     /* clustered_query.c */
+    struct clustered_backup *backups;    /* clustered_backup.c */
+    struct clustered_deferred *deferred; /* clustered_deferred.c */
+    struct converging *converging;       /* clustered_converge.c */
+    struct clustered_reopen *reopens;    /* clustered_reopen.c */
+    struct names usages;                 /* clustered_usage.c */
     size_t usage_count;
     unsigned usage_step;
     struct ledger catchups; /* [any loop] bytes in flight to replicas that are catching up */
 
-    /* clustered_restored.h */
+    /* clustered_restored.c */
     struct clustered_restored_consumer *restored_consumers; /* those that the table lacks */
     struct net_timer missing;
     struct clustered_awaited *awaited; /* restores that wait for the deletion of an older stream */
 
-    /* clustered_accounts.h */
+    /* clustered_accounts.c */
     struct names fetching; /* accounts whose requests wait for the resolver */
     struct held_budget fetching_budget;
     struct names unresolved; /* accounts that have assignments and are not loaded */
     struct net_timer resolve;
 
-    /* clustered_deferred.h */
+    /* clustered_deferred.c */
     struct held_queue for_lead;
     struct held_budget for_lead_budget;
     bool needs_lead; /* js_clustered_responder has left the current request to this server's next role */
 
-    /* clustered_late.h */
+    /* clustered_late.c */
     struct names late_origins; /* the servers whose requests were checked, by peer ID */
     struct table late_queries; /* held requests, by the token of their query */
     uint64_t late_serial;      /* of the last query; it starts at random */
     struct held_budget late_budget;
 
-    /* clustered_system.h */
+    /* clustered_system.c */
     struct js_task *removal; /* the request that waits until server `removed` has left the meta group */
     raft_id removed;
 };
@@ -125,5 +133,515 @@ void js_clustered_free(struct js_node *);
 /* [any] Returns the `cluster` object in the info of an R1 asset on this server, or an empty slice on a
  * standalone server. It is valid as long as the node. */
 slice js_clustered_r1_info(const struct js_node *);
+
+/* ==== clustered_meta.c: connects the table of assignments (clustered.h) to the meta group.
+ *
+ * It applies committed entries and snapshots to the table, saves a snapshot about once a minute, and keeps
+ * the leader's state while this server leads. Each change of the table goes to js_clustered_run. */
+
+/* The meta group's callbacks. Their context is a struct js_clustered. */
+extern const struct js_meta_upper js_clustered_upper;
+
+/* Creates the empty table, before the meta group starts. Returns false on allocation failure. */
+bool js_clustered_open_table(struct js_clustered *);
+/* Stops the snapshots and frees the leader's state. The table stays until js_clustered_free. */
+void js_clustered_close_table(struct js_clustered *);
+/* On the meta leader, gives groups that lack peers the servers that have become available since the last
+ * call. Call it periodically. */
+void js_clustered_use_new_servers(struct js_clustered *);
+/* Returns the assignments as requests must see them: on the meta leader they include its proposals. Do not
+ * keep the result across turns. */
+const struct meta_engine *js_clustered_table(const struct js_clustered *);
+
+/* ==== clustered_api.c: receives API requests and the cluster's internal messages in the system account, and
+ * decides whether this server is the one that replies (cluster/metagroup/api_responder.h).
+ *
+ * A `void *clustered` is a struct js_clustered, and a `void *node` a struct js_node. */
+
+/* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
+ * allocation failure or without a system account. */
+bool js_clustered_listen(struct js_clustered *);
+/* Unsubscribes, stops all timers of this directory, and drops the waiting requests without a reply. */
+void js_clustered_end(struct js_clustered *, struct net_loop *);
+/* What a request has already waited for. */
+enum clustered_stage {
+    CLUSTERED_RECEIVED,  /* nothing */
+    CLUSTERED_FETCHED,   /* its account; clustered_accounts.c */
+    CLUSTERED_CONFIRMED, /* its account, and the server that it came from; clustered_late.c */
+};
+/* Serves an API request, or holds a copy until it has reached the next stage. */
+void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
+/* Publishes a message in the system account. Does nothing after js_clustered_end. */
+void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
+
+/* Returns whether this server serves a request, ignores it, or refuses it with the failure. It is the `whose`
+ * callback of struct js_api_sink. */
+enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
+                                           slice consumer, struct js_failure *);
+/* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
+ * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */
+enum api_role js_clustered_role(void *clustered, const struct asset_stream *, const struct asset_consumer *);
+/* Returns whether the server with that peer ID is known and online. */
+bool js_clustered_is_online(void *clustered, slice peer);
+/* Returns how many peers of the group are online. */
+size_t js_clustered_online(const struct js_clustered *, const struct asset_group *);
+/* Returns whether all servers of the stream know the midge.* settings of consumers. */
+bool js_clustered_on_midge(const struct js_clustered *, slice account, slice stream);
+
+/* ==== clustered_accounts.c: handles accounts that a request or an assignment names before this server has
+ * loaded their JWT (operator mode).
+ *
+ * A request waits, with the later requests of its account, until the resolver has replied, and is then served
+ * like any other. An assignment stays in the table: js_clustered_account runs it when the account arrives,
+ * and the account is requested again for as long as it has streams. */
+
+/* Returns true if the request's account has to be fetched first; js_clustered_request then gets a copy later.
+ * Beyond 8 MiB for one account, 64 MiB in all or 1,024 accounts, the request is logged and dropped. */
+bool js_clustered_hold_request(struct js_clustered *, slice account, const struct internal_msg *);
+/* Returns true, and requests the account, if an assignment has to wait for it. */
+bool js_clustered_lacks_account(struct js_clustered *, slice account);
+/* [after the loops have ended] Frees the held requests. */
+void js_clustered_accounts_free(struct js_clustered *);
+
+/* ==== clustered_late.c: keeps a new leader from carrying out a request that an earlier leader has answered.
+ *
+ * Every server receives a copy of each API request. A copy that a stalled route delays past an election would
+ * repeat an update, a delete or a purge, and undo what clients have done since. A new leader therefore holds
+ * such a change and asks its "origin", the server that imported it from the client, whether it still waits
+ * for a reply. Messages from one server arrive in order, so the requests that follow the origin's first reply
+ * were sent after the election, and do not wait.
+ *
+ * Limits: a request is dropped if its origin is silent for four seconds, or 64 MiB of requests wait. Requests
+ * without a reply subject, of the system account, or from a server that lacks JS_PEER_PENDING are not
+ * checked. */
+
+/* Returns false if the caller is to serve the request now. Otherwise the request was dropped, or a copy is
+ * held and may go to js_clustered_request later. `origin` is a server's name. */
+bool js_clustered_hold_late(struct js_clustered *, slice account, slice origin, const struct internal_msg *);
+/* Handles a message on this server's inbox. Returns false if it is not an origin's reply. */
+bool js_clustered_late_on_reply(struct js_clustered *, const struct internal_msg *);
+/* Drops the held requests, when the API loop stops. */
+void js_clustered_drop_late(struct js_clustered *);
+
+/* ==== clustered_deferred.c: holds requests that the meta leader cannot answer yet, for about four seconds at
+ * most.
+ *
+ * An elected leader is ready only after it has applied its first entry. A new cluster has a leader as soon as
+ * a quorum is there, but can place little until the last server is. And the leader's table includes its
+ * proposals, so an asset that it lacks can return after an election. */
+
+/* Returns whether this server has won the meta group's election, and is not ready to lead yet. */
+bool js_clustered_is_elected(const struct js_clustered *);
+/* Holds a copy of a request that arrives in that state. Beyond the bound of HELD_FOR_LEAD it logs and drops
+ * it. */
+void js_clustered_await_lead(struct js_clustered *, const struct internal_msg *);
+/* Passes those requests to js_clustered_request again. Call it when the server is ready to lead. */
+void js_clustered_serve_as_leader(struct js_clustered *);
+
+/* Call it when a task has found no suitable peers. Returns true if more servers are expected; the task then
+ * goes to js_clustered_task again after the next change. After false the caller must refuse the task. */
+bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
+/* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
+ * committed, and error 10008 if it may never be. The delete is not carried out later. */
+void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);
+/* Completes the task with success after all entries that this leader has proposed so far are committed. The
+ * client gets no reply if the server stops leading before that. */
+void js_clustered_confirm(struct js_clustered *, struct js_task *);
+/* Reviews the held tasks in the next turn. Call it when the table, its leader or a server's state changes. */
+void js_clustered_wake_deferred(void *clustered);
+/* Drops the held tasks without completing them, when the API loop stops. */
+void js_clustered_drop_deferred(struct js_clustered *);
+
+/* ==== clustered_decide.c: routes the tasks of the API in a cluster.
+ *
+ * The meta leader turns a change of a stream or consumer into a proposal, and the assigned servers reply
+ * after it is committed. Any other task runs on this server if it has the asset, and is otherwise sent as a
+ * query. */
+
+/* Starts a task, and completes it now or later. It is the `run` callback of struct js_api_sink, and `node` is
+ * a struct js_node. */
+void js_clustered_task(void *node, struct js_task *);
+/* Completes an API task that ran on this server. A stream that is assigned but not open here is never
+ * reported as not found. */
+void js_clustered_task_done(struct js_clustered *, struct js_task *, const struct js_task_result *);
+/* Handles another server's message on $SYS.JSC.>. Only the meta leader acts on it. */
+void js_clustered_report(struct js_clustered *, slice subject, slice body);
+
+/* ==== clustered_decide.c: handles a server's report that it could not run an assignment.
+ *
+ * Owner thread: the API loop of the meta leader. */
+
+/* Forwards the error in the JSON `body` to the client. Proposes to delete the asset if its restore has
+ * failed, or if it was created in the last five seconds and this was no update of a stream. Ignores an
+ * invalid body. */
+void js_clustered_result(struct js_clustered *, slice body);
+
+/* ==== clustered_query.c: queries other servers for the info of a stream ($JSC.SI.>) or a consumer
+ * ($JSC.CI.>), and serves their queries. The meta leader builds lists that way.
+ *
+ * A random token, the last part of the reply subject, matches replies to their query. */
+
+/* Names a stream, or its consumer if that name is not empty. */
+struct clustered_asset {
+    slice account, stream, consumer;
+};
+
+/* Completes an info task with the reply of the asset's leader. It fails with JS_ERR_CLUSTER_INCOMPLETE after
+ * four seconds, or at once if all peers of the asset are offline. */
+void js_clustered_query(struct js_clustered *, struct js_task *);
+/* Writes a random token, without a NUL. */
+void js_clustered_token(const struct js_clustered *, char to[CLUSTERED_TOKEN]);
+/* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
+void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],
+                             const struct clustered_asset *, slice body);
+/* Passes a reply to the task, backup or migration that has its token. Drops a reply that nothing waits for.
+ */
+void js_clustered_on_reply(struct js_clustered *, slice subject, slice body);
+/* Serves another server's query about a stream or a `consumer`. Only the leader replies with the info, but
+ * every replica replies to a query for its state. */
+void js_clustered_on_query(struct js_clustered *, const struct internal_msg *, bool consumer);
+/* Drops the waiting tasks without completing them, when the API loop stops. */
+void js_clustered_drop_queries(struct js_clustered *);
+
+/* ==== clustered_backup.c: collects the states of a stream's consumers from their leaders before a backup.
+ *
+ * A leader replies with the consumer's whole state. One on the Go server or on midge 0.2.0 reports only its
+ * delivered sequence and ack floor; if messages wait for an ack there, the consumer is saved at its ack
+ * floor, and delivers some of them again after a restore. */
+
+/* Passes a JS_STREAM_SNAPSHOT to js_task_snapshot when all leaders have replied, or after four seconds. On
+ * allocation failure it completes the task with an error. */
+void js_clustered_backup(struct js_clustered *, struct js_task *);
+/* Records the consumer state or info in `body`. Returns false if no backup has that token. */
+bool js_clustered_backup_on_reply(struct js_clustered *, slice token, slice body);
+/* Serves another server's query for a consumer's whole state, to which only the consumer's leader replies.
+ * Returns false if the query is to be served as one for the info. */
+bool js_clustered_backup_on_query(struct js_clustered *, const struct clustered_asset *, slice reply,
+                                  slice body);
+/* Drops the waiting tasks without completing them, when the API loop stops. */
+void js_clustered_drop_backups(struct js_clustered *);
+
+/* ==== clustered_alternates.c: lists a stream and its mirrors, so that a client can read from the nearest
+ * one. */
+
+/* Writes the field `alternates` of a stream's info, or nothing if the stream has no mirror. `asker` is the
+ * client's info as JSON, and the streams in its own cluster come first. `node` is a struct js_node. */
+void js_clustered_put_alternates(void *node, slice account, slice stream, slice asker,
+                                 struct codec_json_writer *);
+
+/* ==== clustered_system.c: the requests of operators: leader step-down, removal or evacuation of a server,
+ * and the rescue of a meta group that has lost its quorum. */
+
+/* [the group's loop] Transfers the group's leadership to a peer that matches the request's placement. Returns
+ * false with the failure if there is no such peer, or Raft refuses. */
+bool js_clustered_step_down(struct js_cluster *, struct raft_group *, const struct js_step_down_request *,
+                            struct js_failure *);
+/* Runs a JS_SERVER_REMOVE. A removal completes the task after it is committed, and only one may be in flight.
+ * An evacuation keeps the server in the meta group, and completes the task at once. */
+void js_clustered_remove_server(struct js_clustered *, struct js_task *);
+/* Serves $JS.API.META.RESCUE: lowers the meta group's quorum on this server for five minutes, and replies. */
+void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
+/* Handles the committed removal of a server: the meta leader reassigns its assets, and the removed server
+ * disables JetStream. The ID 0 means that this server is not the leader any more, and fails a waiting
+ * removal. */
+void js_clustered_server_removed(struct js_clustered *, raft_id);
+/* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
+void js_clustered_members_changed(struct js_clustered *);
+
+/* ==== clustered_run.c: acts on changes of the table. It updates the view, and creates, updates or deletes
+ * the assets of this server (clustered.h defines these terms).
+ *
+ * An R1 asset is changed by a task (task.c), and a replicated one by an order (clustered_replicas.c).
+ * Both set a goal (hosted/goal.h). What
+ * becomes of files that are there already, clustered_stored.c decides. A `void *clustered` is a struct
+ * js_clustered, and callers keep their meta_change. */
+
+/* Applies one change to the view. */
+void js_clustered_update_view(void *clustered, const struct meta_change *);
+/* Makes the view equal to the given table. Direct consumers, which no table has, stay. */
+void js_clustered_rebuild_view(struct js_clustered *, const struct meta_engine *);
+/* Acts on one committed change. If its account is not loaded yet, js_clustered_account does so later. */
+void js_clustered_run(void *clustered, const struct meta_change *);
+/* Acts on the current assignments of a stream and its consumers, as if they were new. */
+void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
+/* Acts on all assignments of an account for which JetStream has just been enabled. */
+void js_clustered_account(struct js_node *, struct js_account *);
+/* Returns whether the change takes an asset from this server, which must keep running it until the new peers
+ * have its data. */
+bool js_clustered_lingers(const struct js_clustered *, const struct meta_change *);
+
+/* Completes and frees a task that this file has created, which is one whose `call` is NULL. It replies to the
+ * client, if one waits, or reports the failure to the meta leader. */
+void js_clustered_done(struct js_node *, struct js_task *, const struct js_task_result *);
+/* Reports to the meta leader that this server could not run an assignment. The caller keeps the task. */
+void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
+/* Requests the meta leader to delete an inactive consumer. The request is sent once. */
+void js_clustered_expire(struct js_node *, const struct meta_consumer *);
+/* Asks the meta leader once to delete the consumer, if it still has that creation time. */
+void js_clustered_delete_consumer(struct js_clustered *, slice account, slice stream, slice consumer,
+                                  int64_t created);
+
+/* ==== clustered_replicas.c: creates, updates, deletes and reopens the replicated streams and consumers of
+ * this server.
+ *
+ * An "order" is a goal (hosted/goal.h) with its copy of the assignment. The client gets its reply from the
+ * asset's leader. An order is logged and dropped on allocation failure. */
+
+/* Orders a stream to be created or updated for META_RUN, and otherwise to be removed from this server for
+ * that reason. */
+void js_replicas_stream(struct js_clustered *, const struct meta_change *, enum js_removal_reason);
+/* Does the same for a consumer, if its stream is on this server. */
+void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
+/* Tests whether a failed replica can write again. If so, it is closed and opened. Otherwise another probe is
+ * scheduled (clustered_reopen.c). */
+void js_replicas_probe(struct js_account *, slice stream);
+
+/* [stream's loop] Discards a replica whose store does not match its log. In later turns its files are
+ * deleted, and it is created again and catches up from its peers. */
+void js_replicas_reset(struct hosted_stream *);
+/* [stream's loop] Reports that the stream or one of its consumers could not write. When the disk works again,
+ * they are opened as after a restart, and the log supplies what is missing. */
+void js_replicas_reopen(struct hosted_stream *);
+
+/* ==== clustered_reopen.c: schedules the retries of a replica that could not write or could not be opened.
+ *
+ * The delay begins at one second and doubles up to 30. It is reset after two minutes without a failure. */
+
+/* Schedules js_replicas_probe for the stream, unless one is scheduled already. `failed_again` doubles the
+ * delay. An allocation failure is logged. */
+void js_reopen_schedule(struct js_clustered *, struct js_account *, slice stream, bool failed_again);
+/* Cancels and frees all retries. */
+void js_reopen_end(struct js_clustered *);
+
+/* ==== clustered_waiter.c: an API request whose reply depends on a Raft group's log or election.
+ *
+ * A waiter holds a copy of the request's addresses. Every replica may have one for the same request. The
+ * leader completes it, and the others free it without a reply.
+ *
+ * A waiter or a list has one owner at a time, on any loop. The reply is always sent by the API loop. */
+
+/* Returns a waiter with copies of the strings, or NULL on allocation failure. `client` is the requester's
+ * info as JSON. `consumer` is empty for a request about a stream. */
+struct js_waiter *js_waiter_new(struct js_node *, slice account, slice subject, slice reply, slice client,
+                                slice consumer);
+/* Frees the waiter, which may be NULL, without a reply. */
+void js_waiter_free(struct js_waiter *);
+/* Completes the request with the current info of its stream or consumer. Frees the waiter. */
+void js_waiter_reply_info(struct js_waiter *);
+/* Completes the request with the error `why` or, if that is NULL, with success and `count`. Frees the waiter.
+ */
+void js_waiter_reply_result(struct js_waiter *, const struct js_failure *why, uint64_t count);
+
+/* A queue of waiters; zeroed at first. */
+struct js_waiters {
+    struct js_waiter *first, *last;
+    size_t count;
+};
+/* Appends the waiter, unless it is NULL, and takes ownership. A queue of 4,096 drops its oldest waiter. */
+void js_waiters_add(struct js_waiters *, struct js_waiter *);
+/* Empties the queue in order, with js_waiter_reply_info. */
+void js_waiters_reply_info(struct js_waiters *);
+/* Empties the queue without replies. */
+void js_waiters_free(struct js_waiters *);
+
+/* ==== clustered_converge.c: migrates streams and consumers. A migration changes the members of a Raft group,
+ * one step at a time, until they are the desired peers of its assignment. Moving and scaling are both
+ * migrations.
+ *
+ * Every replica tracks the migration, and the group's leader takes the steps that
+ * cluster/metagroup/converge.h chooses. */
+
+/* Starts, wakes or ends the migration of the asset that a committed change concerns. */
+void js_converge_on_change(struct js_clustered *, const struct meta_change *);
+/* Records a peer's last sequence (peer_state.h). Returns false if no migration has that token. */
+bool js_converge_on_reply(struct js_clustered *, slice token, slice body);
+/* Returns false unless `body` queries the state of this server's replica. Otherwise the stream's loop sends
+ * the reply, if the stream is ready. */
+bool js_converge_on_query(struct js_clustered *, const struct asset_stream *, slice reply, slice body);
+/* Returns a description of a stream's current step, valid for this turn, and sets *type to its kind. Returns
+ * NULL if the stream is not migrating or this server does not lead it. */
+const char *js_converge_status(const struct js_clustered *, slice account, slice stream, const char **type);
+/* Adds the field `desired` to `cluster`, a complete JSON object of a stream's info, if the stream migrates.
+ */
+void js_converge_add_info(const struct js_clustered *, slice account, slice stream,
+                          struct codec_out *cluster);
+/* Stops all migrations and scheduled reopens, when the API loop stops. */
+void js_converge_end(struct js_clustered *);
+/* [after the loops have ended] Frees the migrations. */
+void js_converge_free(struct js_clustered *);
+
+/* ==== clustered_restored.c: makes a stream that was restored on this server known to the cluster.
+ *
+ * The stream's other replicas catch up from this server. Its consumers are not in the table yet, so this
+ * server requests each from the meta leader, with its initial state, every five seconds until the table has
+ * it.
+ *
+ * The meta leader does not know when a restore ends, so it assigns the consumers that clients ask for
+ * meanwhile. This server refuses them with "stream not found" and has them deleted. After the stream has
+ * opened, it does so for the names of the backup's consumers until the table has those. */
+
+/* The subject on which the meta leader receives those requests. */
+#define CLUSTERED_CREATE_CONSUMER "$SYS.JSC.CONSUMER.ASSIGNMENT.CREATE"
+
+/* Lets a restored, open stream join its Raft group, and requests its consumers. The caller keeps the list. */
+void js_clustered_restored(struct js_clustered *, struct js_account *, slice stream,
+                           const struct found_consumer *);
+/* Takes every change of a consumer. Returns true if a restore refuses that consumer; the caller must then not
+ * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
+ * lasts. */
+bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
+/* Appends the body of such a request, which is compressed if it has the state. After an allocation failure
+ * codec_out_ok is false. */
+void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *,
+                               const struct found_consumer_info *, bool with_state);
+/* Delays an assignment until an older stream or restore of that name has left this server. Then calls
+ * js_clustered_run, if the assignment is still current. */
+void js_clustered_await_end(struct js_clustered *, const struct meta_change *);
+/* Drops the repeated requests and delayed assignments, when the API loop stops. */
+void js_clustered_drop_restored(struct js_clustered *);
+
+/* ==== clustered_stored.c: decides what becomes of the directories that a member finds on its disk.
+ *
+ * A stream is *stored* if it has a directory and is not hosted. It is *listed* while it waits for adoption
+ * (clustered_adopt.c). The creation time tells streams of one name apart. The first row that applies decides:
+ *
+ *   listed  the table has                                   the stored stream
+ *   yes     (the stream has several replicas)               is set aside
+ *   yes     no such name; its subjects are free             is offered to the cluster
+ *   yes     it, on this server alone                        runs
+ *   yes     anything else                                   is set aside
+ *   no      not this stream, and a tombstone is known       is deleted (clustered_deleted.c)
+ *   no      not this stream                                 is set aside
+ *   no      it, on this server                              runs
+ *   no      it, on this server's former name alone          waits for the new assignment
+ *   no      it elsewhere, after a group that we were in     is deleted
+ *   no      it elsewhere                                    is set aside
+ *
+ * The table that a server reads from its own log may be older than its directories. So nothing is set aside
+ * until the table has been *current* once: it has all that a leader has committed. At that moment every
+ * stored stream is reviewed, and the Raft groups that no assignment has named since the start are deleted.
+ *
+ * The functions wait for the disk. */
+
+/* Notes the Raft groups on the disk. Call it before the meta group starts. Returns false on allocation
+ * failure. */
+bool js_stored_open(struct js_clustered *);
+/* Disarms the timer, when the API loop stops. */
+void js_stored_end(struct js_clustered *);
+/* [after the loops have ended] Frees the state, if there is any. */
+void js_stored_free(struct js_clustered *);
+
+/* Reports that the table, the meta group's state or an account has changed. A later turn checks whether the
+ * table is current, and continues the adoption. */
+void js_stored_wake(struct js_clustered *);
+/* Returns whether the table has been current since the start. */
+bool js_stored_is_current(const struct js_clustered *);
+/* Returns whether an assignment that makes this server the founder of a Raft group must wait until the table
+ * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
+ */
+bool js_stored_defers_founding(const struct js_clustered *, const struct stream_assignment *);
+/* Keeps the Raft group of an assignment that concerns this server. Call it for every change of the table. */
+void js_stored_note_group(struct js_clustered *, const struct meta_change *);
+
+enum js_stored {
+    JS_STORED_NONE,  /* no readable stream has that directory, or has it any longer */
+    JS_STORED_RUNS,  /* the directory is that of the table's stream, which may be opened */
+    JS_STORED_WAITS, /* the directory stays, and no stream of that name may be opened */
+};
+/* Applies the table above to a stream that is not hosted. `old` is the assignment that the table has just
+ * replaced or removed, or NULL. It may be called at any time, and again. */
+enum js_stored js_stored_review(struct js_clustered *, const struct asset_name *,
+                                const struct stream_assignment *old);
+/* Removes the directory of another consumer that had the name of a newly assigned one. */
+void js_stored_review_consumer(struct js_clustered *, const struct meta_change *);
+/* Returns why a hosted stream has to go after a change that removes it or takes it from this server. */
+enum js_removal_reason js_stored_reason(const struct js_clustered *, const struct meta_change *);
+
+/* ==== clustered_deleted.c: remembers which streams the cluster has deleted on request.
+ *
+ * A snapshot of the table does not say why it lacks a stream: a client may have deleted it, or the other
+ * servers may have lost their disks. So each server keeps *tombstones* for the last removals that it has
+ * applied, 15,000 or more with three replicas each, in the file "midge.deleted". A server that lacks the
+ * tombstone sets the stream aside, queries the others, and discards the item when one of them confirms the
+ * delete. Go servers do not reply. */
+
+/* Reads the file. An unreadable one counts as empty. Returns false on allocation failure. */
+bool js_deleted_open(struct js_clustered *);
+/* Notes the stream that a meta entry removes, if it does. Call it before the entry is applied. */
+void js_deleted_note(struct js_clustered *, slice entry);
+/* Writes new tombstones. Call it before a snapshot replaces their entries. */
+void js_deleted_save(struct js_clustered *);
+/* Returns whether the stream with that creation time is known to be deleted, while it was assigned to `peer`
+ * unless that is empty. Only such a delete covers a server's copy: after a server is removed, its streams
+ * with one replica start again elsewhere, empty, and a delete of those does not mean its messages. */
+bool js_deleted_has(const struct js_clustered *, slice account, slice stream, int64_t created, slice peer);
+
+/* Queries the other servers about the streams that are set aside for lack of an assignment. */
+void js_deleted_query(struct js_clustered *);
+/* Has every server that is online discard what it has set aside of an account. */
+void js_deleted_purge(struct js_clustered *, slice account);
+/* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
+bool js_deleted_receive(struct js_clustered *, slice what, slice body);
+
+/* [after the loops have ended] Frees the tombstones. */
+void js_deleted_free(struct js_clustered *);
+
+/* ==== clustered_adopt.c: has the cluster assign to this server the streams that it brings along.
+ *
+ * A single server that joins a cluster lists its streams and consumers (adopt_list.h), and so do the commands
+ * of `midge store` that put one into a member's store. The server offers the listed ones to the meta leader
+ * until each is *decided*: the table has it, or it is set aside (clustered_stored.c). Nothing else is
+ * adopted. A renamed server likewise requests the streams that its former name had alone.
+ *
+ * Until then /healthz fails, and no client may create a stream or consumer in the place of a listed one:
+ *
+ *   1. The server announces the undecided streams to all servers, four times a second. The meta leader
+ * replies with error 10008 to requests that would create one, or be told that it does not exist.
+ *   2. A request can overtake the first announcement. So the server marks its own clients' requests
+ *      (delivery_host.js_joining), and a leader without an announcement refuses them in the same way. */
+
+/* ---- the server that brings them ---- */
+
+/* Reads the list. Call it before the meta group starts. */
+enum store_rc js_adopt_open(struct js_clustered *);
+/* [after the loops have ended] Frees the state, if there is any. */
+void js_adopt_free(struct js_clustered *);
+/* Announces what is undecided. With `current`, which says that the table may be trusted, it also takes the
+ * decided assets off the list and offers the others. Returns true if it must be called again soon. */
+bool js_adopt_step(struct js_clustered *, bool current);
+/* Returns whether nothing is listed, and no rename is unfinished. */
+bool js_adopt_is_complete(const struct js_clustered *);
+bool js_adopt_is_listed(const struct js_clustered *, const struct asset_name *);
+/* Returns whether the group is this server alone, under the name that it had before a rename. */
+bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_group *);
+
+/* ---- the others ---- */
+
+/* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
+bool js_adopt_receive(struct js_clustered *, slice what, slice body);
+/* Returns whether a server has announced that it brings this stream. */
+bool js_adopt_is_announced(const struct js_clustered *, slice account, slice stream);
+/* Returns whether the server of that name has announced what it brings. */
+bool js_adopt_has_announced(const struct js_clustered *, slice server);
+
+/* ==== clustered_usage.c: exchanges the accounts' usage of storage and of the API between servers.
+ *
+ * Each server reports its own share on $JSC.ARU.<account>.<peer ID> (docs/spec/jetstream-cluster.md, section
+ * 7.5), and keeps the latest report of every other member of the meta group, 100,000 at most. The sums go
+ * into each account's account_usage.h, where publishes are checked against them.
+ *
+ *     account                    a change is reported within    an unchanged report is repeated after
+ *     with a limit on bytes      250 ms                         1.5 s (30 s while it stores nothing here)
+ *     without                    1.5 s                          30 s */
+
+/* Publishes the reports that are due, calls js_clustered_use_new_servers every 1.5 seconds, and arms its own
+ * timer again. The argument is a struct js_clustered. */
+void js_clustered_usage_tick(void *clustered);
+/* Stores another server's report. Ignores an invalid one. */
+void js_clustered_usage_receive(struct js_clustered *, slice subject, slice body);
+/* Adds the usage of the account's tier, or of USAGE_ALL, on the other servers to the totals. */
+void js_clustered_usage_add(const struct js_clustered *, slice account, unsigned tier, struct js_usage *);
+/* [after the loops have ended] Frees the reports. */
+void js_clustered_usage_free(struct js_clustered *);
 
 #endif

@@ -1,12 +1,5 @@
-#include "jetstream/node/clustered/clustered_accounts.h"
-
 #include "account/loader.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define HELD_ACCOUNTS_MAX 1024
 

@@ -1,22 +1,7 @@
-#include "jetstream/node/clustered/clustered_adopt.h"
-
-#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/directory/adopt_list.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_accounts.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_restored.h"
-#include "jetstream/node/clustered/clustered_stored.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/recovery/store_dir.h"
-#include "jetstream/node/view.h"
-
-#include <stdio.h>
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define PREFIX "$SYS.JSC."
 /* The body is a struct offer. */

@@ -1,8 +1,5 @@
-#include "jetstream/node/clustered/clustered_alternates.h"
-
 #include "delivery/client_info.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/clustered/clustered.h"
 
 /* Ranks a cluster for the client: its own is 0, and its alternates follow in order. */
 static size_t distance(const struct client_info *client, slice cluster)

@@ -1,30 +1,8 @@
-#include "jetstream/node/clustered/clustered_api.h"
-
 #include "base/hash.h"
 #include "delivery/client_info.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_accounts.h"
-#include "jetstream/node/clustered/clustered_adopt.h"
-#include "jetstream/node/clustered/clustered_backup.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/clustered/clustered_decide.h"
-#include "jetstream/node/clustered/clustered_deferred.h"
-#include "jetstream/node/clustered/clustered_late.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/clustered/clustered_query.h"
-#include "jetstream/node/clustered/clustered_restored.h"
-#include "jetstream/node/clustered/clustered_stored.h"
-#include "jetstream/node/clustered/clustered_system.h"
-#include "jetstream/node/clustered/clustered_usage.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
 
 #include <midge/headers.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #define REQUESTS_MAX       100000
 #define REQUESTS_MAX_BYTES ((size_t)256 << 20)

@@ -1,22 +1,7 @@
-#include "jetstream/node/clustered/clustered_backup.h"
-
-#include "codec/bytes.h"
 #include "jetstream/cluster/replication/consumer_state_json.h"
-#include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/snapshot.h"
-#include "jetstream/node/checks.h"
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_query.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/task.h"
-
-#include <stdlib.h>
 
 #define TIMEOUT INT64_C(4000000000)
 

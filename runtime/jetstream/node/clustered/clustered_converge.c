@@ -1,27 +1,13 @@
-/* The decisions of a migration. Each migration has one step in flight at a time.
+/* Each migration has one step in flight at a time. The stream's loop uses its struct only while `away` is
+ * set.
  *
  *     [API loop]       timer --> inspect                 decide (cluster/metagroup/converge.h) --> act
  *     [stream's loop]               '--> Raft group --'                                     '--> Raft group
  */
-#include "jetstream/node/clustered/clustered_converge.h"
-
-#include "codec/bytes.h"
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
+#include "jetstream/cluster/metagroup/converge.h"
+#include "jetstream/cluster/replication/peer_state.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_converge_private.h"
-#include "jetstream/node/clustered/clustered_query.h"
-#include "jetstream/node/clustered/clustered_reopen.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/peer_state.h"
-
-#include <stdio.h>
-#include <stdlib.h>
+#include "jetstream/node/replica/replica.h"
 
 #define SECOND    INT64_C(1000000000)
 #define SOON      (SECOND / 20)
@@ -31,6 +17,138 @@
 #define LONG_WAIT 12u           /* steps that only waited: about five seconds */
 #define STALLED   (6 * SECOND)  /* without progress: most of the new servers are enough */
 #define SILENT    (10 * SECOND) /* longer than an election takes, in which all that are there speak */
+
+/* Steps in addition to those of enum converge_act. */
+enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_HEARTBEAT };
+
+/* A peer, and the last sequence that it has reported. */
+struct holder {
+    char id[9];
+    uint64_t last;
+};
+
+struct converging {
+    struct net_task post; /* must be first */
+    struct converging *next;
+    struct js_clustered *clustered;
+    struct hosted_stream *stream;
+    struct net_timer timer;
+    bool away; /* it is posted to the stream's loop */
+    bool gone; /* it has ended, and is freed when it returns */
+    bool led;  /* this server led the group at the last inspection */
+    slice account, name, consumer;
+
+    /* The progress of the peers. A peer has the data when it reports a sequence of at least `bar`. */
+    char token[CLUSTERED_TOKEN];
+    uint64_t term, bar;
+    int64_t asked, moved; /* monotonic times of the last query and the last progress */
+    int64_t leaderless;   /* since when the group has no leader; 0: it has one */
+    struct holder holders[PEER_SET_MAX];
+    size_t holder_count;
+
+    /* The current step and its result. */
+    struct converge_view view;
+    int act;        /* an enum converge_act, or one of the steps above */
+    unsigned waits; /* consecutive steps that only waited */
+    const char *type;
+    char text[160]; /* the description for js_converge_status */
+    raft_id peers[PEER_SET_MAX];
+    uint32_t peer_count;
+    uint8_t bytes[];
+};
+
+static void step_done(struct net_task *, struct net_loop *);
+
+/* ---- on the stream's loop ---- */
+
+static struct raft_group *group_of(const struct converging *g)
+{
+    if (g->consumer.len > 0)
+        return consumer_replica_group(consumer_replica_find(g->stream, g->consumer));
+    return replica_group(g->stream->replica);
+}
+
+static void add_peer(struct converging *g, const struct raft_status *s, const struct raft_peer_status *p,
+                     int64_t now)
+{
+    struct converge_view *v = &g->view;
+    struct converge_peer *to = &v->peers[v->count];
+    if (v->count == PEER_SET_MAX)
+        return;
+    *to = (struct converge_peer){.member = p->member,
+                                 .current = p->current,
+                                 .caught_up = p->caught_up,
+                                 .silent = p->last_heard > 0 ? now - p->last_heard : INT64_MAX,
+                                 .lag = p->lag};
+    to->live = to->silent <= RAFT_LIVE;
+    for (uint32_t i = 0; i < s->peers.count; i++)
+        to->member |= s->peers.ids[i] == p->id;
+    raft_id_text(p->id, to->id);
+    if (g->consumer.len == 0)
+        to->fetching = replica_lag(g->stream->replica, slice_make(to->id, 8)) > 0;
+    v->count++;
+}
+
+static void look(struct converging *g, struct raft_group *group)
+{
+    struct raft_status s;
+    struct raft_peer_status p;
+    raft_id self = js_cluster_self(g->stream->shard->node->cluster);
+    int64_t now = raft_group_now(group);
+    js_group_status(group, &s);
+    g->view.term = s.leading ? s.term : 0;
+    g->view.leaderless = s.leader == 0;
+    g->view.changing = s.changing;
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        if (s.peers.ids[i] == self)
+            add_peer(
+                g, &s,
+                &(struct raft_peer_status){.id = self, .current = true, .caught_up = true, .last_heard = now},
+                now);
+    }
+    for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(group)), i, &p); i++)
+        add_peer(g, &s, &p, now);
+}
+
+static void act(const struct converging *g, struct raft_group *group)
+{
+    struct js_cluster *c = g->stream->shard->node->cluster;
+    if (g->act == CONVERGE_ADD)
+        js_group_event(group, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = g->peers[0]});
+    else if (g->act == CONVERGE_REMOVE)
+        js_group_event(group, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = g->peers[0]});
+    else if (g->act == CONVERGE_STEP_DOWN)
+        js_group_step_down(c, group, g->peers[0]);
+    else if (g->act == CONVERGE_HEARTBEAT)
+        js_group_event(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
+    else if (g->act == CONVERGE_EVICT)
+        js_group_event(group, (struct raft_event){.type = RAFT_EV_EVICT,
+                                                  .peers = {.count = g->peer_count, .ids = g->peers}});
+}
+
+/* Fills in `view` for CONVERGE_WAIT, or else takes the step. Then returns the migration to the API loop. */
+static void run_step(struct net_task *task, struct net_loop *l)
+{
+    struct converging *g = (struct converging *)task;
+    struct hosted_stream *h = g->stream;
+    struct store_state st;
+    (void)l;
+    if (h->shard->stopped)
+        return; /* it is freed with the node */
+    struct raft_group *group = hosted_stream_is_open(h) && stream_ready(h->engine) ? group_of(g) : NULL;
+    bool acts = g->act != CONVERGE_WAIT;
+    g->view = (struct converge_view){.leaderless = false};
+    if (group != NULL && acts)
+        act(g, group);
+    else if (group != NULL)
+        look(g, group);
+    if (group != NULL && !acts) {
+        store_state(stream_store(h->engine), &st);
+        g->view.last = st.last;
+    }
+    g->post.fn = step_done;
+    net_post(h->shard->node->api_loop, &g->post);
+}
 
 /* ---- on the API loop ---- */
 
@@ -53,7 +171,7 @@ static void go_there(struct converging *g, int what)
     }
     g->act = what;
     g->away = true;
-    g->post.fn = js_converge_run_step;
+    g->post.fn = run_step;
     net_post(g->stream->shard->loop, &g->post);
 }
 
@@ -292,7 +410,8 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     free(to);
 }
 
-void js_converge_step_done(struct net_task *task, struct net_loop *l)
+/* Decides or schedules the next step. */
+static void step_done(struct net_task *task, struct net_loop *l)
 {
     struct converging *g = (struct converging *)task;
     struct js_clustered *c = g->clustered;

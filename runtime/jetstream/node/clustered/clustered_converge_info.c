@@ -1,15 +1,5 @@
 /* Reports a migration: to clients in a stream's info, and to the group's leader as this replica's state. */
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
-
-#include <stdio.h>
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 /* ---- what clients see ---- */
 

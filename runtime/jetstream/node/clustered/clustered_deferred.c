@@ -1,13 +1,4 @@
-#include "jetstream/node/clustered/clustered_deferred.h"
-
-#include "base/duration.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_decide.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define TIMEOUT (4 * NS_PER_SECOND) /* Clients usually wait five seconds. */
 

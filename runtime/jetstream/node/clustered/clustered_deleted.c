@@ -1,11 +1,4 @@
-#include "jetstream/node/clustered/clustered_deleted.h"
-
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/removal.h"
-#include "jetstream/node/set_aside_watch.h"
-
-#include <stdio.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define FILE_NAME ROOT_STAGING "/" ROOT_OWN_PREFIX "deleted"
 /* The bodies of the first two are tombstones, and that of the last is an account's name. */

@@ -1,17 +1,7 @@
-#include "jetstream/node/clustered/clustered_late.h"
-
 #include "delivery/import.h"
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/clustered/clustered.h"
 
-#include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #define AGAIN        INT64_C(250000000)
 #define TIMEOUT      INT64_C(4000000000) /* clients usually wait five seconds */

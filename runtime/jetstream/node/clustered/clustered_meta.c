@@ -1,16 +1,4 @@
-#include "jetstream/node/clustered/clustered_meta.h"
-
-#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_deleted.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/clustered/clustered_stored.h"
-#include "jetstream/node/clustered/clustered_system.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/clustered/clustered_deferred.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 #define SECOND        INT64_C(1000000000)
 #define SNAPSHOT_EACH (60 * SECOND)

@@ -1,18 +1,6 @@
-#include "jetstream/node/clustered/clustered_query.h"
-
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/config/document.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_backup.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/node_state.h"
 
 #include <midge/subject.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #define SECOND  INT64_C(1000000000)
 #define TIMEOUT (4 * SECOND)

@@ -1,12 +1,4 @@
-#include "jetstream/node/clustered/clustered_reopen.h"
-
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdlib.h>
-#include <string.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define SECOND      INT64_C(1000000000)
 #define DELAY_FIRST SECOND

@@ -1,23 +1,7 @@
-#include "jetstream/node/clustered/clustered_replicas.h"
-
 #include "base/arena.h"
-#include "jetstream/api/api.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_reopen.h"
-#include "jetstream/node/clustered/clustered_waiter.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
-#include "jetstream/node/shard.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* ---- orders ---- */
 

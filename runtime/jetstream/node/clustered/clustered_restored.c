@@ -1,21 +1,8 @@
-#include "jetstream/node/clustered/clustered_restored.h"
-
 #include "base/s2.h"
-#include "codec/bytes.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/restore.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/load.h"
-
-#include <stdlib.h>
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #define AGAIN INT64_C(5000000000)
 #define SOON  INT64_C(20000000)

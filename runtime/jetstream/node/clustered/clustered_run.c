@@ -1,25 +1,6 @@
-#include "jetstream/node/clustered/clustered_run.h"
-
-#include "codec/bytes.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/restore.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_accounts.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_converge.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/clustered/clustered_restored.h"
-#include "jetstream/node/clustered/clustered_stored.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/early.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/task.h"
-
-#include <stdlib.h>
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/clustered/clustered.h"
 
 /* ---- what requests see ---- */
 

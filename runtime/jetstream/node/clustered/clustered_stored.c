@@ -1,15 +1,6 @@
-#include "jetstream/node/clustered/clustered_stored.h"
-
-#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/restore.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_adopt.h"
-#include "jetstream/node/clustered/clustered_deleted.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/recovery/early.h"
-#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #define AGAIN INT64_C(250000000)
 

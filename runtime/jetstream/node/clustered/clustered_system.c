@@ -1,13 +1,6 @@
-#include "jetstream/node/clustered/clustered_system.h"
-
 #include "delivery/event.h"
-#include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered.h"
 
 #include <strings.h>
 

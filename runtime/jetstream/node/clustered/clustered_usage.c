@@ -1,14 +1,4 @@
-#include "jetstream/node/clustered/clustered_usage.h"
-
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_api.h"
-#include "jetstream/node/clustered/clustered_meta.h"
-#include "jetstream/node/node_state.h"
-
-#include <assert.h>
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 #define STEP_NS INT64_C(250000000)
 

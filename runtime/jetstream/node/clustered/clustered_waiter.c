@@ -1,12 +1,4 @@
-#include "jetstream/node/clustered/clustered_waiter.h"
-
-#include "codec/bytes.h"
-#include "jetstream/api/api.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 #define WAITERS_MAX 4096
 

@@ -1,12 +1,4 @@
-#include "jetstream/node/hosted/confirm.h"
-
-#include "base/container_of.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/shard.h"
-
-#include <stdlib.h>
+#include "jetstream/node/replica/replica.h"
 
 /* A confirmation is in h->confirmations until a turn starts its waits, then only known to the stores that it
  * waits for, and then in h->confirmed. Both lists have the newest first. */

@@ -1,15 +1,6 @@
-#include "jetstream/node/hosted/consumer_instance.h"
-
 #include "jetstream/cluster/replication/consumer_state_json.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/backup/refill.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/backup/backup.h"
 #include "store/consumer/state_log.h"
-#include "store/files.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 static bool in_memory(const struct hosted_stream *s, const struct consumer_config *config)
 {

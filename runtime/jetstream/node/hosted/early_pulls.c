@@ -1,11 +1,5 @@
-#include "jetstream/node/hosted/early_pulls.h"
-
 #include "delivery/mapped_reply.h"
-#include "jetstream/consumer/consumer.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/node/hosted/hosted.h"
 
 #define GRACE INT64_C(2000000000) /* ns */
 #define POLL  INT64_C(10000000)

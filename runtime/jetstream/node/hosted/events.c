@@ -1,14 +1,4 @@
-#include "jetstream/node/hosted/events.h"
-
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_run.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdlib.h>
+#include "jetstream/node/clustered/clustered.h"
 
 /* A batch that was given up, or a consumer that nobody uses. Both are named, since they may be gone when they
  * are looked for. */

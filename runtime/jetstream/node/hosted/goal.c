@@ -1,23 +1,6 @@
-#include "jetstream/node/hosted/goal.h"
-
-#include "jetstream/config/document.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/hosted/confirm.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_source.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/early.h"
-#include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
-#include "store/files.h"
 #include "store/storage_edit.h"
-
-#include <assert.h>
-#include <stdlib.h>
 
 static bool opens_stream(const struct js_goal *g)
 {

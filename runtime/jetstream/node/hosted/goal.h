@@ -4,15 +4,64 @@
  * what is there and takes the next step; docs/internals/jetstream.md has the table. It makes no difference
  * whether a request, an assignment, a restore, a reopening or a reload has set the goal.
  *
- * The goals and tasks of one stream start in the order in which they were posted (task_queue.h). A goal that
+ * The goals and tasks of one stream start in the order in which they were posted (task_queue.c). A goal that
  * has to wait for its stream to leave a Raft group lets later ones pass, and a later goal for the stream
  * replaces it. */
 #ifndef JETSTREAM_NODE_GOAL_H
 #define JETSTREAM_NODE_GOAL_H
 
-#include "jetstream/node/hosted/open_job.h"
-#include "jetstream/node/hosted/stream_goal.h"
-#include "jetstream/node/removal.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+
+struct replica_config;
+
+/* ==== stream_goal.c: the one place that opens a stream. A goal (goal.h) and the start of a standalone server
+ * use these steps to take a NEW or CLOSED stream there:
+ *
+ *     step        does                                               may wait for
+ *     SUBSCRIBE   makes the engine, the replica and subscriptions    nothing
+ *     GROUP       loads the files of the Raft group                  a job; preload.c
+ *     STORE       creates, recovers or refills the store             a job; slow_open.c and refill.c
+ *     OPEN        joins the group and opens the stored consumers     nothing
+ *
+ * The stream's tasks are paused during a wait (task_queue.c), and its messages wait in its queues.
+ *
+ * Owner thread: the stream's loop. */
+
+enum stream_goal_result {
+    STREAM_GOAL_REACHED, /* The stream is open. */
+    STREAM_GOAL_FAILED,  /* The stream is closed, and its files stay. `failure` has the reason. */
+    STREAM_GOAL_STOPPED, /* The shard has stopped, so the stream must not be touched. */
+};
+
+enum stream_goal_step { STREAM_GOAL_SUBSCRIBE, STREAM_GOAL_GROUP, STREAM_GOAL_STORE, STREAM_GOAL_OPEN };
+
+/* The caller zeroes a goal and fills in the fields up to `done`. The goal and all that it points to must stay
+ * valid until `done` is called. */
+struct stream_goal {
+    struct hosted_stream *stream;
+    struct js_shard *shard;
+    const struct stream_config *config;
+    int64_t created;
+    /* NULL for an R1 stream. Its waiter is set to NULL when the replica has taken ownership of that. */
+    struct replica_config *replica;
+    struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
+    const char *restored;             /* the directory of the backup that it comes from; or NULL */
+    void (*done)(struct stream_goal *, enum stream_goal_result);
+
+    struct js_failure failure;
+    enum stream_goal_step step; /* the next one */
+    struct js_preload *group;
+    struct net_task resume;
+};
+
+/* Takes the step SUBSCRIBE ahead of the others. The shard must not have stopped. If the step fails, the
+ * stream is closed, and stream_goal_reach repeats the step. */
+void stream_goal_subscribe(struct stream_goal *);
+/* Takes all remaining steps, and calls `done` once. Returns true if a step has paused the stream's tasks,
+ * which then resume after `done`. In either case `done` may have been called already. */
+bool stream_goal_reach(struct stream_goal *);
+
+/* ==== goal.c */
 
 enum js_want {
     JS_WANT_RUNNING, /* It runs with this configuration, and is opened or created if necessary. */
@@ -82,7 +131,7 @@ void js_goal_finish(struct js_goal *);
 
 /* [stream's loop] Ends the updates in progress of a stream that has closed. */
 void js_goals_abandon(struct hosted_stream *);
-/* [stream's loop] Examines a deferred task for preload.h. Returns true if it is a goal that opens a consumer
+/* [stream's loop] Examines a deferred task for preload.c. Returns true if it is a goal that opens a consumer
  * and has a preload, which this call starts if necessary. */
 bool js_goal_look_ahead(struct net_task *);
 

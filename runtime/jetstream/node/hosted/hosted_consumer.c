@@ -1,28 +1,11 @@
-#include "jetstream/node/hosted/hosted_consumer.h"
-
-#include "base/container_of.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/confirm.h"
-#include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/hosted/early_pulls.h"
-#include "jetstream/node/hosted/events.h"
-#include "jetstream/node/hosted/hosted_dead_letter.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/replica/replica.h"
-#include "jetstream/node/shard.h"
-#include "store/format/bytes.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica.h"
+#include "store/format/bytes.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define A_TURN        256              /* messages of one consumer before others get their turn */
 #define RETRY_NS      INT64_C(2000000) /* when a reader that was behind is asked again */

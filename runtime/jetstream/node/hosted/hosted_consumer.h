@@ -1,7 +1,7 @@
 /* hosted_consumer.h: a consumer that delivers messages from this server. It connects the consumer engine
  * (consumer/consumer.h) to its subscriptions and timers.
  *
- * An R1 consumer owns its instance (consumer_instance.h). A replicated consumer has a hosted consumer only on
+ * An R1 consumer owns its instance (consumer_instance.c). A replicated consumer has a hosted consumer only on
  * its leader, and its consumer replica owns the instance. The stream owns all of its hosted consumers.
  *
  *     STARTING --> [AWAITING_STREAM -->] RUNNING --> CLOSED
@@ -13,10 +13,74 @@
 #ifndef JETSTREAM_NODE_HOSTED_CONSUMER_H
 #define JETSTREAM_NODE_HOSTED_CONSUMER_H
 
+#include "base/disk.h"
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/hosted/early_pulls.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+
+struct hosted_consumer;
+
+/* ==== consumer_instance.c: what every server that has a consumer keeps of it, whichever server delivers its
+ * messages: the store with the consumer's state, and its registration with the stream, on which interest and
+ * work queue retention depend.
+ *
+ * An instance is part of a hosted consumer (R1) or of a consumer replica, and moves between them when the
+ * consumer is scaled. Zero it and set `logged`; then open, join, leave and close it. Functions with a struct
+ * js_failure return false after filling it in. The caller must still leave and close the instance then. */
+
+struct consumer_instance {
+    struct consumer_store *state;
+    struct stream_consumer *member; /* its registration; NULL unless it has joined */
+    struct consumer_config *lent;   /* the copy of the configuration that the stream reads */
+    bool logged;                    /* a Raft log holds the state, too */
+};
+
+/* Creates the store, or recovers it from its directory. */
+bool consumer_instance_open(struct consumer_instance *, struct hosted_stream *, slice name,
+                            const struct consumer_config *, int64_t created, struct js_failure *);
+/* Stores the state from a backup, given as JSON (consumer_state_json.h). Does nothing if `state` is empty or
+ * the store already has a state. */
+bool consumer_instance_set_initial_state(struct consumer_instance *, slice state, int64_t wall,
+                                         struct js_failure *);
+/* Registers with the stream, which calls the operations with `ctx` until the instance leaves. */
+bool consumer_instance_join(struct consumer_instance *, struct hosted_stream *,
+                            const struct consumer_config *, const struct stream_consumer_ops *, void *ctx,
+                            struct js_failure *);
+/* Starts to write a validated configuration to the store. Call it before consumer_instance_update. */
+bool consumer_instance_save_config(struct consumer_instance *, const struct hosted_stream *, slice name,
+                                   const struct consumer_config *, int64_t created, struct js_failure *);
+/* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
+bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
+                              const struct consumer_config *, struct js_failure *);
+/* Makes the state durable in its own file, before the consumer's Raft log is deleted. */
+enum store_rc consumer_instance_drop_log(struct consumer_instance *, int64_t wall);
+/* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
+void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
+/* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */
+enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, int64_t wall);
+
+/* ==== early_pulls.c: holds pull requests that have overtaken the interest in their reply subject.
+ *
+ * Gateways and leaf nodes can carry a request and its subscription on different connections. A consumer drops
+ * a request whose reply subject has no interest, so such a request waits here until the interest arrives, for
+ * two seconds at most. The Go server grants the same time. Requests from clients of this cluster never wait.
+ *
+ * Requests beyond the bound of HELD_EARLY_PULLS go on at once. */
+
+/* Part of a hosted consumer; zeroed at first. */
+struct early_pulls {
+    struct held_queue queue;
+    struct held_budget budget;
+    struct net_timer timer;
+};
+
+/* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
+bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
+/* Returns true if it has copied the request, and gives it to the consumer later. */
+bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
+/* Drops the requests that wait. */
+void early_pulls_close(struct hosted_consumer *);
+
+/* ==== hosted_consumer.c */
 
 enum hosted_consumer_state {
     HOSTED_CONSUMER_STARTING, /* It has no engine yet. If it was prepared, its pulls and acks wait. */
@@ -62,7 +126,7 @@ struct hosted_consumer {
     struct epoch_node dead;
 };
 
-/* Subscribes for an R1 consumer that a task of the paused queue (task_queue.h) will open, so that its pulls,
+/* Subscribes for an R1 consumer that a task of the paused queue (task_queue.c) will open, so that its pulls,
  * acks and flow control replies wait for it. Does nothing if the stream has no engine, the name is in use, or
  * memory is short. */
 void hosted_consumer_prepare(struct hosted_stream *, slice name, const struct consumer_config *);

@@ -1,16 +1,8 @@
-#include "jetstream/node/hosted/hosted_dead_letter.h"
-
-#include "base/container_of.h"
 #include "delivery/client_info.h"
-#include "jetstream/config/document.h"
 #include "jetstream/consumer/dead_copy.h"
-#include "jetstream/node/hosted/early_pulls.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/hosted.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 /* ---- redriven messages ---- */
 

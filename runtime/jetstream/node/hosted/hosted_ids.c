@@ -1,13 +1,8 @@
-#include "jetstream/node/hosted/hosted_ids.h"
-
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/msg_ids.h"
-#include "store/files.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #define IDS        "ids.db"
 #define IDS_MAX    (UINT64_C(64) * STREAM_IDS_MAX)

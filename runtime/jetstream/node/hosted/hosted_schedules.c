@@ -1,7 +1,4 @@
-#include "jetstream/node/hosted/hosted_schedules.h"
-
-#include "jetstream/node/node_state.h"
-#include "store/files.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "store/storage_edit.h"
 
 #define SCHEDULES     "msgs/sched.db"

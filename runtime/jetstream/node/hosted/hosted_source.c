@@ -1,18 +1,7 @@
-#include "jetstream/node/clock.h"
-#include "jetstream/node/hosted/hosted_source.h"
-
-#include "base/container_of.h"
 #include "delivery/client_info.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
-#include "store/files.h"
 #include "store/storage_edit.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)

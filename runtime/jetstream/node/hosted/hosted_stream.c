@@ -1,44 +1,12 @@
-#include "jetstream/node/clock.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-
-#include "base/container_of.h"
 #include "delivery/msg_trace.h"
-#include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/backup/refill.h"
-#include "jetstream/node/backup/snapshot.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/confirm.h"
-#include "jetstream/node/hosted/events.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_dead_letter.h"
-#include "jetstream/node/hosted/hosted_ids.h"
-#include "jetstream/node/hosted/hosted_schedules.h"
-#include "jetstream/node/hosted/hosted_source.h"
-#include "jetstream/node/hosted/ingest.h"
-#include "jetstream/node/hosted/quota.h"
-#include "jetstream/node/hosted/traced.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/slow_open.h"
-#include "jetstream/node/replica/conflict.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/replica/replica.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/task.h"
-#include "jetstream/node/view.h"
-#include "jetstream/node/zones.h"
 #include "jetstream/stream/batch_limits.h"
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 #include "store/prefetch.h"
-#include "jetstream/node/hosted/task_queue.h"
-
-#include <assert.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* Of direct gets, beside what may wait to be stored. */
 #define GETS_MSGS  100000

@@ -14,17 +14,11 @@
 #ifndef JETSTREAM_NODE_HOSTED_STREAM_H
 #define JETSTREAM_NODE_HOSTED_STREAM_H
 
-#include "base/names.h"
-#include "delivery/internal_sub.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/node_state.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/stream.h"
-#include "store/file_store.h"
-
-#include <stdio.h>
 
 struct ids_save;
-struct js_account;
 
 /* The queue group of direct gets. The replicas of a stream and its mirrors share the requests. */
 #define HOSTED_DIRECT_GROUP "_sys_"
@@ -57,7 +51,7 @@ enum hosted_stream_state {
 struct hosted_stream {
     struct internal_sub box; /* must be first; the queue of publishes and direct gets */
 
-    /* Publishers use these fields on their own loops; ingest.h. */
+    /* Publishers use these fields on their own loops; ingest.c. */
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
@@ -67,7 +61,7 @@ struct hosted_stream {
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
 
     struct replica *replica; /* NULL for an R1 stream */
-    size_t conflict_bytes;   /* of the refusals that wait; conflict.h */
+    size_t conflict_bytes;   /* of the refusals that wait; leader_check.c */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
@@ -80,7 +74,7 @@ struct hosted_stream {
     struct sub **subs;                      /* one for each subject */
     size_t sub_count;
     struct sub *direct[2];
-    struct sub *redrives; /* in the account `redrives_in`, or NULL; see hosted_dead_letter.h */
+    struct sub *redrives; /* in the account `redrives_in`, or NULL; see hosted_dead_letter.c */
     struct account *redrives_in;
     struct net_task turn;
     struct long_task upkeep; /* shard.c queues it while the store has a backlog */
@@ -94,11 +88,11 @@ struct hosted_stream {
     int64_t quota_bytes; /* what quota.c has added to the account's usage */
     unsigned quota_tier; /* and in which tier */
     struct hosted_group group;
-    struct work *works;                                                /* the running tasks; task.h */
+    struct work *works;                                                /* the running tasks; task.c */
     struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
     struct hosted_source *source;  /* NULL unless it runs a mirror or sources here */
-    struct msg_trace_part *traced; /* of the message that is being published; traced.h */
-    struct js_snapshot *snapshots; /* the backups that are being sent; snapshot.h */
+    struct msg_trace_part *traced; /* of the message that is being published; ingest.c */
+    struct js_snapshot *snapshots; /* the backups that are being sent; snapshot.c */
 
     /* When ids.db and sched.db are written next, and which state of the stream they hold. */
     int64_t ids_due;
@@ -109,17 +103,17 @@ struct hosted_stream {
 
     struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
 
-    /* task_queue.h. Tasks pause for the job of a consumer as well, so that is independent of `state`. */
+    /* task_queue.c. Tasks pause for the job of a consumer as well, so that is independent of `state`. */
     bool tasks_paused;
     struct js_task_list deferred, parked;
-    struct js_preload *preloads;        /* of the deferred tasks; preload.h */
+    struct js_preload *preloads;        /* of the deferred tasks; preload.c */
     struct hosted_stream *next_waiting; /* in a list of the shard */
 
     const char *restored;     /* while it opens from a backup: the directory of that; else NULL */
-    struct js_refill *refill; /* refill.h */
+    struct js_refill *refill; /* refill.c */
     bool just_created;        /* a goal has opened it as R1 since the server started */
 
-    /* early.h */
+    /* early.c */
     bool awaits_table;  /* Its messages and prepared consumers wait, because a delete may be still to come. */
     int64_t deleted_at; /* when that delete came (monotonic); a successor drops the messages up to then */
 
@@ -129,7 +123,7 @@ struct hosted_stream {
     uint64_t goals_started;   /* of those for the stream itself */
     struct js_goal *updating; /* those whose update is not durable yet */
 
-    /* Orders (clustered_replicas.h) that the API loop has posted, and that this loop has finished. */
+    /* Orders (clustered_replicas.c) that the API loop has posted, and that this loop has finished. */
     _Atomic uint64_t orders_posted;
     uint64_t orders_done;
     uint64_t orders_index; /* the highest meta index among the finished ones */
@@ -189,7 +183,7 @@ void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *,
 
 /* Applies a reload: the batch limits, and the account's current imports. */
 void hosted_stream_reload(struct hosted_stream *);
-/* Gives the engines the shard's new clock offset (clock.h), and a turn. */
+/* Gives the engines the shard's new clock offset (shard.c), and a turn. */
 void hosted_stream_set_wall_offset(struct hosted_stream *, int64_t offset);
 /* Lets the store of an open stream do one step of maintenance. */
 void hosted_stream_maintain(struct hosted_stream *, int64_t now);

@@ -1,7 +1,4 @@
-#include "jetstream/node/hosted/open_job.h"
-
-#include "jetstream/node/checks.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/hosted/hosted.h"
 
 static void start_waiting(struct js_shard *s);
 

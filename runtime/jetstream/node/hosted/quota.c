@@ -1,8 +1,4 @@
-#include "jetstream/node/hosted/quota.h"
-
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/node_state.h"
+#include "jetstream/node/hosted/hosted.h"
 
 #define LOG_APART INT64_C(10000000000)
 

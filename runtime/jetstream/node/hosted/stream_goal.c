@@ -1,14 +1,6 @@
-#include "jetstream/node/hosted/stream_goal.h"
-
-#include "jetstream/node/backup/refill.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/recovery/slow_open.h"
+#include "jetstream/node/backup/backup.h"
+#include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/replica/replica.h"
-
-#include <assert.h>
 
 static void end(struct stream_goal *g, enum stream_goal_result result)
 {

@@ -1,11 +1,4 @@
-#include "jetstream/node/hosted/task_queue.h"
-
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/preload.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/recovery/recovery.h"
 
 /* ---- the queue of one stream ---- */
 

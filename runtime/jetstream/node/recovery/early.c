@@ -1,14 +1,4 @@
-#include "jetstream/node/recovery/early.h"
-
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/recovery/load.h"
-#include "jetstream/node/recovery/start.h"
-
-#include <stdlib.h>
+#include "jetstream/node/recovery/recovery.h"
 
 /* Each of the two tasks goes to the stream's loop and back, so `end` returns last. */
 struct early_stream {
@@ -76,7 +66,7 @@ void js_early_begin(struct js_account *a)
     JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
     struct files_list list = {0};
-    /* clustered_stored.h reports a directory that cannot be read. */
+    /* clustered_stored.c reports a directory that cannot be read. */
     if (root_path(&a->node->root, dir, "%.*s/streams", ROOT_TEXT(a->account->name)) &&
         files_list_dir(a->node->root.disk, dir, &list) == STORE_OK) {
         for (size_t i = 0; i < list.count; i++) {

@@ -1,27 +1,8 @@
-#include "jetstream/node/recovery/load.h"
-
 #include "jetstream/cluster/replication/consumer_state_json.h"
-#include "jetstream/config/document.h"
-#include "jetstream/meta/meta.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load_read_private.h"
-#include "jetstream/node/recovery/slow_open.h"
-#include "jetstream/node/recovery/start.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/view.h"
-#include "store/files.h"
 #include "store/storage_edit.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/hosted/stream_goal.h"
 
 #include <midge/duration.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define STREAMS_A_TURN 16
 

@@ -1,14 +1,8 @@
 /* Implements load_read_private.h. */
 #include "jetstream/config/metadata.h"
-#include "jetstream/node/account.h"
-#include "jetstream/node/node_state.h"
 #include "jetstream/node/recovery/load_read_private.h"
-#include "store/files.h"
 
 #include <midge/subject.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* In the words of the Go server, for those who look for them. */
 static void log_fault(struct log *log, const char *dir, const char *what, enum meta_fault fault,

@@ -7,7 +7,7 @@
 #ifndef JETSTREAM_NODE_LOAD_READ_PRIVATE_H
 #define JETSTREAM_NODE_LOAD_READ_PRIVATE_H
 
-#include "jetstream/node/recovery/load.h"
+#include "jetstream/node/recovery/recovery.h"
 #include "store/meta_file.h"
 
 #define LOAD_REASON (JS_FAILURE_TEXT + 64)

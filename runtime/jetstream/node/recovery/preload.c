@@ -1,19 +1,7 @@
-#include "jetstream/node/recovery/preload.h"
-
 #include "base/arena.h"
 #include "jetstream/cluster/groups/group_load.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/goal.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/open_job.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/task.h"
-
-#include <stdlib.h>
+#include "jetstream/node/recovery/recovery.h"
+#include "jetstream/node/replica/replica.h"
 
 #define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* tasks */
 

@@ -1,17 +1,6 @@
-#include "jetstream/node/recovery/slow_open.h"
-
-#include "jetstream/config/document.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/hosted/open_job.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/hosted/task_queue.h"
-#include "jetstream/node/shard.h"
-#include "store/files.h"
+#include "jetstream/node/recovery/recovery.h"
 
 #include <errno.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define CACHE ((size_t)16 << 20)
 #define LARGE (UINT64_C(64) << 20) /* bytes of a store's files */

@@ -1,9 +1,4 @@
-#include "jetstream/node/recovery/start.h"
-
-#include "jetstream/node/account.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/view.h"
+#include "jetstream/node/recovery/recovery.h"
 
 #define SECOND INT64_C(1000000000)
 

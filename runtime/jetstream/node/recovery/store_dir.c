@@ -1,13 +1,9 @@
-#include "jetstream/node/recovery/store_dir.h"
-
 #include "base/arena.h"
 #include "base/errtext.h"
-#include "jetstream/node/node_state.h"
-#include "store/files.h"
+#include "jetstream/node/recovery/recovery.h"
 #include "store/storage_edit.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 #define SYNC_TRIES 3
 

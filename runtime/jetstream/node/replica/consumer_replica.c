@@ -1,25 +1,7 @@
-#include "jetstream/node/replica/consumer_replica.h"
-
-#include "base/container_of.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/clustered/clustered_waiter.h"
-#include "jetstream/node/hosted/consumer_instance.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/group_advise.h"
-#include "jetstream/node/replica/leader_check.h"
-#include "jetstream/node/replica/replica.h"
-#include "jetstream/node/shard.h"
-#include "jetstream/node/hosted/task_queue.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica_private.h"
 
 #define TIMEOUT INT64_C(5000000000) /* ns */
 

@@ -1,11 +1,5 @@
-#include "jetstream/node/replica/group_advise.h"
-
 #include "delivery/event.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/node_state.h"
-
-#include <stdio.h>
-#include <stdlib.h>
+#include "jetstream/node/replica/replica_private.h"
 
 #define TYPE "io.nats.jetstream.advisory.v1."
 #define FULL (UINT64_C(1) << 20) /* bytes: with less than that left a disk counts as full */

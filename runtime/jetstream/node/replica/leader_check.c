@@ -1,11 +1,4 @@
-#include "jetstream/node/replica/leader_check.h"
-
-#include "base/container_of.h"
-#include "jetstream/node/checks.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/term_probe.h"
-
-#include <stdlib.h>
+#include "jetstream/node/replica/replica_private.h"
 
 #define REPLIES_MAX   4096
 #define REPLIES_BYTES ((size_t)1 << 20)
@@ -159,4 +152,41 @@ void leader_check_close(struct leader_check **check)
     call_all(&c->asked, LEADER_CLOSED);
     call_all(&c->later, LEADER_CLOSED);
     internal_sub_close(&c->box, box_gone);
+}
+
+/* ---- refusals of publishes ---- */
+
+#define HELD_BYTES_MAX ((size_t)64 << 20)
+
+struct conflict {
+    struct leader_waiter waiter; /* first */
+    struct hosted_stream *stream;
+    struct js_outgoing reply; /* its slices lie in `bytes` */
+    size_t size;
+    uint8_t bytes[];
+};
+
+static void on_verdict(struct leader_waiter *w, enum leader_verdict verdict)
+{
+    struct conflict *c = (struct conflict *)w;
+    if (verdict == LEADER_CONFIRMED)
+        js_shard_send(c->stream->shard, c->stream->account, &c->reply);
+    c->stream->conflict_bytes -= c->size;
+    free(c);
+}
+
+void js_conflict_reply(void *hosted_stream, const struct stream_message *m)
+{
+    struct hosted_stream *h = hosted_stream;
+    JS_ASSERT_OWNER(h->shard);
+    size_t size = sizeof(struct conflict) + m->subject.len + m->data.len;
+    struct conflict *c = h->conflict_bytes + size <= HELD_BYTES_MAX ? malloc(size) : NULL;
+    if (c == NULL)
+        return;
+    *c = (struct conflict){.waiter = {.fn = on_verdict}, .stream = h, .size = size};
+    uint8_t *to = c->bytes;
+    c->reply.to = bytes_keep(&to, m->subject);
+    c->reply.data = bytes_keep(&to, m->data);
+    h->conflict_bytes += size;
+    replica_check_lead(h, &c->waiter);
 }

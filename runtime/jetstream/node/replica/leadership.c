@@ -1,11 +1,6 @@
 /* Implements js_node_allow_leadership. A server must not lead an account's streams while the account's
  * clients on other servers cannot reach it. */
-#include "jetstream/node/node.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/consumer_replica.h"
 #include "jetstream/node/replica/replica.h"
-
-#include <stdlib.h>
 
 struct permission {
     struct js_node *node;

@@ -1,30 +1,5 @@
-#include "jetstream/node/replica/replica.h"
-
-#include "base/container_of.h"
-#include "jetstream/api/api.h"
-#include "jetstream/cluster/replication/stream_group.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/checks.h"
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/clustered/clustered_waiter.h"
-#include "jetstream/node/hosted/config_watch.h"
-#include "jetstream/node/hosted/hosted_consumer.h"
-#include "jetstream/node/hosted/hosted_source.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/consumer_replica.h"
-#include "jetstream/node/replica/group_advise.h"
-#include "jetstream/node/replica/leader_check.h"
-#include "jetstream/node/replica/replica_reads.h"
-#include "jetstream/node/replica/replica_repair.h"
-#include "jetstream/node/shard.h"
-#include "raft/log.h"
-#include "jetstream/node/hosted/task_queue.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "jetstream/node/replica/replica_private.h"
 
 #define LETTERS_MAX   ((size_t)1 << 20)
 #define LETTERS_BYTES ((size_t)512 << 20)

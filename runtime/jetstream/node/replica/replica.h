@@ -8,15 +8,22 @@
  *
  * A replica can close in any state. replica.c has the states and their table.
  *
+ *   replica.c           a stream's replica        replica_reads.c   linearizable reads
+ *   consumer_replica.c  a consumer's replica      replica_repair.c  repair and scrub
+ *   leader_check.c      is this still the leader  term_probe.c      the terms of the members
+ *   group_advise.c      advisories                config_watch.c    the meta group's configuration
+ *   leadership.c        accounts that may not be led here
+ *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_REPLICA_H
 #define JETSTREAM_NODE_REPLICA_H
 
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/node/hosted/hosted_stream.h"
+#include "jetstream/node/hosted/hosted.h"
 
-struct js_task;
+struct consumer_group;
+struct consumer_replica;
 struct js_waiter;
+struct leader_check;
 struct leader_waiter;
 struct replica;
 
@@ -126,5 +133,111 @@ struct stream_log replica_log(struct replica *);
 void replica_put(const struct hosted_stream *, struct codec_json_writer *);
 /* Appends the same object, or nothing if the replica has not joined its group. */
 void replica_write(const struct hosted_stream *, struct codec_out *);
+
+/* ==== consumer_replica.c: this server's replica of a replicated consumer. It connects the consumer to its
+ * Raft group, through the engine of cluster/replication/consumer_group.h.
+ *
+ * Every replica owns an instance (consumer_instance.c) with the committed state. While it leads the group, it
+ * also runs a hosted consumer, which delivers the messages. The stream owns its consumer replicas.
+ *
+ *     OPENING --> JOINED --close--> CLOSING --the group has closed--> CLOSED
+ *
+ * Callers see only JOINED replicas. consumer_replica.c has the states and their table. */
+
+/* ---- lifecycle ---- */
+
+/* Creates or recovers the replica on an open stream, and joins its group. If the consumer runs here as R1,
+ * the replica takes over its state. Returns false with the failure, and the caller then keeps the waiter. */
+bool consumer_replica_open(struct hosted_stream *, slice name, const struct consumer_config *,
+                           int64_t created, const struct replica_config *, struct js_failure *);
+/* Saves and applies a copy of a new configuration. Takes ownership of the waiter, which gets its reply if
+ * this server leads. After a failure the replica steps down, and its stream is reopened. */
+void consumer_replica_update(struct consumer_replica *, const struct consumer_config *,
+                             const struct replica_config *);
+/* Scales down: closes the replica, deletes its log, and continues the consumer as R1 with its state. Returns
+ * false with the failure; the consumer may then be missing until the next start. */
+bool consumer_replica_release(struct consumer_replica *, struct js_failure *);
+/* Closes the replica and its hosted consumer, and frees them later. Its waiters get no reply. `destroy` also
+ * steps down and deletes all files. */
+void consumer_replica_close(struct consumer_replica *, bool destroy);
+
+/* ---- events ---- */
+
+/* Applies the retention policy of the stream's new configuration. */
+void consumer_replica_stream_updated(struct consumer_replica *);
+/* Replies to the clients that wait for its creation or update, if it leads and replica_knows_consumer. */
+void consumer_replica_reply(struct consumer_replica *);
+/* Makes a learner a voting member, whatever its log says. */
+void consumer_replica_promote(struct consumer_replica *);
+/* Allows this server to lead, or makes it step down and stay a follower. A replica that has failed never
+ * leads again. */
+void consumer_replica_allow_leadership(struct consumer_replica *, bool on);
+/* Schedules a turn, which retries the deliveries that met backpressure. */
+void consumer_replica_wake(struct consumer_replica *);
+/* Calls the waiter as leader_check_wait does. */
+void consumer_replica_check_lead(struct consumer_replica *, struct leader_waiter *);
+
+/* ---- queries; their results are valid as long as the replica ---- */
+
+/* Returns the stream's consumer replica of that name, or NULL. */
+struct consumer_replica *consumer_replica_find(const struct hosted_stream *, slice name);
+/* Returns the next one in hosted_stream.consumer_replicas, or NULL. */
+struct consumer_replica *consumer_replica_next(const struct consumer_replica *);
+slice consumer_replica_name(const struct consumer_replica *);
+slice consumer_replica_group_name(const struct consumer_replica *);
+bool consumer_replica_is_in_group(const struct consumer_replica *, slice group);
+/* Returns the Raft group, or NULL if the argument is NULL. */
+struct raft_group *consumer_replica_group(const struct consumer_replica *);
+struct consumer_group *consumer_replica_engine(const struct consumer_replica *);
+/* Returns whether this server does not lead the consumer, and so runs no hosted consumer for it. */
+bool consumer_replica_is_follower(const struct consumer_replica *);
+/* Returns a static text for the health check, or NULL if the replica is healthy. A new consumer has five
+ * seconds to elect a leader. */
+const char *consumer_replica_health_error(const struct consumer_replica *);
+/* Writes the fields of a follower's info, without `cluster`, into an open JSON object. `config` includes the
+ * configuration. */
+void consumer_replica_view(const struct consumer_replica *, struct codec_json_writer *, bool config);
+/* These write the `cluster` object of the consumer's info, to a JSON writer or to a buffer. */
+void consumer_replica_put(const struct consumer_replica *, struct codec_json_writer *);
+void consumer_replica_write(const struct consumer_replica *, struct codec_out *);
+
+/* ==== leader_check.c: confirms that this server still leads a Raft group, before it replies to an info
+ * request or refuses a publish (leader_check.c).
+ *
+ * A leader that is cut off does not know that the others have replaced it. The check asks a quorum for their
+ * terms, once for all requests that wait. It gives up after two seconds, and at once when this server does
+ * not lead or a quorum is known to be offline, because operators need the info most during an outage.
+ *
+ * A check is allocated by its first use. The callers bound the number of
+ * waiters. */
+
+enum leader_verdict {
+    LEADER_CONFIRMED, /* nobody else had been elected when the wait began */
+    LEADER_UNCONFIRMED,
+    LEADER_CLOSED, /* the group is being closed; the callback must not use it */
+};
+
+/* Part of the caller's request, which must live until `fn` is called. */
+struct leader_waiter {
+    struct leader_waiter *next;
+    void (*fn)(struct leader_waiter *, enum leader_verdict);
+};
+
+/* Calls the waiter exactly once, perhaps before it returns. *check is NULL at first. The group and its name
+ * must live until leader_check_close. */
+void leader_check_wait(struct leader_check **check, struct js_shard *, const struct raft_group *,
+                       slice group_name, struct leader_waiter *);
+/* Calls all waiters, frees the check and sets *check to NULL. It may be NULL already. */
+void leader_check_close(struct leader_check **check);
+
+/* ==== leader_check.c: holds the refusal of a publish with a wrong expected sequence or message id until a
+ * quorum has confirmed that this server still leads the stream.
+ *
+ * Such a refusal is a read: a leader that was replaced would refuse a correct publish, and name an old
+ * sequence. Without the confirmation the publisher gets no reply, as for any publish that finds no quorum.
+ * Nor does it get one while 64 MiB of the stream's refusals wait. */
+
+/* Implements stream_sink.conflict for a hosted stream. It copies the reply. */
+void js_conflict_reply(void *hosted_stream, const struct stream_message *);
 
 #endif

@@ -1,17 +1,9 @@
-#include "jetstream/node/replica/replica_reads.h"
-
 #include "codec/line_number.h"
-#include "jetstream/config/document.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/peer_state.h"
-#include "jetstream/node/replica/term_probe.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/cluster/replication/peer_state.h"
+#include "jetstream/node/replica/replica_private.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER };
 enum {

@@ -1,13 +1,7 @@
-#include "jetstream/node/replica/replica_repair.h"
-
-#include "jetstream/node/clustered/clustered_replicas.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
-
-#include <stdio.h>
 
 #define CATCHUP_STUCK    (20 * RAFT_S)
 #define SCRUB_FIRST      (5 * RAFT_S) /* after the stream was opened */

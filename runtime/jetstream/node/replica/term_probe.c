@@ -1,10 +1,5 @@
-#include "jetstream/node/replica/term_probe.h"
-
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/shard.h"
+#include "jetstream/node/replica/replica_private.h"
 #include "raft/wire.h"
-
-#include <stdio.h>
 
 void js_inbox_token(struct js_shard *s, char out[8])
 {

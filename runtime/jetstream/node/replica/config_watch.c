@@ -1,13 +1,6 @@
-#include "jetstream/node/hosted/config_watch.h"
-
 #include "jetstream/node/clustered/clustered.h"
-#include "jetstream/node/hosted/hosted_source.h"
-#include "jetstream/node/hosted/hosted_stream.h"
-#include "jetstream/node/node_state.h"
-#include "jetstream/node/replica/consumer_replica.h"
+#include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/history.h"
-
-#include <stdio.h>
 
 #define MS       INT64_C(1000000)
 #define POLL_MAX (500 * MS)

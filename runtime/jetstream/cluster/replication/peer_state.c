@@ -1,4 +1,4 @@
-#include "jetstream/node/replica/peer_state.h"
+#include "jetstream/cluster/replication/peer_state.h"
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"

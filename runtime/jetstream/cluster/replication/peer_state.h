@@ -2,8 +2,8 @@
  *
  * Every replica of a stream, midge or Go, replies with its peer ID and the state of its store. The parser
  * keeps no state, and any thread may call it. */
-#ifndef JETSTREAM_NODE_PEER_STATE_H
-#define JETSTREAM_NODE_PEER_STATE_H
+#ifndef JETSTREAM_CLUSTER_PEER_STATE_H
+#define JETSTREAM_CLUSTER_PEER_STATE_H
 
 #include <midge/slice.h>
 #include <stdbool.h>

@@ -1,0 +1,190 @@
+/* replica_private.h: the parts of a replica. replica.h has the map of the directory.
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_REPLICA_PRIVATE_H
+#define JETSTREAM_NODE_REPLICA_PRIVATE_H
+
+#include "jetstream/cluster/replication/read_index.h"
+#include "jetstream/cluster/replication/repair.h"
+#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/node/replica/replica.h"
+
+/* ==== term_probe.c: asks the members of a Raft group for their terms.
+ *
+ * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
+ * own term. The replies go to a read point (cluster/replication/read_index.h), which also repeats a probe
+ * that was lost.
+ *
+ * Zeroed memory with `shard`, `box` and `tag` set is the initial state. */
+
+struct term_probe {
+    struct js_shard *shard;
+    struct internal_sub *box; /* receives the replies */
+    uint32_t tag;             /* of their internal messages */
+
+    struct sub *sub;
+    struct account *account; /* of the subscription; a reference */
+    char inbox[32];
+};
+
+/* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
+void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool new_inbox);
+/* Passes an internal message with the probe's tag on to the read point. */
+void term_probe_receive(const struct term_probe *, const struct internal_msg *, struct read_index *);
+/* Unsubscribes. The probe may be used again. */
+void term_probe_close(struct term_probe *);
+
+/* Writes eight random letters and digits, for an inbox. */
+void js_inbox_token(struct js_shard *, char out[8]);
+
+/* ==== replica_reads.c: linearizable reads on any replica of a stream, by Raft's ReadIndex
+ * (cluster/replication/read_index.h).
+ *
+ * A direct get, or a request to a consumer, waits here until this replica has applied all that was
+ * acknowledged before the request arrived. A replica that lags far behind passes direct gets to the other
+ * replicas.
+ *
+ * The replica requests the read index with an empty message to $JSC.READ.<the last 8 characters of the sync
+ * subject>. The leader replies with its ID, term and log index: eight bytes each, the numbers little-endian.
+ * A Go leader does not subscribe there, and is queried on $JSC.SI.<account>.<stream> instead.
+ *
+ * Without a leader, a direct get is answered after two seconds with the header Midge-Stale, or refused if
+ * `stale_reads` is off. With that option off, requests to consumers wait for a leader. */
+
+#define READS_INBOX 64
+/* The tags of its internal subscriptions begin with these. */
+enum { READS_TERM_TAG = 1, READS_TAG };
+
+/* Part of a replica, which zeroes it and fills in `terms` and the fields up to `name`. */
+struct replica_reads {
+    struct hosted_stream *stream;
+    struct internal_sub *box;
+    struct account *system;
+    struct raft_group *group; /* NULL before the replica has joined, and after it has closed */
+    struct stream_group *engine;
+    slice group_name;
+    bool damaged; /* messages are missing here, so other replicas serve the gets */
+    char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
+
+    struct held_queue asked, later; /* reads from before and after the ReadIndex request in flight */
+    bool due;                       /* those in `asked` can be served */
+    bool stale;                     /* no quorum has confirmed that this replica is current */
+    struct held_budget held;        /* Direct gets beyond its bound wait in the stream's own queue. */
+    struct read_index point;
+    struct sub *leader_sub, *answers;
+    struct term_probe terms;
+    char inbox[READS_INBOX];
+    bool behind; /* the stream has unsubscribed from direct gets */
+};
+
+/* Queues a copy of a request, with which `answer` is called in a later turn. If `answer` is
+ * hosted_stream_get, another replica may get the request instead. Returns false if the queue is full. */
+bool reads_enqueue(struct replica_reads *, const struct stream_message *,
+                   void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now));
+/* Calls `then` when a quorum has confirmed that this replica is current, or with `current` false when there
+ * is no leader. It is not called if the stream closes first. Returns false if the queue is full. */
+bool reads_confirm(struct replica_reads *, void (*then)(void *ctx, bool current), void *ctx);
+/* Requests the read index and serves a bounded number of reads. Call it at the end of the stream's turn. */
+void reads_turn(struct replica_reads *, int64_t now);
+/* Returns the latest time for the next reads_turn, or STORE_TIME_NONE if it needs no timer. */
+int64_t reads_at(const struct replica_reads *);
+/* Handles an internal message with one of the tags above. */
+void reads_receive(struct replica_reads *, const struct internal_msg *);
+/* Starts or stops serving the ReadIndex requests of followers, when this server gains or loses leadership. */
+void reads_lead(struct replica_reads *, bool on);
+/* Unsubscribes and empties the queue. With `answer`, for a stream that continues as R1, it serves the reads;
+ * otherwise it drops them. */
+void reads_close(struct replica_reads *, bool answer);
+
+/* ==== replica_repair.c: connects a replica with its repair engine (cluster/replication/repair.h), and paces
+ * the scrub, a background check of its message files. A replica in memory has no repair engine.
+ *
+ * While the engine blocks the replica, an election that it wins is not passed on to the stream, its store
+ * holds reads back, and no snapshot is saved. */
+
+enum { REPAIR_TAG = 16 }; /* the tag of its internal subscriptions */
+
+/* Part of a replica; zeroed at first. */
+struct replica_repair {
+    struct replica_reads *reads; /* leads to the stream, its group and the replica's message queue */
+    char sync[CATCHUP_SUBJECT_MAX];
+    struct repair *engine; /* NULL before the first turn */
+    struct sub *subs[2];
+    uint64_t won_term;   /* an election that was not passed on to the stream yet; 0: none */
+    uint64_t current_at; /* the store reflects no entry above this index; 0: not known yet */
+    bool was_catching_up;
+    int64_t stuck_since; /* since when it catches up without a leader while all members are online; or 0 */
+    uint64_t stuck_at;   /* the store's last sequence at that time */
+    struct net_timer timer;
+    int64_t timer_at;
+    struct net_timer scrub;
+    bool scrub_reserved; /* the timer ends at a time that the loop's budget has granted */
+};
+
+/* Copies the group's catch-up subject. `reads` must stay valid until replica_repair_close. */
+void replica_repair_init(struct replica_repair *, struct replica_reads *, slice sync);
+/* Stops the scrub and frees the engine. The stream must still have its store. */
+void replica_repair_close(struct replica_repair *);
+/* Call it before the stream's turn. Returns whether the log must not be applied in that turn. */
+bool replica_repair_before(struct replica_repair *);
+/* Runs the engine. Call it after the stream's turn. */
+void replica_repair_after(struct replica_repair *);
+/* Handles an internal message with REPAIR_TAG. */
+void replica_repair_receive(struct replica_repair *, const struct internal_msg *);
+/* Calls stream_group_on_leader_change, but delays an election that this server won (`we`) while the replica
+ * is blocked. */
+void replica_repair_led(struct replica_repair *, bool we, uint64_t term);
+/* Returns whether the replica may save a Raft snapshot now. */
+bool replica_repair_allows_snapshot(const struct replica_repair *);
+/* Returns a static text for the health check, or NULL if the store is intact and verified. */
+const char *replica_repair_health_error(const struct replica_repair *);
+/* Writes the field `repair` of a stream's `cluster` object, if there was any damage. */
+void replica_repair_put(const struct replica_repair *, struct codec_json_writer *);
+
+/* ==== config_watch.c: keeps a replica's group in step with the configuration that comes from the meta group
+ * (docs/internals/stream-apply.md). It tells the group how far this server has followed the meta group's log,
+ * notices a leader that writes no policy entries, and has followers track the positions of sources.
+ *
+ * Zeroed memory is the initial state. */
+
+struct config_watch {
+    uint64_t informed_orders; /* hosted_stream.orders_done when the group was last informed */
+    uint64_t tracked_orders;  /* the same for the sources, plus one; 0: they are not tracked yet */
+    uint64_t interest_index;  /* stream_group_interest_index, when consumers last heard of it */
+    int64_t poll_delay;
+    /* Monotonic, 0 for never: since when this leader lags in the meta group, and since when it has done so at
+     * `stuck_index` although that group has a leader. */
+    int64_t lagging_since, stuck_since;
+    uint64_t stuck_index;
+    /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
+     */
+    uint64_t silent_term;
+    int64_t silent_since;
+};
+
+/* Gives the group this server's position in the meta group's log. Call it before each stream_group_turn. */
+void config_watch_before(struct config_watch *, struct hosted_stream *, struct stream_group *);
+/* Checks the leader and the lag. Call it after stream_group_turn. Returns when the next turn is needed at the
+ * latest, or STORE_TIME_NONE. */
+int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
+                           struct raft_group *, int64_t now);
+/* Returns whether a new leader may take messages and requests. It waits, for 30 seconds at most, while its
+ * configuration is outdated. */
+bool config_watch_may_lead(const struct config_watch *, const struct hosted_stream *,
+                           const struct stream_group *);
+/* Returns whether any known JetStream server is older than 2.15. */
+bool config_watch_has_old_peers(const struct hosted_stream *);
+
+/* ==== group_advise.c: publishes the advisories about the Raft group of a stream or consumer. */
+
+enum group_advisory { GROUP_LEADER_ELECTED, GROUP_QUORUM_LOST };
+
+/* Publishes the advisory in the stream's account and in the system account, where it has subscribers.
+ * `consumer` is NULL for the stream's own group. GROUP_LEADER_ELECTED names this server as the leader. */
+void group_advise(struct hosted_stream *, const char *consumer, const struct raft_group *,
+                  enum group_advisory);
+/* Call it after a failed write. If less than 1 MiB of the disk is free, it logs an error and publishes
+ * OUT_OF_STORAGE in the system account. */
+void group_advise_full(const struct hosted_stream *);
+
+#endif
