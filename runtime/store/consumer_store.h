@@ -65,6 +65,8 @@ void consumer_store_note_activity(struct consumer_store *, bool ack, int64_t now
 void consumer_store_raise_floor(struct consumer_store *);
 void consumer_store_forget(struct consumer_store *, uint64_t sseq);
 void consumer_store_set_lasts_through(struct consumer_store *, uint64_t sseq);
+/* Sets consumer_state.filters. */
+void consumer_store_set_filters(struct consumer_store *, uint64_t digest);
 /* Adds `step` to the delivery time of every pending message, after the wall clock has stepped. */
 void consumer_store_shift_times(struct consumer_store *, int64_t step);
 /* Replace the state (taken over, left empty). STORE_INVALID with the reason in `why`, or STORE_OLD_UPDATE.

@@ -115,6 +115,42 @@ void queue_redrive(struct pipeline *p)
         p->queue.jobs[id] = p->queue.jobs[id] == JOB_DEAD ? JOB_OPEN : p->queue.jobs[id];
 }
 
+/* Moves the leader of the group whose step-down subject is given, and waits until `info` names that server.
+ */
+static void elect(struct pipeline *p, const char *subject, const char *info, const char *server)
+{
+    char body[64], wanted[32];
+    snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"%s\"}}", server);
+    snprintf(wanted, sizeof wanted, "\"leader\":\"%s\"", server);
+    (void)pipe_request(p, HUB, subject, 0, slice_str(body)); /* The server may lead already. */
+    pipe_wait(p, PIPE_SECOND);
+    if (info != NULL)
+        pipe_insist(p, HUB, info, "", wanted, NULL);
+}
+
+static void cut_s1_from_s3(struct pipeline *p, bool cut)
+{
+    sim_cut(sim_server_host(p->servers[0]), sim_server_host(p->servers[2]), cut);
+    sim_cut(sim_server_host(p->servers[2]), sim_server_host(p->servers[0]), cut);
+}
+
+void queue_lead_with_old_filter(struct pipeline *p)
+{
+    queue_create(p);
+    elect(p, "$JS.API.STREAM.LEADER.STEPDOWN.Q", "$JS.API.STREAM.INFO.Q", "s2");
+    elect(p, CONSUMER("LEADER.STEPDOWN"), CONSUMER("INFO"), "s2");
+    p->queue.count = 2;
+    pipe_publish(p, "q.a.1", 1);
+    pipe_publish(p, "q.b.2", 2);
+    cut_s1_from_s3(p, true);
+    put_consumer(p, "q.b.*");
+    if (!work(p, false))
+        pipe_fail(p, "job 2 is not delivered");
+    elect(p, "$JS.API.STREAM.LEADER.STEPDOWN.Q", NULL, "s3");
+    cut_s1_from_s3(p, false);
+    pipe_insist(p, HUB, "$JS.API.STREAM.INFO.Q", "", "\"leader\":\"s3\"", NULL);
+}
+
 void queue_drain(struct pipeline *p)
 {
     queue_redrive(p);

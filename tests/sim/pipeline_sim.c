@@ -46,7 +46,16 @@ static void take_step(struct pipeline *p)
     steps[i].run(p);
 }
 
-const char *pipeline_sim(uint64_t seed, FILE *log)
+static void take_steps(struct pipeline *p)
+{
+    copies_create(p);
+    queue_create(p);
+    for (unsigned i = 0; i < STEPS && !pipe_failed(p); i++)
+        take_step(p);
+    copies_check(p);
+}
+
+static const char *play(uint64_t seed, FILE *log, void (*script)(struct pipeline *))
 {
     static char violation[sizeof((struct pipeline *)NULL)->violation];
     struct pipeline *p = calloc(1, sizeof *p);
@@ -54,14 +63,20 @@ const char *pipeline_sim(uint64_t seed, FILE *log)
         abort();
     p->log = log;
     pipe_open(p, seed);
-    copies_create(p);
-    queue_create(p);
-    for (unsigned i = 0; i < STEPS && !pipe_failed(p); i++)
-        take_step(p);
-    copies_check(p);
+    script(p);
     queue_drain(p);
     memcpy(violation, p->violation, sizeof violation);
     (void)sim_server_free(p->servers[0]);
     free(p);
     return violation[0] != '\0' ? violation : NULL;
+}
+
+const char *pipeline_sim(uint64_t seed, FILE *log)
+{
+    return play(seed, log, take_steps);
+}
+
+const char *pipeline_sim_old_filter(FILE *log)
+{
+    return play(2, log, queue_lead_with_old_filter);
 }

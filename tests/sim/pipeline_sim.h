@@ -25,5 +25,7 @@
 /* Plays one seed: an odd one with one hub server, an even one with three. Returns the violation, which is
  * valid until the next call, or NULL. `log` may be NULL. */
 const char *pipeline_sim(uint64_t seed, FILE *log);
+/* Plays one script: a server leads the queue before it has learned of a new filter. */
+const char *pipeline_sim_old_filter(FILE *log);
 
 #endif

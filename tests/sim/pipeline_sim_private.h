@@ -108,6 +108,9 @@ void queue_publish(struct pipeline *);
 void queue_work(struct pipeline *);
 void queue_change(struct pipeline *);
 void queue_redrive(struct pipeline *);
+/* Creates Q, and makes s3 its leader while it has the consumer's log, but not its new filter. The meta leader
+ * must be s1. */
+void queue_lead_with_old_filter(struct pipeline *);
 /* Completes all jobs, and checks that none is missing. */
 void queue_drain(struct pipeline *);
 

@@ -64,6 +64,15 @@ struct consumer_policy __wrap_consumer_policy_of(const struct consumer_config *c
     return policy;
 }
 
+static bool filters_trusted; /* a replica takes its own filters for those that the consumer has used */
+
+uint64_t __real_consumer_config_filter_digest(const struct consumer_config *c);
+uint64_t __wrap_consumer_config_filter_digest(const struct consumer_config *c);
+uint64_t __wrap_consumer_config_filter_digest(const struct consumer_config *c)
+{
+    return filters_trusted ? 1 : __real_consumer_config_filter_digest(c);
+}
+
 static void pipelines_agree_with_the_model(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(PIPELINE_SEEDS, pipeline_sim), 0);
@@ -84,7 +93,17 @@ static void the_model_finds_planted_faults(void)
     }
 }
 
+/* The filters reach a server through the meta group, and the consumer's position through its own group. */
+static void a_leader_with_an_old_filter_keeps_passed_jobs(void)
+{
+    CU_ASSERT_PTR_NULL(pipeline_sim_old_filter(NULL));
+    filters_trusted = true;
+    CU_ASSERT_PTR_NOT_NULL(pipeline_sim_old_filter(NULL));
+    filters_trusted = false;
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_leader_with_an_old_filter_keeps_passed_jobs),
     UNIT_TEST(pipelines_agree_with_the_model),
     UNIT_TEST(the_model_finds_planted_faults),
 };

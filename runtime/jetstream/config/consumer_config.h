@@ -113,5 +113,7 @@ void consumer_meta_write(struct codec_out *, int64_t created, slice name, const 
 
 /* Returns true if both have the same subject filters, in the same order. */
 bool consumer_config_same_filters(const struct consumer_config *, const struct consumer_config *);
+/* Returns a hash of the filters, which is never 0. States store it, so it is the same in every release. */
+uint64_t consumer_config_filter_digest(const struct consumer_config *);
 
 #endif

@@ -2,6 +2,8 @@
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
+#include "store/format/hash.h"
+
 #include <stdlib.h>
 
 #define EPHEMERAL_THRESHOLD INT64_C(5000000000)
@@ -81,6 +83,16 @@ static const slice *filters_of(const struct consumer_config *c, size_t *count)
 {
     *count = c->filter_subjects.count > 0 ? c->filter_subjects.count : c->filter_subject.len > 0;
     return c->filter_subjects.count > 0 ? c->filter_subjects.items : &c->filter_subject;
+}
+
+uint64_t consumer_config_filter_digest(const struct consumer_config *c)
+{
+    size_t count;
+    const slice *filters = filters_of(c, &count);
+    uint64_t digest = 0;
+    for (size_t i = 0; i < count; i++)
+        digest = hash64(&(struct hash_key){{digest, 0, 0, 0}}, slice_ptr(filters[i]), filters[i].len);
+    return digest | 1;
 }
 
 bool consumer_config_same_filters(const struct consumer_config *a, const struct consumer_config *b)

@@ -49,15 +49,15 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     consumer_bound(c, false, now);
 }
 
-bool consumer_note_skipped(struct consumer *c, const struct consumer_config *next, int64_t now)
+void record_filters(struct consumer *c, int64_t now)
 {
-    /* A replica may have set the mark by itself. Its log needs it too, or a replay would lose it. */
-    bool marked = c->next == 1 || (c->sink->decided == NULL && state_of(c)->skipped_through >= c->next - 1);
-    if (c->stream->config->retention != RETENTION_WORKQUEUE || marked ||
-        consumer_config_same_filters(&c->config, next))
-        return false;
-    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
-    return true;
+    uint64_t digest = consumer_config_filter_digest(&c->config), recorded = state_of(c)->filters;
+    if (c->stream->config->retention != RETENTION_WORKQUEUE || digest == recorded)
+        return;
+    /* A state without a digest is taken to have had these filters, so its entry skips nothing. */
+    const struct consumer_entry e = {
+        .kind = CONSUMER_ENTRY_SKIPPED, .consumer = digest, .stream = recorded == 0 ? 1 : c->next};
+    (void)decide(c, &e, now); /* Such an entry cannot fail. */
 }
 
 /* Keeps the key index if the update leaves the keys alone, because building it reads every pending message.
@@ -79,13 +79,13 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
 
 void consumer_update(struct consumer *c, struct consumer_config *config, int64_t now)
 {
-    (void)consumer_note_skipped(c, config, now);
     struct consumer_config old = c->config;
     int64_t pause = paused_until(c);
     c->config = *config;
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);
     consumer_store_set_policy(c->store, &policy);
+    record_filters(c, now);
     update_settings(c, &old);
     if (c->config.max_deliver != old.max_deliver || c->revives != may_revive(c))
         apply_max_deliver(c, now);

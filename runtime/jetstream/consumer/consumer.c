@@ -71,8 +71,11 @@ struct consumer_policy consumer_policy_of(const struct consumer_config *c, const
 enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_entry *e, int64_t wall)
 {
     const struct consumer_delivery d = {e->consumer, e->stream, e->count, e->ts};
-    if (e->count > 0 && (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET))
+    bool moves = e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET;
+    if (moves && e->count > 0)
         consumer_store_set_lasts_through(s, e->count);
+    if (moves && e->consumer != 0)
+        consumer_store_set_filters(s, e->consumer);
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
         consumer_store_note_activity(s, false, wall);
@@ -298,9 +301,7 @@ static void go_on(struct consumer *c, int64_t now)
         c->next = c->config.opt_start_seq;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
-    /* This replica may have set the mark by itself (consumer_group_note_filters), and the others need it. */
-    if (c->sink->decided != NULL && c->next > 1 && state_of(c)->skipped_through == c->next - 1)
-        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+    record_filters(c, now);
     if (state_of(c)->delivered_at != 0) /* under the previous leader */
         c->last_delivery = state_of(c)->delivered_at;
     if (state_of(c)->acked_at != 0)
@@ -348,6 +349,8 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->pending_checked = c->is_new;
     if (!c->is_new)
         go_on(c, now);
+    else if (c->stream->config->retention == RETENTION_WORKQUEUE)
+        consumer_store_set_filters(c->store, consumer_config_filter_digest(&c->config));
     if (!consumer_store_is_saved(c->store))
         flush_soon(c, now);
     c->begun = state_of(c)->delivered;

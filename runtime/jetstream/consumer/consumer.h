@@ -283,10 +283,6 @@ void consumer_advise_action(struct consumer *, bool created, int64_t now);
 
 /* ---- replicated state ---- */
 
-/* Raises consumer_state.skipped_through if `next` changes the filters of a work queue's consumer, and returns
- * whether it did. consumer_update does that, too. An owner that saves the configuration first calls this and
- * syncs the state before, so that no crash leaves the new filters without the mark. */
-bool consumer_note_skipped(struct consumer *, const struct consumer_config *next, int64_t now);
 /* Returns the rules by which the state of such a consumer on such a stream changes. */
 struct consumer_policy consumer_policy_of(const struct consumer_config *, const struct stream_config *);
 
@@ -299,8 +295,9 @@ enum consumer_entry_kind {
 
 struct consumer_entry {
     enum consumer_entry_kind kind;
-    uint64_t consumer; /* consumer sequence */
-    uint64_t stream;   /* stream sequence */
+    /* The consumer sequence. In SKIPPED and RESET, a value other than 0 sets consumer_state.filters. */
+    uint64_t consumer;
+    uint64_t stream; /* stream sequence */
     /* The number of deliveries of the message, including this one. In SKIPPED and RESET, a value other
      * than 0 sets consumer_state.lasts_through. */
     uint64_t count;

@@ -3,8 +3,7 @@
  *
  * The consumer_store holds what survives a restart: the pending messages, their delivery counts and the
  * floor. Everything in struct consumer exists only on the leader and can be rebuilt from that store. The
- * sections below name the file that implements them; change.c (update, pause, reset) and info.c implement
- * only public functions. */
+ * sections below name the file that implements them; info.c implements only public functions. */
 #ifndef JETSTREAM_CONSUMER_PRIVATE_H
 #define JETSTREAM_CONSUMER_PRIVATE_H
 
@@ -250,6 +249,11 @@ void set_inactive_after(struct consumer *, int64_t now);
 /* Logs a line that starts with the consumer's name. */
 void consumer_log(const struct consumer *, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* ---- change.c: update, pause and reset ---- */
+/* On a work queue, records filters that the state does not name yet. The jobs that the consumer has passed
+ * with other filters then count as skipped. */
+void record_filters(struct consumer *, int64_t now);
 
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */

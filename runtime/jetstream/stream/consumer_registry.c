@@ -126,7 +126,10 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
         free(who);
         return NULL;
     }
-    *who = (struct stream_consumer){.config = config, .ops = ops, .consumer = consumer};
+    *who = (struct stream_consumer){.config = config,
+                                    .filter_digest = consumer_config_filter_digest(config),
+                                    .ops = ops,
+                                    .consumer = consumer};
     size_t at = place_of(m, name_of(config));
     memmove(&m->list[at + 1], &m->list[at], (m->count - at) * sizeof(struct stream_consumer *));
     m->list[at] = who;
@@ -153,7 +156,10 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
         who->config = config;
     list_dead_letters(m, who, true);
     note_hidden(s, who);
-    if (done && s->config.retention == RETENTION_INTEREST)
+    uint64_t digest = consumer_config_filter_digest(who->config);
+    bool has_new_filters = s->config.retention == RETENTION_WORKQUEUE && digest != who->filter_digest;
+    who->filter_digest = digest;
+    if (has_new_filters || (done && s->config.retention == RETENTION_INTEREST))
         retention_sweep(s, 1);
     return done;
 }

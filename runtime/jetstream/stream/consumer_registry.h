@@ -16,6 +16,7 @@
 /* One registered consumer. */
 struct stream_consumer {
     const struct consumer_config *config;
+    uint64_t filter_digest; /* of `config` */
     const struct stream_consumer_ops *ops;
     void *consumer;
     uint64_t first_new; /* the first match that the consumer has not been woken for; 0: none */

@@ -11,14 +11,20 @@ struct need {
     bool matched;
 };
 
+/* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
+ * filters come from the meta group and the state from the consumer's log, so either may be ahead here. */
+static bool position_counts(const struct stream_consumer *m, uint64_t seq)
+{
+    const struct consumer_state *s = m->ops->state != NULL ? m->ops->state(m->consumer) : NULL;
+    return s == NULL || (seq > s->skipped_through && (s->filters == 0 || s->filters == m->filter_digest));
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     n->matched = true;
-    if (!n->consumed && m->ops->state != NULL && n->seq <= m->ops->state(m->consumer)->skipped_through)
-        return false;
-    return !m->ops->needs(m->consumer, n->seq);
+    return (n->consumed || position_counts(m, n->seq)) && !m->ops->needs(m->consumer, n->seq);
 }
 
 /* A message that waits for its dead letter, or is held, is needed even after its consumer's filters change.

@@ -6,6 +6,7 @@
 #define MAGIC       22
 #define LASTS_TAG   'L' /* before lasts_through, after the fields that the Go server reads */
 #define SKIPPED_TAG 'S' /* before skipped_through, after that */
+#define FILTERS_TAG 'F' /* before the digest of the filters, after that */
 #define SECOND      1000000000LL
 #define BAD_BIT     (1ULL << 63)
 #define ENTRY_MIN1  2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
@@ -75,6 +76,10 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_u8(out, SKIPPED_TAG);
         buf_uv(out, s->skipped_through);
     }
+    if (s->filters != 0) {
+        buf_u8(out, FILTERS_TAG);
+        buf_uv(out, s->filters);
+    }
 }
 
 static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsigned version, uint64_t count)
@@ -141,11 +146,17 @@ static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigne
         return false;
     while (!r->bad && reader_left(r) > 0) {
         uint8_t tag = take_u8(r);
-        if (tag != LASTS_TAG && tag != SKIPPED_TAG)
+        uint64_t value = take_uv(r);
+        if (r->bad || (tag != FILTERS_TAG && value > STORE_SEQUENCE_MAX))
             break;
-        uint64_t through = take_uv(r);
-        *(tag == LASTS_TAG ? &s->lasts_through : &s->skipped_through) =
-            r->bad || through > STORE_SEQUENCE_MAX ? 0 : through;
+        if (tag == LASTS_TAG)
+            s->lasts_through = value;
+        else if (tag == SKIPPED_TAG)
+            s->skipped_through = value;
+        else if (tag == FILTERS_TAG)
+            s->filters = value;
+        else
+            break;
     }
     return true;
 }

@@ -2,8 +2,8 @@
  *
  * The same for consumers in files and in memory. Transitions follow spec/storage.md section 12.3; a refused
  * one changes nothing. The encoded form is o.dat version 2, which is also the body of a consumer's raft
- * snapshot; versions 1 and 2 are read. lasts_through and skipped_through follow the Go server's fields,
- * and that server ignores them.
+ * snapshot; versions 1 and 2 are read. lasts_through, skipped_through and filters follow the Go server's
+ * fields, and that server ignores them.
  * Owner: one thread. Zeroed memory is the state of a new consumer. */
 #ifndef STORE_CONSUMER_CONSUMER_STATE_H
 #define STORE_CONSUMER_CONSUMER_STATE_H
@@ -72,6 +72,10 @@ struct consumer_state {
     /* On a work queue, the consumer may have passed jobs up to this stream sequence that nobody acknowledged,
      * because of a new filter or a reset. Only an ack removes one of them. 0: it has passed none. */
     uint64_t skipped_through;
+    /* On a work queue, the digest of the filters with which the consumer has moved since skipped_through. A
+     * job that it has passed since then was acknowledged if it matches those filters. 0: the state was
+     * written by a server that does not record them. */
+    uint64_t filters;
     /* When this server last applied a delivery and an ack; 0: never. They are not stored. */
     int64_t delivered_at, acked_at;
 };

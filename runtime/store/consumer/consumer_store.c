@@ -543,6 +543,12 @@ void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)
     c->written++;
 }
 
+void consumer_store_set_filters(struct consumer_store *c, uint64_t digest)
+{
+    c->written += c->state.filters != digest;
+    c->state.filters = digest;
+}
+
 void consumer_store_shift_times(struct consumer_store *c, int64_t step)
 {
     const struct seqmap *pending = &c->state.pending;

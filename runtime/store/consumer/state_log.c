@@ -99,7 +99,7 @@ void state_log_add(struct state_log *log, const struct store_host *host, const s
     uint64_t redelivered = changed != NULL ? empty_through(&s->redelivered) : UINT64_MAX;
     const uint64_t head[] = {s->floor.consumer,   s->floor.stream,  s->delivered.consumer,
                              s->delivered.stream, s->lasts_through, s->skipped_through,
-                             pending + 1,         redelivered + 1};
+                             s->filters,          pending + 1,      redelivered + 1};
     for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
         buf_uv(&body, head[i]);
     if (changed == NULL)
@@ -153,7 +153,8 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
 {
     struct byte_reader r = byte_reader_of(body);
     uint64_t *const head[] = {&s->floor.consumer,   &s->floor.stream,  &s->delivered.consumer,
-                              &s->delivered.stream, &s->lasts_through, &s->skipped_through};
+                              &s->delivered.stream, &s->lasts_through, &s->skipped_through,
+                              &s->filters};
     for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
         *head[i] = take_uv(&r);
     seqmap_remove_upto(&s->pending, take_uv(&r) - 1);

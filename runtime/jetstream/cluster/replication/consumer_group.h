@@ -72,11 +72,6 @@ void consumer_group_free(struct consumer_group *);
 void consumer_group_update(struct consumer_group *, const struct consumer_policy *, bool keeps_interest,
                            bool at_once);
 
-/* Records that the filters of a work queue's consumer change while this replica's log ends at `index`. The
- * entries up to there were decided under the old filters, and may have passed over jobs. The leader says so
- * in the log, but there may be none, so each replica marks its own state. */
-void consumer_group_note_filters(struct consumer_group *, uint64_t index);
-
 /* ---- inputs from the Raft group (struct raft_upper) ---- */
 
 /* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */

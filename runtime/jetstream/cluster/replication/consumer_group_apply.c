@@ -72,12 +72,20 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
     buf_slice(&g->requests, reply);
 }
 
-/* A skip entry may carry consumer_state.lasts_through after its sequence. Go servers ignore those bytes. */
-static uint64_t lasts_through_of(slice skip_entry)
+/* A skip entry may carry consumer_state.lasts_through and then consumer_state.filters after its sequence. Go
+ * servers ignore those bytes. */
+static struct consumer_entry move_of(const struct entry *e, slice bytes)
 {
-    const size_t at = 1 + sizeof(uint64_t); /* the op and the sequence */
-    uint64_t through = skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
-    return through > STORE_SEQUENCE_MAX ? 0 : through;
+    struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
+    if (e->op == ENTRY_RESET)
+        return move;
+    struct byte_reader r =
+        byte_reader_of(slice_from(bytes, 1 + sizeof(uint64_t))); /* the op and the sequence */
+    uint64_t lasts_through = take_u64(&r);
+    move.kind = CONSUMER_ENTRY_SKIPPED;
+    move.count = lasts_through > STORE_SEQUENCE_MAX ? 0 : lasts_through;
+    move.consumer = take_u64(&r);
+    return move;
 }
 
 /* Converts a delivery time from a leader whose clock is ahead, so that the ack wait keeps its length when
@@ -114,13 +122,10 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
         return;
     case ENTRY_SKIP:
     case ENTRY_RESET:
-        if (e.at.seq > 0 && e.at.seq <= STORE_SEQUENCE_MAX)
-            take_change(g,
-                        &(struct consumer_entry){.kind = e.op == ENTRY_SKIP ? CONSUMER_ENTRY_SKIPPED
-                                                                            : CONSUMER_ENTRY_RESET,
-                                                 .stream = e.at.seq,
-                                                 .count = e.op == ENTRY_SKIP ? lasts_through_of(bytes) : 0},
-                        now);
+        if (e.at.seq > 0 && e.at.seq <= STORE_SEQUENCE_MAX) {
+            const struct consumer_entry move = move_of(&e, bytes);
+            take_change(g, &move, now);
+        }
         return;
     case ENTRY_REQUEST:
     case ENTRY_REQUEST_DONE:
@@ -138,10 +143,6 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
     struct consumer_state state = {0};
     char why[64];
     enum store_rc rc = consumer_state_decode(&state, bytes, why, sizeof why);
-    uint64_t marked =
-        consumer_store_state(g->options.state)->skipped_through; /* perhaps on this replica alone */
-    marked = marked < state.delivered.stream ? marked : state.delivered.stream;
-    state.skipped_through = marked > state.skipped_through ? marked : state.skipped_through;
     if (rc == STORE_OK)
         rc = consumer_store_update(g->options.state, &state, true, group_wall(g, now), why);
     consumer_state_free(&state);
@@ -151,33 +152,9 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
         g->sink.settled(g->sink.ctx, 0); /* it may have been done with some meanwhile */
 }
 
-static void mark_skipped(struct consumer_group *g)
-{
-    const struct consumer_state *s = consumer_store_state(g->options.state);
-    if (s->skipped_through < s->delivered.stream)
-        consumer_store_raise(g->options.state, s->delivered.stream);
-}
-
-/* A replay lowers the mark, and without a leader it may end before the entry that raised it. */
-static void keep_recovered_mark(struct consumer_group *g)
-{
-    const struct consumer_state *s = consumer_store_state(g->options.state);
-    uint64_t mark = g->recovered_mark < s->delivered.stream ? g->recovered_mark : s->delivered.stream;
-    if (s->skipped_through < mark)
-        consumer_store_raise(g->options.state, mark);
-}
-
-void consumer_group_note_filters(struct consumer_group *g, uint64_t index)
-{
-    g->old_filters_through = index;
-    mark_skipped(g);
-}
-
 void consumer_group_apply(struct consumer_group *g, int64_t now)
 {
     struct raft_entry e;
-    if (g->processed == 0 && g->recovered_mark == 0)
-        g->recovered_mark = consumer_store_state(g->options.state)->skipped_through;
     for (struct committed *c; (c = g->log.first) != NULL && !g->stopped; committed_drop(&g->log)) {
         if (c->is_state)
             take_state(g, slice_make(c->bytes, c->len), now);
@@ -194,9 +171,6 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         }
         if (g->stopped)
             return;
-        keep_recovered_mark(g);
-        if (c->index <= g->old_filters_through)
-            mark_skipped(g);
         g->processed = c->index;
         g->since_entries += !c->is_state;
     }

@@ -43,8 +43,10 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     case CONSUMER_ENTRY_SKIPPED:
         entry_put_skip(&g->out, e->stream);
-        if (e->count > 0)
+        if (e->count > 0 || e->consumer != 0)
             buf_u64(&g->out, e->count);
+        if (e->consumer != 0)
+            buf_u64(&g->out, e->consumer);
         break;
     case CONSUMER_ENTRY_RESET:
         entry_put_reset(&g->out, e->stream, SLICE_EMPTY);
@@ -56,6 +58,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
 void consumer_group_skip(struct consumer_group *g, uint64_t seq)
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_SKIPPED,
+                                     .consumer = consumer_store_state(g->ahead)->filters,
                                      .stream = seq,
                                      .count = consumer_store_state(g->ahead)->lasts_through};
     on_decided(g, &e);

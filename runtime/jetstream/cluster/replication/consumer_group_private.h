@@ -28,8 +28,6 @@ struct consumer_group {
     /* The log. */
     struct committed_queue log;
     uint64_t processed, reported;
-    uint64_t old_filters_through; /* see consumer_group_note_filters */
-    uint64_t recovered_mark;      /* the skipped_through of the state file, before any entry was replayed */
     struct entry_scratch room;
     bool stopped;
     bool has_state;

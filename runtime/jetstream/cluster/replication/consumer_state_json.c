@@ -13,7 +13,7 @@ struct delivery {
 struct document {
     struct consumer_position delivered, ack_floor;
     slice pending, redelivered; /* objects with a sequence for each key */
-    uint64_t midge_lasts_through, midge_skipped_through;
+    uint64_t midge_lasts_through, midge_skipped_through, midge_filters;
 };
 
 static const struct codec_json_field position_rows[] = {
@@ -37,6 +37,7 @@ static const struct codec_json_field document_rows[] = {
     FIELD(struct document, redelivered, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, midge_lasts_through, CODEC_JSON_T_UINT, OMIT),
     FIELD(struct document, midge_skipped_through, CODEC_JSON_T_UINT, OMIT),
+    FIELD(struct document, midge_filters, CODEC_JSON_T_UINT, OMIT),
 };
 static const struct codec_json_table document_table =
     CODEC_JSON_TABLE("server.ConsumerState", struct document, document_rows);
@@ -82,6 +83,8 @@ bool consumer_state_put_json(struct codec_json_writer *w, const struct consumer_
         codec_json_put_uint(w, "midge_lasts_through", s->lasts_through);
     if (s->skipped_through > 0)
         codec_json_put_uint(w, "midge_skipped_through", s->skipped_through);
+    if (s->filters != 0)
+        codec_json_put_uint(w, "midge_filters", s->filters);
     codec_json_object_end(w);
     return ok;
 }
@@ -153,6 +156,7 @@ bool consumer_state_read_json(struct consumer_state *s, slice json)
     s->floor = d.ack_floor;
     s->lasts_through = d.midge_lasts_through;
     s->skipped_through = d.midge_skipped_through;
+    s->filters = d.midge_filters;
     if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false))
         return true;
     consumer_state_free(s);

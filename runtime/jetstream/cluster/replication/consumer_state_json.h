@@ -3,8 +3,8 @@
  *     {"delivered":{"consumer_seq":3,"stream_seq":9},"ack_floor":{...},
  *      "pending":{"7":{"Sequence":2,"Timestamp":1700000000000000000}},"redelivered":{"7":1}}
  *
- * "midge_lasts_through" and "midge_skipped_through" follow if the state has those bounds. The Go server
- * ignores them.
+ * "midge_lasts_through", "midge_skipped_through" and "midge_filters" follow if the state has them. The Go
+ * server ignores them.
  *
  * The functions are pure and may be called on any thread. */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_STATE_JSON_H

@@ -632,7 +632,6 @@ bool hosted_consumer_save_config(struct hosted_consumer *c, const struct consume
                                  struct js_failure *why)
 {
     JS_ASSERT_OWNER(c->stream->shard);
-    (void)consumer_note_skipped(c->engine, config, now_of(c));
     return consumer_instance_save_config(&c->instance, c->stream, consumer_name(c->engine), config,
                                          consumer_created(c->engine), why);
 }

@@ -386,28 +386,12 @@ void consumer_replica_stream_updated(struct consumer_replica *r)
     consumer_group_update(r->engine, &o.policy, o.keeps_interest, o.at_once);
 }
 
-/* Makes the state say that it may have passed over jobs, before the new filters are saved. */
-static bool note_filters(struct consumer_replica *r, const struct consumer_config *next,
-                         struct js_failure *why)
-{
-    struct raft_status s;
-    if (stream_config(r->stream->engine)->retention != RETENTION_WORKQUEUE ||
-        consumer_config_same_filters(&r->config, next))
-        return true;
-    js_group_status(r->group, &s);
-    consumer_group_note_filters(r->engine, s.pindex);
-    enum store_rc rc = consumer_store_sync_now(r->instance.state, js_shard_wall(r->shard));
-    return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
-}
-
 static bool change(struct consumer_replica *r, const struct consumer_config *config, struct js_failure *why)
 {
     struct hosted_consumer *c = hosted_consumer_find(r->stream, slice_str(r->name));
     struct consumer_config copy;
     if (consumer_config_equal(&r->config, config))
         return true; /* asked for once more, by many perhaps: each write waits for the disk */
-    if (!note_filters(r, config, why))
-        return false;
     if (!consumer_config_copy(&copy, config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     consumer_config_free(&r->config);
