@@ -31,6 +31,8 @@ struct backup;
  * `consumers` is lent until backup_free. */
 enum store_rc backup_new(struct store *, const struct backup_consumer *consumers, size_t count, int64_t now,
                          struct backup **out);
+/* Adds the positions of the stream's sources, as the bytes of sources.db. Call it before backup_next. */
+void backup_add_sources(struct backup *, slice sources);
 /* Append the next piece to `out`; *end: it was the last one. */
 enum store_rc backup_next(struct backup *, struct byte_buf *out, bool *end);
 void backup_free(struct backup *);
@@ -58,6 +60,8 @@ enum store_rc restore_feed(struct restore *, slice bytes);
 /* The bytes have ended: check that all is there, sync, move it to its place. STORE_OK: file_store_open and
  * consumer_store_open find it there. STORE_INVALID: a stream is there already. */
 enum store_rc restore_finish(struct restore *);
+/* Returns whether the backup has brought the positions of sources. */
+bool restore_has_sources(const struct restore *);
 const char *restore_why(const struct restore *);
 /* Without a restore_finish that went well nothing is left. */
 void restore_free(struct restore *);

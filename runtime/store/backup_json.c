@@ -2,6 +2,7 @@
 
 #include "base/time_text.h"
 
+#include <midge/base64.h>
 #include <midge/json.h>
 #include <stdio.h>
 #include <time.h>
@@ -26,7 +27,19 @@ static void put_time(struct byte_buf *out, const char *key, int64_t ns)
     put_text(out, text);
 }
 
-void backup_put_state(struct byte_buf *out, const struct store_state *s, size_t consumers)
+static void put_sources(struct byte_buf *out, slice sources)
+{
+    size_t size = codec_base64_size(sources.len, CODEC_BASE64_STD);
+    put_text(out, ",\"midge_sources\":\"");
+    uint8_t *room = buf_room(out, size);
+    if (room == NULL)
+        return;
+    codec_base64_encode(sources, CODEC_BASE64_STD, room);
+    out->len += size;
+    put_text(out, "\"");
+}
+
+void backup_put_state(struct byte_buf *out, const struct store_state *s, size_t consumers, slice sources)
 {
     put_text(out, "{");
     put_number(out, "messages", s->msgs);
@@ -50,6 +63,8 @@ void backup_put_state(struct byte_buf *out, const struct store_state *s, size_t 
     }
     put_text(out, ",");
     put_number(out, "consumer_count", consumers);
+    if (sources.len > 0)
+        put_sources(out, sources);
     put_text(out, "}");
 }
 
@@ -117,7 +132,12 @@ void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *c, 
     put_position(out, "ack_floor", floor);
     put_map(out, "pending", &c->state->pending, last, true);
     put_map(out, "redelivered", &c->state->redelivered, last, false);
-    put_text(out, "}}");
+    put_text(out, "}");
+    if (c->state->lasts_through > floor.stream) {
+        put_text(out, ",");
+        put_number(out, "midge_lasts_through", c->state->lasts_through < last ? c->state->lasts_through : last);
+    }
+    put_text(out, "}");
 }
 
 void backup_put_consumer_meta(struct byte_buf *out, slice name, slice config, int64_t now)
@@ -211,11 +231,30 @@ static bool number_of(enum codec_json_event first, const struct codec_json_token
     return first == CODEC_JSON_NUMBER && codec_json_uint64(value, n);
 }
 
+struct stream_parts {
+    struct store_state *state;
+    struct byte_buf *sources;
+};
+
+/* `text` has its quotes. */
+static bool take_sources(struct byte_buf *out, slice text)
+{
+    size_t len, error_at;
+    uint8_t *room = buf_room(out, text.len);
+    if (room == NULL ||
+        !codec_base64_decode(slice_make(text.ptr + 1, text.len - 2), CODEC_BASE64_STD, room, &len, &error_at))
+        return false;
+    out->len += len;
+    return true;
+}
+
 static bool take_state(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
                        const struct codec_json_token *value, slice text)
 {
-    struct store_state *s = ctx;
-    (void)text;
+    const struct stream_parts *p = ctx;
+    struct store_state *s = p->state;
+    if (member_is(key, "midge_sources"))
+        return first == CODEC_JSON_STRING && take_sources(p->sources, text);
     if (member_is(key, "messages"))
         return number_of(first, value, &s->msgs);
     if (member_is(key, "bytes"))
@@ -227,10 +266,10 @@ static bool take_state(void *ctx, const struct codec_json_token *key, enum codec
     return true;
 }
 
-bool backup_get_state(slice json, struct store_state *s)
+bool backup_get_state(slice json, struct store_state *s, struct byte_buf *sources)
 {
     *s = (struct store_state){0};
-    return each_member(json, take_state, s) && s->last < UINT64_MAX / 2 && s->first <= s->last + 1;
+    return each_member(json, take_state, &(struct stream_parts){s, sources}) && s->last < UINT64_MAX / 2 && s->first <= s->last + 1;
 }
 
 static bool take_position(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
@@ -311,13 +350,15 @@ static bool take_consumer_state(void *ctx, const struct codec_json_token *key, e
 struct consumer_parts {
     slice config;
     slice state;
+    uint64_t lasts_through;
 };
 
 static bool take_consumer(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
                           const struct codec_json_token *value, slice text)
 {
     struct consumer_parts *p = ctx;
-    (void)value;
+    if (member_is(key, "midge_lasts_through"))
+        return number_of(first, value, &p->lasts_through) && p->lasts_through <= STORE_SEQUENCE_MAX;
     if (first == CODEC_JSON_OBJECT && member_is(key, "config"))
         p->config = text;
     if (first == CODEC_JSON_OBJECT && member_is(key, "state"))
@@ -332,6 +373,7 @@ bool backup_get_consumer(slice json, slice *config, struct consumer_state *state
     if (!each_member(json, take_consumer, &p) || p.config.len == 0 || p.state.len == 0)
         return false;
     *config = p.config;
+    state->lasts_through = p.lasts_through;
     if (!each_member(p.state, take_consumer_state, state))
         return false;
     struct consumer_state none = {0};

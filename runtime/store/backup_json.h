@@ -4,12 +4,13 @@
 
 #include "store/backup.h"
 
-/* Append the document of a stream's state, of a consumer. out->failed without memory. */
-void backup_put_state(struct byte_buf *out, const struct store_state *, size_t consumers);
+/* Append the document of a stream's state, of a consumer. out->failed without memory. `sources` is the
+ * content of sources.db, and may be empty. */
+void backup_put_state(struct byte_buf *out, const struct store_state *, size_t consumers, slice sources);
 void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *, uint64_t last);
 
 /* Read them. false: malformed, or no memory. */
-bool backup_get_state(slice json, struct store_state *);
+bool backup_get_state(slice json, struct store_state *, struct byte_buf *sources);
 /* *config is the text of the configuration, in `json`; `state` must be empty and is the caller's to free. */
 bool backup_get_consumer(slice json, slice *config, struct consumer_state *state);
 

@@ -7,6 +7,7 @@
 #include "store/files.h"
 #include "store/meta_file.h"
 #include "store/msg_ttl.h"
+#include "store/source_table.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -34,6 +35,7 @@ struct restore {
     uint64_t next;  /* sequence */
     uint64_t since; /* bytes stored since the last commit */
     bool ended;     /* the end mark was there */
+    bool has_sources;
     bool in_place;
     char why[256];
 };
@@ -79,6 +81,11 @@ enum store_rc restore_new(const struct restore_options *o, struct restore **out)
     return rc;
 }
 
+bool restore_has_sources(const struct restore *r)
+{
+    return r->has_sources;
+}
+
 const char *restore_why(const struct restore *r)
 {
     return r->why;
@@ -122,14 +129,33 @@ static enum store_rc open_staging(struct restore *r)
     return file_store_open(&o, &r->store);
 }
 
-static enum store_rc take_state(struct restore *r, const struct entry *e)
+static enum store_rc write_sources(struct restore *r, slice sources)
 {
-    if (r->store != NULL || !backup_get_state(e->data, &r->state))
-        return invalid(r);
+    char path[DISK_PATH_MAX];
+    r->has_sources = sources.len > 0;
+    if (!r->has_sources)
+        return STORE_OK;
+    return files_path(path, r->opt.staging, SOURCE_TABLE_FILE) ? files_write_plain(r->disk, path, sources)
+                                                               : STORE_INVALID;
+}
+
+static enum store_rc begin_stream(struct restore *r, slice sources)
+{
     if (r->opt.admit != NULL && !r->opt.admit(r->opt.ctx, r->state.msgs, r->state.bytes))
         return not_admitted(r);
     enum store_rc rc = open_staging(r);
+    if (rc == STORE_OK)
+        rc = write_sources(r, sources);
     return rc == STORE_OK ? rc : fail(r, rc, "%s", store_rc_text(rc));
+}
+
+static enum store_rc take_state(struct restore *r, const struct entry *e)
+{
+    struct byte_buf sources = {0};
+    bool good = r->store == NULL && backup_get_state(e->data, &r->state, &sources);
+    enum store_rc rc = good ? begin_stream(r, buf_view(&sources)) : invalid(r);
+    buf_free(&sources);
+    return rc;
 }
 
 /* A name that can be that of a folder. */

@@ -15,6 +15,7 @@ struct backup {
     size_t count;
     int64_t now;
     struct store_state state;
+    struct byte_buf sources;
     enum step step;
     size_t next_consumer;
     uint64_t at;
@@ -38,11 +39,18 @@ enum store_rc backup_new(struct store *s, const struct backup_consumer *consumer
     return STORE_OK;
 }
 
+void backup_add_sources(struct backup *b, slice sources)
+{
+    buf_slice(&b->sources, sources);
+    b->plain.failed |= b->sources.failed;
+}
+
 void backup_free(struct backup *b)
 {
     if (b == NULL)
         return;
     buf_free(&b->plain);
+    buf_free(&b->sources);
     free(b);
 }
 
@@ -69,7 +77,7 @@ static void write_head(struct backup *b)
 {
     struct byte_buf json = {0};
     buf_bytes(&b->plain, "NATSARC1", 8);
-    backup_put_state(&json, &b->state, b->count);
+    backup_put_state(&json, &b->state, b->count, buf_view(&b->sources));
     put_document(b, SLICE_LIT("state.json"), &json);
     b->step = STEP_CONSUMERS;
 }

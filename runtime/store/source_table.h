@@ -15,6 +15,7 @@
 #include "store/store.h"
 
 #define SOURCE_MAX 65536u
+#define SOURCE_TABLE_FILE "sources.db"
 
 struct source_table;
 

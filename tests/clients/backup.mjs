@@ -257,6 +257,13 @@ const tests = {
             await jsm.streams.delete('ORDERS');
             await (await jetstreamManager(to)).streams.delete('ORDERS');
         }
+        // The positions of sources and the bound of a consumer are members that the Go server does not know.
+        const jsm = await fill(a, 'file');
+        await jsm.streams.add({ name: 'COPY', sources: [{ name: 'ORDERS', filter_subject: 'orders.1' }] });
+        await until(async () => (await jsm.streams.info('COPY')).state.messages > 1);
+        await jsm.consumers.add('COPY', { durable_name: 'c', deliver_policy: 'last_per_subject', filter_subject: 'orders.*' });
+        const { answer, chunks } = await snapshot(a, 'COPY');
+        assert.equal((await restore(b, 'COPY', answer, Buffer.concat(chunks))).state.consumer_count, 1);
         await a.close();
         await b.close();
         await there.close();

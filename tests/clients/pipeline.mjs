@@ -141,6 +141,38 @@ async function aSourcedMessageOfTheLargestSizeIsRestored(a) {
     assert.equal(await a.restore(backup), undefined);
 }
 
+async function aRestoredQueueRepeatsNoFinishedJob(a) {
+    await a.stream({ name: 'ORDERS', subjects: ['order.*'] });
+    let last = 0;
+    for (const storage of ['file', 'memory']) {
+        const Q = `WORK_${storage}`;
+        await a.stream({ name: Q, storage, retention: 'workqueue', sources: [{ name: 'ORDERS' }] });
+        await a.consumer(Q, 'w', {});
+        await a.publish(`order.${++last}`);
+        await Promise.all((await a.take(Q, 'w', last)).map((m) => a.ack(m, '+ACK')));
+        await holds(a, Q, 0);
+        const backup = await a.backup(Q);
+        await a.jsm.streams.delete(Q);
+        assert.equal(await a.restore(backup), undefined);
+        if (a.replicas > 1)
+            await until('a follower leads', async () => (await a.api(`STREAM.LEADER.STEPDOWN.${Q}`)).success === true);
+        await a.publish(`order.${++last}`);
+        await a.info(Q, 'w', (i) => i.num_pending > 0);
+        assert.equal((await a.take(Q, 'w', 1))[0].subject, `order.${last}`);
+    }
+}
+
+async function aRestoredConsumerKeepsItsLastPerSubject(a) {
+    await a.stream({ name: 'LASTS', subjects: ['last.*'] });
+    for (const subject of ['last.a', 'last.b', 'last.b'])
+        await a.publish(subject);
+    await a.consumer('LASTS', 'w', {}, { deliver_policy: 'last_per_subject', filter_subject: 'last.*' });
+    const backup = await a.backup('LASTS');
+    await a.jsm.streams.delete('LASTS');
+    assert.equal(await a.restore(backup), undefined);
+    assert.deepEqual((await a.take('LASTS', 'w', 2)).map((m) => m.seq), [1, 3]);
+}
+
 async function aLateAnswerSparesTheNextWorker(a) {
     await a.stream({ name: 'LATE', subjects: ['late.*'] });
     await a.consumer('LATE', 'w', { ...ordered, ...dead('dead.late') }, { max_deliver: 2 });
@@ -178,7 +210,8 @@ async function walk(a, disturb) {
     await a.stream({ name: 'DEAD', subjects: ['dead.>'], duplicate_window: 3600e9 });
     for (const step of [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
         aLargeDeadLetterNamesItsOriginal, aSourcedMessageOfTheLargestSizeIsRestored, aLateAnswerSparesTheNextWorker,
-        aNewFilterKeepsADeadLetter, mistakesAreReported])
+        aRestoredQueueRepeatsNoFinishedJob, aRestoredConsumerKeepsItsLastPerSubject, aNewFilterKeepsADeadLetter,
+        mistakesAreReported])
         await step(a, disturb);
 }
 

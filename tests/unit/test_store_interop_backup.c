@@ -107,7 +107,7 @@ static void restore_there(struct go_server *g, const char *config, struct store 
     buf_bytes(&request, "{\"config\":", 10);
     buf_slice(&request, slice_str(config));
     buf_bytes(&request, ",\"state\":", 9);
-    backup_put_state(&request, &st, 1);
+    backup_put_state(&request, &st, 1, SLICE_EMPTY);
     buf_bytes(&request, "}", 2);
     struct json *answer = go_api(g, "STREAM.RESTORE", "WORK", (const char *)request.ptr);
     const char *to = json_text(json_get(answer, "deliver_subject"));

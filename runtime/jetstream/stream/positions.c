@@ -91,6 +91,7 @@ void stream_sources_write(const struct stream *s, struct byte_buf *out)
     struct store_state st;
     *out = (struct byte_buf){0};
     store_state(s->store, &st);
-    if (s->sources != NULL && !source_table_encode(s->sources, st.last, out))
+    if (s->sources != NULL && source_table_is_complete(s->sources) &&
+        !source_table_encode(s->sources, st.last, out))
         buf_free(out);
 }

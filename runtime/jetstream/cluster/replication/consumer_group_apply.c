@@ -79,8 +79,8 @@ static struct consumer_entry move_of(const struct entry *e, slice bytes)
     struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
     if (e->op == ENTRY_RESET)
         return move;
-    struct byte_reader r =
-        byte_reader_of(slice_from(bytes, 1 + sizeof(uint64_t))); /* the op and the sequence */
+    struct byte_reader r = byte_reader_of(bytes);
+    (void)take_bytes(&r, 1 + sizeof(uint64_t)); /* the op and the sequence */
     uint64_t lasts_through = take_u64(&r);
     move.kind = CONSUMER_ENTRY_SKIPPED;
     move.count = lasts_through > STORE_SEQUENCE_MAX ? 0 : lasts_through;

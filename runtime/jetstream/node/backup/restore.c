@@ -34,7 +34,8 @@ struct unpacker {
     enum store_rc rc;
     char why[256];
     int64_t created;
-    bool assigned; /* by a cluster, which says when it was made */
+    bool has_positions; /* the backup says how far the sources were read */
+    bool assigned;      /* by a cluster, which says when it was made */
 };
 
 struct js_restore {
@@ -143,6 +144,8 @@ static void work(void *ctx)
         s->rc = restore_finish(s->restore);
     if (s->rc == STORE_OK && r->finish)
         s->rc = settle_meta(s);
+    if (s->rc == STORE_OK)
+        s->has_positions = restore_has_sources(s->restore);
     if (s->rc != STORE_OK && s->why[0] == 0)
         snprintf(s->why, sizeof s->why, "%s",
                  s->restore != NULL && restore_why(s->restore)[0] != 0 ? restore_why(s->restore)
@@ -248,11 +251,13 @@ static void end(struct js_restore *r, slice state)
     else
         log_inf(n->options.log, "Completed restore of %llu bytes for stream '%.*s > %s'",
                 (unsigned long long)r->bytes, LOG_SLICE(r->account->account->name), r->name);
-    if (!failed && r->config.sources.count > 0 && r->config.retention != RETENTION_LIMITS)
+    if (!failed && r->config.sources.count > 0 && r->config.retention != RETENTION_LIMITS &&
+        !r->unpacker.has_positions)
         log_wrn(
             n->options.log,
-            "Restored stream '%.*s > %s' resumes each source after the newest message that it still holds, "
-            "so acknowledged messages that the origin has kept may be copied and delivered again",
+            "The backup of stream '%.*s > %s' has no positions of its sources. Each resumes after the newest "
+            "message that the stream still holds, so acknowledged messages that the origin has kept may be "
+            "copied and delivered again",
             LOG_SLICE(r->account->account->name), r->name);
     if (!r->cancelled)
         js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));

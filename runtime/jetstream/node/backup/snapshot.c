@@ -412,6 +412,17 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
     return s->items != NULL;
 }
 
+/* Without the positions, a restored work queue would copy its finished jobs again. */
+static bool add_sources(struct js_snapshot *s, const struct hosted_stream *h)
+{
+    struct byte_buf sources = {0};
+    stream_sources_write(h->engine, &sources);
+    bool ok = !sources.failed;
+    backup_add_sources(s->backup, buf_view(&sources));
+    buf_free(&sources);
+    return ok;
+}
+
 static void random_bytes(void *ctx, void *buf, size_t len)
 {
     env_random(ctx, buf, len);
@@ -457,7 +468,8 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     h->snapshots = s;
     bool ok = codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
               (r->no_consumers || add_consumers(s, h)) && subscribe_acks(s) &&
-              backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK;
+              backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
+              add_sources(s, h);
     if (!ok)
         release(s);
     return ok || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

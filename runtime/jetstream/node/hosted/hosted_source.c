@@ -1,13 +1,13 @@
 #include "delivery/client_info.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
+#include "store/source_table.h"
 #include "store/storage_edit.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)1 << 30)
 #define TAG_DIRECT    UINT32_MAX /* above those of sourcing */
-#define POSITIONS     "sources.db"
 #define POSITIONS_MAX (UINT64_C(64) << 20)
 #define ORIGIN        "origin.db"
 #define IDENTITY_MAX  64
@@ -206,7 +206,7 @@ void hosted_source_save(struct hosted_stream *h)
     struct byte_buf sources;
     struct store_state st;
     if (h->source == NULL || h->source->engine == NULL || h->dir == NULL ||
-        !files_path(path, h->dir, POSITIONS))
+        !files_path(path, h->dir, SOURCE_TABLE_FILE))
         return;
     store_state(stream_store(h->engine), &st);
     if (stream_visible(h->engine) < st.last) /* a position must not be ahead of the messages */
@@ -222,11 +222,12 @@ void hosted_source_save(struct hosted_stream *h)
     buf_free(&sources);
 }
 
-/* What the last run has left. */
+/* Reads the positions that the last run has saved, or that the backup of a memory stream has brought. */
 static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
 {
     char path[DISK_PATH_MAX];
-    if (h->dir != NULL && files_path(path, h->dir, POSITIONS) &&
+    const char *dir = h->dir != NULL ? h->dir : h->restored;
+    if (dir != NULL && files_path(path, dir, SOURCE_TABLE_FILE) &&
         files_read(h->shard->node->options.env->disk, path, POSITIONS_MAX, out) != STORE_OK)
         out->len = 0;
 }

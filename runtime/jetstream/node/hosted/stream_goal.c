@@ -60,6 +60,8 @@ static bool open_all(struct stream_goal *g)
         return false;
     if (g->replica != NULL && !replica_open(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (g->restored != NULL && !hosted_source_track(h)) /* while the backup's files are there */
+        return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     js_load_open_consumers(h, g->consumers);
     return true;
 }
