@@ -303,19 +303,6 @@ tests:
           - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
             exp_annotations: {summary: "The ack floor of S > a does not advance."}
 
-  - name: MidgeDeadLettersFailing
-    interval: 1m
-    input_series:
-      - {series: 'jetstream_consumer_dead_letter_failing{stream_name="S",consumer_name="a"}', values: '1x5'}
-      - {series: 'jetstream_consumer_dead_letter_failing{stream_name="S",consumer_name="b"}', values: '1 0x4'}
-    alert_rule_test:
-      - {alertname: MidgeDeadLettersFailing, eval_time: 1m}
-      - alertname: MidgeDeadLettersFailing
-        eval_time: 2m
-        exp_alerts:
-          - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
-            exp_annotations: {summary: "S > a cannot store its dead letters."}
-
   - name: MidgeCopyStopped
     interval: 1m
     input_series:
@@ -357,6 +344,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
             exp_annotations: {summary: "No client reads the messages of S > a."}
+
+  - name: MidgeDeadLettersFailing
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_consumer_dead_letter_failing{stream_name="S",consumer_name="a"}', values: '1x5'}
+      - {series: 'jetstream_consumer_dead_letter_failing{stream_name="S",consumer_name="b"}', values: '1 0x4'}
+    alert_rule_test:
+      - {alertname: MidgeDeadLettersFailing, eval_time: 1m}
+      - alertname: MidgeDeadLettersFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, stream_name: S, consumer_name: a}
+            exp_annotations: {summary: "S > a cannot store its dead letters."}
 
   - name: MidgeOrderingLookAheadFull
     interval: 1m

@@ -301,15 +301,20 @@ static inline void fetch(struct rig *r, const char *reply, const char *body)
     turn(r);
 }
 
-/* To the ack subject of stream sequence `seq` with consumer sequence `dseq`, delivered for the first time. */
+/* Returns how often the message has been delivered, and 1 if it has not. */
+static inline unsigned long long deliveries_of(const struct rig *r, uint64_t seq)
+{
+    const struct seqmap_entry *again =
+        seqmap_get(&consumer_store_state(consumer_state_store(r->c))->redelivered, seq);
+    return again == NULL ? 1 : again->a + 1;
+}
+
+/* Replies to the latest delivery of stream sequence `seq`, with consumer sequence `dseq`. */
 static inline void ack_as(struct rig *r, uint64_t seq, uint64_t dseq, const char *payload, const char *reply)
 {
     char subject[128];
-    const struct seqmap_entry *again = /* the reply is for the latest delivery */
-        seqmap_get(&consumer_store_state(consumer_state_store(r->c))->redelivered, seq);
-    snprintf(subject, sizeof subject, "$JS.ACK.S.c.%llu.%llu.%llu.1.0",
-             (unsigned long long)(again == NULL ? 1 : again->a + 1), (unsigned long long)seq,
-             (unsigned long long)dseq);
+    snprintf(subject, sizeof subject, "$JS.ACK.S.c.%llu.%llu.%llu.1.0", deliveries_of(r, seq),
+             (unsigned long long)seq, (unsigned long long)dseq);
     const struct consumer_request q = {
         .subject = slice_str(subject), .reply = slice_str(reply), .data = slice_str(payload)};
     consumer_ack(r->c, &q, r->now);

@@ -5,7 +5,7 @@
  *
  *     put SUBJECT DATA           publish (DATA "big": 100,000 bytes); puth: with a header
  *     fetch INBOX BODY           a pull request
- *     ack SEQ DSEQ REPLY DATA    to the ack subject of a first delivery; REPLY - is none
+ *     ack SEQ DSEQ REPLY DATA    to the ack subject of the latest delivery; REPLY - is none
  *     drop SEQ | purge FILTER    delete a message, purge
  *     info                       the numbers of the info document
  *     sub SUBJECT | unsub SUBJECT
@@ -42,6 +42,7 @@ struct play {
     struct go_server *go;
     struct rig theirs; /* only what was said, and the last pin and flow control subject */
     char pin[2][64], flow[2][128];
+    unsigned long long deliveries; /* of the message that the present step acknowledges */
     const char *name;
 };
 
@@ -369,7 +370,7 @@ static void their_step(struct play *p, const char *verb, const char *const arg[3
     } else if (strcmp(verb, "fetch") == 0) {
         their_publish(p, "$JS.API.CONSUMER.MSG.NEXT.S.c", arg[0], "", with_pin(p, 1, rest, body));
     } else if (strcmp(verb, "ack") == 0) {
-        snprintf(subject, sizeof subject, "$JS.ACK.S.c.1.%s.%s.1.0", arg[0], arg[1]);
+        snprintf(subject, sizeof subject, "$JS.ACK.S.c.%llu.%s.%s.1.0", p->deliveries, arg[0], arg[1]);
         their_publish(p, subject, strcmp(arg[2], "-") == 0 ? "" : arg[2], "", rest);
     } else if (strcmp(verb, "drop") == 0) {
         snprintf(body, sizeof body, "{\"seq\":%s}", arg[0]);
@@ -470,6 +471,8 @@ static void one_step(struct play *p, char *step)
     for (int i = 0; i < words && at != NULL; i++)
         arg[i] = strsep(&at, " ");
     const char *rest = at == NULL ? "" : at;
+    if (strcmp(verb, "ack") == 0)
+        p->deliveries = deliveries_of(&p->ours, strtoull(arg[0], NULL, 10));
     our_step(p, verb, arg, rest);
     if (p->go != NULL) {
         their_step(p, verb, arg, rest);

@@ -74,17 +74,21 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
 
 /* A skip entry may carry consumer_state.lasts_through and then consumer_state.filters after its sequence. Go
  * servers ignore those bytes. */
+static uint64_t trailer_of(slice skip_entry, size_t index)
+{
+    size_t at = 1 + (1 + index) * sizeof(uint64_t); /* after the op and the sequence */
+    return skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
+}
+
 static struct consumer_entry move_of(const struct entry *e, slice bytes)
 {
     struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
     if (e->op == ENTRY_RESET)
         return move;
-    struct byte_reader r = byte_reader_of(bytes);
-    (void)take_bytes(&r, 1 + sizeof(uint64_t)); /* the op and the sequence */
-    uint64_t lasts_through = take_u64(&r);
+    uint64_t lasts_through = trailer_of(bytes, 0);
     move.kind = CONSUMER_ENTRY_SKIPPED;
     move.count = lasts_through > STORE_SEQUENCE_MAX ? 0 : lasts_through;
-    move.consumer = take_u64(&r);
+    move.consumer = trailer_of(bytes, 1);
     return move;
 }
 
