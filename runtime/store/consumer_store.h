@@ -12,7 +12,8 @@
  * created, updated and removed through the journal, too.
  *
  * With a sync interval, the owner's thread appends to the log without the journal and without an fsync, and
- * a checkpoint follows within the interval.
+ * a checkpoint follows within the interval. While that is out, the changes that somebody waits for go to
+ * o.next.
  *
  * Owner: the stream's thread. Only consumer_store_open and consumer_store_sync_now wait for the disk. A host
  * without a port has no journal: there every write is a checkpoint with fsyncs of its own. */
@@ -100,7 +101,7 @@ struct consumer_store_waiter {
 };
 
 /* Starts a write, and calls the waiter when all changes so far are durable or that has failed. With a sync
- * interval it waits only for a new document. The call may come before this returns. */
+ * interval it waits only for a new document, and after a failure. The call may come before this returns. */
 void consumer_store_when_durable(struct consumer_store *, struct consumer_store_waiter *, int64_t now);
 /* Makes a checkpoint and waits for it, whatever the sync interval. */
 enum store_rc consumer_store_sync_now(struct consumer_store *, int64_t now);

@@ -419,6 +419,55 @@ static void test_a_sync_interval_costs_one_fsync_and_bounds_the_loss(void)
     }
 }
 
+/* Confirms a delivery while the storage does not run. */
+static void deliver_and_confirm_at_once(struct consumer_store *c)
+{
+    static struct wait w;
+    w = (struct wait){.waiter.done = on_durable};
+    deliver(c);
+    consumer_store_when_durable(c, &w.waiter, NOW);
+    CU_ASSERT(w.ended && w.rc == STORE_OK);
+}
+
+/* The process ends before the checkpoint is in the journal, after that, or after the store has seen it end.
+ * Each life starts with what the one before has left, and the first has no state yet. */
+static void test_a_kill_during_a_checkpoint_keeps_what_was_confirmed(void)
+{
+    for (uint64_t seed = 0; seed < 8 * SEEDS; seed++) {
+        struct rig r;
+        uint64_t synced = 0;
+        begin(&r, seed, seed & 1);
+        struct rng *rng = sched_rng(r.sched, RNG_DISK);
+        struct consumer_store *c = open_one(&r, 0, INTERVAL);
+        CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+        for (int life = 0; life < 6; life++) {
+            uint64_t progress = rng_below(rng, 4);
+            bool power = rng_below(rng, 4) == 0;
+            deliver_and_confirm_at_once(c);
+            CU_ASSERT_EQUAL(consumer_store_flush(c, NOW + INTERVAL, NULL), STORE_OK);
+            CU_ASSERT_FALSE(consumer_store_is_saved(c));
+            synced = progress > 0 ? delivered(c) : synced;
+            deliver_and_confirm_at_once(c);
+            CU_ASSERT_EQUAL(consumer_store_acked(c, delivered(c), delivered(c)), STORE_OK);
+            if (progress > 0)
+                storage_run(r.storage);
+            deliver_and_confirm_at_once(c);
+            if (progress > 1)
+                storage_poll(r.host.port);
+            if (progress > 2)
+                deliver_and_confirm_at_once(c);
+            uint64_t confirmed = delivered(c), pending = consumer_store_state(c)->pending.count;
+            lose(&r, c, power);
+            c = open_one(&r, 0, INTERVAL);
+            CU_ASSERT(fault[0] == 0 && delivered(c) >= synced && delivered(c) <= confirmed);
+            CU_ASSERT(power ||
+                      (delivered(c) == confirmed && consumer_store_state(c)->pending.count == pending));
+        }
+        consumer_store_close(c, NOW);
+        stop(&r);
+    }
+}
+
 /* ---- o.dat and the log disagree ---- */
 
 static void test_a_bad_state_file_falls_back_to_the_log(void)
@@ -557,6 +606,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_failed_write_is_reported_and_repeated),
     UNIT_TEST(test_a_name_is_used_again),
     UNIT_TEST(test_a_sync_interval_costs_one_fsync_and_bounds_the_loss),
+    UNIT_TEST(test_a_kill_during_a_checkpoint_keeps_what_was_confirmed),
     UNIT_TEST(test_a_bad_state_file_falls_back_to_the_log),
     UNIT_TEST(test_beside_a_thread),
 };

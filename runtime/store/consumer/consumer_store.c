@@ -11,11 +11,15 @@
 #define LOG_FACTOR  4                      /* a larger one may be so many times its checkpoint */
 #define CHANGED_FEW 1024
 
+#define VERSION_UNKNOWN UINT64_MAX
+
 /* A write that the storage has. It may outlive its store (storage_detach). */
 struct state_write {
     struct storage_job job; /* first */
     struct consumer_store *store;
     uint64_t mark;
+    struct state_log next;  /* o.next, for the changes that are confirmed before this write ends */
+    size_t changed_in_next; /* bytes of the store's `changed` */
     char dir[];
 };
 
@@ -41,6 +45,7 @@ struct consumer_store {
     uint64_t written, durable;
     struct byte_buf changed; /* the sequences for the next record; `failed` stands for all */
     struct state_log log;    /* as it is after the write that is out */
+    uint64_t version;        /* of the files before that write, or VERSION_UNKNOWN */
     int64_t log_since;       /* the time of the log's first change; STORE_TIME_NONE: it has none */
     int64_t now;             /* of the last call that had a time */
     struct state_write *out;
@@ -112,11 +117,13 @@ static void end_write(struct consumer_store *c, uint64_t mark, enum store_rc rc)
     c->failure = rc;
     if (rc == STORE_OK) {
         c->durable = mark;
+        c->version = c->log.size > 0 ? c->log.sum : c->version;
         c->directory = DIR_MADE;
         if (mark >= c->meta_mark)
             buf_free(&c->meta);
     } else {
         c->log.size = 0; /* Nothing is known of its end, so a checkpoint comes next. */
+        c->version = VERSION_UNKNOWN;
         c->written += c->written == c->durable;
     }
     call_waiters(c, mark, rc);
@@ -142,8 +149,8 @@ static void add_state(struct consumer_store *c, struct storage_edits *edits, boo
         state_log_begin(&c->log, &c->host, key_of(c), &c->state, c->now, &file, &record);
         storage_edits_add(edits, JOURNAL_PUT, c->dir, STATE_FILE, 0, buf_view(&file));
     } else {
-        state_log_add(&c->log, &c->host, key_of(c), &c->state, c->changed.failed ? NULL : &c->changed,
-                      &record);
+        const slice changed = buf_view(&c->changed);
+        state_log_add(&c->log, &c->host, key_of(c), &c->state, c->changed.failed ? NULL : &changed, &record);
     }
     storage_edits_add(edits, JOURNAL_WRITE, c->dir, STATE_LOG_FILE, at, buf_view(&record));
     if (record.failed)
@@ -187,6 +194,40 @@ static enum store_rc write_here(struct consumer_store *c, const struct storage_e
     return rc;
 }
 
+/* Writes the state to o.next without an fsync, so that a kill keeps it whether or not the write that is out
+ * takes effect. Returns false if that is not possible. */
+static bool write_next(struct consumer_store *c)
+{
+    char path[DISK_PATH_MAX];
+    struct state_write *w = c->out;
+    struct byte_buf record = {0};
+    uint64_t at = w->next.size;
+    if (c->version == VERSION_UNKNOWN || !files_path(path, c->dir, STATE_NEXT_FILE))
+        return false;
+    if (at == 0) {
+        const uint64_t versions[] = {c->version, c->log.sum};
+        state_log_begin_next(&w->next, &c->host, key_of(c), &c->state, c->now, versions, &record);
+    } else {
+        const slice changed = slice_from(buf_view(&c->changed), c->changed.failed ? 0 : w->changed_in_next);
+        state_log_add(&w->next, &c->host, key_of(c), &c->state, c->changed.failed ? NULL : &changed, &record);
+    }
+    bool written =
+        !record.failed && (at == 0 ? files_replace(c->host.disk, path, buf_view(&record)) == STORE_OK
+                                   : storage_write_at(c->host.disk, path, 0, at, buf_view(&record)) == 0);
+    w->changed_in_next = c->changed.len;
+    w->next.size = written ? w->next.size : 0;
+    buf_free(&record);
+    return written;
+}
+
+/* The file is outdated, so one that stays does no harm. */
+static void remove_next(struct consumer_store *c)
+{
+    char path[DISK_PATH_MAX];
+    if (files_path(path, c->dir, STATE_NEXT_FILE))
+        (void)disk_unlink(c->host.disk, path);
+}
+
 static void start_write(struct consumer_store *c, bool checkpoint);
 
 static void on_written(struct storage_job *job, int rc)
@@ -194,12 +235,15 @@ static void on_written(struct storage_job *job, int rc)
     struct state_write *w = (struct state_write *)job;
     struct consumer_store *c = w->store;
     uint64_t mark = w->mark;
+    bool has_next = w->next.size > 0;
     storage_edits_free(&job->edits);
     free(w);
     c->out = NULL;
     end_write(c, mark, files_rc(rc));
     if (c->wanted)
         start_write(c, false);
+    if (has_next && consumer_store_is_saved(c))
+        remove_next(c);
 }
 
 /* Takes over the edits. Returns false on allocation failure. */
@@ -280,6 +324,7 @@ static enum store_rc convert(struct consumer_store *c, slice json)
                                c->host.random, c->host.random_ctx, json, c->loaded ? &state : NULL, &c->key);
     c->encrypted = rc == STORE_OK;
     c->log.size = 0;
+    c->version = VERSION_UNKNOWN;
     note_all(c); /* A checkpoint replaces the log, which is plain or under the old key. */
     buf_free(&plain);
     return rc;
@@ -302,6 +347,7 @@ static enum store_rc load_state(struct consumer_store *c, char why[64])
              : rc == STORE_OK && found.bad != NULL ? found.bad
                                                    : "");
     c->loaded = found.exists;
+    c->version = found.version;
     if (c->sync_interval > 0)
         c->log = found.log;
     c->log_since = found.has_news ? 0 : STORE_TIME_NONE;
@@ -648,7 +694,7 @@ void consumer_store_when_durable(struct consumer_store *c, struct consumer_store
     c->now = now;
     if (c->out == NULL || c->out->mark < c->written)
         start_write(c, false);
-    if (c->written == c->durable || (is_lazy && c->out != NULL)) {
+    if (c->written == c->durable || (is_lazy && c->out != NULL && write_next(c))) {
         w->done(w, STORE_OK);
     } else if (c->out == NULL) {
         w->done(w, c->failure != STORE_OK ? c->failure : STORE_IO);

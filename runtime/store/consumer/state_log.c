@@ -5,16 +5,17 @@
 
 #include <stdio.h>
 
-#define FILE_MAX  (UINT64_C(1) << 32)
-#define SALT_SIZE 8
-#define SECOND    INT64_C(1000000000)
+#define FILE_MAX      (UINT64_C(1) << 32)
+#define SALT_SIZE     8
+#define VERSIONS_SIZE 16
+#define SECOND        INT64_C(1000000000)
 
 enum { IS_PENDING = 1, IS_REDELIVERED = 2 };
 
 static uint64_t chained_sum(uint64_t before, slice record)
 {
     const struct hash_key key = {{before, 0, 0, 0}};
-    return hash64(&key, record.ptr, record.len);
+    return hash64(&key, slice_ptr(record), record.len);
 }
 
 /* ---- writing ---- */
@@ -60,6 +61,22 @@ void state_log_begin(struct state_log *log, const struct store_host *host, const
     out->failed |= file->failed;
 }
 
+void state_log_begin_next(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
+                          const struct consumer_state *s, int64_t now, const uint64_t versions[2],
+                          struct byte_buf *out)
+{
+    uint8_t head[VERSIONS_SIZE];
+    struct byte_buf state = {0};
+    put_u64(head, versions[0]);
+    put_u64(head + sizeof(uint64_t), versions[1]);
+    consumer_state_encode(s, now, &state);
+    seal(host, key, &state);
+    *log = (struct state_log){0};
+    put_record(log, slice_make(head, sizeof head), buf_view(&state), out);
+    out->failed |= state.failed;
+    buf_free(&state);
+}
+
 /* Returns the sequence up to which the map is empty. */
 static uint64_t empty_through(const struct seqmap *map)
 {
@@ -92,7 +109,7 @@ static void put_all_entries(const struct consumer_state *s, struct byte_buf *out
 }
 
 void state_log_add(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
-                   const struct consumer_state *s, const struct byte_buf *changed, struct byte_buf *out)
+                   const struct consumer_state *s, const slice *changed, struct byte_buf *out)
 {
     struct byte_buf body = {0};
     uint64_t pending = changed != NULL ? empty_through(&s->pending) : UINT64_MAX;
@@ -242,19 +259,51 @@ static enum store_rc read_named(struct disk *d, const char *dir, const char *nam
     return files_path(path, dir, name) ? files_read(d, path, FILE_MAX, out) : STORE_INVALID;
 }
 
+/* Replaces the state by that of o.next, if that file continues the version that was found. */
+static enum store_rc read_next(const struct crypt_key *key, slice next, struct consumer_state *s,
+                               struct state_found *found)
+{
+    struct state_found later = {0};
+    struct consumer_state state = {0};
+    slice first;
+    if (!next_record(&later.log, next, &first) || first.len <= VERSIONS_SIZE ||
+        (get_u64(first.ptr) != found->version && get_u64(first.ptr + sizeof(uint64_t)) != found->version))
+        return STORE_OK;
+    enum store_rc rc = read_log(key, next, slice_from(first, VERSIONS_SIZE), &state, &later);
+    if (rc != STORE_OK) {
+        consumer_state_free(&state);
+        return rc == STORE_BAD_STATE ? STORE_OK : rc;
+    }
+    consumer_state_free(s);
+    *s = state;
+    found->exists = found->has_news = true;
+    found->log = (struct state_log){0};
+    return STORE_OK;
+}
+
 /* Without o.dat there is no state: deleting that file is how an operator makes a consumer start again. */
 enum store_rc state_log_load(struct disk *d, const char *dir, const struct crypt_key *key,
                              struct consumer_state *s, struct state_found *found)
 {
-    struct byte_buf file = {0}, log = {0};
+    static const char *const names[] = {STATE_FILE, STATE_LOG_FILE, STATE_NEXT_FILE};
+    enum { DAT, LOG, NEXT, FILES };
+    struct byte_buf bytes[FILES] = {0};
+    bool has[FILES] = {0};
+    enum store_rc rc = STORE_OK;
     *found = (struct state_found){0};
-    enum store_rc rc = read_named(d, dir, STATE_FILE, &file);
-    enum store_rc log_rc = rc == STORE_OK ? read_named(d, dir, STATE_LOG_FILE, &log) : rc;
+    for (size_t i = 0; rc == STORE_OK && i < FILES; i++) {
+        rc = read_named(d, dir, names[i], &bytes[i]);
+        has[i] = rc == STORE_OK;
+        rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    }
+    if (rc == STORE_OK && has[DAT])
+        rc = choose(key, buf_view(&bytes[DAT]), buf_view(&bytes[LOG]), s, found);
+    found->version = found->log.size > 0    ? found->log.sum
+                     : has[DAT] || has[LOG] ? chained_sum(has[DAT], buf_view(&bytes[DAT]))
+                                            : STATE_VERSION_NONE;
     if (rc == STORE_OK)
-        rc = log_rc == STORE_OK || log_rc == STORE_NOT_FOUND
-                 ? choose(key, buf_view(&file), buf_view(&log), s, found)
-                 : log_rc;
-    buf_free(&file);
-    buf_free(&log);
-    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+        rc = read_next(key, buf_view(&bytes[NEXT]), s, found);
+    for (size_t i = 0; i < FILES; i++)
+        buf_free(&bytes[i]);
+    return rc;
 }

@@ -8,6 +8,10 @@
  * The copy tells whether the log belongs to o.dat: another server rewrites o.dat and leaves the log. It also
  * is the state to fall back to when o.dat is empty or torn.
  *
+ * o.next is a second log, for the changes that a sync interval confirms while the storage is replacing the
+ * other two files. It starts with two *versions* of those files, the ones before and after that write, and
+ * counts only while they have one of these. Any later write to them therefore outdates it.
+ *
  * Any thread. The writers set out->failed on allocation failure. A `key` is NULL without encryption. */
 #ifndef STORE_CONSUMER_STATE_LOG_H
 #define STORE_CONSUMER_STATE_LOG_H
@@ -16,23 +20,30 @@
 #include "store/file_store.h"
 #include "store/format/crypt.h"
 
-#define STATE_FILE     "o.dat"
-#define STATE_LOG_FILE "o.log"
+#define STATE_FILE      "o.dat"
+#define STATE_LOG_FILE  "o.log"
+#define STATE_NEXT_FILE "o.next"
+
+#define STATE_VERSION_NONE 0 /* of a directory that has neither o.dat nor o.log */
 
 /* Where the next record goes. A size of 0 means that there is no log to continue. */
 struct state_log {
     uint64_t size;
     uint64_t checkpoint_size; /* of the first record */
-    uint64_t sum;             /* of the last record */
+    uint64_t sum;             /* of the last record; the version of the files */
 };
 
 /* Starts a log. Writes the bytes of o.dat to `file`, and the first record to `out`. */
 void state_log_begin(struct state_log *, const struct store_host *, const struct crypt_key *key,
                      const struct consumer_state *, int64_t now, struct byte_buf *file, struct byte_buf *out);
+/* Starts o.next, and writes its first record to `out`. */
+void state_log_begin_next(struct state_log *, const struct store_host *, const struct crypt_key *key,
+                          const struct consumer_state *, int64_t now, const uint64_t versions[2],
+                          struct byte_buf *out);
 /* Writes the next record to `out`. `changed` lists the stream sequences (u64) whose entries were set or
  * removed, or is NULL for all. Removals below the lowest remaining entry need not be listed. */
 void state_log_add(struct state_log *, const struct store_host *, const struct crypt_key *key,
-                   const struct consumer_state *, const struct byte_buf *changed, struct byte_buf *out);
+                   const struct consumer_state *, const slice *changed, struct byte_buf *out);
 
 struct state_found {
     bool exists;     /* the directory held a state, which may be that of a new consumer */
@@ -40,6 +51,7 @@ struct state_found {
     const char *bad; /* what is wrong with o.dat, or NULL. With `exists` the state is usable anyway. */
     char why[64];    /* for STORE_BAD_STATE */
     struct state_log log;
+    uint64_t version; /* of o.dat and o.log */
 };
 
 /* Reads the state in a consumer's directory into an empty one, and changes no file. Returns STORE_BAD_STATE
