@@ -341,6 +341,17 @@ static void begin_with_sync(void *ctx, void *job)
     j->rc = begin_job(((struct job_cursor *)ctx)->storage, j);
 }
 
+static void journal_lone_job(void *ctx)
+{
+    struct storage_job *j = ctx;
+    sync_by_journal(j->writes[0].file->storage, j);
+}
+
+static void sync_lone_block(void *ctx)
+{
+    storage_sync_bytes(((const struct storage_job *)ctx)->writes[0].file);
+}
+
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
     size_t count, syncs = 0;
@@ -363,7 +374,10 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         if (needs_journal)
             storage_note_detour(f);
     }
-    if (needs_journal)
+    /* The messages of a lone stream are on disk in their block, also while only the journal has its name. */
+    if (needs_journal && st->opt.parallel && count == 1 && jobs->next == NULL)
+        storage_side_by_side(journal_lone_job, sync_lone_block, jobs);
+    else if (needs_journal)
         sync_by_journal(st, jobs);
     end_group(st, jobs, files);
     if (needs_journal) /* when nobody waits for the group any more */

@@ -274,6 +274,17 @@ int storage_sync_file(struct storage_file *f)
     return sync_if(f, true);
 }
 
+/* An fsync that another thread has begun may be waiting for directories, and the journal covers the bytes. */
+void storage_sync_bytes(struct storage_file *f)
+{
+    if (pthread_mutex_trylock(&f->syncing) != 0)
+        return;
+    int rc = disk_sync(f->file);
+    if (rc < 0)
+        note_suspect(f->storage, f->dir, f->block, rc);
+    pthread_mutex_unlock(&f->syncing);
+}
+
 int storage_catch_up(struct storage_file *f)
 {
     return sync_if(f, false);

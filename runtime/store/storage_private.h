@@ -116,6 +116,11 @@ struct storage_calls {
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
+/* Runs the two functions at the same time, the second on a new thread. If none starts, it runs afterwards. */
+void storage_side_by_side(void (*first)(void *), void (*second)(void *), void *ctx);
+
+/* Syncs the bytes of a block, but not its name. A failure makes the block a suspect. */
+void storage_sync_bytes(struct storage_file *f);
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);
 /* The same unless the file is durable already. Waits for a sync that another thread has begun. */

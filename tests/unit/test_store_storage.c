@@ -2,6 +2,7 @@
  * journal holds it. A crash is played by taking the bytes away from the block files that only the page cache
  * had. */
 #include "store_fixture.h"
+#include "store/files.h"
 #include "store/format/record.h"
 #include "store/journal.h"
 #include "store/storage_job.h"
@@ -516,12 +517,67 @@ static void test_notified_before_done(void)
     sweep(&w.m);
 }
 
+/* A real disk that counts the fsyncs of blocks. */
+static struct disk_ops counting_ops;
+static atomic_uint block_syncs;
+
+static int sync_counted(struct disk_file *f)
+{
+    block_syncs++;
+    return disk_posix()->ops->sync(f);
+}
+
+static int open_counted(struct disk *d, const char *path, int flags, struct disk_file **out)
+{
+    int rc = disk_posix()->ops->open(d, path, flags, out);
+    if (rc == 0 && strstr(path, ".blk") != NULL)
+        (*out)->ops = &counting_ops;
+    return rc;
+}
+
+/* Also while the journal stands in for the names of a new stream. */
+static void test_a_lone_stream_is_synced_in_its_block(void)
+{
+    struct disk disk = {&counting_ops};
+    struct storage *storage;
+    struct storage_file *file;
+    char top[] = "/tmp/midge-lone-XXXXXX", dir[64];
+    counting_ops = *disk_posix()->ops;
+    counting_ops.open = open_counted;
+    counting_ops.sync = sync_counted;
+    CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(top));
+    snprintf(dir, sizeof dir, "%s/S", top);
+    CU_ASSERT_EQUAL_FATAL(
+        storage_open(&(struct storage_options){.disk = &disk, .dir = top, .parallel = true}, &storage), 0);
+    struct storage_port *port = storage_port_new(storage, NULL, NULL);
+    struct storage_job create = {.dir = dir, .sync = true};
+    storage_edits_add(&create.edits, JOURNAL_MKDIR, dir, "msgs", 1, SLICE_EMPTY);
+    CU_ASSERT_EQUAL(storage_run_job(port, &create), 0);
+    storage_edits_free(&create.edits);
+    CU_ASSERT_EQUAL_FATAL(storage_file_open(port, dir, 1, true, &file), 0);
+    for (unsigned i = 0; i < 3; i++) {
+        const struct storage_write write = {.file = file, .at = i, .ptr = (const uint8_t *)"x", .len = 1};
+        struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
+        CU_ASSERT(storage_run_job(port, &job) == 0 && job.journaled && block_syncs == i + 1);
+    }
+    storage_file_release(file);
+    storage_port_free(port);
+    CU_ASSERT_EQUAL(storage_close(storage), 0);
+    CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_marks),         UNIT_TEST(test_full_blocks_are_written),
-    UNIT_TEST(test_journal_saves), UNIT_TEST(test_claims_wait),
-    UNIT_TEST(test_other_writer),  UNIT_TEST(test_void),
-    UNIT_TEST(test_segments),      UNIT_TEST(test_stop_growing),
-    UNIT_TEST(test_bulk),          UNIT_TEST(test_notified_before_done),
+    UNIT_TEST(test_a_lone_stream_is_synced_in_its_block),
+    UNIT_TEST(test_marks),
+    UNIT_TEST(test_full_blocks_are_written),
+    UNIT_TEST(test_journal_saves),
+    UNIT_TEST(test_claims_wait),
+    UNIT_TEST(test_other_writer),
+    UNIT_TEST(test_void),
+    UNIT_TEST(test_segments),
+    UNIT_TEST(test_stop_growing),
+    UNIT_TEST(test_bulk),
+    UNIT_TEST(test_notified_before_done),
 };
 
 UNIT_MAIN("store storage", tests)
