@@ -21,6 +21,11 @@ static void release(struct raft *r, const struct raft_held *h)
     }
 }
 
+bool raft_is_holding(const struct raft *r)
+{
+    return r->held_count > 0;
+}
+
 void raft_durable(struct raft *r, uint64_t op)
 {
     if (op > r->op)

@@ -147,19 +147,26 @@ static int make_folders(struct raft_files *f)
     struct disk_stat st;
     if (!path_of(f, "tav.idx", path))
         return -ENAMETOOLONG;
-    bool young = disk_stat(f->disk, path, &st) != 0;
+    bool young = disk_stat(f->disk, path, &st) != 0 || st.size == 0;
     int rc = make_folder(f, f->dir, young);
     if (rc == 0 && !path_of(f, "snapshots", path))
         rc = -ENAMETOOLONG;
     return rc == 0 ? make_folder(f, path, young) : rc;
 }
 
-int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, slice group, bool *fresh)
+static bool init(struct raft_files *f, struct disk *disk, const char *dir, slice group)
 {
     *f = (struct raft_files){.disk = disk, .key = hash_key_of(group)};
     if (strlen(dir) >= sizeof f->dir)
-        return -ENAMETOOLONG;
+        return false;
     memcpy(f->dir, dir, strlen(dir) + 1);
+    return true;
+}
+
+int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, slice group, bool *fresh)
+{
+    if (!init(f, disk, dir, group))
+        return -ENAMETOOLONG;
     struct disk_stat st;
     int rc = disk_stat(disk, dir, &st);
     *fresh = rc == -ENOENT;
@@ -173,8 +180,43 @@ int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, sl
     return rc != 0 ? rc : s.rc;
 }
 
+int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, slice group)
+{
+    static const struct {
+        enum journal_kind kind;
+        const char *name;
+    } names[] = {{JOURNAL_MKDIR, NULL},
+                 {JOURNAL_MKDIR, "snapshots"},
+                 {JOURNAL_MKDIR, "msgs"},
+                 {JOURNAL_WRITE, "promise.idx"},
+                 {JOURNAL_WRITE, "tav.idx"}};
+    if (!init(f, disk, dir, group))
+        return -ENAMETOOLONG;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        storage_edits_add(&f->edits, names[i].kind, dir, names[i].name, 0, SLICE_EMPTY);
+    int rc = f->edits.error;
+    for (size_t i = 0; rc == 0 && i < f->edits.count; i++) {
+        const char *path = (const char *)f->edits.items[i].path.ptr;
+        rc = names[i].kind == JOURNAL_MKDIR ? disk_mkdir(disk, path)
+                                            : storage_write_at(disk, path, DISK_CREATE, 0, SLICE_EMPTY);
+    }
+    f->journaled = rc == 0;
+    f->names_lag = rc == 0;
+    return rc;
+}
+
+int raft_files_sync_names(const struct raft_files *f)
+{
+    char parent[DISK_PATH_MAX];
+    int rc = parent_of(f->dir, parent);
+    if (rc == 0)
+        rc = disk_sync_dir(f->disk, f->dir);
+    return rc == 0 ? disk_sync_dir(f->disk, parent) : rc;
+}
+
 void raft_files_close(struct raft_files *f)
 {
+    storage_edits_free(&f->edits);
     if (f->promise != NULL)
         disk_close(f->promise);
     if (f->commit != NULL)
@@ -217,7 +259,7 @@ static bool get_slot(const struct raft_files *f, const uint8_t *slot, struct raf
 }
 
 /* A file that stays open; it is made when it is missing. */
-static int keep_open(struct raft_files *f, const char *name, struct disk_file **kept)
+static int keep_open(struct raft_files *f, const char *name, bool syncs_name, struct disk_file **kept)
 {
     char path[DISK_PATH_MAX];
     struct disk_file *file;
@@ -229,7 +271,7 @@ static int keep_open(struct raft_files *f, const char *name, struct disk_file **
     if (rc != 0)
         return rc;
     *kept = file;
-    return disk_sync_dir(f->disk, f->dir);
+    return syncs_name ? disk_sync_dir(f->disk, f->dir) : 0;
 }
 
 int raft_files_renew_promise(const struct raft_files *f)
@@ -262,8 +304,9 @@ static int load_promise(struct raft_files *f, struct raft_vote_state *out)
 {
     uint8_t *bytes;
     size_t len;
-    /* Its last sync may have failed, and the next one in place would say nothing of that. */
-    int rc = raft_files_renew_promise(f);
+    /* Its last sync may have failed, and the next one in place would say nothing of that. A group that the
+     * journal is creating has had none. */
+    int rc = f->journaled ? 0 : raft_files_renew_promise(f);
     if (rc == 0)
         rc = load(f, "promise.idx", &bytes, &len);
     if (rc != 0)
@@ -324,7 +367,7 @@ int raft_files_load_vote(struct raft_files *f, struct raft_vote_state *out)
 int raft_files_make_promise(struct raft_files *f, const struct raft_promise *p,
                             uint8_t bytes[RAFT_PROMISE_SIZE], uint64_t *at)
 {
-    int rc = f->journaled ? 0 : keep_open(f, "promise.idx", &f->promise);
+    int rc = f->journaled ? 0 : keep_open(f, "promise.idx", true, &f->promise);
     if (rc != 0)
         return rc;
     f->generation++;
@@ -338,7 +381,7 @@ int raft_files_put_promise(struct raft_files *f, const struct raft_promise *p)
 {
     uint8_t bytes[RAFT_PROMISE_SIZE];
     uint64_t at;
-    int rc = keep_open(f, "promise.idx", &f->promise);
+    int rc = keep_open(f, "promise.idx", true, &f->promise);
     if (rc == 0)
         rc = raft_files_make_promise(f, p, bytes, &at);
     if (rc != 0)
@@ -547,6 +590,14 @@ int raft_files_load_peers(struct raft_files *f, struct raft_peers *out, raft_id 
     return 0;
 }
 
+static int put_file(struct raft_files *f, const char *name, slice bytes)
+{
+    if (!f->journaled || f->is_read_early)
+        return replace(f, name, &(struct iovec){(void *)(uintptr_t)bytes.ptr, bytes.len}, 1);
+    storage_edits_add(&f->edits, JOURNAL_PUT, f->dir, name, 0, bytes);
+    return f->edits.error;
+}
+
 int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers)
 {
     size_t cap = 10 + peers->count * sizeof *peers->ids;
@@ -555,11 +606,10 @@ int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers)
         return -ENOMEM;
     size_t len = raft_peers_encode(peers, bytes);
     hash_sum(&f->key, slice_make(bytes, len), bytes + len);
-    struct iovec summed = {bytes, len + STORE_SUM_SIZE}, plain = {bytes, len};
     bool same = f->peers_durable && memcmp(f->peers_sum, bytes + len, STORE_SUM_SIZE) == 0;
-    int rc = same ? 0 : replace(f, "peers.sum", &summed, 1);
+    int rc = same ? 0 : put_file(f, "peers.sum", slice_make(bytes, len + STORE_SUM_SIZE));
     if (rc == 0 && !same)
-        rc = replace(f, "peers.idx", &plain, 1);
+        rc = put_file(f, "peers.idx", slice_make(bytes, len));
     f->peers_known = f->peers_durable = rc == 0;
     memcpy(f->peers_sum, bytes + len, STORE_SUM_SIZE);
     free(bytes);
@@ -588,7 +638,7 @@ int raft_files_load_commit(struct raft_files *f, uint64_t *commit)
 int raft_files_save_commit(struct raft_files *f, uint64_t commit)
 {
     uint8_t bytes[16];
-    int rc = keep_open(f, "commit.idx", &f->commit);
+    int rc = keep_open(f, "commit.idx", false, &f->commit);
     if (rc != 0)
         return rc;
     put_u64(bytes, commit);
@@ -717,16 +767,21 @@ int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snap
     return 0;
 }
 
-static int put_snapshot(const struct raft_files *f, const char *beside, const struct raft_snapshot_draft *d)
+/* A directory that the journal creates again after a power cut would be empty. */
+static int put_snapshot(struct raft_files *f, const char *beside, const struct raft_snapshot_draft *d)
 {
     char name[64];
     const struct iovec iov = {d->bytes, d->len};
     snprintf(name, sizeof name, "snap.%llu.%llu", (unsigned long long)d->term, (unsigned long long)d->index);
+    int rc = f->names_lag ? raft_files_sync_names(f) : 0;
+    if (rc != 0)
+        return rc;
+    f->names_lag = false;
     return replace_by(f, "/snapshots", beside, name, &iov, 1);
 }
 
 /* The owner may take the temporary file away, as a name that is no snapshot's: then this fails. */
-int raft_files_save_draft(const struct raft_files *f, const struct raft_snapshot_draft *d)
+int raft_files_save_draft(struct raft_files *f, const struct raft_snapshot_draft *d)
 {
     return put_snapshot(f, "draft", d);
 }

@@ -9,6 +9,9 @@
  *                 that a power cut leaves the newer one; a flipped bit leaves the other copy.
  *   peers.sum     peers.idx with a checksum behind it.
  *
+ * A group with a journal makes no fsync for its names and its peers. It gathers them as edits
+ * (storage_edit.h), which its next sync carries to the journal before the promise.
+ *
  * All functions block. Results are 0 or -errno; -EBADMSG is damage. One thread at a time. */
 #ifndef RAFT_FILES_H
 #define RAFT_FILES_H
@@ -16,7 +19,9 @@
 #include "base/disk.h"
 #include "raft/raft.h"
 #include "store/format/hash.h"
-#include "store/storage.h"
+#include "store/storage_edit.h"
+
+#include <stdatomic.h>
 
 struct raft_promise {
     uint64_t term; /* current */
@@ -33,7 +38,11 @@ struct raft_files {
     struct disk_file *commit;
     uint8_t peers_sum[STORE_SUM_SIZE]; /* of what both files of the peers hold, if `peers_known` */
     bool peers_known, peers_durable;
-    bool journaled;           /* raft_files_prepare_journal has succeeded */
+    bool journaled; /* raft_files_create or raft_files_prepare_journal has succeeded */
+    bool
+        is_read_early; /* a start reads the peers before it replays the journal, so they are synced at once */
+    struct storage_edits edits; /* for the next sync */
+    atomic_bool names_lag;      /* only the journal may have the names of the directories */
     struct raft_promise told; /* the latest that raft_files_put_told has seen, if told_generation is not 0 */
     uint64_t told_generation;
     uint64_t generation;             /* of promise.idx */
@@ -43,6 +52,11 @@ struct raft_files {
 
 /* The folder is made when it is missing; *fresh tells. Left-over temporary files go. */
 int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, slice group, bool *fresh);
+/* The same for a group with a journal whose directory is missing, and of which the journal has nothing. Makes
+ * no fsync: until the first sync a power cut leaves no group, or one without state. */
+int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, slice group);
+/* Makes the name of the directory durable, and the names in it. */
+int raft_files_sync_names(const struct raft_files *f);
 void raft_files_close(struct raft_files *f);
 
 /* Term and vote as far as they can be trusted, and the promise. For a folder that only the Go server wrote
@@ -82,7 +96,8 @@ int raft_files_save_vote(struct raft_files *f, const struct raft_promise *p);
 
 /* *found false: there is none. ids has room for RAFT_PEERS_MAX. */
 int raft_files_load_peers(struct raft_files *f, struct raft_peers *out, raft_id *ids, bool *found);
-/* Writes nothing if the files are known to hold these peers durably. */
+/* Writes nothing if the files are known to hold these peers durably. With a journal the next sync writes
+ * them. */
 int raft_files_save_peers(struct raft_files *f, const struct raft_peers *peers);
 
 /* 0 when there is none, or it is damaged (then -EBADMSG). */
@@ -110,7 +125,7 @@ struct raft_snapshot_draft {
 };
 int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
                               struct raft_snapshot_draft *out);
-int raft_files_save_draft(const struct raft_files *f, const struct raft_snapshot_draft *d);
+int raft_files_save_draft(struct raft_files *f, const struct raft_snapshot_draft *d);
 /* The names of those that are there. */
 int raft_files_sync_snapshots(const struct raft_files *f);
 /* All but that one, whose name must be synced (0, 0: all). */

@@ -16,6 +16,7 @@
 
 struct raft_log;
 struct raft_log_told;
+struct storage_edits;
 struct storage_port;
 struct storage_write;
 
@@ -53,6 +54,11 @@ struct raft_log_files {
     uint64_t base;                    /* the snapshot's index: entries up to it are passed over */
     const struct raft_log_keys *keys; /* NULL: not encrypted */
     struct storage_port *port; /* of the storage whose journal makes it durable; NULL: it syncs itself */
+    /* With a port: the list to which the log adds its names and keys. The owner hands that to the storage
+     * with each sync. */
+    struct storage_edits *edits;
+    bool syncs_keys; /* a start reads the keys before it replays the journal, so they bypass it */
+    bool is_new;     /* that list creates the log's directory, which exists and is empty */
 };
 
 /* Open or create. Entries end before the first that is damaged or missing; what lies behind is cut off.
@@ -96,12 +102,11 @@ static inline int raft_log_sync_run(struct raft_log *l)
     return l->ops->sync_run(l);
 }
 /* With a port the second step is the storage's: what its journal is to be told (there is room for one write
- * more), and the folder whose names are to be synced; NULL: none. sync_end when that is done. 0 or -ENOMEM.
+ * more). sync_end when that is done. 0 or -ENOMEM.
  */
 struct raft_log_told {
     struct storage_write *writes;
     size_t count;
-    const char *new_names;
 };
 static inline int raft_log_sync_told(struct raft_log *l, struct raft_log_told *out)
 {

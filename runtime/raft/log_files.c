@@ -7,6 +7,7 @@
 #include "raft/log_files_private.h"
 
 #include "base/container_of.h"
+#include "store/files.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -130,6 +131,24 @@ static int know_tail(struct file_log *l)
     return b->file != NULL ? 0 : storage_file_open(l->port, l->folder, b->number, false, &b->file);
 }
 
+/* With a journal the key's file follows the block's. A block without it reads as damaged, and was never
+ * promised. */
+static int make_key(struct file_log *l, struct block *b)
+{
+    char path[DISK_PATH_MAX];
+    uint8_t file[CRYPT_KEY_FILE_MAX];
+    if (!log_file_path(l, b->number, "key", path))
+        return -ENAMETOOLONG;
+    int rc = raft_log_keyring_make(l->keyring, b->number, &b->key, file);
+    if (rc != 0 || !b->key.encrypted)
+        return rc;
+    slice bytes = slice_make(file, crypt_key_file_size(b->key.key.cipher));
+    if (l->port == NULL || l->syncs_keys)
+        return files_errno(files_write(l->disk, path, bytes, l->port != NULL ? l->dir : NULL));
+    storage_edits_add(l->edits, JOURNAL_PUT, path, NULL, 0, bytes);
+    return 0;
+}
+
 static int new_block(struct file_log *l)
 {
     char path[DISK_PATH_MAX];
@@ -148,9 +167,11 @@ static int new_block(struct file_log *l)
         return rc;
     l->names_dirty = true;
     struct block b = {.number = number, .dirty = true, .sums = hash_key_block(slice_str(l->group), number)};
-    if (!log_file_path(l, number, "key", path))
-        return -ENAMETOOLONG;
-    rc = raft_log_keyring_make(l->keyring, l->disk, path, number, &b.key);
+    if (l->port != NULL)
+        storage_edits_add(l->edits, JOURNAL_WRITE, path, NULL, 0, SLICE_EMPTY);
+    rc = make_key(l, &b);
+    if (rc == 0 && l->port != NULL)
+        rc = l->edits->error;
     return rc == 0 ? log_push_block(l, b) : rc;
 }
 
@@ -192,6 +213,23 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     return 0;
 }
 
+/* The block's removal is durable first. Otherwise a power cut brings the block back without its key, and the
+ * log would end before that damage. */
+static int remove_key(struct file_log *l, uint32_t number)
+{
+    char path[DISK_PATH_MAX];
+    if (!log_file_path(l, number, "key", path))
+        return -ENAMETOOLONG;
+    if (l->port != NULL) {
+        storage_edits_add(l->edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
+        return 0;
+    }
+    int rc = disk_sync_dir(l->disk, l->dir);
+    if (rc == 0)
+        rc = disk_unlink(l->disk, path);
+    return rc == -ENOENT ? 0 : rc;
+}
+
 int log_remove_block(struct file_log *l, size_t i)
 {
     char path[DISK_PATH_MAX];
@@ -206,16 +244,13 @@ int log_remove_block(struct file_log *l, size_t i)
     if (rc != 0 && rc != -ENOENT)
         return rc;
     l->names_dirty = true;
-    if (l->blocks[i].key.encrypted) {
-        if (!log_file_path(l, number, "key", path))
-            return -ENAMETOOLONG;
-        /* Or a power cut brings back the block without its key: damage, before which the log would end. */
-        rc = disk_sync_dir(l->disk, l->dir);
-        if (rc == 0)
-            rc = disk_unlink(l->disk, path);
-        if (rc != 0 && rc != -ENOENT)
-            return rc;
-    }
+    if (l->port != NULL)
+        storage_edits_add(l->edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
+    rc = l->blocks[i].key.encrypted ? remove_key(l, number) : 0;
+    if (rc == 0 && l->port != NULL)
+        rc = l->edits->error;
+    if (rc != 0)
+        return rc;
     log_runs_drop(&l->fresh, number);
     if (l->blocks[i].file != NULL)
         storage_file_removed(l->blocks[i].file);
@@ -388,7 +423,7 @@ static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
         l->writes[i] =
             (struct storage_write){.file = r->file, .at = r->at, .ptr = r->bytes.ptr, .len = r->bytes.len};
     }
-    *out = (struct raft_log_told){l->writes, l->out.count, l->sync_names ? l->dir : NULL};
+    *out = (struct raft_log_told){l->writes, l->out.count};
     return 0;
 }
 
@@ -480,13 +515,16 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
     int rc = l->dir == NULL || l->group == NULL || l->folder == NULL ? -ENOMEM : 0;
     if (rc == 0)
         rc = raft_log_keyring_new(config->keys, config->group, &l->keyring);
-    if (rc == 0)
+    l->next_number = 1;
+    if (rc == 0 && !config->is_new)
         rc = log_files_load(l, config->dir, damaged);
     if (rc != 0) {
         file_close(&l->base);
         return rc;
     }
     l->port = config->port; /* what was done until here is on the disk, and the journal has nothing of it */
+    l->edits = config->edits;
+    l->syncs_keys = config->syncs_keys;
     *out = &l->base;
     return 0;
 }

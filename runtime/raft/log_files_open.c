@@ -183,8 +183,7 @@ static int recover(struct file_log *l, bool *damaged)
             return rc;
         l->blocks[i].dirty = false;
     }
-    /* With a journal the sync would otherwise delay the next group commit of all groups. */
-    l->names_dirty = !l->journaled || l->block_count == 0;
+    l->names_dirty = !l->journaled;
     return l->names_dirty ? 0 : disk_sync_dir(l->disk, l->dir);
 }
 

@@ -37,14 +37,16 @@ struct file_log {
     struct place *places; /* of entries first..last, behind `gone` dead ones */
     size_t gone, place_count, place_cap;
     uint32_t next_number;
-    bool names_dirty;          /* files were made or removed since the last sync */
-    uint32_t sync_block;       /* what sync_run has to do: a block (0: none) ... */
-    bool sync_names;           /* ... and the folder */
-    struct storage_port *port; /* NULL: the log syncs itself */
-    bool journaled;            /* there is one; known before `port` is */
-    char *folder;              /* the group's */
-    struct log_runs fresh;     /* what the next sync is to tell the journal */
-    struct log_runs out;       /* what the storage has */
+    bool names_dirty;            /* files were made or removed since the last sync */
+    uint32_t sync_block;         /* what sync_run has to do: a block (0: none) ... */
+    bool sync_names;             /* ... and the folder */
+    struct storage_port *port;   /* NULL: the log syncs itself */
+    struct storage_edits *edits; /* with the port */
+    bool syncs_keys;
+    bool journaled;        /* there is one; known before `port` is */
+    char *folder;          /* the group's */
+    struct log_runs fresh; /* what the next sync is to tell the journal */
+    struct log_runs out;   /* what the storage has */
     struct storage_write *writes;
     size_t write_cap;
     struct disk_file *tail;  /* the last block, open for writing; NULL: not open */

@@ -70,18 +70,17 @@ int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, c
     return files_errno(rc);
 }
 
-int raft_log_keyring_make(const struct raft_log_keyring *k, struct disk *disk, const char *path,
-                          uint32_t block, struct raft_block_key *out)
+int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
+                          uint8_t file[CRYPT_KEY_FILE_MAX])
 {
     char text[512];
-    uint8_t file[CRYPT_KEY_FILE_MAX];
     *out = (struct raft_block_key){0};
     if (k->keys.key.len == 0)
         return 0;
     out->encrypted = true;
     if (!keyring_make(&k->keys, context_of(k, block, text), k->random, k->random_ctx, &out->key, file))
         return -ENOMEM;
-    return files_errno(files_write(disk, path, slice_make(file, crypt_key_file_size(out->key.cipher)), NULL));
+    return 0;
 }
 
 int raft_block_key_apply(const struct raft_block_key *k, uint64_t at, uint8_t *bytes, size_t len)

@@ -26,9 +26,9 @@ void raft_log_keyring_free(struct raft_log_keyring *k);
 /* The key of the block whose key file would be `path`. Reads it. */
 int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, const char *path,
                           uint32_t block, struct raft_block_key *out);
-/* A key for a new block; its file is written and synced. */
-int raft_log_keyring_make(const struct raft_log_keyring *k, struct disk *disk, const char *path,
-                          uint32_t block, struct raft_block_key *out);
+/* Makes the key of a new block. If that is encrypted, `file` gets the bytes of the key's file. */
+int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
+                          uint8_t file[CRYPT_KEY_FILE_MAX]);
 /* En- or decrypt bytes that lie at `at` of the block, in place. */
 int raft_block_key_apply(const struct raft_block_key *k, uint64_t at, uint8_t *bytes, size_t len);
 

@@ -144,7 +144,7 @@ static void ask_for_sync(struct raft_node *n, uint64_t op)
 {
     if (op > n->op)
         n->op = op;
-    if (!n->told_sync) {
+    if (!n->told_sync && !n->defers_sync) {
         n->told_sync = true;
         n->host.want_sync(n->ctx);
     }
@@ -414,7 +414,12 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     n->now = e->now;
     if (e->type == RAFT_EV_NETWORK)
         n->online = e->on;
+    /* What a new group saves at its start shares the sync of its first vote. */
+    n->defers_sync = e->type == RAFT_EV_START && n->files.names_lag;
     enum raft_rc rc = step(n, e, index);
+    n->defers_sync = false;
+    if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
+        ask_for_sync(n, n->op);
     settle(n);
     return rc;
 }
@@ -503,7 +508,10 @@ static int open_log(struct raft_node *n, const struct raft_node_config *c, uint6
                                    .block_size = c->block_size > 0 ? c->block_size : RAFT_LOG_BLOCK,
                                    .base = base,
                                    .keys = c->keys,
-                                   .port = c->port};
+                                   .port = c->port,
+                                   .edits = &n->files.edits,
+                                   .syncs_keys = n->files.is_read_early,
+                                   .is_new = n->files.journaled};
     return raft_log_open_files(&files, &n->log, &damaged);
 }
 
@@ -579,6 +587,28 @@ static int load_state(struct raft_node *n, const struct raft_node_config *c, boo
     return rc;
 }
 
+/* The journal creates a group of which it knows nothing. Any other group's files are brought up to date, so
+ * that they can be repaired and replaced without the journal. A start looks for the meta group before it
+ * replays the journal, so that group's directory is always synced. */
+static int open_files(struct raft_files *f, const struct raft_node_config *c, bool *fresh)
+{
+    struct disk_stat st;
+    struct storage_port *port = c->opening_port != NULL ? c->opening_port : c->port;
+    if (port == NULL)
+        return raft_files_open(f, c->disk, c->dir, c->group, fresh);
+    storage_await_edits(storage_of(port), c->dir);
+    bool has_edits = storage_has_edits(storage_of(port), c->dir);
+    uint32_t block;
+    *fresh = disk_stat(c->disk, c->dir, &st) == -ENOENT;
+    if (*fresh && c->raft.managed && !has_edits && !storage_has_claims(port, c->dir) &&
+        !storage_suspect(port, c->dir, &block))
+        return raft_files_create(f, c->disk, c->dir, c->group);
+    int rc = raft_files_open(f, c->disk, c->dir, c->group, fresh);
+    if (rc == 0)
+        rc = raft_replay(f, port);
+    return rc == 0 && (c->was_open || has_edits) ? raft_settle_journal(f, port) : rc;
+}
+
 int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
                    int64_t wall, struct raft_node **out)
 {
@@ -605,21 +635,15 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     n->group_len = c->group.len;
     bool fresh;
     struct raft_stored stored = {.now = now};
-    int rc = raft_files_open(&n->files, c->disk, c->dir, c->group, &fresh);
+    int rc = open_files(&n->files, c, &fresh);
     n->port = c->port;
     n->files.port = c->port;
+    n->files.is_read_early = !c->raft.managed;
     n->config.opening_port = NULL;
-    struct storage_port *port = c->opening_port != NULL ? c->opening_port : c->port;
-    if (rc == 0 && port != NULL)
-        rc = raft_replay(&n->files, port);
-    if (rc == 0 && port != NULL && c->was_open)
-        rc = raft_settle_journal(&n->files, port);
     if (rc == 0)
         rc = load_state(n, c, fresh, &stored, ids);
-    if (rc == 0 && port != NULL)
+    if (rc == 0 && c->port != NULL && !n->files.journaled)
         rc = raft_files_prepare_journal(&n->files);
-    if (rc == 0 && fresh && c->opening_port != NULL) /* The start would do it, and block the owner. */
-        rc = raft_files_save_peers(&n->files, &c->boot);
     if (rc == 0 && (n->raft = raft_new(&c->raft, &stored)) == NULL)
         rc = -ENOMEM;
     if (rc == 0)

@@ -69,6 +69,9 @@ void raft_node_start(struct raft_node *n, int64_t now);
  * layer keeps its state: no index is handed up a second time. No sync may be in work. Returns 0, or -errno
  * while the disk still fails; then *n is unchanged and the call can be repeated. Blocks on the disk. */
 int raft_node_reopen(struct raft_node **n, int64_t now, int64_t wall, uint64_t seed);
+/* Before a node is closed whose files stay: hands the names and peers that no sync has carried to the
+ * storage. */
+void raft_node_leave_files(struct raft_node *n);
 /* Nothing more is written; it waits for a draft that the storage has. */
 void raft_node_close(struct raft_node *n);
 

@@ -74,6 +74,7 @@ struct raft_node {
     uint64_t op;               /* the highest that waits for a sync; 0: none */
     bool sync_log, sync_vote;
     bool told_sync;
+    bool defers_sync; /* the present step asks the host for no sync */
     int64_t armed;
     struct sync sync; /* the one in work; while it is out that alone touches promise.idx and tav.idx */
     struct storage_port *port;

@@ -55,6 +55,7 @@ static int save_vote(struct storage_job *job)
 static void on_synced(struct storage_job *job, int rc)
 {
     struct sync *s = CONTAINER_OF(job, struct sync, job);
+    storage_edits_free(&job->edits);
     s->rc = rc;
     s->done(s->ctx);
 }
@@ -92,13 +93,21 @@ void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *c
                                   .write_count = told.count,
                                   .sync = true,
                                   .in_order = true,
-                                  .new_names = told.new_names,
+                                  .edits = n->files.edits,
+                                  .dir = n->files.dir,
                                   .then = s->vote ? save_vote : NULL,
                                   .done = on_synced};
+    n->files.edits = (struct storage_edits){0};
     if (rc != 0)
         on_synced(&s->job, rc);
     else
         storage_submit(n->port, &s->job);
+}
+
+void raft_node_leave_files(struct raft_node *n)
+{
+    if (n->files.edits.count > 0 && n->error == 0)
+        (void)storage_edit_later(n->port, n->files.dir, &n->files.edits); /* Nothing was promised by them. */
 }
 
 bool raft_node_has_port(const struct raft_node *n)

@@ -384,6 +384,8 @@ struct raft_status {
     struct raft_peers peers;
 };
 void raft_get_status(const struct raft *r, struct raft_status *out);
+/* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
+bool raft_is_holding(const struct raft *r);
 
 struct raft_peer_status {
     raft_id id;

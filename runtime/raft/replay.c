@@ -1,6 +1,5 @@
 #include "raft/replay.h"
 
-#include "base/container_of.h"
 #include "store/files.h"
 #include "store/format/seqset.h"
 
@@ -27,7 +26,7 @@ static int put_run(struct replay *r, const struct journal_entry *e)
     if (!block_path(r->files, e->block, path))
         return -ENAMETOOLONG;
     int rc = disk_open(r->files->disk, path, DISK_WRITE, &f);
-    if (rc == -ENOENT) /* it was removed: the names of those that are needed were synced */
+    if (rc == -ENOENT) /* it was removed: the journal has created those that are needed */
         return 0;
     if (rc != 0)
         return rc;
@@ -63,24 +62,21 @@ static int renew_touched(struct replay *r)
     return files_errno(rc);
 }
 
-struct void_job {
-    struct storage_job job; /* first */
-    bool done;
-};
-
-static void on_void(struct storage_job *job, int rc)
+static int sync_all_names(const struct raft_files *f)
 {
-    (void)rc; /* job->rc */
-    CONTAINER_OF(job, struct void_job, job)->done = true;
+    char dir[DISK_PATH_MAX];
+    int rc = files_path(dir, f->dir, "msgs") ? disk_sync_dir(f->disk, dir) : -ENAMETOOLONG;
+    return rc == 0 || rc == -ENOENT ? raft_files_sync_names(f) : rc;
 }
 
+/* An edit that has failed may have left a name that only the journal has. */
 int raft_settle_journal(const struct raft_files *f, struct storage_port *port)
 {
-    struct void_job v = {.job = {.settle = true, .dir = f->dir, .sync = true, .done = on_void}};
-    storage_submit(port, &v.job);
-    while (!v.done)
-        storage_wait(port);
-    return v.job.rc < 0 ? v.job.rc : storage_claimed(port, f->dir);
+    struct storage_job job = {.settle = true, .forget = f->dir, .dir = f->dir, .sync = true};
+    int rc = storage_has_edits(storage_of(port), f->dir) ? sync_all_names(f) : 0;
+    if (rc == 0)
+        rc = storage_run_job(port, &job);
+    return rc < 0 ? rc : storage_claimed(port, f->dir);
 }
 
 /* Files whose sync has failed since this process began, in an earlier life of the group. */

@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "store/files.h"
+#include "store/storage_job.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -41,6 +42,7 @@ struct raft_group {
     void (*closed)(void *ctx, enum store_rc rc);
     void *closed_ctx;
     struct disk *disk;
+    struct storage_port *port;
     char *dir;
     bool remove;           /* the folder when it is closed */
     bool closing;          /* nothing is told to anybody any more */
@@ -480,8 +482,21 @@ struct raft_shard *raft_shard_new(const struct raft_shard_config *c)
     return s;
 }
 
+static enum store_rc remove_by_journal(struct raft_group *g)
+{
+    struct storage_job job = {.dir = g->dir, .sync = true};
+    storage_edits_add(&job.edits, JOURNAL_REMOVE, g->dir, NULL, 1, SLICE_EMPTY);
+    if (!g->sync_removal || job.edits.error != 0)
+        return files_rc(storage_edit_later(g->port, g->dir, &job.edits));
+    int rc = storage_run_job(g->port, &job);
+    storage_edits_free(&job.edits);
+    return files_rc(rc);
+}
+
 static enum store_rc remove_files(struct raft_group *g)
 {
+    if (g->port != NULL)
+        return remove_by_journal(g);
     enum store_rc rc = files_remove_tree(g->disk, g->dir);
     char *slash = strrchr(g->dir, '/');
     if (rc != STORE_OK || !g->sync_removal || slash == NULL)
@@ -495,7 +510,10 @@ static void free_group(struct raft_group *g)
     struct raft_shard *s = g->shard;
     net_disarm(s->loop, &g->timer);
     net_disarm(s->loop, &g->reopen);
+    if (!g->remove)
+        raft_node_leave_files(g->node);
     raft_node_close(g->node);
+    enum store_rc rc = g->remove ? remove_files(g) : STORE_OK;
     s->closing--;
     if (g->prev != NULL)
         g->prev->next = g->next;
@@ -503,7 +521,6 @@ static void free_group(struct raft_group *g)
         s->groups = g->next;
     if (g->next != NULL)
         g->next->prev = g->prev;
-    enum store_rc rc = g->remove ? remove_files(g) : STORE_OK;
     if (g->closed != NULL)
         g->closed(g->closed_ctx, rc);
     free(g->dir);
@@ -567,6 +584,7 @@ int raft_group_start(struct raft_shard *s, const struct raft_node_config *config
     g->shard = s;
     g->node = node;
     g->disk = config->disk;
+    g->port = config->port;
     g->upper = *upper;
     g->upper_ctx = upper_ctx;
     raft_node_adopt(node, g, env_wall_ns(s->loop->env));

@@ -98,7 +98,7 @@ int raft_group_start(struct raft_shard *s, const struct raft_node_config *config
  * `closed` is called, if there is one. With `remove` its folder goes, too; rc tells whether all of it did. */
 void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ctx, enum store_rc rc),
                       void *ctx);
-/* Makes a later removal of the group's files durable, with one fsync on the shard. Call it if the state lives
+/* Makes the shard wait until a later removal of the group's files is durable. Call it if the state lives
  * on without the log: a power cut could otherwise bring the log back, and with it an older state. */
 void raft_group_sync_removal(struct raft_group *);
 /* [shard] For queries, events, snapshots and raft_node_applied; times by raft_group_now. */

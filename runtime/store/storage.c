@@ -168,8 +168,21 @@ static bool can_journal(const struct storage_job *j)
     return j->sync && !j->direct && j->rc == 0 && j->write_count > 0;
 }
 
+static void add_edits(struct storage *st, const struct storage_edits *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        struct journal_entry e = l->items[i];
+        e.continued = i + 1 < l->count;
+        journal_add(st->journal, &e);
+    }
+}
+
+/* A store's removals follow the records that stand in for them. A Raft group's promise follows the names of
+ * the files that it speaks of. */
 static void add_to_journal(struct storage *st, const struct storage_job *j)
 {
+    if (j->in_order)
+        add_edits(st, &j->edits);
     for (size_t i = 0; i < j->write_count; i++) {
         const struct storage_write *w = &j->writes[i];
         struct journal_entry e = {.path = slice_str(w->file->dir),
@@ -178,11 +191,8 @@ static void add_to_journal(struct storage *st, const struct storage_job *j)
                                   .bytes = slice_make(w->ptr, w->told > 0 ? w->told : w->len)};
         journal_add(st->journal, &e);
     }
-    for (size_t i = 0; i < j->edits.count; i++) {
-        struct journal_entry e = j->edits.items[i];
-        e.continued = i + 1 < j->edits.count;
-        journal_add(st->journal, &e);
-    }
+    if (!j->in_order)
+        add_edits(st, &j->edits);
 }
 
 /* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
@@ -207,7 +217,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         j->journaled = rc == 0;
         for (size_t i = 0; j->rc == 0 && i < j->write_count; i++)
             j->rc = storage_list_dirty(st, j->writes[i].file);
-        if (rc < 0 && j->edits.count > 0) {
+        if (rc < 0 && j->edits.count > 0 && !j->in_order) {
             j->rc = storage_edits_without_journal(st, j, rc);
             j->journaled = j->rc == 0;
         }
@@ -244,7 +254,7 @@ static int finish_job(struct storage *st, struct storage_job *j)
         rc = j->writes[i].file->rc;
     if (rc == 0 && j->then != NULL)
         rc = j->then(j);
-    if (rc == 0 && j->new_names != NULL && !j->in_order)
+    if (rc == 0 && j->new_names != NULL)
         rc = disk_sync_dir(st->opt.disk, j->new_names);
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
@@ -290,15 +300,10 @@ static void deliver(struct storage *st, struct storage_job *j)
         free_detached(st, j);
 }
 
-/* A promise in the journal counts as soon as it is there. So the files of the entries that it speaks of have
- * their names by then, or a power cut would leave the promise alone. */
 static int begin_job(struct storage *st, const struct storage_job *j)
 {
-    if (!j->in_order) {
-        int rc = storage_edits_begin(st, &j->edits);
-        return rc == 0 ? write_all(j) : rc;
-    }
-    return j->new_names != NULL ? disk_sync_dir(st->opt.disk, j->new_names) : 0;
+    int rc = storage_edits_begin(st, &j->edits);
+    return rc == 0 && !j->in_order ? write_all(j) : rc;
 }
 
 static void end_group(struct storage *st, struct storage_job *jobs, struct storage_file *files)
@@ -315,32 +320,6 @@ static void end_group(struct storage *st, struct storage_job *jobs, struct stora
     }
 }
 
-static bool begins_with_sync(const struct storage_job *j)
-{
-    return j->in_order && j->new_names != NULL;
-}
-
-struct job_cursor {
-    struct storage *storage;
-    struct storage_job *next;
-};
-
-static void *next_with_sync(void *ctx)
-{
-    struct job_cursor *c = ctx;
-    struct storage_job *j = c->next;
-    while (j != NULL && !begins_with_sync(j))
-        j = j->next;
-    c->next = j == NULL ? NULL : j->next;
-    return j;
-}
-
-static void begin_with_sync(void *ctx, void *job)
-{
-    struct storage_job *j = job;
-    j->rc = begin_job(((struct job_cursor *)ctx)->storage, j);
-}
-
 static void journal_lone_job(void *ctx)
 {
     struct storage_job *j = ctx;
@@ -354,18 +333,11 @@ static void sync_lone_block(void *ctx)
 
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
-    size_t count, syncs = 0;
+    size_t count;
     bool needs_journal = false;
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
-        if (st->opt.parallel && begins_with_sync(j))
-            syncs++;
-        else
-            j->rc = begin_job(st, j);
+        j->rc = begin_job(st, j);
         needs_journal |= (j->in_order && j->write_count > 0) || j->edits.count > 0;
-    }
-    if (syncs > 0) {
-        struct job_cursor c = {.storage = st, .next = jobs};
-        storage_in_parallel(st, &(struct storage_calls){next_with_sync, begin_with_sync, &c}, syncs);
     }
     struct storage_file *files = group_files(jobs, &count);
     needs_journal |= count > st->opt.journal_above;

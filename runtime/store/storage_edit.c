@@ -45,21 +45,27 @@ void storage_edits_free(struct storage_edits *l)
     *l = (struct storage_edits){0};
 }
 
-int storage_put_later(struct storage_port *p, const char *path, slice bytes)
+int storage_edit_later(struct storage_port *p, const char *dir, struct storage_edits *edits)
 {
-    struct storage_edits edits = {0};
-    size_t size = strlen(path) + 1;
-    storage_edits_add(&edits, JOURNAL_PUT, path, NULL, 0, bytes);
-    struct storage_job *j = edits.error == 0 ? malloc(sizeof *j + size) : NULL;
+    size_t size = strlen(dir) + 1;
+    struct storage_job *j = edits->error == 0 ? malloc(sizeof *j + size) : NULL;
     if (j == NULL) {
-        int rc = edits.error != 0 ? edits.error : -ENOMEM;
-        storage_edits_free(&edits);
+        int rc = edits->error != 0 ? edits->error : -ENOMEM;
+        storage_edits_free(edits);
         return rc;
     }
-    *j = (struct storage_job){.edits = edits, .dir = memcpy(j + 1, path, size), .sync = true};
+    *j = (struct storage_job){.edits = *edits, .dir = memcpy(j + 1, dir, size), .sync = true};
+    *edits = (struct storage_edits){0};
     storage_submit(p, j);
     storage_detach(p, j);
     return 0;
+}
+
+int storage_put_later(struct storage_port *p, const char *path, slice bytes)
+{
+    struct storage_edits edits = {0};
+    storage_edits_add(&edits, JOURNAL_PUT, path, NULL, 0, bytes);
+    return storage_edit_later(p, path, &edits);
 }
 
 static const char *path_of(const struct journal_entry *e)

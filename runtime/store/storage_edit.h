@@ -41,8 +41,10 @@ int storage_write_at(struct disk *, const char *path, int flags, uint64_t at, sl
 /* Returns the path of the directory that contains `path`; it is empty for a path without a slash. */
 slice storage_parent(slice path);
 
-/* [owner of the port] Hands the replacement of one file to the storage, which reports a failure through
- * storage_options.lost. Returns only the errors of preparing the job. */
+/* [owner of the port] Hands edits at or below `dir` to the storage, which reports a failure through
+ * storage_options.lost. Empties the list. Returns only the errors of preparing the job. */
+int storage_edit_later(struct storage_port *, const char *dir, struct storage_edits *);
+/* The same for the replacement of one file. */
 int storage_put_later(struct storage_port *, const char *path, slice bytes);
 
 /* Returns how many streams the journal that a crash has left in `dir` is going to create, or 0 if it cannot

@@ -303,8 +303,8 @@ static bool is_discarded(const struct storage_file *f)
 {
     char store[DISK_PATH_MAX];
     struct disk_stat there;
-    snprintf(store, sizeof store, "%.*s", (int)storage_parent(storage_parent(slice_str(f->path))).len,
-             f->path);
+    slice parent = storage_parent(slice_str(f->path));
+    snprintf(store, sizeof store, "%.*s", (int)(f->block > 0 ? storage_parent(parent) : parent).len, f->path);
     return (storage_has_removal(f->storage, f->path) || storage_has_removal(f->storage, store)) &&
            disk_stat(f->storage->opt.disk, f->path, &there) == -ENOENT;
 }

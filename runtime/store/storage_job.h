@@ -2,8 +2,8 @@
  *
  * A job is one store's step: writes in order, then (when it says so) everything they touched is synced with
  * the folder that got new names, then files that are no longer needed are removed and their folder synced. A
- * job may also carry edits (storage_edit.h), which follow its writes. A store has one job at a time. All
- * memory that a job names belongs to the submitter and stays as it is until `done`. */
+ * job may also carry edits (storage_edit.h), which follow its writes unless it is `in_order`. A store has one
+ * job at a time. All memory that a job names belongs to the submitter and stays as it is until `done`. */
 #ifndef STORE_STORAGE_JOB_H
 #define STORE_STORAGE_JOB_H
 
@@ -60,7 +60,7 @@ struct storage_job {
     int (*then)(struct storage_job *); /* on the storage's thread, behind the sync; its result is the job's */
     bool settle;           /* sync all that the journal alone holds for the store `dir`, then void it there */
     const char *dir;       /* the store's folder */
-    const char *new_names; /* folder to sync: in_order first, else behind the bytes; NULL: none */
+    const char *new_names; /* directory to sync after the bytes; NULL: none */
     const char *const *unlinks; /* paths to remove after the sync, absent ones are fine; NULL: those before it
                                    are gone for good before those behind it go */
     size_t unlink_count;

@@ -260,7 +260,8 @@ static void group_open(struct bench *b, struct group *g, size_t number, bool jou
                                .dir = dir,
                                .group = SLICE_LIT("group"),
                                .block_size = RAFT_LOG_BLOCK,
-                               .port = journaled ? b->host.port : NULL};
+                               .port = journaled ? b->host.port : NULL,
+                               .edits = &g->files.edits};
     check(raft_log_open_files(&c, &g->log, &damaged) == 0, "log");
 }
 
@@ -269,6 +270,7 @@ static void on_synced(struct storage_job *job, int rc)
     struct group *g = (struct group *)(void *)((char *)job - offsetof(struct group, job));
     check(rc == 0, "a sync");
     raft_log_sync_end(g->log);
+    storage_edits_free(&job->edits);
     g->out = false;
 }
 
@@ -295,8 +297,10 @@ static void sync_together(struct bench *b, struct group *g, const struct raft_pr
                                   .write_count = told.count,
                                   .sync = true,
                                   .in_order = true,
-                                  .new_names = told.new_names,
+                                  .edits = g->files.edits,
+                                  .dir = g->files.dir,
                                   .done = on_synced};
+    g->files.edits = (struct storage_edits){0};
     g->out = true;
     storage_submit(b->host.port, &g->job);
 }

@@ -3,6 +3,7 @@
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
 #include "store/files.h"
+#include "store/storage.h"
 #include "unit.h"
 
 #include <errno.h>
@@ -200,31 +201,25 @@ static void a_consumer_keeps_its_acks_when_its_log_is_deleted(void)
     }
 }
 
-/* Follows the calls to a disk: has a directory in RAFT_DIR been removed since the last fsync of RAFT_DIR? */
-static void note_removal(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+/* Repeats the journal's edits, as a start does before it reads anything. */
+static void replay_journal(struct sim_disk *disk)
 {
-    bool *unsynced = ctx;
-    (void)bytes;
-    if (op == SIM_RMDIR && strncmp(path, RAFT_DIR "/", sizeof RAFT_DIR) == 0)
-        *unsynced = true;
-    else if (op == SIM_SYNC_DIR && strcmp(path, RAFT_DIR) == 0)
-        *unsynced = false;
+    struct storage *storage;
+    const struct storage_options o = {.disk = sim_disk_base(disk), .dir = "/data/jetstream"};
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &storage), 0);
+    CU_ASSERT_EQUAL(storage_close(storage), 0);
 }
 
-/* A power cut undoes a removal without an fsync only by chance, so the test also looks for the fsync. */
 static void shrink_and_lose_power(char kind, const char *subject, const char *body, const char *info)
 {
-    static bool unsynced;
     open_cluster(3, STREAM("limits", 3));
     struct sim_disk *disk = sim_server_disk(rig.servers[order[0]]);
     consume(order[0], "message-1-");
-    unsynced = false;
-    sim_disk_on_call(disk, note_removal, &unsynced);
     send_change(order[0], subject, body);
     run_until_log_is_deleted(order[0], kind);
-    CU_ASSERT_FALSE(unsynced);
     sim_server_end(rig.servers[order[0]], SIM_END_POWER);
     sim_disk_start(disk);
+    replay_journal(disk);
     CU_ASSERT_FALSE(has_log(order[0], kind));
     rig_start(&rig, order[0]);
     CU_ASSERT_FATAL(await_replicas(order[1], info, 1));

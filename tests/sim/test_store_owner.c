@@ -164,6 +164,8 @@ static void a_failed_step_ends_the_start(void)
     CU_ASSERT_FATAL(is_refused_with(0, &c, "jetstream.key"));
     c.key = NULL;
     CU_ASSERT_FATAL(is_refused_with(0, &c, "jetstream.key"));
+    start(0); /* Otherwise the journal's replay would meet the next fault first. */
+    operator_end(&o, 0, SIM_END_STOP);
     sim_disk_fail(sim_server_disk(o.rig.servers[0]),
                   (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/_meta_/*", .error = -EACCES});
     CU_ASSERT_FATAL(!operator_start(&o, 0, NULL));

@@ -91,7 +91,11 @@ static void group_open(struct group *g, struct server *s, unsigned number, uint6
     bool fresh, damaged;
     *g = (struct group){.s = s};
     snprintf(g->dir, sizeof g->dir, "/js/g%u", number);
-    CU_ASSERT_EQUAL_FATAL(raft_files_open(&g->files, s->disk, g->dir, SLICE_LIT("group"), &fresh), 0);
+    struct disk_stat st;
+    int rc = disk_stat(s->disk, g->dir, &st) == -ENOENT
+                 ? raft_files_create(&g->files, s->disk, g->dir, SLICE_LIT("group"))
+                 : raft_files_open(&g->files, s->disk, g->dir, SLICE_LIT("group"), &fresh);
+    CU_ASSERT_EQUAL_FATAL(rc, 0);
     CU_ASSERT_EQUAL_FATAL(raft_replay(&g->files, s->port), 0);
     CU_ASSERT_EQUAL_FATAL(raft_files_load_vote(&g->files, &g->vote), 0);
     struct raft_log_files c = {.disk = s->disk,
@@ -100,7 +104,9 @@ static void group_open(struct group *g, struct server *s, unsigned number, uint6
                                .block_size = BLOCK,
                                .base = base,
                                .keys = encrypted ? &keys : NULL,
-                               .port = s->port};
+                               .port = s->port,
+                               .edits = &g->files.edits,
+                               .is_new = g->files.journaled};
     CU_ASSERT_EQUAL_FATAL(raft_log_open_files(&c, &g->log, &damaged), 0);
 }
 
@@ -115,6 +121,7 @@ static void group_close(struct group *g)
 static void on_done(struct storage_job *job, int rc)
 {
     struct group *g = (struct group *)((char *)job - offsetof(struct group, job));
+    storage_edits_free(&job->edits);
     g->out = false;
     g->rc = rc;
     raft_log_sync_end(g->log);
@@ -141,8 +148,10 @@ static void group_submit(struct group *g)
                                   .write_count = told.count,
                                   .sync = true,
                                   .in_order = true,
-                                  .new_names = told.new_names,
+                                  .edits = g->files.edits,
+                                  .dir = g->dir,
                                   .done = on_done};
+    g->files.edits = (struct storage_edits){0};
     g->out = true;
     storage_submit(g->s->port, &g->job);
 }
@@ -166,19 +175,17 @@ static slice body_of(uint64_t index, unsigned attempt)
 
 /* ---- tests ---- */
 
-static void many_groups_take_one_sync(void)
+static void many_new_groups_take_one_sync(void)
 {
     static struct group g[GROUPS];
     struct server s;
     server_new(&s, 1, 0);
-    for (unsigned i = 0; i < GROUPS; i++) {
-        group_open(&g[i], &s, i, 0, false);
-        CU_ASSERT_EQUAL(raft_log_append(g[i].log, body_of(1, i), 1), 0);
-        CU_ASSERT_EQUAL(group_sync(&g[i]), 0); /* the first one syncs names, too */
-    }
+    storage_begin(s.storage);
     uint64_t syncs = sim_disk_counts(s.sim)->calls[SIM_SYNC],
              dirs = sim_disk_counts(s.sim)->calls[SIM_SYNC_DIR];
     for (unsigned i = 0; i < GROUPS; i++) {
+        group_open(&g[i], &s, i, 0, i % 2 == 0);
+        CU_ASSERT_EQUAL(raft_log_append(g[i].log, body_of(1, i), 1), 0);
         CU_ASSERT_EQUAL(raft_log_append(g[i].log, body_of(2, i), 1), 0);
         group_submit(&g[i]);
     }
@@ -196,7 +203,7 @@ static void many_groups_take_one_sync(void)
     server_up(&s);
     for (unsigned i = 0; i < GROUPS; i++) {
         slice body;
-        group_open(&g[i], &s, i, 0, false);
+        group_open(&g[i], &s, i, 0, i % 2 == 0);
         CU_ASSERT_EQUAL(g[i].log->last, 2);
         CU_ASSERT_EQUAL(g[i].vote.p.promise_index, 2);
         CU_ASSERT_EQUAL(raft_log_read(g[i].log, 2, &body), 0);
@@ -354,7 +361,7 @@ static void the_blocks_of_a_busy_log_never_reach_the_disk(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(many_groups_take_one_sync),
+    UNIT_TEST(many_new_groups_take_one_sync),
     UNIT_TEST(a_synced_entry_survives_in_the_journal),
     UNIT_TEST(no_promise_is_alone),
     UNIT_TEST(the_blocks_of_a_busy_log_never_reach_the_disk),

@@ -31,12 +31,15 @@ int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct
     return n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
 }
 
-/* Only the first group syncs directories that exist already: a killed process may just have created them. */
+/* Only the first group syncs directories that exist already: a killed process may just have changed them. */
 int js_cluster_make_group_parent(struct js_cluster *c, const char *dir)
 {
     char parent[DISK_PATH_MAX];
     snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(dir, '/') - dir), dir);
-    int rc = files_errno(files_make_dirs(c->options.env->disk, parent, !atomic_load(&c->parent_synced)));
+    bool is_first = !atomic_load(&c->parent_synced);
+    int rc = files_errno(files_make_dirs(c->options.env->disk, parent, is_first));
+    if (rc == 0 && is_first)
+        rc = disk_sync_dir(c->options.env->disk, parent);
     atomic_store(&c->parent_synced, rc == 0);
     return rc;
 }
