@@ -91,6 +91,10 @@ void file_store_move(struct store *, const struct store_host *, const struct sto
  * storage_await_edits, if storage_removal_error is 0 (storage_edit.h). */
 enum store_rc store_destroy_later(struct store *);
 
+/* Hands a new meta.inf to the storage, and does not wait. It is for a store whose configuration is durable in
+ * a Raft log. A failure of the write is only logged. Does nothing for a memory store or an empty document. */
+enum store_rc store_write_meta_later(struct store *, slice meta);
+
 /* What decides the size of blocks. */
 struct file_store_sizing {
     int64_t max_bytes;

@@ -50,6 +50,12 @@ static void on_log(void *ctx, int level, const char *line)
 
 /* ---- hooks ---- */
 
+/* With this hook a store leaves work to its maintenance, which the model runs by chance. */
+static void on_ready(void *ctx)
+{
+    (void)ctx;
+}
+
 static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
     struct crash_stream *t = ctx;
@@ -466,6 +472,7 @@ static void make_stream(struct crash_world *m, size_t i)
         .compress = crash_one_in(m, 2),
         .sync = crash_one_in(m, 4) ? (enum store_sync)crash_below(m, 3) : STORE_SYNC_ALWAYS,
         .track_subjects = true};
+    t->o.hooks.ready = t->o.block_size % 2 == 0 ? on_ready : NULL;
     if (crash_one_in(m, 3))
         t->o.keys = (struct store_keys){.key = SLICE_LIT("secret"),
                                         .cipher = crash_one_in(m, 2) ? STORE_CIPHER_AES : STORE_CIPHER_CHACHA,

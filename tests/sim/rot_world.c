@@ -105,8 +105,7 @@ static void open_consumer(struct rot_stream *t)
         return;
     }
     consumer_state_encode(consumer_store_state(t->c), SIM_EPOCH_NS, &got);
-    /* Damage to the journal ends it early, so a start repeats an earlier state. */
-    if (!t->m->journal_hit && t->c_state.len > 0 && !slice_eq(buf_view(&got), buf_view(&t->c_state)))
+    if (t->c_state.len > 0 && !slice_eq(buf_view(&got), buf_view(&t->c_state)))
         rot_fail(t, "the consumer's state is another one");
     buf_free(&got);
 }

@@ -367,11 +367,26 @@ static void test_failed_write(void)
     }
 }
 
-/* An erase whose tombstone cannot be synced has changed nothing. One that cannot overwrite the record has
+static uint64_t fsyncs_of_an_erase(void)
+{
+    struct rig r;
+    start(&r, 1);
+    up(&r);
+    put(&r, "aa");
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    uint64_t before = sim_disk_counts(r.sim)->calls[SIM_SYNC];
+    drop(&r, 1, STORE_REMOVE_ERASE);
+    uint64_t made = sim_disk_counts(r.sim)->calls[SIM_SYNC] - before;
+    stop(&r);
+    return made;
+}
+
+/* An erase that fails at any fsync but the last has changed nothing. One that cannot overwrite the record has
  * removed the message, and reports the error. */
 static void test_refused_erase(void)
 {
-    for (unsigned syncs = 0; syncs < 2; syncs++) {
+    bool stays = true;
+    for (unsigned syncs = 0; stays; syncs++) {
         struct rig r;
         bool removed;
         start(&r, 1);
@@ -380,10 +395,11 @@ static void test_refused_erase(void)
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
         sim_disk_fail(r.sim, (struct sim_disk_rule){
                                  .ops = SIM_OP(SIM_SYNC), .after = syncs, .times = 1, .error = -EIO});
-        CU_ASSERT_EQUAL(store_remove(r.s, 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
+        CU_ASSERT_EQUAL_FATAL(store_remove(r.s, 1, STORE_REMOVE_ERASE, &removed), STORE_IO);
         CU_ASSERT_FALSE(removed);
+        stays = syncs + 1 < fsyncs_of_an_erase();
         for (int life = 0; life < 2; life++) {
-            CU_ASSERT(has(&r, 1) == (syncs == 0) && has(&r, 2));
+            CU_ASSERT(has(&r, 1) == stays && has(&r, 2));
             die(&r, true);
         }
         CU_ASSERT_EQUAL(r.lost_first, 0);
@@ -445,7 +461,7 @@ static void test_refused_removal(void)
     }
 }
 
-/* An erase that fails may have removed its message, and then for good. */
+/* An erase that fails for a directory's fsync leaves its message. */
 static void test_erase_is_done_or_not(void)
 {
     for (uint64_t after = 0; after < 6; after++) {
@@ -459,11 +475,10 @@ static void test_erase_is_done_or_not(void)
         enum store_rc rc = store_remove(r.s, 2, STORE_REMOVE_ERASE, &removed);
         sim_disk_heal(r.sim);
         CU_ASSERT_EQUAL(removed, rc == STORE_OK);
-        bool stays = has(&r, 2);
-        CU_ASSERT_FALSE(removed && stays);
+        CU_ASSERT_EQUAL(has(&r, 2), !removed);
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
         die(&r, true);
-        CU_ASSERT_EQUAL(has(&r, 2), stays);
+        CU_ASSERT_EQUAL(has(&r, 2), !removed);
         check_next(&r, 3);
         stop(&r);
     }

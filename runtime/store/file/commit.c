@@ -127,6 +127,11 @@ static bool take_result(struct file_store *fs, int rc)
     b->new_name &= !has_edits;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i]->index <= named; i++)
         fs->blocks[i]->new_name = false;
+    if (grew && b->msgs == 0 && !is_last(b) && b->durable == b->raw && fs->hooks.ready != NULL && !fs->quiet) {
+        fs->maintain_at = 0; /* The block was emptied before it was written, and can go now. */
+        fs->maintain_left = fs->block_count;
+        fs->hooks.ready(fs->hooks.ctx);
+    }
     settle_block(b);
     image_settled(fs->host.cache, b);
     if (mark > 0) {
@@ -364,6 +369,16 @@ static enum store_rc name_by_journal(struct file_store *fs, struct commit *c)
     return rc == STORE_OK ? files_rc(j->edits.error) : rc;
 }
 
+/* The journal has the document after the records, so one fsync covers both. */
+static enum store_rc take_meta(struct file_store *fs, struct storage_job *j)
+{
+    fs_add_meta(fs, &j->edits, fs->next_meta);
+    fs->next_meta = SLICE_EMPTY;
+    fs->meta_in_doubt = true; /* for the reload after a failure */
+    j->dir = fs->dir;
+    return files_rc(j->edits.error);
+}
+
 /* One block a job: so the bytes of a new block reach the disk after all of the block before it. true: this
  * one is done already, and the next is wanted. */
 static bool submit_one(struct file_store *fs)
@@ -408,10 +423,14 @@ static bool submit_one(struct file_store *fs)
     c->job.sync = fs->sync == STORE_SYNC_ALWAYS;
     /* Should it be synced for the files that go behind it; or it is so much that the journal costs more. */
     c->job.direct = !c->job.sync || c->end - b->handed >= DIRECT_FROM;
+    bool takes_meta = fs->next_meta.len > 0 && !c->job.direct && !fs->quiet && is_last(b) &&
+                      c->end == b->raw && unlinks_due(fs) == 0;
     enum store_rc rc = fill_write(c, b, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
+    if (rc == STORE_OK && takes_meta)
+        rc = take_meta(fs, &c->job);
     if (rc != STORE_OK) {
         release_job(fs);
         fs_start_again(fs, rc);

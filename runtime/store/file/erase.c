@@ -47,11 +47,13 @@ static void drop_cached(struct block *b)
 enum store_rc block_erase(struct block *b, uint64_t seq)
 {
     struct image *m;
-    enum store_rc rc = fs_settle(b->fs); /* the journal must not write the message again either */
+    enum store_rc rc = fs_sync_now(&b->fs->base);
     if (rc != STORE_OK)
         return rc; /* the failure reloaded the store, which freed the block */
     rc = block_part(b, seq, &m);
     bool whole = b->compressed || b->damaged;
+    if (rc == STORE_OK && whole) /* The tombstone may be in the journal. */
+        rc = fs_settle(b->fs);
     if (rc == STORE_OK && whole)
         rc = block_load(b, &m);
     if (rc != STORE_OK)

@@ -36,7 +36,7 @@ static void fs_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 /* ---- meta ---- */
 
-static void add_meta(struct file_store *fs, struct storage_edits *edits, slice meta)
+void fs_add_meta(struct file_store *fs, struct storage_edits *edits, slice meta)
 {
     meta_add_edits(edits, fs->dir, &fs->hash, fs->encrypted ? &fs->meta_key : NULL, fs->host.random,
                    fs->host.random_ctx, meta);
@@ -45,11 +45,31 @@ static void add_meta(struct file_store *fs, struct storage_edits *edits, slice m
 enum store_rc fs_write_meta(struct file_store *fs, slice meta)
 {
     struct storage_edits edits = {0};
-    add_meta(fs, &edits, meta);
-    enum store_rc rc = fs_edit(fs, &edits);
-    fs->meta_in_doubt |= rc != STORE_OK;
+    fs->next_meta = meta;
+    enum store_rc rc = fs_sync_now(&fs->base);
+    bool was_taken = fs->next_meta.len == 0;
+    fs->next_meta = SLICE_EMPTY;
+    if (rc != STORE_OK && !was_taken)
+        return rc;
+    if (!was_taken) {
+        fs_add_meta(fs, &edits, meta);
+        rc = fs_edit(fs, &edits);
+    }
+    fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
     (void)fs_settle_meta(fs); /* Maintenance tries again. */
     return rc;
+}
+
+enum store_rc store_write_meta_later(struct store *s, slice meta)
+{
+    struct storage_edits edits = {0};
+    if (s->kind != STORE_FILE || meta.len == 0)
+        return STORE_OK;
+    struct file_store *fs = fs_of(s);
+    if (fs->closed)
+        return STORE_CLOSED;
+    fs_add_meta(fs, &edits, meta);
+    return files_rc(storage_edit_later(fs->host.port, fs->dir, &edits));
 }
 
 enum store_rc fs_settle_meta(struct file_store *fs)
@@ -207,7 +227,7 @@ static enum store_rc create_files(struct file_store *fs, slice meta)
     if (fs->encrypted)
         storage_edits_add(&edits, JOURNAL_PUT, fs->dir, "meta.key", 0,
                           slice_make(key, crypt_key_file_size(fs->meta_key.cipher)));
-    add_meta(fs, &edits, meta);
+    fs_add_meta(fs, &edits, meta);
     enum store_rc rc = fs_edit(fs, &edits);
     if (rc != STORE_OK) { /* A start must not repeat a creation that was refused. */
         (void)disk_rmdir(fs->host.disk, fs->dir);

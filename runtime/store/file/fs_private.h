@@ -365,7 +365,8 @@ struct file_store {
     bool journaled;    /* the storage's journal may hold bytes or names of its blocks */
     uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
     uint64_t removed_many_at;
-    bool commit_wanted;           /* submit again when the job that is out is done */
+    slice next_meta;    /* while fs_write_meta waits: the document for the job that completes the records */
+    bool commit_wanted; /* submit again when the job that is out is done */
     struct later_unlink *unlinks; /* in order */
     size_t unlink_count;
     size_t unlink_cap;
@@ -856,6 +857,8 @@ enum store_rc fs_drop_index_now(struct file_store *);
 enum store_rc fs_settle(struct file_store *);
 void fs_free(struct file_store *); /* the files stay */
 enum store_rc fs_destroy(struct store *, size_t budget, struct store_cursor *);
+void fs_add_meta(struct file_store *, struct storage_edits *, slice meta);
+/* Makes all records durable, and after them the new document. Waits for that. */
 enum store_rc fs_write_meta(struct file_store *, slice meta);
 /* After such a write has failed: makes meta.inf whole, and keeps a start from repeating the write. */
 enum store_rc fs_settle_meta(struct file_store *);

@@ -226,8 +226,6 @@ static enum store_rc set_limits(struct file_store *fs, const struct store_limits
     if (meta.len == 0) /* a stream must get its limits at a start, also on a full disk */
         rc = STORE_OK;
     if (rc == STORE_OK && meta.len > 0)
-        rc = fs_sync_now(&fs->base);
-    if (rc == STORE_OK && meta.len > 0)
         rc = fs_write_meta(fs, meta);
     if (rc != STORE_OK)
         return rc;

@@ -152,10 +152,18 @@ static bool last_is_told_elsewhere(const struct file_store *fs, const struct blo
     return false;
 }
 
+/* Returns true if dropping the block now would make the owner wait for a group commit. Maintenance drops it after
+ * that commit instead. */
+static bool is_dropped_later(const struct block *b)
+{
+    const struct file_store *fs = b->fs;
+    return b->durable < b->raw && !b->unrecorded && fs->sync == STORE_SYNC_ALWAYS && !fs->quiet && fs->hooks.ready != NULL && !storage_is_inline(fs->host.port);
+}
+
 enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
 {
     bool needed;
-    if (b->msgs > 0 || is_last(b))
+    if (b->msgs > 0 || is_last(b) || is_dropped_later(b))
         return STORE_OK;
     enum store_rc rc = fs_tombstones_needed(b, &needed);
     if (rc == STORE_OK && needed)
@@ -255,7 +263,7 @@ static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int6
 static enum store_rc record_requested(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts)
 {
     bool needed = true;
-    enum store_rc rc = b->msgs == 1 && !fs_defers_unlinks(fs) ? fs_tombstones_needed(b, &needed) : STORE_OK;
+    enum store_rc rc = b->msgs == 1 && !fs_defers_unlinks(fs) && !is_dropped_later(b) ? fs_tombstones_needed(b, &needed) : STORE_OK;
     b->unrecorded |= !needed;
     if (rc == STORE_OK && needed)
         return fs_tombstone(fs, seq, ts);
@@ -437,6 +445,10 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
     struct block *b = block_of(fs, seq);
     if (b == NULL || !block_is_live(b, seq))
         return STORE_OK;
+    /* The journal must not write an erased message again. A failure of this step leaves the message. */
+    enum store_rc settled = how == STORE_REMOVE_ERASE && !fs->encrypted ? fs_settle(fs) : STORE_OK;
+    if (settled != STORE_OK)
+        return settled;
     bool front = how == STORE_REMOVE_LIMIT && seq == fs->first;
     enum store_rc rc = fs_remove_message(fs, b, seq,
                                          how == STORE_REMOVE_ERASE ? REMOVAL_ERASE
