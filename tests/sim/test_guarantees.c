@@ -28,62 +28,62 @@ static const struct step {
      "did_create",
      STREAM_INFO,
      "\"messages\":0",
-     {1, 20}},
-    {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 4}},
-    {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 2}},
-    {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 2}},
+     {1, 5}},
+    {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 1}},
+    {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 1}},
+    {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 1}},
     {"create a durable",
      CONSUMER("CREATE"),
      DURABLE(""),
      "num_pending",
      CONSUMER("INFO"),
      "\"num_pending\":3",
-     {1, 22}},
-    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 4}},
+     {1, 7}},
+    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}},
     {"confirmed ack",
      NULL,
      "+ACK",
      "MSG _B.",
      CONSUMER("INFO"),
      "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1",
-     {1, 2}},
+     {1, 1}},
     {"update a durable",
      CONSUMER("CREATE"),
      DURABLE(",\"max_deliver\":7"),
      "\"max_deliver\":7",
      CONSUMER("INFO"),
      "\"max_deliver\":7",
-     {1, 4}},
+     {1, 2}},
     {"reset a durable",
      CONSUMER("RESET"),
      "{\"seq\":3}",
      "reset_seq",
      CONSUMER("INFO"),
      "\"num_pending\":1",
-     {1, 4}},
+     {1, 2}},
     {"delete a message",
      API "STREAM.MSG.DELETE.S",
      "{\"seq\":2,\"no_erase\":true}",
      "success",
      STREAM_INFO,
      "\"messages\":2,",
-     {1, 2}},
+     {1, 1}},
     {"update a stream",
      API "STREAM.UPDATE.S",
      STREAM(",\"max_msgs\":77"),
      "\"max_msgs\":77",
      STREAM_INFO,
      "\"max_msgs\":77",
-     {1, 6}},
+     {1, 3}},
     {"purge",
      API "STREAM.PURGE.S",
      "",
      "success",
      STREAM_INFO,
      "\"messages\":0,\"bytes\":0,\"first_seq\":4",
-     {1, 4}},
-    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 6}},
-    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 8}},
+     {1, 3}},
+    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 3}},
+    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 3}},
 };
 enum { STEPS = sizeof steps / sizeof steps[0] };
 
@@ -106,7 +106,8 @@ static void count_sync(void *ctx, enum sim_disk_op op, const char *path, uint64_
     (void)bytes;
     if (op != SIM_SYNC && op != SIM_SYNC_DIR)
         return;
-    s->all++;
+    /* A group's first snapshot syncs its file and directories on the second storage thread. */
+    s->all += policy != NULL || strstr(path, "/_js_") == NULL;
     s->on_a_loop += policy != NULL;
     if (getenv("LOG") != NULL)
         printf("fsync of %s%s\n", path, policy != NULL ? " on a loop" : "");
@@ -301,8 +302,8 @@ static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
 static void job_fsyncs(void)
 {
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, ""), 2);
-    /* Three are those of the Raft logs. No reply waits for the others, by which a replica's store follows. */
-    CU_ASSERT(fsyncs_of_a_job(3, "") <= 6);
+    /* The replies need three. The fourth commits the removal of the message, after the ack's reply. */
+    CU_ASSERT(fsyncs_of_a_job(3, "") <= 4);
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
 }
 

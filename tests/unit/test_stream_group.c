@@ -418,13 +418,18 @@ static void the_last_one_writes_at_once(void)
     stop(&w);
 }
 
-static void work_queues_write_at_once(void)
+/* An fsync of the store would delay the log's next one. */
+static void work_queues_gather_too(void)
 {
     static struct world w;
     start(&w, "\"subjects\":[\"s.*\"],\"retention\":\"workqueue\"");
     put(&w, 0, "s.a", NULL, "1");
     commit(&w);
-    CU_ASSERT_EQUAL(on_disk(&w.replicas[1]), 1);
+    put(&w, 0, "s.a", NULL, "2");
+    commit(&w);
+    put(&w, 0, "s.a", NULL, "3");
+    commit(&w);
+    CU_ASSERT(on_disk(&w.replicas[1]) < 3);
     stop(&w);
 }
 
@@ -444,6 +449,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(files_follow_the_log),
     UNIT_TEST(a_state_leaves_nothing_to_the_log),
     UNIT_TEST(the_last_one_writes_at_once),
-    UNIT_TEST(work_queues_write_at_once),
+    UNIT_TEST(work_queues_gather_too),
 };
 UNIT_MAIN("a stream's group", tests)

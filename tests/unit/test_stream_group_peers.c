@@ -251,6 +251,7 @@ static void a_state_is_tried_again_and_then_forced(void)
     struct replica *r = &w.replicas[1];
     start(&w, "\"subjects\":[\"s.*\"]");
     put_many(&w, 1, NULL);
+    put_many(&w, 1, NULL); /* The first snapshot precedes the second entry. */
     pass(&w, 1);
     r->busy = true;
     put_many(&w, 1, NULL);
@@ -299,6 +300,9 @@ static void a_draft_waits_until_the_store_is_durable(void)
     rig_slow_storage = false;
     put_many(&w, 1, NULL);
     fill(&w, 65000);
+    while (storage_run(r->rig.storage) || storage_poll(r->rig.host.port) > 0) { /* the first snapshot */
+    }
+    turns(&w);
     unsigned n = r->snapshots, tries = r->tries;
     put_many(&w, 1, NULL);
     fill(&w, 600);

@@ -1,5 +1,6 @@
 /* Which limits a stream enforces, and when. */
 #include "jetstream/stream/stream_private.h"
+#include "store/file_store.h"
 
 #define EXPIRE_STEP  1000 /* messages in one call */
 #define REMOVAL_COST 3    /* of a message that new limits remove, in the units of a budget */
@@ -179,10 +180,15 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     struct policy_state *p = &s->policy;
     const struct stream_policy configured = stream_policy_of(next);
     bool at_once = !p->ordered && !p->suspended;
+    bool is_logged =
+        p->ordered && next->num_replicas > 1; /* The Raft logs have the configuration and the limits. */
     struct store_limits limits = configured.limits;
     limits.restored = next == &s->config; /* at the start */
-    enum store_rc rc = at_once ? begin_change(s, &limits, meta, now)
-                               : store_update(s->store, &p->in_store, meta, BEFORE_ALL_MESSAGES);
+    enum store_rc rc =
+        at_once ? begin_change(s, &limits, meta, now)
+                : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
+    if (rc == STORE_OK && is_logged)
+        rc = store_write_meta_later(s->store, meta);
     if (rc == STORE_OK && !p->ordered)
         p->current = configured;
     if (rc == STORE_OK && at_once)

@@ -407,11 +407,11 @@ static void forget_ids(struct stream *s, int64_t wall)
 }
 
 /* With a log nobody waits for the store, and what a crash takes from it comes again: it is written in large
- * pieces, by itself when much has gathered, else with the next maintenance. But where messages go when they
- * are consumed, the last one takes its block along, which waits until that is written. */
+ * pieces, by itself when much has gathered, else with the next maintenance. An fsync for each change would
+ * stand in front of the log's next one. */
 static bool may_gather(const struct stream *s)
 {
-    return is_replicated(s) && !s->log_may_end && s->config.retention == RETENTION_LIMITS;
+    return is_replicated(s) && !s->log_may_end;
 }
 
 void stream_log_may_end(struct stream *s, bool may)

@@ -154,7 +154,7 @@ static void save(struct consumer_group *g, bool force, int64_t now)
     buf_free(&b);
     g->saved_at = now;
     g->save_at = now + (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT ? STATE_EVERY : STATE_APART);
-    g->has_state |= force && rc == RAFT_OK;
+    g->has_state |= rc == RAFT_OK;
     if (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT)
         g->since_entries = g->since_bytes = 0;
 }
@@ -165,7 +165,7 @@ static void save_when_due(struct consumer_group *g, int64_t now)
         return;
     /* A restart begins from the state that the log begins with. */
     if (!g->has_state && consumer_store_has_state(g->options.state))
-        save(g, true, now);
+        save(g, false, now);
     if (g->save_at == STORE_TIME_NONE)
         g->save_at = now + STATE_EVERY;
     bool full = g->since_entries >= STATE_ENTRIES || g->since_bytes >= STATE_BYTES;

@@ -374,7 +374,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
     }
     if (!g->has_state && g->applied > 0 && has_more_than_removals(c)) {
         group_report(g);
-        g->has_state = group_save(g, now); /* if not, a restart has more to do */
+        g->has_state = group_draft(g, now); /* Without the snapshot, a restart has more to do. */
     }
     if (c->len == 0) /* a new leader */
         drop_batch(g);

@@ -150,6 +150,8 @@ void group_propose_policy(struct stream_group *, int64_t now);
 /* Syncs the store and saves a snapshot, which is on disk when this returns. Returns false if that is not
  * possible now. */
 bool group_save(struct stream_group *, int64_t now);
+/* The same in the background: a later turn hands the snapshot to the storage, after the store is durable. */
+bool group_draft(struct stream_group *, int64_t now);
 void group_save_when_due(struct stream_group *, int64_t now);
 
 /* ---- stream_group.c ---- */

@@ -57,14 +57,14 @@ bool group_save(struct stream_group *g, int64_t now)
     return save(g, true, now);
 }
 
-static void draft(struct stream_group *g, int64_t now)
+bool group_draft(struct stream_group *g, int64_t now)
 {
     struct store *store = stream_store(g->stream);
     struct store_progress p;
     uint8_t *state = NULL;
     enum raft_rc rc = RAFT_WRITE_ERROR;
     if (!is_between_entries(g))
-        return;
+        return false;
     if (store_commit(store) == STORE_OK && group_encode(g, &state, &g->state_len) == STORE_OK)
         rc = g->sink.draft(g->sink.ctx, slice_make(state, g->state_len));
     free(state);
@@ -72,7 +72,7 @@ static void draft(struct stream_group *g, int64_t now)
     g->pending_snapshot_mark = p.written;
     g->snapshot_pending = rc == RAFT_OK;
     g->snapshot_unsynced |= rc == RAFT_OK;
-    plan_next(g, rc, now);
+    return plan_next(g, rc, now);
 }
 
 /* A state with many gaps is large: the log that it replaces is to be no smaller. */
@@ -101,7 +101,7 @@ void group_save_when_due(struct stream_group *g, int64_t now)
         if (g->adopted || g->unsaved >= STATE_TRIES)
             (void)save(g, g->unsaved >= STATE_TRIES, now);
         else
-            draft(g, now);
+            (void)group_draft(g, now);
     }
     if (g->snapshot_pending && stream_losses(g->stream) == g->losses &&
         stream_is_durable(g->stream, g->pending_snapshot_mark)) {

@@ -36,7 +36,8 @@ struct consumer_replica {
 
     struct net_task turn; /* what may not be done from inside of the group */
     bool turn_queued;
-    bool gave_up; /* it has failed, and must not be elected again */
+    bool turn_yielded; /* the queued turn has let the consumer's run go first */
+    bool gave_up;      /* it has failed, and must not be elected again */
     enum consumer_replica_state state;
     enum consumer_end end; /* why it leads no longer */
     int64_t since;
@@ -233,9 +234,21 @@ static void take_turn(struct consumer_replica *r, struct net_loop *l)
         js_shard_arm(s, &r->timer, at, queue_turn, r);
 }
 
+static bool is_about_to_run(const struct consumer_replica *r)
+{
+    const struct hosted_consumer *c =
+        r->state == CONSUMER_REPLICA_JOINED ? hosted_consumer_find(r->stream, slice_str(r->name)) : NULL;
+    return c != NULL && c->run_queued;
+}
+
 static void run_turn(struct net_task *task, struct net_loop *l)
 {
     struct consumer_replica *r = CONTAINER_OF(task, struct consumer_replica, turn);
+    r->turn_yielded = !r->turn_yielded && is_about_to_run(r);
+    if (r->turn_yielded) { /* A pull request and its deliveries then share one entry and one fsync. */
+        net_soon(l, task);
+        return;
+    }
     r->turn_queued = false;
     if (r->state == CONSUMER_REPLICA_CLOSED)
         free(r);
