@@ -3,6 +3,8 @@
 #include "base/container_of.h"
 #include "delivery/msg_trace.h"
 
+#include <stdlib.h>
+
 static uint8_t *copy(uint8_t *to, slice *s)
 {
     if (s->len > 0)
@@ -128,11 +130,38 @@ static void gone(struct mailbox *m)
             msg_trace_part_end(l->traced, box->delivery, SLICE_EMPTY);
         body_drop(l->body);
     }
-    box->gone(box);
+    if (box->gone != NULL)
+        box->gone(box);
 }
 
 void internal_sub_close(struct internal_sub *box, void (*after)(struct internal_sub *box))
 {
     box->gone = after;
     mailbox_close(&box->mail, gone);
+}
+
+static void free_owner(struct epoch_node *n)
+{
+    free(CONTAINER_OF(n, struct internal_sub, dead));
+}
+
+static void retire(struct net_task *task, struct net_loop *l)
+{
+    struct internal_sub *box = CONTAINER_OF(task, struct internal_sub, last);
+    if (box->busy != NULL && *box->busy)
+        net_post(l, task);
+    else
+        epoch_retire(&l->reader, &box->dead, free_owner);
+}
+
+static void post_last(struct internal_sub *box)
+{
+    box->last.fn = retire;
+    net_post(box->mail.owner, &box->last);
+}
+
+void internal_sub_free(struct internal_sub *box, const bool *busy)
+{
+    box->busy = busy;
+    internal_sub_close(box, post_last);
 }

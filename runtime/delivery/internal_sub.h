@@ -34,6 +34,9 @@ struct internal_sub {
     struct internal_sub *(*choose)(struct internal_sub *box, uint32_t tag, const struct message *m);
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* of subscriptions that follow imported streams */
+    const bool *busy;          /* these three serve internal_sub_free */
+    struct net_task last;
+    struct epoch_node dead;
 };
 
 /* Initializes a queue that holds up to `max_count` messages and `max_bytes` bytes. `read` is called on the
@@ -57,8 +60,13 @@ bool internal_sub_follow(struct internal_sub *box, struct account *a, struct sub
 void internal_sub_unsubscribe(struct internal_sub *box, struct account *a, struct sub *sub);
 
 /* [owner] Closes the queue after all its subscriptions were removed, and drops unread messages. `gone` must
- * retire the memory by epoch, because a concurrent match may still see the queue. */
+ * retire the memory by epoch, because a concurrent match may still see the queue. It may be NULL if the
+ * memory outlives the loops. */
 void internal_sub_close(struct internal_sub *box, void (*gone)(struct internal_sub *box));
+/* [owner] Closes a queue that is the first member of a heap object, and frees that object later: after the
+ * tasks that are in the owner's inbox now, when no loop can see it, and not while *busy is true. `busy` may
+ * be NULL. */
+void internal_sub_free(struct internal_sub *box, const bool *busy);
 
 extern const struct delivery_ops internal_sub_ops; /* the delivery operations for DELIVERY_MAILBOX */
 

@@ -409,7 +409,7 @@ static void step_proposals(struct raft_group *g)
     g->proposal_count = g->proposal_bytes = 0;
     while (p != NULL) {
         struct parcel *next = p->next;
-        if (rc != RAFT_OK)
+        if (rc != RAFT_OK && g->upper.refused != NULL)
             g->upper.refused(g->upper_ctx, body_of(p), rc);
         free(p);
         p = next;

@@ -51,7 +51,7 @@ struct raft_upper {
     void (*apply)(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count);
     void (*apply_snapshot)(void *ctx, uint64_t index, slice data);
     void (*note)(void *ctx, const struct raft_effect *note);
-    /* A proposal that was not taken, for certain: it will not be applied. */
+    /* A proposal that was not taken, for certain: it will not be applied. May be NULL. */
     void (*refused)(void *ctx, slice data, enum raft_rc why);
 };
 

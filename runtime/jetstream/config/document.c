@@ -1,4 +1,6 @@
 #include "jetstream/config/document.h"
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* How much more room than text a document may take: an array of "{}," makes a struct out of three bytes. */
@@ -94,6 +96,23 @@ static bool grow(struct codec_out *out, size_t need)
 struct codec_out js_out(void)
 {
     return (struct codec_out){.grow = grow};
+}
+
+struct codec_out js_format(const char *fmt, ...)
+{
+    struct codec_out out = js_out();
+    va_list args;
+    va_start(args, fmt);
+    size_t size = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
+    va_end(args);
+    char *text = (char *)codec_out_room(&out, size);
+    if (text == NULL)
+        return out;
+    va_start(args, fmt);
+    vsnprintf(text, size, fmt, args);
+    va_end(args);
+    out.len--;
+    return out;
 }
 
 bool js_document_equal(const struct codec_json_table *table, const void *a, const void *b)

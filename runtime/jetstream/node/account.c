@@ -77,7 +77,7 @@ static bool read_request(struct internal_sub *box, const struct internal_msg *l)
                                      .hdr = l->hdr,
                                      .data = l->data,
                                      .client = l->shown};
-    js_api_request(a->node->api, &r, env_wall_ns(a->node->options.env));
+    js_api_request(a->node->api, &r, js_node_wall(a->node));
     return true;
 }
 
@@ -178,7 +178,7 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
         answer.failure = &why;
     }
-    js_api_done(task, &answer, env_wall_ns(n->options.env));
+    js_api_done(task, &answer, js_node_wall(n));
 }
 
 /* What the streams kept is on disk, or gone with them. */

@@ -1,3 +1,4 @@
+#include "base/list.h"
 #include "codec/bytes.h"
 #include "jetstream/node/held_queue.h"
 
@@ -10,28 +11,19 @@
 
 static const struct bound {
     size_t count, bytes; /* of the budget */
-    size_t
-        queue_bytes; /* of one of its queues, which always takes its first request; 0: no bound of its own */
+    size_t queue_bytes;  /* of one queue, which always takes its first request; 0: no bound */
 } bounds[] = {
     [HELD_EARLY_PULLS] = {.count = SIZE_MAX, .bytes = 256 * KIB},
     [HELD_READS] = {.count = 100000, .bytes = SIZE_MAX, .queue_bytes = 64 * MIB},
     [HELD_FOR_ACCOUNTS] = {.count = SIZE_MAX, .bytes = 64 * MIB, .queue_bytes = 8 * MIB},
     [HELD_FOR_LEAD] = {.count = 10000, .bytes = 64 * MIB},
+    [HELD_CONFLICTS] = {.count = SIZE_MAX, .bytes = 64 * MIB},
     [HELD_LATE] = {.count = SIZE_MAX, .bytes = 64 * MIB},
 };
 
-static bool fits(const struct held_queue *q, const struct held_budget *used, const struct bound *b,
-                 size_t size)
-{
-    return used->count < b->count && size <= b->bytes - used->bytes &&
-           (q->first == NULL || b->queue_bytes == 0 || q->bytes + size <= b->queue_bytes);
-}
-
 static void append(struct held_queue *q, struct held_request *r)
 {
-    r->next = NULL;
-    *(q->first == NULL ? &q->first : &q->last->next) = r;
-    q->last = r;
+    QUEUE_APPEND(q, r, next);
     q->bytes += r->size;
 }
 
@@ -44,19 +36,20 @@ static struct held_request *take_first(struct held_queue *q)
     return r;
 }
 
-static void free_request(struct held_request *r)
+void held_free(struct held_request *r)
 {
     r->budget->count--;
     r->budget->bytes -= r->size;
     free(r);
 }
 
-void *held_add(struct held_queue *q, struct held_budget *budget, enum held_kind kind, size_t struct_size,
+void *held_new(struct held_budget *budget, enum held_kind kind, size_t struct_size,
                const struct internal_msg *m)
 {
     assert(struct_size >= sizeof(struct held_request));
     size_t size = struct_size + m->subject.len + m->reply.len + m->hdr.len + m->data.len;
-    struct held_request *r = fits(q, budget, &bounds[kind], size) ? malloc(size) : NULL;
+    bool fits = budget->count < bounds[kind].count && size <= bounds[kind].bytes - budget->bytes;
+    struct held_request *r = fits ? malloc(size) : NULL;
     if (r == NULL)
         return NULL;
     uint8_t *to = (uint8_t *)memset(r, 0, struct_size) + struct_size;
@@ -69,13 +62,26 @@ void *held_add(struct held_queue *q, struct held_budget *budget, enum held_kind 
     r->msg.data = bytes_keep(&to, m->data);
     budget->count++;
     budget->bytes += size;
-    append(q, r);
+    return r;
+}
+
+void *held_add(struct held_queue *q, struct held_budget *budget, enum held_kind kind, size_t struct_size,
+               const struct internal_msg *m)
+{
+    struct held_request *r = held_new(budget, kind, struct_size, m);
+    size_t most = q->first == NULL ? 0 : bounds[kind].queue_bytes;
+    if (r != NULL && most != 0 && q->bytes + r->size > most) {
+        held_free(r);
+        return NULL;
+    }
+    if (r != NULL)
+        append(q, r);
     return r;
 }
 
 void held_drop_first(struct held_queue *q)
 {
-    free_request(take_first(q));
+    held_free(take_first(q));
 }
 
 void held_release(struct held_queue *q, bool (*serve)(void *ctx, struct held_request *), void *ctx)
@@ -85,7 +91,7 @@ void held_release(struct held_queue *q, bool (*serve)(void *ctx, struct held_req
     while (offered.first != NULL) {
         struct held_request *r = take_first(&offered);
         if (serve(ctx, r))
-            free_request(r);
+            held_free(r);
         else
             append(&kept, r);
     }

@@ -14,8 +14,9 @@ enum held_kind {
     HELD_EARLY_PULLS,  /* one consumer's pulls that wait for interest; early_pulls.c */
     HELD_READS,        /* one replica's reads that wait for the read index; replica_reads.c */
     HELD_FOR_ACCOUNTS, /* API requests that wait for the resolver; clustered_accounts.c */
-    HELD_FOR_LEAD, /* API requests that wait until the elected meta leader is ready; clustered_deferred.c */
-    HELD_LATE,     /* API requests that wait for their origin's confirmation; clustered_late.c */
+    HELD_FOR_LEAD,  /* API requests that wait until the elected meta leader is ready; clustered_deferred.c */
+    HELD_CONFLICTS, /* one stream's refusals that wait for a quorum; leader_check.c */
+    HELD_LATE,      /* API requests that wait for their origin's confirmation; clustered_late.c */
 };
 
 struct held_budget {
@@ -38,6 +39,9 @@ struct held_queue {
  * Returns NULL if the request exceeds a bound of its kind, or on allocation failure. */
 void *held_add(struct held_queue *, struct held_budget *, enum held_kind, size_t struct_size,
                const struct internal_msg *);
+/* These two do the same for a request that its holder keeps outside a queue. */
+void *held_new(struct held_budget *, enum held_kind, size_t struct_size, const struct internal_msg *);
+void held_free(struct held_request *);
 /* Removes and frees the first request. The queue must not be empty. */
 void held_drop_first(struct held_queue *);
 /* Calls `serve` for each request in order, and frees those for which it returns true. The others stay, in

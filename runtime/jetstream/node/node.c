@@ -20,7 +20,24 @@ struct js_shard *js_node_next_shard(struct js_node *n)
     return &n->shards[n->placed++ % (n->shard_count - 1)]; /* The last one is the API loop. */
 }
 
-/* ---- what the API needs ---- */
+struct hosted_stream *js_node_hosted(const struct js_node *n, slice account, slice stream)
+{
+    const struct js_account *a = js_account_find(n, account);
+    return a == NULL ? NULL : names_get(&a->streams, stream);
+}
+
+struct meta_stream *js_node_listed(const struct js_node *n, slice account, slice stream)
+{
+    const struct meta_account *a = meta_account(n->meta, account);
+    return a == NULL ? NULL : meta_stream(a, stream);
+}
+
+struct account *js_node_system(const struct js_node *n)
+{
+    return accounts_system(accounts_now(n->options.accounts));
+}
+
+/* ---- the callbacks of the API ---- */
 
 static struct account *find_account(struct js_node *n, slice name)
 {
@@ -131,15 +148,6 @@ static bool make_engines(struct js_node *n)
     return n->api != NULL;
 }
 
-static bool make_dir_name(struct js_node *n)
-{
-    size_t room = strlen(n->options.dir) + sizeof "/jetstream";
-    n->dir = malloc(room);
-    if (n->dir != NULL)
-        snprintf(n->dir, room, "%s/jetstream", n->options.dir);
-    return n->dir != NULL;
-}
-
 static bool make_shards(struct js_node *n)
 {
     unsigned count = n->shard_count = n->options.loops->count; /* which are gone when this is freed */
@@ -161,6 +169,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     atomic_init(&n->max_memory, o->max_memory);
     atomic_init(&n->max_storage, o->max_storage);
     n->options.dir = (const char *)arena_copy(arena, slice_str(o->dir)).ptr;
+    n->dir = (char *)js_format("%s/jetstream", o->dir).ptr;
     n->options.keys.key = arena_copy(arena, o->keys.key);
     n->options.keys.prev_key = arena_copy(arena, o->keys.prev_key);
     n->options.server = arena_copy(arena, o->server);
@@ -168,7 +177,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     n->options.domain = arena_copy(arena, o->domain);
     n->options.system_account = arena_copy(arena, o->system_account);
     n->options.clustering.name = arena_copy(arena, o->clustering.name);
-    return !arena_failed(arena);
+    return n->dir != NULL && !arena_failed(arena);
 }
 
 /* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_reload. */
@@ -200,8 +209,8 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .no_stale_reads = o->clustering.no_stale_reads});
-    bool ok = keep_options(n, o) && make_dir_name(n) && js_store_dir_open(n, err) &&
-              js_store_dir_survey(n, &found, err) && js_writer_open(&n->writer, o, n->dir, err) &&
+    bool ok = keep_options(n, o) && js_store_dir_open(n, err) && js_store_dir_survey(n, &found, err) &&
+              js_writer_open(&n->writer, o, n->dir, err) &&
               (!found.before_replay || js_store_dir_survey(n, &found, err)) && make_shards(n) &&
               js_store_dir_claim(n, &found, err) && js_set_aside_open(n) && make_engines(n) &&
               js_clustered_open(n);

@@ -5,7 +5,7 @@
  *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
  *   shard.c       worker loops and clocks      zones.c    time zones         checks.c       assertions
  *   held_queue.c  requests that wait           account_usage.c  an account's bytes
- *   set_aside_watch.c  what is set aside_watch.c  items set
+ *   post.c        calls between loops          set_aside_watch.c  what is set aside_watch.c  items set
  * aside
  *
  * Each subdirectory has one header with the map of its files: hosted.h, replica.h, clustered.h, recovery.h
@@ -18,6 +18,7 @@
 #define JETSTREAM_NODE_NODE_STATE_H
 
 #include "base/duration.h"
+#include "base/list.h"
 #include "codec/bytes.h"
 #include "jetstream/api/api.h"
 #include "jetstream/cluster/groups/manager.h"
@@ -92,6 +93,45 @@ struct js_node {
 bool js_node_is_off(const struct js_node *);
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */
 struct js_shard *js_node_next_shard(struct js_node *);
+/* Return the stream of that name that this server hosts, or the one in its catalog (meta/), or NULL. */
+struct hosted_stream *js_node_hosted(const struct js_node *, slice account, slice stream);
+struct meta_stream *js_node_listed(const struct js_node *, slice account, slice stream);
+/* [any] Returns the system account of the current table of accounts, or NULL. */
+struct account *js_node_system(const struct js_node *);
+/* [any] Returns the wall clock. */
+static inline int64_t js_node_wall(const struct js_node *n)
+{
+    return env_wall_ns(n->options.env);
+}
+/* [any] Returns the server of the cluster with that ID, or NULL if it is unknown. */
+static inline const struct js_peer *js_node_peer(const struct js_node *n, raft_id id)
+{
+    return js_peers_find(js_cluster_peers(n->cluster), id);
+}
+/* Arms a timer of the API loop to fire after `delay`, in place of its earlier time. */
+static inline void js_node_arm(const struct js_node *n, struct net_timer *t, int64_t delay,
+                               void (*fn)(void *), void *ctx)
+{
+    net_arm(n->api_loop, t, n->api_loop->now + delay, fn, ctx);
+}
+
+/* ==== post.c: calls between the API loop and a stream's loop.
+ *
+ * The calls from one loop run in their order. The function gets a copy of the arguments, which is valid until
+ * it returns. On allocation failure a call is logged and dropped, and the result is false. */
+
+struct js_args {
+    slice name, text;
+    int64_t number;
+    bool in_order; /* a call on a stream waits for the stream's earlier tasks (task_queue.c) */
+};
+
+/* Calls `fn` on the stream's loop, unless its shard has stopped by then. */
+bool js_call_stream(struct hosted_stream *, void (*fn)(struct hosted_stream *, const struct js_args *),
+                    struct js_args);
+/* [any] Calls `fn` on the API loop, with a copy of a stream's name. That stream may be gone by then. */
+bool js_call_api(struct js_account *, const char *stream,
+                 void (*fn)(struct js_account *, slice stream, const struct js_args *), struct js_args);
 
 /* ==== checks.c: run-time checks of two rules of the node: only the owner's loop touches an object, and an
  * object changes its state only as its table of transitions allows.

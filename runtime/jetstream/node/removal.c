@@ -1,4 +1,3 @@
-#include "jetstream/directory/owner.h"
 #include "jetstream/node/replica/replica.h"
 
 static const struct {
@@ -41,7 +40,7 @@ static void log_set_aside(const struct js_node *n, const struct js_removal *r, c
 static enum store_rc keep(struct js_node *n, const struct js_removal *r, const char *path)
 {
     char id[SET_ASIDE_ID_MAX], beside[DISK_PATH_MAX];
-    int64_t now = env_wall_ns(n->options.env);
+    int64_t now = js_node_wall(n);
     enum store_rc rc = set_aside(&n->root, &r->name, reasons[r->why].word, now, id);
     if (rc == STORE_NOT_FOUND)
         return rc;

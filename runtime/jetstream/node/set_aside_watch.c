@@ -1,8 +1,7 @@
 #include "jetstream/node/clustered/clustered.h"
 
-#define SECOND     INT64_C(1000000000)
-#define LOOK_EVERY (10 * SECOND)
-#define LOG_EVERY  (86400 * SECOND)
+#define LOOK_EVERY (10 * NS_PER_SECOND)
+#define LOG_EVERY  (86400 * NS_PER_SECOND)
 
 struct js_set_aside {
     struct net_task relist; /* must be first */

@@ -1,5 +1,7 @@
 #include "jetstream/node/recovery/recovery.h"
 
+#include <stdarg.h>
+
 #define CACHE          ((size_t)64 << 20)
 #define MAINTAINED_MAX 64 /* streams looked after in one tick */
 
@@ -133,12 +135,6 @@ static int64_t measure(struct env *env, int64_t *error)
     return offset;
 }
 
-void js_clock_start(struct js_shard *s)
-{
-    int64_t error;
-    atomic_store(&s->clock_offset, measure(s->loop->env, &error));
-}
-
 void js_clock_follow(struct js_shard *s)
 {
     JS_ASSERT_OWNER(s);
@@ -161,7 +157,10 @@ void js_shard_arm(struct js_shard *s, struct net_timer *t, int64_t at, void (*fn
 {
     JS_ASSERT_OWNER(s);
     int64_t now = js_shard_now(s);
-    net_arm(s->loop, t, at > now ? at : now, fn, ctx);
+    if (at == STORE_TIME_NONE)
+        net_disarm(s->loop, t);
+    else
+        net_arm(s->loop, t, at > now ? at : now, fn, ctx);
 }
 
 static struct store_status status_of(const struct hosted_stream *h)
@@ -263,7 +262,8 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     s->delivery = delivery_on(o->delivery, s->loop);
     s->checked = o->loops->config.served->config.abort_on_blocking;
     s->poll.fn = run_poll;
-    js_clock_start(s);
+    int64_t error;
+    atomic_store(&s->clock_offset, measure(o->env, &error));
     s->host = (struct store_host){.disk = o->env->disk,
                                   .port = storage_port_new(w->storage, notify, s),
                                   .cache = store_cache_new(cache),
@@ -301,7 +301,7 @@ void js_shard_stop(struct js_shard *s)
     }
 }
 
-/* ---- what leaves ---- */
+/* ---- messages ---- */
 
 enum delivery_verdict js_shard_send(struct js_shard *s, struct account *a, const struct js_outgoing *out)
 {
@@ -317,8 +317,60 @@ enum delivery_verdict js_shard_send(struct js_shard *s, struct account *a, const
     return from.stall > 0 ? DELIVERY_NOT_NOW : DELIVERY_NO;
 }
 
-void js_shard_log(struct js_shard *s, int level, const char *line)
+void js_shard_log(void *shard, int level, const char *line)
 {
+    const struct js_shard *s = shard;
     static const enum log_level levels[] = {LOG_DBG, LOG_INF, LOG_WRN, LOG_ERR};
     log_at(s->node->options.log, levels[level & 3], "%s", line);
+}
+
+void js_shard_token(const struct js_shard *s, char *to, size_t len)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    env_random(s->loop->env, to, len);
+    for (size_t i = 0; i < len; i++)
+        to[i] = digits[(uint8_t)to[i] % (sizeof digits - 1)];
+}
+
+bool js_subscribe(struct internal_sub *box, struct account *a, struct sub **sub, uint32_t tag,
+                  const char *fmt, ...)
+{
+    char subject[1024];
+    va_list args;
+    va_start(args, fmt);
+    if (*sub == NULL && (size_t)vsnprintf(subject, sizeof subject, fmt, args) < sizeof subject)
+        *sub = internal_sub_subscribe(box, a, slice_str(subject), SLICE_EMPTY, tag);
+    va_end(args);
+    return *sub != NULL;
+}
+
+void js_unsubscribe(struct internal_sub *box, struct account *a, struct sub **subs, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (subs[i] != NULL)
+            internal_sub_unsubscribe(box, a, subs[i]);
+        subs[i] = NULL;
+    }
+}
+
+struct sub *js_subscribe_service(struct js_shard *s, struct account *a, struct delivery_service *service,
+                                 slice subject)
+{
+    JS_ASSERT_OWNER(s);
+    struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)service);
+    if (sub == NULL)
+        return NULL;
+    delivery_set_kind(sub, DELIVERY_SERVICE);
+    if (sublist_insert(a->sublist, &s->loop->reader, sub) == 0)
+        return sub;
+    sub_free(sub);
+    return NULL;
+}
+
+struct sub *js_enqueue_sub_new(struct internal_sub *box)
+{
+    struct sub *sub = sub_new(SLICE_LIT(">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)box);
+    if (sub != NULL)
+        delivery_set_kind(sub, DELIVERY_MAILBOX);
+    return sub;
 }

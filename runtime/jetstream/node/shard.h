@@ -10,6 +10,7 @@
 #include "base/container_of.h"
 #include "base/long_work.h"
 #include "base/names.h"
+#include "delivery/internal_sub.h"
 #include "jetstream/node/node.h"
 #include "jetstream/stream/schedule.h"
 #include "store/dir_lock.h"
@@ -109,8 +110,8 @@ static inline int64_t js_shard_wall(const struct js_shard *s)
 {
     return js_shard_now(s) + atomic_load_explicit(&s->clock_offset, memory_order_relaxed);
 }
-/* Arms the timer to call `fn` when js_shard_now reaches `at`. A time in the past fires as soon as possible.
- */
+/* Arms the timer to call `fn` when js_shard_now reaches `at`. A time in the past fires as soon as possible,
+ * and STORE_TIME_NONE disarms the timer. */
 void js_shard_arm(struct js_shard *, struct net_timer *, int64_t at, void (*fn)(void *ctx), void *ctx);
 /* Maintains the stream's store in the next turns, in rotation with the others, until it has no backlog. */
 void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
@@ -130,7 +131,22 @@ struct js_outgoing {
  * DELIVERY_NOT_NOW if none did because of backpressure, and otherwise DELIVERY_NO. */
 enum delivery_verdict js_shard_send(struct js_shard *, struct account *, const struct js_outgoing *);
 /* [any] Logs a line at level 0 (debug), 1 (notice), 2 (warning) or 3 (error). */
-void js_shard_log(struct js_shard *, int level, const char *line);
+void js_shard_log(void *shard, int level, const char *line);
+/* Writes `len` random letters and digits, without a NUL. */
+void js_shard_token(const struct js_shard *, char *to, size_t len);
+
+/* Subscribes the queue to a formatted subject of at most 1023 bytes, unless *sub is set already. Returns
+ * false on allocation failure. */
+__attribute__((format(printf, 5, 6))) bool js_subscribe(struct internal_sub *, struct account *,
+                                                        struct sub **sub, uint32_t tag, const char *fmt, ...);
+/* Ends those of the `count` subscriptions that are not NULL, and sets them to NULL. */
+void js_unsubscribe(struct internal_sub *, struct account *, struct sub **subs, size_t count);
+/* Subscribes a service, which runs on the publisher's loop. Returns NULL on allocation failure. */
+struct sub *js_subscribe_service(struct js_shard *, struct account *, struct delivery_service *,
+                                 slice subject);
+/* Returns a subscription in no sublist, through which a service queues messages; or NULL on allocation
+ * failure. */
+struct sub *js_enqueue_sub_new(struct internal_sub *);
 
 /* ==== shard.c: the offset between a shard's two clocks.
  *
@@ -141,8 +157,6 @@ void js_shard_log(struct js_shard *, int level, const char *line);
  *
  * js_shard_now and js_shard_wall (shard.h) read the clocks. */
 
-/* Sets the offset of a shard that has no streams yet. */
-void js_clock_start(struct js_shard *);
 /* Follows a step of the wall clock, if there was one. Must not be called from inside an engine. */
 void js_clock_follow(struct js_shard *);
 

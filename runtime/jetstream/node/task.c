@@ -1,5 +1,4 @@
 #include "jetstream/node/backup/backup.h"
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 
 /* A task as it is posted to the stream's loop, and back with its result. */
@@ -55,7 +54,7 @@ static void complete_task(struct js_node *n, struct js_task *t, const struct js_
     else if (n->clustered != NULL)
         js_clustered_task_done(n->clustered, t, answer);
     else
-        js_api_done(t, answer, env_wall_ns(n->options.env));
+        js_api_done(t, answer, js_node_wall(n));
 }
 
 static void run_done(struct net_task *t, struct net_loop *l)
@@ -186,8 +185,9 @@ static void write_state(struct work *w, const struct stream_info_options *o)
     struct codec_json_writer json = codec_json_writer_on(&w->state);
     stream_state_write(w->stream->engine, &json, o);
     hosted_source_write(w->stream, &w->mirror, &w->sources);
-    if (w->stream->replica != NULL)
-        replica_write(w->stream, &w->cluster);
+    json = codec_json_writer_on(&w->cluster);
+    if (replica_group(w->stream) != NULL)
+        replica_put(w->stream, &json);
 }
 
 /* Completes the task after the mirror or sources have settled. */
@@ -371,7 +371,7 @@ static void ask_consumer(struct work *w)
         w->elsewhere = consumer_replica_find(w->stream, w->task->consumer) != NULL;
         finish_as(w, w->elsewhere || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
     } else if (w->task->kind == JS_STEP_DOWN) {
-        step_down(w, consumer_replica_group(c->replica));
+        step_down(w, c->replica != NULL ? c->replica->member.group : NULL);
     } else if (w->task->kind == JS_CONSUMER_UNPIN) {
         consumer_unpin(c->engine, now_of(w));
         finish(w);
@@ -465,7 +465,7 @@ static void check_leader_for_info(struct work *w)
     const struct hosted_consumer *c = of_stream ? NULL : hosted_consumer_find(h, w->task->consumer);
     w->checked.fn = on_leader_checked;
     if (asks && c != NULL && c->replica != NULL)
-        consumer_replica_check_lead(c->replica, &w->checked);
+        leader_check_wait(&c->replica->member, &w->checked);
     else if (asks && (of_stream || (c != NULL && replica_leads(h->replica))))
         replica_check_lead(h, &w->checked);
     else
@@ -491,7 +491,7 @@ static void carry_out(struct work *w)
         if (w->task->consumer.len > 0)
             ask_consumer(w);
         else
-            step_down(w, replica_group(w->stream->replica));
+            step_down(w, replica_group(w->stream));
         return;
     case JS_MSG_GET:
         replica_confirm(w->stream, get_if_current, w);

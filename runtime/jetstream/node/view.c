@@ -1,7 +1,6 @@
 #include "jetstream/cluster/metagroup/assignment.h"
 #include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/config/js_time.h"
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 
 /* ---- accounts ---- */
@@ -105,9 +104,8 @@ void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
             fn(ctx, &name, why);
             continue;
         }
-        for (const struct consumer_replica *c = h->consumer_replicas; c != NULL;
-             c = consumer_replica_next(c)) {
-            name.consumer = consumer_replica_name(c);
+        for (const struct consumer_replica *c = h->consumer_replicas; c != NULL; c = c->next) {
+            name.consumer = slice_str(c->name);
             if ((why = consumer_replica_health_error(c)) != NULL)
                 fn(ctx, &name, why);
         }
@@ -155,8 +153,7 @@ void js_view_pass(struct js_view_walk *walks, const struct hosted_stream *h)
 void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct store_state st;
-    store_state(stream_store(h->engine), &st);
+    const struct store_state st = hosted_store_state(h);
     *v = (struct js_stream_view){.account = h->account->name,
                                  .name = slice_str(h->name),
                                  .messages = st.msgs,
@@ -196,7 +193,7 @@ static void put_self(const struct js_node *n, struct codec_json_writer *w)
 static void put_stream_cluster(const struct hosted_stream *h, struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("cluster"));
-    if (h->replica != NULL && replica_group(h->replica) != NULL)
+    if (replica_group(h) != NULL)
         replica_put(h, w);
     else
         put_self(h->shard->node, w);
@@ -206,7 +203,7 @@ static void put_consumer_cluster(const struct hosted_stream *h, const struct con
                                  struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("cluster"));
-    if (r != NULL && consumer_replica_group(r) != NULL)
+    if (r != NULL)
         consumer_replica_put(r, w);
     else
         put_self(h->shard->node, w);
@@ -227,8 +224,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
             put_consumer_cluster(h, c->replica, w);
         codec_json_object_end(w);
     }
-    for (const struct consumer_replica *r = direct ? NULL : h->consumer_replicas; r != NULL;
-         r = consumer_replica_next(r)) {
+    for (const struct consumer_replica *r = direct ? NULL : h->consumer_replicas; r != NULL; r = r->next) {
         if (!consumer_replica_is_follower(r))
             continue;
         begin_consumer(w, key, &any);
@@ -272,7 +268,7 @@ static void put_consumer_group(struct codec_json_writer *w, slice name, slice gr
 static void write_groups(const struct hosted_stream *h, struct codec_json_writer *w, bool consumers)
 {
     bool any = false;
-    slice group = h->replica != NULL ? replica_group_name(h->replica) : slice_str(h->group.name);
+    slice group = h->replica != NULL ? replica_member(h)->config.name : slice_str(h->group.name);
     if (group.len == 0)
         return;
     codec_json_put_string(w, "stream_raft_group", group);
@@ -281,9 +277,8 @@ static void write_groups(const struct hosted_stream *h, struct codec_json_writer
         if (c->replica == NULL)
             put_consumer_group(w, h->consumers.items[i].name, slice_str(c->group.name), &any);
     }
-    for (const struct consumer_replica *r = consumers ? h->consumer_replicas : NULL; r != NULL;
-         r = consumer_replica_next(r))
-        put_consumer_group(w, consumer_replica_name(r), consumer_replica_group_name(r), &any);
+    for (const struct consumer_replica *r = consumers ? h->consumer_replicas : NULL; r != NULL; r = r->next)
+        put_consumer_group(w, slice_str(r->name), r->member.config.name, &any);
     if (any)
         codec_json_array_end(w);
 }
@@ -292,12 +287,10 @@ void js_view_groups(const struct hosted_stream *h,
                     void (*fn)(void *ctx, slice name, const struct raft_group *), void *ctx)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (replica_group(h->replica) != NULL)
-        fn(ctx, replica_group_name(h->replica), replica_group(h->replica));
-    for (const struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r)) {
-        if (consumer_replica_group(r) != NULL)
-            fn(ctx, consumer_replica_group_name(r), consumer_replica_group(r));
-    }
+    if (replica_group(h) != NULL)
+        fn(ctx, replica_member(h)->config.name, replica_group(h));
+    for (const struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
+        fn(ctx, r->member.config.name, r->member.group);
 }
 
 void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int parts)
@@ -390,11 +383,10 @@ size_t js_view_meta_members(const struct js_node *n, raft_id *ids, size_t room)
     JS_ASSERT_API_LOOP(n);
     const struct js_cluster *c = js_node_cluster(n);
     const struct raft_group *meta = c == NULL ? NULL : js_cluster_meta(c);
-    struct raft_status status;
     size_t count = 0;
     if (meta == NULL)
         return 0;
-    js_group_status(meta, &status);
+    const struct raft_status status = js_group_state(meta);
     for (; count < room && count < status.peers.count; count++)
         ids[count] = status.peers.ids[count];
     return count;

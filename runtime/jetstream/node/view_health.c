@@ -4,7 +4,7 @@
 #include "jetstream/node/clustered/clustered.h"
 
 /* A stream that is being created has so long to reach its shard. */
-#define CREATION_NS INT64_C(5000000000)
+#define CREATION_NS (5 * NS_PER_SECOND)
 
 const char *js_view_member_error(const struct js_node *n)
 {

@@ -1,7 +1,7 @@
 #include "base/zone.h"
 #include "jetstream/node/node_state.h"
 
-#define RELOAD_NS INT64_C(60000000000)
+#define RELOAD_NS (60 * NS_PER_SECOND)
 
 struct cached_zone {
     struct zone *zone;

@@ -53,6 +53,22 @@ static inline void js_group_status(const struct raft_group *g, struct raft_statu
 {
     raft_get_status(raft_node_raft(raft_group_node(g)), out);
 }
+/* [shard] Returns the same status by value. */
+static inline struct raft_status js_group_state(const struct raft_group *g)
+{
+    struct raft_status s;
+    js_group_status(g, &s);
+    return s;
+}
+/* Returns whether the status lists that server as a member. */
+static inline bool js_group_has_member(const struct raft_status *s, raft_id id)
+{
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        if (s->peers.ids[i] == id)
+            return true;
+    }
+    return false;
+}
 /* [shard] Returns true if another server is known to lead the group. Returns false for NULL. */
 static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
 {

@@ -9,7 +9,7 @@
 #include <limits.h>
 #include <midge/quote.h>
 
-#define STALL_NS      INT64_C(5000000000) /* without a chunk */
+#define STALL_NS      (5 * NS_PER_SECOND) /* without a chunk */
 #define WAITING_MSGS  4096
 #define WAITING_BYTES ((size_t)128 << 20)
 #define GATHERED      ((size_t)16 << 20) /* bytes for one job; what comes meanwhile waits in the box */
@@ -260,7 +260,7 @@ static void end(struct js_restore *r, slice state)
             "copied and delivered again",
             LOG_SLICE(r->account->account->name), r->name);
     if (!r->cancelled)
-        js_api_restore_ended(n->api, &t, r->silent, env_wall_ns(n->options.env));
+        js_api_restore_ended(n->api, &t, r->silent, js_node_wall(n));
     if (failed && n->clustered != NULL && !r->cancelled) {
         log_wrn(n->options.log, "Stream restore failed for '%.*s > %s': %s",
                 LOG_SLICE(r->account->account->name), r->name, r->failure.text);
@@ -595,7 +595,7 @@ void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t
     if (t->call == NULL)
         js_clustered_done(n, t, &answer);
     else
-        js_api_done(t, &answer, env_wall_ns(n->options.env));
+        js_api_done(t, &answer, js_node_wall(n));
     free(quoted.ptr);
     if (r != NULL && !ok)
         release(r);

@@ -5,10 +5,10 @@
 #include <inttypes.h>
 
 /* Without an ack the receiver has stalled. Clients wait 5 s for that error. */
-#define ACK_WAIT_NS      INT64_C(4990000000)
-#define INTEREST_WAIT_NS INT64_C(2000000000) /* for somebody to subscribe */
-#define FIRST_LOOK_NS    INT64_C(10000000)   /* between checks for that subscription */
-#define LOOK_NS          INT64_C(100000000)  /* how often it is looked whether anybody still does */
+#define ACK_WAIT_NS      (4990 * NS_PER_MS)
+#define INTEREST_WAIT_NS (2 * NS_PER_SECOND) /* for somebody to subscribe */
+#define FIRST_LOOK_NS    (10 * NS_PER_MS)    /* between checks for that subscription */
+#define LOOK_NS          (100 * NS_PER_MS)   /* how often it is looked whether anybody still does */
 
 #define WHY_MAX (2 * JS_NAME_MAX + 64)
 
@@ -445,12 +445,11 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     const struct js_snapshot_request *r = &t->snapshot;
     const struct js_api_sink sink = {.random = random_bytes, .ctx = h->shard->loop->env};
     struct js_snapshot *s = calloc(1, sizeof *s);
-    struct store_state state;
     if (s == NULL) {
         js_saved_free(elsewhere);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
-    store_state(stream_store(h->engine), &state);
+    const struct store_state state = hosted_store_state(h);
     s->stream = h;
     s->consumers = elsewhere;
     s->run.fn = run;

@@ -34,8 +34,8 @@
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
  */
-#define CLUSTERED_LEADERLESS_NS INT64_C(10000000000)
-#define CLUSTERED_NO_QUORUM_NS  INT64_C(2000000000)
+#define CLUSTERED_LEADERLESS_NS (10 * NS_PER_SECOND)
+#define CLUSTERED_NO_QUORUM_NS  (2 * NS_PER_SECOND)
 
 enum { CLUSTERED_SUBS = 6, CLUSTERED_TOKEN = 8 };
 
@@ -421,11 +421,9 @@ void js_reopen_end(struct js_clustered *);
  * A waiter or a list has one owner at a time, on any loop. The reply is always sent by the API loop. */
 
 /* Returns a waiter with copies of the strings, or NULL on allocation failure. `client` is the requester's
- * info as JSON. `consumer` is empty for a request about a stream. */
+ * info as JSON. `consumer` is empty for a request about a stream. free() drops a waiter without a reply. */
 struct js_waiter *js_waiter_new(struct js_node *, slice account, slice subject, slice reply, slice client,
                                 slice consumer);
-/* Frees the waiter, which may be NULL, without a reply. */
-void js_waiter_free(struct js_waiter *);
 /* Completes the request with the current info of its stream or consumer. Frees the waiter. */
 void js_waiter_reply_info(struct js_waiter *);
 /* Completes the request with the error `why` or, if that is NULL, with success and `count`. Frees the waiter.

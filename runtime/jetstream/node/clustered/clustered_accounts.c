@@ -90,7 +90,7 @@ static void retry(void *ctx)
             free(names_take(&c->unresolved, account));
     }
     if (c->unresolved.count > 0)
-        net_arm(c->node->api_loop, &c->resolve, c->node->api_loop->now + ACCOUNTS_RETRY_NS, retry, c);
+        js_node_arm(c->node, &c->resolve, ACCOUNTS_RETRY_NS, retry, c);
 }
 
 static void keep_requesting(struct js_clustered *c, slice account)
@@ -104,7 +104,7 @@ static void keep_requesting(struct js_clustered *c, slice account)
     if (name == NULL || !names_put(&c->unresolved, slice_make(name, account.len), name))
         free(name); /* the next request or assignment of the account tries again */
     if (c->resolve.slot == 0)
-        net_arm(c->node->api_loop, &c->resolve, c->node->api_loop->now + ACCOUNTS_RETRY_NS, retry, c);
+        js_node_arm(c->node, &c->resolve, ACCOUNTS_RETRY_NS, retry, c);
 }
 
 bool js_clustered_lacks_account(struct js_clustered *c, slice account)

@@ -13,11 +13,10 @@
 /* The body is the server's ID, and then the former one. */
 #define RENAMED "SERVER.RENAMED"
 
-#define SECOND            INT64_C(1000000000)
-#define OFFER_PAUSE_MIN   (SECOND / 4)
-#define OFFER_PAUSE_MAX   (2 * SECOND)
-#define ANNOUNCEMENT_TTL  (3 * SECOND)
-#define WARN_EVERY        (30 * SECOND)
+#define OFFER_PAUSE_MIN   (NS_PER_SECOND / 4)
+#define OFFER_PAUSE_MAX   (2 * NS_PER_SECOND)
+#define ANNOUNCEMENT_TTL  (3 * NS_PER_SECOND)
+#define WARN_EVERY        (30 * NS_PER_SECOND)
 #define ANNOUNCEMENT_MAX  ((size_t)512 << 10) /* bytes; further streams are not announced */
 #define ANNOUNCEMENTS_MAX 32
 #define ID_LEN            8
@@ -285,7 +284,7 @@ static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
 /* Only midge adopts streams. A Go server that leads is requested to step down in favour of this one. */
 static void replace_go_leader(struct js_clustered *c, const struct raft_status *s)
 {
-    const struct js_peer *leader = js_peers_find(js_cluster_peers(c->node->cluster), s->leader);
+    const struct js_peer *leader = js_node_peer(c->node, s->leader);
     if (leader == NULL || leader->consumer_settings || s->leading || s->observer)
         return;
     struct codec_out out = js_out();
@@ -328,10 +327,9 @@ bool js_adopt_step(struct js_clustered *c, bool current)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct clustered_adoption *d = c->adoption;
-    struct raft_status s;
     if (js_adopt_is_complete(c))
         return false;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     struct progress p = {.current = current, .offers = current && offers_are_due(c, &s)};
     buf_bytes(&p.announced, c->self, ID_LEN + 1);
     enum store_rc rc = advance_list(c, &p);

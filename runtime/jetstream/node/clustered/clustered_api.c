@@ -15,8 +15,7 @@ bool js_clustered_is_online(void *ctx, slice peer)
 {
     const struct js_clustered *c = ctx;
     const struct js_peer *p =
-        peer.len == 8 ? js_peers_find(js_cluster_peers(c->node->cluster), raft_id_of((const char *)peer.ptr))
-                      : NULL;
+        peer.len == 8 ? js_node_peer(c->node, raft_id_of((const char *)peer.ptr)) : NULL;
     return p != NULL && p->online;
 }
 
@@ -50,13 +49,12 @@ static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
 /* Nobody leads the cluster, and that will last. */
 static bool is_leaderless(const struct js_clustered *c)
 {
-    struct raft_status s;
     size_t online = 0;
     if (c->lead != NULL || c->leaderless == 0)
         return false;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count; i++) {
-        const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), s.peers.ids[i]);
+        const struct js_peer *p = js_node_peer(c->node, s.peers.ids[i]);
         online += p != NULL && p->online;
     }
     return has_waited(c, c->leaderless, online >= s.quorum);
@@ -122,7 +120,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
 static void tick(void *ctx)
 {
     struct js_clustered *c = ctx;
-    int64_t next = js_api_tick(c->node->api, env_wall_ns(c->node->options.env), c->node->api_loop->now);
+    int64_t next = js_api_tick(c->node->api, js_node_wall(c->node), c->node->api_loop->now);
     net_disarm(c->node->api_loop, &c->late);
     if (next != INT64_MAX)
         net_arm(c->node->api_loop, &c->late, next, tick, c);
@@ -177,9 +175,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     c->needs_lead = false;
     if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
         !js_adopt_has_announced(c, info.server))
-        js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, env_wall_ns(c->node->options.env));
+        js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, js_node_wall(c->node));
     else
-        js_api_request(c->node->api, &r, env_wall_ns(c->node->options.env));
+        js_api_request(c->node->api, &r, js_node_wall(c->node));
     if (c->needs_lead)
         js_clustered_await_lead(c, l);
     tick(c);

@@ -3,7 +3,7 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
-#define TIMEOUT INT64_C(4000000000)
+#define TIMEOUT (4 * NS_PER_SECOND)
 
 /* The body of a query for a consumer's whole state. A server that does not know it replies with the info. */
 #define STATE_QUERY "{\"midge_state\":true}"
@@ -49,7 +49,7 @@ static void refuse(const struct js_clustered *c, struct js_task *t)
 {
     struct js_failure why = {0};
     js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
+    js_api_done(t, &(struct js_task_result){.failure = &why}, js_node_wall(c->node));
 }
 
 static void take_out(struct clustered_backup *b)
@@ -99,7 +99,7 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     *b = (struct clustered_backup){.next = c->backups, .clustered = c, .task = t};
     c->backups = b;
     js_clustered_token(c, b->token);
-    net_arm(c->node->api_loop, &b->timer, c->node->api_loop->now + TIMEOUT, run, b);
+    js_node_arm(c->node, &b->timer, TIMEOUT, run, b);
     for (size_t i = 0; ok && s != NULL && i < s->consumers.count; i++)
         ok = ask(b, s, s->consumers.items[i].value);
     if (!ok) {

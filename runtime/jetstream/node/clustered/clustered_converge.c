@@ -6,17 +6,15 @@
  */
 #include "jetstream/cluster/metagroup/converge.h"
 #include "jetstream/cluster/replication/peer_state.h"
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 
-#define SECOND    INT64_C(1000000000)
-#define SOON      (SECOND / 20)
-#define LATER     (SECOND / 2)
-#define RETRY     (5 * SECOND) /* a report that has changed nothing */
-#define ASK       (2 * SECOND)
-#define LONG_WAIT 12u           /* steps that only waited: about five seconds */
-#define STALLED   (6 * SECOND)  /* without progress: most of the new servers are enough */
-#define SILENT    (10 * SECOND) /* longer than an election takes, in which all that are there speak */
+#define SOON      (NS_PER_SECOND / 20)
+#define LATER     (NS_PER_SECOND / 2)
+#define RETRY     (5 * NS_PER_SECOND) /* a report that has changed nothing */
+#define ASK       (2 * NS_PER_SECOND)
+#define LONG_WAIT 12u                  /* steps that only waited: about five seconds */
+#define STALLED   (6 * NS_PER_SECOND)  /* without progress: most of the new servers are enough */
+#define SILENT    (10 * NS_PER_SECOND) /* longer than an election takes, in which all that are there speak */
 
 /* Steps in addition to those of enum converge_act. */
 enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_HEARTBEAT };
@@ -63,9 +61,10 @@ static void step_done(struct net_task *, struct net_loop *);
 
 static struct raft_group *group_of(const struct converging *g)
 {
-    if (g->consumer.len > 0)
-        return consumer_replica_group(consumer_replica_find(g->stream, g->consumer));
-    return replica_group(g->stream->replica);
+    if (g->consumer.len == 0)
+        return replica_group(g->stream);
+    const struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
+    return r == NULL ? NULL : r->member.group;
 }
 
 static void add_peer(struct converging *g, const struct raft_status *s, const struct raft_peer_status *p,
@@ -91,11 +90,10 @@ static void add_peer(struct converging *g, const struct raft_status *s, const st
 
 static void look(struct converging *g, struct raft_group *group)
 {
-    struct raft_status s;
     struct raft_peer_status p;
     raft_id self = js_cluster_self(g->stream->shard->node->cluster);
     int64_t now = raft_group_now(group);
-    js_group_status(group, &s);
+    const struct raft_status s = js_group_state(group);
     g->view.term = s.leading ? s.term : 0;
     g->view.leaderless = s.leader == 0;
     g->view.changing = s.changing;
@@ -131,7 +129,6 @@ static void run_step(struct net_task *task, struct net_loop *l)
 {
     struct converging *g = (struct converging *)task;
     struct hosted_stream *h = g->stream;
-    struct store_state st;
     (void)l;
     if (h->shard->stopped)
         return; /* it is freed with the node */
@@ -143,7 +140,7 @@ static void run_step(struct net_task *task, struct net_loop *l)
     else if (group != NULL)
         look(g, group);
     if (group != NULL && !acts) {
-        store_state(stream_store(h->engine), &st);
+        const struct store_state st = hosted_store_state(h);
         g->view.last = st.last;
     }
     g->post.fn = step_done;
@@ -157,7 +154,6 @@ static void begin(void *ctx);
 static void again(struct converging *g, int64_t wait)
 {
     struct net_loop *l = g->clustered->node->api_loop;
-    net_disarm(l, &g->timer);
     net_arm(l, &g->timer, l->now + wait, begin, g);
 }
 
@@ -242,8 +238,7 @@ struct scene {
 
 static void see_servers(const struct js_clustered *c, struct scene *to)
 {
-    struct raft_status s;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count && i < PEER_SET_MAX; i++) {
         raft_id_text(s.peers.ids[i], to->ids[i]);
         slice id = slice_make(to->ids[i], 8);
@@ -338,10 +333,9 @@ static void take_step(struct converging *g, const struct scene *s, const struct 
 /* It has left the cluster, or does not even take part in elections. */
 static bool is_gone(const struct converging *g, slice id)
 {
-    struct raft_status meta;
     const struct converge_peer *p = g->view.peers;
     bool known = false;
-    js_group_status(js_cluster_meta(g->clustered->node->cluster), &meta);
+    const struct raft_status meta = js_group_state(js_cluster_meta(g->clustered->node->cluster));
     for (uint32_t i = 0; i < meta.peers.count; i++)
         known |= meta.peers.ids[i] == raft_id_of((const char *)id.ptr);
     while (p < g->view.peers + g->view.count && !slice_eq(slice_make(p->id, 8), id))

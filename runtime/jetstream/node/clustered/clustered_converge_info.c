@@ -5,9 +5,7 @@
 
 static void put_server(const struct js_clustered *c, struct codec_json_writer *w, slice id)
 {
-    const struct js_peer *p =
-        id.len == 8 ? js_peers_find(js_cluster_peers(c->node->cluster), raft_id_of((const char *)id.ptr))
-                    : NULL;
+    const struct js_peer *p = id.len == 8 ? js_node_peer(c->node, raft_id_of((const char *)id.ptr)) : NULL;
     char unknown[64];
     int n =
         snprintf(unknown, sizeof unknown, "Server name unknown at this time (peerID: %.*s)", LOG_SLICE(id));

@@ -4,7 +4,7 @@
 
 static void answer(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
 {
-    js_api_done(t, a, env_wall_ns(c->node->options.env));
+    js_api_done(t, a, js_node_wall(c->node));
 }
 
 static void refuse(const struct js_clustered *c, struct js_task *t, enum js_error error)
@@ -111,7 +111,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
     struct client_info client = {.cluster =
                                      c->node->options.clustering.name}; /* an operator's says nothing */
     struct js_failure why = {0};
-    struct meta_request ask = {&client, t->subject, t->reply, env_wall_ns(c->node->options.env)};
+    struct meta_request ask = {&client, t->subject, t->reply, js_node_wall(c->node)};
     struct codec_out subject = js_out();
     bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
@@ -147,7 +147,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
 static void purge_account(struct js_clustered *c, struct js_task *t)
 {
     const struct client_info client = {.account = t->account};
-    const struct meta_request ask = {&client, SLICE_EMPTY, SLICE_EMPTY, env_wall_ns(c->node->options.env)};
+    const struct meta_request ask = {&client, SLICE_EMPTY, SLICE_EMPTY, js_node_wall(c->node)};
     const struct names *streams =
         c->lead == NULL ? NULL : meta_engine_streams(meta_lead_table(c->lead), t->account);
     struct js_failure why = {0};
@@ -253,8 +253,7 @@ void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const str
 
 /* ---- assignments that have failed ---- */
 
-#define SECOND INT64_C(1000000000)
-#define YOUNG  (5 * SECOND) /* later it is not the making that has failed */
+#define YOUNG (5 * NS_PER_SECOND) /* later it is not the making that has failed */
 
 struct result {
     void *memory;
@@ -322,7 +321,7 @@ void js_clustered_result(struct js_clustered *c, slice body)
     JS_ASSERT_API_LOOP(c->node);
     struct result r = {0};
     struct js_failure unread = {0};
-    int64_t now = env_wall_ns(c->node->options.env);
+    int64_t now = js_node_wall(c->node);
     if (!js_document_read(&table, &r, body, false, &unread))
         return;
     const struct asset_stream *s = meta_engine_stream(meta_lead_table(c->lead), r.account, r.stream);
@@ -339,7 +338,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
-    int64_t now = env_wall_ns(c->node->options.env);
+    int64_t now = js_node_wall(c->node);
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
     bool ok = true;
     if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) || c->lead == NULL)

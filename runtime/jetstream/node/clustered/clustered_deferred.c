@@ -6,10 +6,9 @@
 
 bool js_clustered_is_elected(const struct js_clustered *c)
 {
-    struct raft_status s;
     if (c->lead != NULL || c->failed)
         return false;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     return s.role == RAFT_LEADER;
 }
 
@@ -57,8 +56,7 @@ struct clustered_deferred {
 static bool expects_more_servers(const struct js_clustered *c)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
-    struct raft_status s;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
         if (p == NULL || !p->selectable)
@@ -79,14 +77,13 @@ static void complete_delete(const struct js_clustered *c, struct js_task *t, enu
     enum js_error error = has_target(c->table, t) ? JS_ERR_CLUSTER_NOT_AVAIL : outcome;
     if (error != JS_OK)
         js_fail(&why, error);
-    js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL},
-                env_wall_ns(c->node->options.env));
+    js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL}, js_node_wall(c->node));
 }
 
 /* The client gets no reply if the outcome is unknown. */
 static void complete_proposal(const struct js_clustered *c, struct js_task *t, bool committed)
 {
-    js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, env_wall_ns(c->node->options.env));
+    js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
 
 static void review(void *ctx)
@@ -157,7 +154,6 @@ void js_clustered_wake_deferred(void *clustered)
     struct js_clustered *c = clustered;
     struct net_loop *l = c->node->api_loop;
     for (struct clustered_deferred *e = c->deferred; e != NULL; e = e->next) {
-        net_disarm(l, &e->timer);
         net_arm(l, &e->timer, l->now, review, e);
     }
 }

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#define AGAIN        INT64_C(250000000)
-#define TIMEOUT      INT64_C(4000000000) /* clients usually wait five seconds */
+#define AGAIN        (250 * NS_PER_MS)
+#define TIMEOUT      (4 * NS_PER_SECOND) /* clients usually wait five seconds */
 #define TOKEN_PREFIX "pending-"          /* longer than the other tokens of the inbox */
 
 enum { QUERIES_AT_ONCE = 1024 /* for one origin; well below what its queue of system requests takes */ };
@@ -49,7 +49,7 @@ static struct late_request *next_of(const struct late_request *r)
 static void send_query(const struct late_request *r)
 {
     struct js_clustered *c = r->origin->clustered;
-    const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), r->origin->id);
+    const struct js_peer *p = js_node_peer(c->node, r->origin->id);
     char subject[128], reply[64];
     if (p == NULL)
         return;
@@ -135,7 +135,7 @@ static void on_timer(void *ctx)
         net_arm(n->api_loop, &o->timer, now + AGAIN, on_timer, o);
         return;
     }
-    const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), o->id);
+    const struct js_peer *p = js_node_peer(n, o->id);
     log_wrn(n->options.log,
             "JetStream requests from server \"%.*s\" dropped: it did not confirm them after a leader change",
             LOG_SLICE(p != NULL ? p->name : slice_str(o->name)));
@@ -208,7 +208,7 @@ bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin,
         return false;
     if (slice_eq(origin, c->node->options.server))
         return m->came < since && !import_is_pending(c->node->api_shard->delivery, c->system, reply);
-    const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), js_peer_id(origin));
+    const struct js_peer *p = js_node_peer(c->node, js_peer_id(origin));
     if (p == NULL || !p->pending_requests)
         return false;
     struct late_origin *o = origin_of(c, p->id);

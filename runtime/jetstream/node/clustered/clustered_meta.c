@@ -1,8 +1,7 @@
 #include "jetstream/node/clustered/clustered.h"
 
-#define SECOND        INT64_C(1000000000)
-#define SNAPSHOT_EACH (60 * SECOND)
-#define RETRY         (15 * SECOND)
+#define SNAPSHOT_EACH (60 * NS_PER_SECOND)
+#define RETRY         (15 * NS_PER_SECOND)
 
 const struct meta_engine *js_clustered_table(const struct js_clustered *c)
 {
@@ -29,7 +28,6 @@ static void save_now(struct js_clustered *c, bool force)
     }
     bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* nothing is new */
     c->entries = ok ? 0 : c->entries;
-    net_disarm(l, &c->snapshot);
     net_arm(l, &c->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
 }
 
@@ -38,10 +36,9 @@ static bool is_long(const struct js_clustered *c)
 {
     int64_t entries = atomic_load(&c->node->meta_entries), bytes = atomic_load(&c->node->meta_bytes);
     const struct raft_group *g = js_cluster_meta(c->node->cluster);
-    struct raft_status s;
     if (g == NULL || (entries <= 0 && bytes <= 0))
         return true;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     return s.snapshot_index == 0 || (entries > 0 && s.pindex - s.snapshot_index > (uint64_t)entries) ||
            (bytes > 0 && s.log_bytes > (uint64_t)bytes);
 }
@@ -52,7 +49,7 @@ static void save(void *ctx)
     if (c->entries > 0 && is_long(c))
         save_now(c, false);
     else
-        net_arm(c->node->api_loop, &c->snapshot, c->node->api_loop->now + SNAPSHOT_EACH, save, c);
+        js_node_arm(c->node, &c->snapshot, SNAPSHOT_EACH, save, c);
 }
 
 /* ---- the leader's view ---- */
@@ -83,12 +80,11 @@ static void look(void *ctx, struct placement_state *out)
     struct js_clustered *c = ctx;
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
-    struct raft_status s;
     bool told = any_peer_reports_space(peers);
     *out = (struct placement_state){.members = c->members,
                                     .unique_tag = c->node->options.clustering.unique_tag,
                                     .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     if (s.peers.count > c->room) {
         void *members = reallocarray(c->members, s.peers.count, sizeof(*c->members));
         if (members != NULL)
@@ -131,8 +127,7 @@ static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct pee
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     raft_id now[PEER_SET_MAX] = {0};
     size_t count = 0;
-    struct raft_status s;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count && count < PEER_SET_MAX; i++) {
         const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
         size_t at = 0;
@@ -160,7 +155,7 @@ void js_clustered_use_new_servers(struct js_clustered *c)
         return;
     meet(c, texts, &joined);
     if (joined.count > 0 && (!meta_lead_rename_clusters(c->lead, &why) ||
-                             !meta_lead_repair(c->lead, &joined, env_wall_ns(c->node->options.env), &why)))
+                             !meta_lead_repair(c->lead, &joined, js_node_wall(c->node), &why)))
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
 }
 
@@ -177,7 +172,7 @@ static void lead(struct js_clustered *c)
     c->led_since = c->node->api_loop->now;
     c->committed = c->proposed;
     if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
-        !meta_lead_repair(c->lead, NULL, env_wall_ns(c->node->options.env), &why))
+        !meta_lead_repair(c->lead, NULL, js_node_wall(c->node), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
     char texts[PEER_SET_MAX][9];
     meet(c, texts, &(struct peer_set){0});
@@ -212,10 +207,9 @@ static void run_note(struct net_task *t, struct net_loop *l)
 {
     struct queued_note *n = (struct queued_note *)t;
     struct js_clustered *c = n->clustered;
-    struct raft_status s;
     (void)l;
     if (js_cluster_meta(c->node->cluster) != NULL && !c->ended) {
-        js_group_status(js_cluster_meta(c->node->cluster), &s);
+        const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
         if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
             lead(c);
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
@@ -366,7 +360,7 @@ bool js_clustered_open_table(struct js_clustered *c)
         return false;
     meta_engine_stage(c->table, true);
     c->leaderless = c->node->api_loop->now;
-    net_arm(c->node->api_loop, &c->snapshot, c->node->api_loop->now + SNAPSHOT_EACH, save, c);
+    js_node_arm(c->node, &c->snapshot, SNAPSHOT_EACH, save, c);
     return true;
 }
 

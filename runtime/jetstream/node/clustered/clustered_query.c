@@ -2,8 +2,7 @@
 
 #include <midge/subject.h>
 
-#define SECOND  INT64_C(1000000000)
-#define TIMEOUT (4 * SECOND)
+#define TIMEOUT (4 * NS_PER_SECOND)
 #define NO_STATE                                                                                        \
     "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
     "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
@@ -33,7 +32,7 @@ static void end(struct clustered_query *a, const struct js_task_result *answer)
     struct js_task *task = a->task;
     take_out(a);
     free(a);
-    js_api_done(task, answer, env_wall_ns(c->node->options.env));
+    js_api_done(task, answer, js_node_wall(c->node));
 }
 
 static void give_up(void *ctx)
@@ -83,8 +82,7 @@ static void put_gone(const struct js_clustered *c, const struct asset_group *g, 
     codec_json_key(&w, SLICE_LIT("replicas"));
     codec_json_array(&w);
     for (size_t i = 0; i < g->peers.count; i++) {
-        const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster),
-                                                raft_id_of((const char *)g->peers.items[i].ptr));
+        const struct js_peer *p = js_node_peer(c->node, raft_id_of((const char *)g->peers.items[i].ptr));
         if (p == NULL)
             continue;
         codec_json_object(&w);
@@ -108,7 +106,7 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     const struct asset_group *g = a != NULL ? &a->now->group : s == NULL ? NULL : &s->now->group;
     static const struct consumer_state nothing = {.pending = {0}};
     struct js_failure why = {0};
-    int64_t now = env_wall_ns(c->node->options.env);
+    int64_t now = js_node_wall(c->node);
     if (g == NULL || (t->kind == JS_CONSUMER_INFO && a == NULL) || js_clustered_online(c, g) > 0)
         return false;
     struct codec_out cluster = js_out(), object = js_out();
@@ -141,13 +139,13 @@ void js_clustered_query(struct js_clustered *c, struct js_task *t)
     if (a == NULL) {
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-        js_api_done(t, &(struct js_task_result){.failure = &why}, env_wall_ns(c->node->options.env));
+        js_api_done(t, &(struct js_task_result){.failure = &why}, js_node_wall(c->node));
         return;
     }
     *a = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
     c->queries = a;
     js_clustered_token(c, a->token);
-    net_arm(c->node->api_loop, &a->timer, c->node->api_loop->now + TIMEOUT, give_up, a);
+    js_node_arm(c->node, &a->timer, TIMEOUT, give_up, a);
     js_clustered_send_query(
         c, a->token,
         &(struct clustered_asset){t->account, t->stream,
@@ -218,5 +216,5 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
         return;
     const struct js_api_request r = {
         .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};
-    js_api_describe(c->node->api, &r, part[1], part[2], env_wall_ns(c->node->options.env));
+    js_api_describe(c->node->api, &r, part[1], part[2], js_node_wall(c->node));
 }

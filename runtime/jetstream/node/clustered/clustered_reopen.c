@@ -1,8 +1,7 @@
 #include "jetstream/node/clustered/clustered.h"
 
-#define SECOND      INT64_C(1000000000)
-#define DELAY_FIRST SECOND
-#define DELAY_MOST  (30 * SECOND)
+#define DELAY_FIRST NS_PER_SECOND
+#define DELAY_MOST  (30 * NS_PER_SECOND)
 #define FORGET      (4 * DELAY_MOST) /* without another failure */
 
 struct clustered_reopen {
@@ -39,7 +38,7 @@ static void on_time(void *ctx)
         return;
     }
     r->due = false;
-    net_arm(c->node->api_loop, &r->timer, c->node->api_loop->now + FORGET, on_time, r);
+    js_node_arm(c->node, &r->timer, FORGET, on_time, r);
     js_replicas_probe(r->account, slice_str(r->stream));
 }
 
@@ -63,8 +62,7 @@ void js_reopen_schedule(struct js_clustered *c, struct js_account *a, slice stre
         memcpy(r->stream, stream.ptr, stream.len < JS_NAME_MAX ? stream.len : JS_NAME_MAX);
     }
     r->due = true;
-    net_disarm(c->node->api_loop, &r->timer);
-    net_arm(c->node->api_loop, &r->timer, c->node->api_loop->now + r->delay, on_time, r);
+    js_node_arm(c->node, &r->timer, r->delay, on_time, r);
 }
 
 void js_reopen_end(struct js_clustered *c)

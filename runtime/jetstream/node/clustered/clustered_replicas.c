@@ -1,6 +1,5 @@
 #include "base/arena.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 
 /* ---- orders ---- */
@@ -20,7 +19,7 @@ static void free_order(struct order *o)
 {
     stream_config_free(&o->config);
     consumer_config_free(&o->consumer);
-    js_waiter_free(o->replica.waiter);
+    free(o->replica.waiter);
     arena_free(o->arena);
     free(o);
 }
@@ -136,9 +135,7 @@ static struct js_waiter *asker(struct js_node *n, slice account, const struct cl
 static bool describe_replica(struct order *o, const struct asset_group *g, slice sync, bool fresh,
                              bool predates_start, bool restores)
 {
-    char text[9];
-    raft_id_text(js_cluster_self(o->node->cluster), text);
-    slice self = slice_make(text, 8);
+    slice self = slice_str(o->node->clustered->self);
     struct codec_json_strings me = {.count = 1, .items = &self};
     bool sole = group_founder(g, self);
     const struct codec_json_strings *peers = sole ? &me : &g->peers;
@@ -158,18 +155,16 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     o->goal.replica = group_has_log(g) ? &o->replica : NULL;
     o->goal.founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
-    o->replica = (struct replica_config){
-        .group = arena_copy(o->arena, g->name),
+    o->replica.group = (struct js_group_config){
+        .name = arena_copy(o->arena, g->name),
         .peers = ids,
         .peer_count = peers->count + lingers,
         .memory = g->store == STORE_MEMORY,
         .fresh = is_new && (restores || !learner),
         .preferred = is_new && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
-        .learner = learner,
-        .sync = arena_copy(o->arena, sync),
-        .meta_index = o->replica.meta_index,
-        .waiter = o->replica.waiter};
-    o->goal.group = group_has_log(g) ? SLICE_EMPTY : o->replica.group;
+        .learner = learner};
+    o->replica.sync = arena_copy(o->arena, sync);
+    o->goal.group = group_has_log(g) ? SLICE_EMPTY : o->replica.group.name;
     return !arena_failed(o->arena);
 }
 

@@ -4,8 +4,8 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
-#define AGAIN INT64_C(5000000000)
-#define SOON  INT64_C(20000000)
+#define AGAIN (5 * NS_PER_SECOND)
+#define SOON  (20 * NS_PER_MS)
 
 /* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. */
 struct clustered_restored_consumer {
@@ -112,7 +112,7 @@ static void ask(void *ctx)
     }
     net_disarm(c->node->api_loop, &c->missing);
     if (c->restored_consumers != NULL)
-        net_arm(c->node->api_loop, &c->missing, c->node->api_loop->now + AGAIN, ask, c);
+        js_node_arm(c->node, &c->missing, AGAIN, ask, c);
 }
 
 /* Returns the link to the entry, or the end of the list. */
@@ -272,7 +272,7 @@ static void look(void *ctx)
     const struct asset_stream *s = meta_engine_stream(c->table, account, name);
     bool wanted = a != NULL && s != NULL && s->now == w->now;
     if (wanted && (names_get(&a->streams, name) != NULL || js_restore_is_running(c->node, account, name))) {
-        net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
+        js_node_arm(c->node, &w->timer, SOON, look, w);
         return;
     }
     if (wanted)
@@ -296,7 +296,7 @@ void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
     w->now = stream_assignment_ref((struct stream_assignment *)(uintptr_t)m->stream);
     w->next = c->awaited;
     c->awaited = w;
-    net_arm(c->node->api_loop, &w->timer, c->node->api_loop->now + SOON, look, w);
+    js_node_arm(c->node, &w->timer, SOON, look, w);
 }
 
 void js_clustered_drop_restored(struct js_clustered *c)

@@ -207,9 +207,9 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
                 (const char *)slice_ptr(t->consumer), answer->failure->text);
         js_clustered_failed(n->clustered, t, answer->failure);
     } else if (o->answer) {
-        js_api_reply_applied(n->api, &r, t->consumer, &told, env_wall_ns(n->options.env));
+        js_api_reply_applied(n->api, &r, t->consumer, &told, js_node_wall(n));
     } else if (t->kind == JS_STREAM_DELETE && answer->failure == NULL && !t->quiet) {
-        js_api_stream_deleted(n->api, t->account, t->stream, env_wall_ns(n->options.env));
+        js_api_stream_deleted(n->api, t->account, t->stream, js_node_wall(n));
     }
     stream_config_free(&t->stream_config);
     consumer_config_free(&t->consumer_config);

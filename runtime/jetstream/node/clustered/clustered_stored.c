@@ -2,7 +2,7 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
-#define AGAIN INT64_C(250000000)
+#define AGAIN (250 * NS_PER_MS)
 
 struct clustered_stored {
     bool current;
@@ -217,8 +217,7 @@ void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
 static bool has_all_commits(const struct js_clustered *c)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
-    struct raft_status s;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     return s.current && c->applied >= s.commit &&
            raft_term_at(raft_node_raft(raft_group_node(g)), s.commit) == s.term;
 }
@@ -252,7 +251,6 @@ void js_stored_wake(struct js_clustered *c)
     struct net_loop *l = c->node->api_loop;
     if (d == NULL || c->ended || (d->current && js_adopt_is_complete(c)))
         return;
-    net_disarm(l, &d->timer);
     net_arm(l, &d->timer, l->now, step, c);
 }
 

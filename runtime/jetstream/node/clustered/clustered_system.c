@@ -52,9 +52,8 @@ static bool choose(const struct js_cluster *c, const struct raft_status *s,
 bool js_clustered_step_down(struct js_cluster *c, struct raft_group *g, const struct js_step_down_request *r,
                             struct js_failure *why)
 {
-    struct raft_status s;
     raft_id next;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     if (!choose(c, &s, r, &next, why))
         return false;
     enum raft_rc rc = js_group_step_down(c, g, next);
@@ -65,8 +64,7 @@ bool js_clustered_step_down(struct js_cluster *c, struct raft_group *g, const st
 
 static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 {
-    struct raft_status s;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count; i++) {
         bool by_id = r->id.len == 8 && raft_id_of((const char *)r->id.ptr) == s.peers.ids[i];
         /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
@@ -79,7 +77,7 @@ static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 static void answer(struct js_clustered *c, struct js_task *t, const struct js_failure *why)
 {
     js_api_done(t, &(struct js_task_result){.failure = why->error == JS_OK ? NULL : why},
-                env_wall_ns(c->node->options.env));
+                js_node_wall(c->node));
 }
 
 /* Its streams go elsewhere as far as there are places, and it stays. */
@@ -93,7 +91,7 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
     else if (id == 0)
         js_fail(&why, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
     else
-        meta_lead_leave_server(c->lead, slice_str(text), true, env_wall_ns(c->node->options.env), &why);
+        meta_lead_leave_server(c->lead, slice_str(text), true, js_node_wall(c->node), &why);
     answer(c, t, &why);
 }
 
@@ -131,8 +129,7 @@ static void advise_removal(const struct js_clustered *c)
 {
     const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED");
     const struct js_node_options *o = &c->node->options;
-    const struct js_peer *self =
-        js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));
+    const struct js_peer *self = js_node_peer(c->node, js_cluster_self(c->node->cluster));
     struct delivery *d = c->node->api_shard->delivery;
     if (!event_is_wanted(d, c->system, subject))
         return;
@@ -152,8 +149,7 @@ static void advise_removal(const struct js_clustered *c)
 
 static bool is_member(const struct js_clustered *c)
 {
-    struct raft_status s;
-    js_group_status(js_cluster_meta(c->node->cluster), &s);
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == js_cluster_self(c->node->cluster))
             return true;
@@ -193,7 +189,7 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id)
     if (id != 0 && c->lead != NULL) {
         char text[9];
         raft_id_text(id, text);
-        if (!meta_lead_leave_server(c->lead, slice_str(text), false, env_wall_ns(c->node->options.env), &why))
+        if (!meta_lead_leave_server(c->lead, slice_str(text), false, js_node_wall(c->node), &why))
             log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
         why.error = JS_OK;
     }
@@ -279,8 +275,7 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
-    const struct js_peer *self =
-        js_peers_find(js_cluster_peers(c->node->cluster), js_cluster_self(c->node->cluster));
+    const struct js_peer *self = js_node_peer(c->node, js_cluster_self(c->node->cluster));
     slice id = self == NULL ? SLICE_EMPTY : self->server_id;
     int64_t before = 0, now = 0;
     if (js_cluster_meta(c->node->cluster) == NULL)

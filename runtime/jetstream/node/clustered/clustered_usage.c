@@ -1,6 +1,6 @@
 #include "jetstream/node/clustered/clustered.h"
 
-#define STEP_NS INT64_C(250000000)
+#define STEP_NS (250 * NS_PER_MS)
 
 enum {
     STEPS_IN_ROUND = 6,   /* a round takes 1.5 seconds and visits every account */
@@ -292,8 +292,7 @@ void js_clustered_usage_tick(void *ctx)
         js_clustered_use_new_servers(c);
     unsigned steps = any_limited ? 1 : STEPS_IN_ROUND - c->usage_step;
     c->usage_step = (c->usage_step + steps) % STEPS_IN_ROUND;
-    net_arm(c->node->api_loop, &c->usage, c->node->api_loop->now + steps * STEP_NS, js_clustered_usage_tick,
-            c);
+    js_node_arm(c->node, &c->usage, steps * STEP_NS, js_clustered_usage_tick, c);
 }
 
 void js_clustered_usage_free(struct js_clustered *c)

@@ -33,11 +33,6 @@ struct js_waiter *js_waiter_new(struct js_node *n, slice account, slice subject,
     return a;
 }
 
-void js_waiter_free(struct js_waiter *a)
-{
-    free(a);
-}
-
 /* [API loop] */
 static void run_tell(struct net_task *task, struct net_loop *l)
 {
@@ -71,7 +66,6 @@ static struct js_waiter *take_first(struct js_waiters *w)
 {
     struct js_waiter *a = w->first;
     w->first = a->next;
-    w->last = w->first == NULL ? NULL : w->last;
     w->count--;
     return a;
 }
@@ -81,9 +75,8 @@ void js_waiters_add(struct js_waiters *w, struct js_waiter *a)
     if (a == NULL)
         return;
     if (w->count == WAITERS_MAX)
-        js_waiter_free(take_first(w));
-    *(w->last == NULL ? &w->first : &w->last->next) = a;
-    w->last = a;
+        free(take_first(w));
+    QUEUE_APPEND(w, a, next);
     w->count++;
 }
 
@@ -96,5 +89,5 @@ void js_waiters_reply_info(struct js_waiters *w)
 void js_waiters_free(struct js_waiters *w)
 {
     while (w->first != NULL)
-        js_waiter_free(take_first(w));
+        free(take_first(w));
 }

@@ -1,8 +1,8 @@
 #include "delivery/mapped_reply.h"
 #include "jetstream/node/hosted/hosted.h"
 
-#define GRACE INT64_C(2000000000) /* ns */
-#define POLL  INT64_C(10000000)
+#define GRACE (2 * NS_PER_SECOND) /* ns */
+#define POLL  (10 * NS_PER_MS)
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
 {

@@ -1,4 +1,3 @@
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 #include "store/storage_edit.h"
 
@@ -139,11 +138,8 @@ static bool regroup_stream(const struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     struct js_failure why = {0};
-    if (g->replica != NULL && h->replica != NULL && replica_is_in_group(h->replica, g->replica->group)) {
-        if (!g->replica->learner)
-            replica_promote(h->replica);
+    if (group_member_stays(replica_member(h), g->replica))
         return true;
-    }
     if (g->replica != NULL && !g->founds) { /* The stream has run on other servers meanwhile. */
         js_replicas_reset(h);
         return true;
@@ -186,7 +182,7 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
         fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
-    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
         consumer_replica_stream_updated(r);
     reach(g, JS_GOAL_UPDATED);
 }
@@ -230,7 +226,7 @@ static enum store_rc remove_asset(const struct js_goal *g, enum js_removal_reaso
 static void end_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    const struct raft_group *group = h->replica == NULL ? NULL : replica_group(h->replica);
+    const struct raft_group *group = replica_group(h);
     g->led = atomic_load(&h->leads) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
@@ -270,14 +266,12 @@ static void regroup_consumer(const struct js_goal *g)
 {
     struct js_failure why = {0};
     struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
-    if (r != NULL && g->replica != NULL && consumer_replica_is_in_group(r, g->replica->group)) {
-        if (!g->replica->learner)
-            consumer_replica_promote(r);
-    } else if (g->replica != NULL && !g->founds) {
+    if (r != NULL && group_member_stays(&r->member, g->replica))
+        return;
+    if (g->replica != NULL && !g->founds)
         (void)remove_asset(g, JS_REMOVAL_LEFT_GROUP); /* It logs a failure, and the log replaces the state. */
-    } else if (r != NULL && !consumer_replica_release(r, &why)) {
+    else if (r != NULL && !consumer_replica_release(r, &why))
         log_regroup(g, "scale down to one replica", &why);
-    }
 }
 
 static enum js_goal_result run_replicated(struct js_goal *g)
@@ -407,7 +401,7 @@ static void reconcile_consumer(struct js_goal *g)
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->want == JS_WANT_REMOVED) {
-        g->led = c != NULL || !js_group_has_live_leader(consumer_replica_group(r));
+        g->led = c != NULL || !js_group_has_live_leader(r->member.group);
         if (c != NULL)
             consumer_advise_action(c->engine, false, js_shard_now(h->shard));
         g->rc = remove_asset(g, g->why);

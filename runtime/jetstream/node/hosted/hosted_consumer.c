@@ -1,14 +1,13 @@
 #include "jetstream/api/reset.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
 
-#define A_TURN        256              /* messages of one consumer before others get their turn */
-#define RETRY_NS      INT64_C(2000000) /* when a reader that was behind is asked again */
+#define A_TURN        256             /* messages of one consumer before others get their turn */
+#define RETRY_NS      (2 * NS_PER_MS) /* when a reader that was behind is asked again */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)256 << 20)
 
@@ -289,8 +288,9 @@ static const struct consumer_sink sink = {.deliver = deliver,
 
 void hosted_consumer_put_cluster(const struct hosted_consumer *c, struct codec_out *out)
 {
+    struct codec_json_writer w = codec_json_writer_on(out);
     if (c->replica != NULL)
-        consumer_replica_write(c->replica, out);
+        consumer_replica_put(c->replica, &w);
     else
         codec_out_put(out, js_clustered_r1_info(c->stream->shard->node));
 }
@@ -339,7 +339,7 @@ static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_ou
     }
     *r = (struct reply){.consumer = c, .text = text, .to_len = to.len};
     memcpy(r->to, slice_ptr(to), to.len);
-    if (!consumer_group_when_committed(consumer_replica_engine(c->replica), send_reply, r))
+    if (!consumer_group_when_committed(c->replica->engine, send_reply, r))
         send_reply(r, true);
 }
 
@@ -471,7 +471,7 @@ static bool join(struct hosted_consumer *c, const struct consumer_config *config
     if (c->replica == NULL)
         return consumer_instance_join(&c->instance, c->stream, config, &stream_consumer_engine, c->engine,
                                       why);
-    consumer_group_join(consumer_replica_engine(c->replica), c->engine);
+    consumer_group_join(c->replica->engine, c->engine);
     return true;
 }
 
@@ -479,7 +479,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
                          int64_t created, struct consumer_store *state, struct js_failure *why)
 {
     struct hosted_stream *s = c->stream;
-    struct consumer_group *group = c->replica == NULL ? NULL : consumer_replica_engine(c->replica);
+    struct consumer_group *group = c->replica == NULL ? NULL : c->replica->engine;
     enum store_rc rc = STORE_NO_MEMORY;
     struct consumer_options o = {.stream = stream_for_consumers(s->engine),
                                  .sink = group == NULL ? &sink : consumer_group_effects(group, &sink, c),

@@ -6,7 +6,7 @@
 
 #define IDS        "ids.db"
 #define IDS_MAX    (UINT64_C(64) * STREAM_IDS_MAX)
-#define SAVED_NS   INT64_C(10000000000) /* at the soonest, and a second later for each so many ids */
+#define SAVED_NS   (10 * NS_PER_SECOND) /* at the soonest, and a second later for each so many ids */
 #define IDS_A_SEC  10000
 #define WRITE_STEP ((size_t)128 << 10)
 
@@ -47,7 +47,7 @@ static void note_saved(struct hosted_stream *h, enum store_rc rc, uint64_t newes
                 store_rc_text(rc));
     h->ids_newest = failed ? UINT64_MAX : newest; /* then the next save is needed in any case */
     h->ids_losses = stream_losses(h->engine);
-    h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * INT64_C(1000000000);
+    h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * NS_PER_SECOND;
 }
 
 /* The IDs after the visible sequence are not durable yet, and are not written. */

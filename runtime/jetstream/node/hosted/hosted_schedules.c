@@ -3,7 +3,7 @@
 
 #define SCHEDULES     "msgs/sched.db"
 #define SCHEDULES_MAX (UINT64_C(1) << 32)
-#define SAVED_EVERY   INT64_C(120000000000) /* ns, and a second more for each so many bytes */
+#define SAVED_EVERY   (120 * NS_PER_SECOND) /* ns, and a second more for each so many bytes */
 #define BYTES_A_SEC   (1u << 20)
 
 static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
@@ -56,7 +56,7 @@ void hosted_schedules_turn(struct hosted_stream *h, int64_t now)
         hosted_schedules_encode(h, &bytes);
         if (bytes.len == 0)
             return; /* not all is safe yet */
-        now += (int64_t)(bytes.len / BYTES_A_SEC) * INT64_C(1000000000);
+        now += (int64_t)(bytes.len / BYTES_A_SEC) * NS_PER_SECOND;
         hosted_schedules_write(h, &bytes);
     }
     h->schedules_of = p.written;

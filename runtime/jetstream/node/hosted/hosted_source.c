@@ -11,9 +11,9 @@
 #define POSITIONS_MAX (UINT64_C(64) << 20)
 #define ORIGIN        "origin.db"
 #define IDENTITY_MAX  64
-#define ASKED_MAX     INT64_C(1000000000)   /* ns */
-#define YOUNG         INT64_C(5000000000)   /* ns: a stream of that age was just created, not restarted */
-#define SAVED_EVERY   INT64_C(120000000000) /* ns */
+#define ASKED_MAX     NS_PER_SECOND         /* ns */
+#define YOUNG         (5 * NS_PER_SECOND)   /* ns: a stream of that age was just created, not restarted */
+#define SAVED_EVERY   (120 * NS_PER_SECOND) /* ns */
 
 struct hosted_source {
     struct internal_sub box; /* first */
@@ -204,11 +204,10 @@ void hosted_source_save(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     char path[DISK_PATH_MAX];
     struct byte_buf sources;
-    struct store_state st;
     if (h->source == NULL || h->source->engine == NULL || h->dir == NULL ||
         !files_path(path, h->dir, SOURCE_TABLE_FILE))
         return;
-    store_state(stream_store(h->engine), &st);
+    const struct store_state st = hosted_store_state(h);
     if (stream_visible(h->engine) < st.last) /* a position must not be ahead of the messages */
         return;
     h->source->saved = js_shard_now(h->shard);

@@ -1,7 +1,6 @@
 #include "delivery/msg_trace.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/backup/backup.h"
-#include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/batch_limits.h"
 #include "store/format/hash.h"
@@ -36,7 +35,7 @@ static void set_state(struct hosted_stream *h, enum hosted_stream_state next)
 
 /* ---- effects ---- */
 
-#define FULL_PAUSE_NS INT64_C(1000000)
+#define FULL_PAUSE_NS (1 * NS_PER_MS)
 
 static void send_message(void *ctx, const struct stream_message *m)
 {
@@ -86,7 +85,7 @@ static void wake_consumers(struct hosted_stream *h)
 {
     for (size_t i = 0; i < h->consumers.count; i++)
         internal_sub_resume(&((struct hosted_consumer *)h->consumers.items[i].value)->box);
-    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
         consumer_replica_wake(r);
 }
 
@@ -342,6 +341,12 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     return subscribe_direct(h, c) && ok;
 }
 
+void hosted_stream_resubscribe(struct hosted_stream *h)
+{
+    if (!hosted_stream_subscribe(h))
+        log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
+}
+
 static struct stream_batch_limits batch_limits(const struct js_node *n)
 {
     size_t per_stream = atomic_load(&n->batch_per_stream);
@@ -471,7 +476,7 @@ static enum store_rc open_memory(struct hosted_stream *h, const struct stream_co
 static bool may_expire(void *ctx)
 {
     const struct hosted_stream *h = ctx;
-    const struct raft_group *g = replica_group(h->replica);
+    const struct raft_group *g = replica_group(h);
     if (h->replica == NULL)
         return true;
     return g != NULL &&

@@ -60,8 +60,8 @@ struct hosted_stream {
     _Atomic int64_t led_since;  /* since when (monotonic); it is stored before `leads` */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
 
-    struct replica *replica; /* NULL for an R1 stream */
-    size_t conflict_bytes;   /* of the refusals that wait; leader_check.c */
+    struct replica *replica;      /* NULL for an R1 stream */
+    struct held_budget conflicts; /* the refusals that wait; leader_check.c */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
@@ -140,6 +140,19 @@ static inline bool hosted_stream_is_open(const struct hosted_stream *h)
     return h->state == HOSTED_STREAM_OPEN;
 }
 
+/* Returns whether the stream is open and has recovered its state from the store. */
+static inline bool hosted_stream_is_ready(const struct hosted_stream *h)
+{
+    return hosted_stream_is_open(h) && stream_ready(h->engine);
+}
+/* Returns the state of an open stream's store. */
+static inline struct store_state hosted_store_state(const struct hosted_stream *h)
+{
+    struct store_state st;
+    store_state(stream_store(h->engine), &st);
+    return st;
+}
+
 /* ---- lifecycle ---- */
 
 /* [API loop] Returns a NEW stream for the shard, or NULL on allocation failure. The caller ends it with
@@ -173,6 +186,8 @@ void hosted_stream_unpin(struct hosted_stream *);
 /* Subscribes to exactly the subjects of the current configuration, or to none on a follower, and updates the
  * subscriptions for direct gets. Returns false if some are missing after an allocation failure. */
 bool hosted_stream_subscribe(struct hosted_stream *);
+/* Does the same, and logs a failure. */
+void hosted_stream_resubscribe(struct hosted_stream *);
 /* Replies to a direct get from the local store, without a check that this replica is current. */
 void hosted_stream_get(struct hosted_stream *, const struct stream_message *, int64_t now);
 /* Does the same, but can mark the reply as stale or refuse the get. */

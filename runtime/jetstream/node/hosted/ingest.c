@@ -2,8 +2,9 @@
 #include "delivery/msg_trace.h"
 #include "jetstream/node/hosted/hosted.h"
 
-#define STALL_NS \
-    INT64_C(2000000) /* before the next message of who publishes into a queue that is half full */
+#define STALL_NS                                                                               \
+    (2 * NS_PER_MS) /* before the next message of who publishes into a queue that is half full \
+                     */
 
 static size_t size_of(const struct message *m)
 {

@@ -1,6 +1,6 @@
 #include "jetstream/node/hosted/hosted.h"
 
-#define LOG_APART INT64_C(10000000000)
+#define LOG_APART (10 * NS_PER_SECOND)
 
 static bool in_memory(const struct hosted_stream *h)
 {
@@ -86,7 +86,6 @@ struct stream_quota js_quota_of(struct hosted_stream *h)
 void js_quota_count(struct hosted_stream *h, bool on)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct store_state st;
-    store_state(stream_store(h->engine), &st);
+    const struct store_state st = hosted_store_state(h);
     changed(h, on ? (int64_t)st.bytes : -h->quota_bytes);
 }

@@ -1,5 +1,4 @@
 #include "jetstream/node/backup/backup.h"
-#include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/replica/replica.h"
 
 static void end(struct stream_goal *g, enum stream_goal_result result)

@@ -94,8 +94,7 @@ void js_load_free_consumers(struct found_consumer *c)
 /* The stream has lost its end: what comes now under those numbers is new to the consumer. */
 static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 {
-    struct store_state st;
-    store_state(stream_store(h->engine), &st);
+    const struct store_state st = hosted_store_state(h);
     const struct consumer_state *s = consumer_store_state(consumer_state_store(c));
     if (h->replica == NULL && (s->delivered.stream > st.last || s->lasts_through > st.last))
         consumer_rewound(c, st.last, js_shard_now(h->shard));
@@ -158,12 +157,11 @@ static const char *with_commas(uint64_t n, char buf[32])
 
 static void log_restored(const struct recovery *t)
 {
-    struct store_state st;
     char number[32], span[CODEC_DURATION_TEXT];
     size_t count = 0;
     struct log *log = t->node->options.log;
     slice account = t->account->account->name;
-    store_state(stream_store(t->goal.stream->engine), &st);
+    const struct store_state st = hosted_store_state(t->goal.stream);
     codec_duration_text((js_shard_now(t->goal.shard) - t->begun) / 1000 * 1000, span);
     log_inf(log, "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
             LOG_SLICE(account), t->name, span);

@@ -1,6 +1,5 @@
 #include "base/arena.h"
 #include "jetstream/cluster/groups/group_load.h"
-#include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/replica/replica.h"
 
 #define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* tasks */
@@ -62,14 +61,7 @@ static struct js_preload *preload_new(struct hosted_stream *h, slice name)
 static bool add_group(struct js_preload *p, const struct replica_config *c)
 {
     const struct js_shard *s = p->job.shard;
-    const struct js_group_config g = {.name = c->group,
-                                      .memory = c->memory,
-                                      .peers = c->peers,
-                                      .peer_count = c->peer_count,
-                                      .fresh = c->fresh,
-                                      .preferred = c->preferred,
-                                      .learner = c->learner};
-    p->group = js_group_load_new(s->node->cluster, s->loop->index, &g, s->node->writer.storage);
+    p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);
     return p->group != NULL;
 }
 

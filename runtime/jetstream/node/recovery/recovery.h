@@ -123,7 +123,7 @@ void js_load_free_consumers(struct found_consumer *);
  * Owner thread: the API loop. An allocation failure leaves a stream without early subscriptions. */
 
 /* How long after the start messages wait for the table. Afterwards they find no responder. */
-#define JS_EARLY_NS INT64_C(10000000000)
+#define JS_EARLY_NS (10 * NS_PER_SECOND)
 
 /* Reads the account's stored streams, and subscribes on their loops. The start waits for that (start.c). */
 void js_early_begin(struct js_account *);

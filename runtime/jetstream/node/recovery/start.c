@@ -1,7 +1,5 @@
 #include "jetstream/node/recovery/recovery.h"
 
-#define SECOND INT64_C(1000000000)
-
 /* Returns whether a message for a stored stream or consumer could still find no subscriber. */
 static bool is_subscribing(const struct js_node *n)
 {
@@ -38,7 +36,7 @@ static void log_progress(void *ctx)
         return;
     log_inf(n->options.log, "JetStream is recovering its streams: %zu of %zu", n->opened,
             n->opened + n->opening);
-    net_arm(n->api_loop, &n->progress, n->api_loop->now + SECOND, log_progress, n);
+    js_node_arm(n, &n->progress, NS_PER_SECOND, log_progress, n);
 }
 
 static void log_absent(void *ctx, slice account, slice stream)
@@ -53,7 +51,7 @@ void js_start_begin(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
     n->began = n->api_loop->now;
-    net_arm(n->api_loop, &n->progress, n->began + SECOND, log_progress, n);
+    net_arm(n->api_loop, &n->progress, n->began + NS_PER_SECOND, log_progress, n);
 }
 
 void js_start_check_ready(struct js_node *n)

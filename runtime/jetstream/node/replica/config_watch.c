@@ -1,12 +1,10 @@
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/history.h"
 
-#define MS       INT64_C(1000000)
-#define POLL_MAX (500 * MS)
+#define POLL_MAX (500 * NS_PER_MS)
 /* A midge leader proposes its policy at once. One that is cut off before that is replaced within this time.
  */
-#define SILENCE (RAFT_ELECTION_MAX + 1000 * MS)
+#define SILENCE (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
 /* Several elections of the meta group. A stream must outlast an outage of that group. */
 #define LAG_TIMEOUT (30 * RAFT_S)
 
@@ -34,7 +32,8 @@ static int64_t poll_meta(struct config_watch *w, const struct hosted_stream *h, 
     if (!stream_group_awaits_meta(g) && w->informed_orders == h->orders_done)
         w->poll_delay = 0;
     else
-        w->poll_delay = w->poll_delay < POLL_MAX / 2 ? w->poll_delay + w->poll_delay / 4 + MS : POLL_MAX;
+        w->poll_delay =
+            w->poll_delay < POLL_MAX / 2 ? w->poll_delay + w->poll_delay / 4 + NS_PER_MS : POLL_MAX;
     return w->poll_delay;
 }
 
@@ -67,9 +66,8 @@ bool config_watch_may_lead(const struct config_watch *w, const struct hosted_str
 static int64_t watch_leader(struct config_watch *w, struct hosted_stream *h, struct stream_group *g,
                             struct raft_group *raft)
 {
-    struct raft_status s;
     int64_t now = h->shard->loop->now;
-    js_group_status(raft, &s);
+    const struct raft_status s = js_group_state(raft);
     if (!stream_group_awaits_policy(g, s.term)) {
         w->silent_term = 0;
         return 0;
@@ -103,7 +101,7 @@ static void confirm_consumers(struct config_watch *w, const struct hosted_stream
     if (index == w->interest_index)
         return;
     w->interest_index = index;
-    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = consumer_replica_next(r))
+    for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
         consumer_replica_reply(r);
 }
 
@@ -117,20 +115,4 @@ int64_t config_watch_after(struct config_watch *w, struct hosted_stream *h, stru
     watch_lag(w, h, g);
     int64_t as_leader = poll_meta(w, h, g), as_follower = watch_leader(w, h, g, raft);
     return as_leader > 0 ? now + as_leader : as_follower > 0 ? now + as_follower : STORE_TIME_NONE;
-}
-
-bool config_watch_has_old_peers(const struct hosted_stream *h)
-{
-    const struct js_peers *peers = js_cluster_peers(h->shard->node->cluster);
-    for (size_t i = 0; i < peers->count; i++) {
-        const struct js_peer *p = &peers->list[i];
-        char text[32];
-        unsigned major, minor;
-        if (!p->jetstream || p->version.len == 0)
-            continue;
-        snprintf(text, sizeof text, "%.*s", LOG_SLICE(p->version));
-        if (sscanf(text, "%u.%u", &major, &minor) == 2 && (major < 2 || (major == 2 && minor < 15)))
-            return true;
-    }
-    return false;
 }

@@ -8,9 +8,9 @@ static const char *const types[2][2] = {
     [GROUP_LEADER_ELECTED] = {TYPE "stream_leader_elected", TYPE "consumer_leader_elected"},
     [GROUP_QUORUM_LOST] = {TYPE "stream_quorum_lost", TYPE "consumer_quorum_lost"}};
 
-void group_advise(struct hosted_stream *h, const char *consumer, const struct raft_group *group,
-                  enum group_advisory kind)
+void group_advise(const struct group_member *m, const char *consumer, enum group_advisory kind)
 {
+    const struct hosted_stream *h = m->stream;
     const struct js_node_options *o = &h->shard->node->options;
     struct delivery *d = h->shard->delivery;
     struct account *system = accounts_system(accounts_now(o->accounts));
@@ -38,7 +38,7 @@ void group_advise(struct hosted_stream *h, const char *consumer, const struct ra
         if (kind == GROUP_LEADER_ELECTED)
             codec_json_put_string(&w, "leader", o->server);
         codec_json_key(&w, SLICE_LIT("replicas"));
-        js_group_put_replicas(h->shard->node->cluster, group, true, &w);
+        js_group_put_replicas(h->shard->node->cluster, m->group, true, &w);
         if (o->domain.len > 0)
             codec_json_put_string(&w, "domain", o->domain);
         codec_json_object_end(&w);
@@ -52,7 +52,7 @@ void group_advise_full(const struct hosted_stream *h)
     const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
     const struct js_node *n = h->shard->node;
     const struct js_node_options *o = &n->options;
-    const struct js_peer *self = js_peers_find(js_cluster_peers(n->cluster), js_cluster_self(n->cluster));
+    const struct js_peer *self = js_node_peer(n, js_cluster_self(n->cluster));
     struct account *system = accounts_system(accounts_now(o->accounts));
     struct delivery *d = h->shard->delivery;
     uint64_t left = 0, all = 0;

@@ -10,14 +10,12 @@ struct waiter_queue {
 struct leader_check {
     struct internal_sub box; /* first */
     struct js_shard *shard;
-    const struct raft_group *group; /* NULL: it is closed */
-    slice group_name;
+    const struct group_member *member; /* NULL: the check is closed */
     struct term_probe probe;
     struct read_index point;   /* on the monotonic clock */
     struct waiter_queue asked; /* they came before the probe that is in flight */
     struct waiter_queue later;
     struct net_timer timer;
-    struct epoch_node dead;
 };
 
 static void call_all(struct waiter_queue *q, enum leader_verdict verdict)
@@ -34,7 +32,7 @@ static void call_all(struct waiter_queue *q, enum leader_verdict verdict)
 static void send_probe(void *ctx, bool new_inbox)
 {
     struct leader_check *c = ctx;
-    term_probe_send(&c->probe, c->group, c->group_name, new_inbox);
+    term_probe_send(&c->probe, c->member, new_inbox);
 }
 
 /* A member that this server has not heard of yet may be online. */
@@ -53,8 +51,7 @@ static bool decide(struct leader_check *c)
 {
     const struct js_cluster *cluster = c->shard->node->cluster;
     const struct read_link link = {.ctx = c, .request_terms = send_probe}; /* a leader sends nothing else */
-    struct raft_status s;
-    js_group_status(c->group, &s);
+    const struct raft_status s = js_group_state(c->member->group);
     const struct read_view scene = {.leader = js_cluster_self(cluster),
                                     .term = s.term,
                                     .quorum = s.quorum,
@@ -94,99 +91,69 @@ static void advance(void *ctx)
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct leader_check *c = (struct leader_check *)box;
-    if (c->group != NULL) {
+    if (c->member != NULL) {
         term_probe_receive(&c->probe, l, &c->point);
         advance(c);
     }
     return true;
 }
 
-static struct leader_check *check_new(struct js_shard *s, const struct raft_group *g, slice group_name)
+void leader_check_wait(struct group_member *m, struct leader_waiter *w)
 {
-    struct leader_check *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
-    c->shard = s;
-    c->group = g;
-    c->group_name = group_name;
-    c->probe = (struct term_probe){.shard = s, .box = &c->box};
-    internal_sub_init(&c->box, s->delivery, REPLIES_MAX, REPLIES_BYTES, on_internal_msg);
-    return c;
-}
-
-void leader_check_wait(struct leader_check **check, struct js_shard *s, const struct raft_group *g,
-                       slice group_name, struct leader_waiter *w)
-{
+    struct js_shard *s = m->stream->shard;
+    struct leader_check *c = m->check;
     JS_ASSERT_OWNER(s);
-    struct leader_check *c = *check != NULL ? *check : check_new(s, g, group_name);
-    *check = c;
+    if (c == NULL && (c = m->check = malloc(sizeof *c)) != NULL) {
+        *c = (struct leader_check){.shard = s, .member = m, .probe = {.shard = s, .box = &c->box}};
+        internal_sub_init(&c->box, s->delivery, REPLIES_MAX, REPLIES_BYTES, on_internal_msg);
+    }
     if (c == NULL) {
         w->fn(w, LEADER_UNCONFIRMED);
         return;
     }
-    w->next = NULL;
-    *(c->later.first == NULL ? &c->later.first : &c->later.last->next) = w;
-    c->later.last = w;
+    QUEUE_APPEND(&c->later, w, next);
     advance(c);
 }
 
-static void free_check(struct epoch_node *n)
+void leader_check_close(struct group_member *m)
 {
-    free(CONTAINER_OF(n, struct leader_check, dead));
-}
-
-static void box_gone(struct internal_sub *box)
-{
-    epoch_retire(&box->mail.owner->reader, &((struct leader_check *)box)->dead, free_check);
-}
-
-void leader_check_close(struct leader_check **check)
-{
-    struct leader_check *c = *check;
+    struct leader_check *c = m->check;
     if (c == NULL)
         return;
-    *check = NULL;
-    c->group = NULL;
+    m->check = NULL;
+    c->member = NULL;
     net_disarm(c->shard->loop, &c->timer);
     term_probe_close(&c->probe);
     call_all(&c->asked, LEADER_CLOSED);
     call_all(&c->later, LEADER_CLOSED);
-    internal_sub_close(&c->box, box_gone);
+    internal_sub_free(&c->box, NULL);
 }
 
 /* ---- refusals of publishes ---- */
 
-#define HELD_BYTES_MAX ((size_t)64 << 20)
-
 struct conflict {
-    struct leader_waiter waiter; /* first */
+    struct held_request held; /* first */
+    struct leader_waiter waiter;
     struct hosted_stream *stream;
-    struct js_outgoing reply; /* its slices lie in `bytes` */
-    size_t size;
-    uint8_t bytes[];
 };
 
 static void on_verdict(struct leader_waiter *w, enum leader_verdict verdict)
 {
-    struct conflict *c = (struct conflict *)w;
+    struct conflict *c = CONTAINER_OF(w, struct conflict, waiter);
+    const struct js_outgoing reply = {.to = c->held.msg.subject, .data = c->held.msg.data};
     if (verdict == LEADER_CONFIRMED)
-        js_shard_send(c->stream->shard, c->stream->account, &c->reply);
-    c->stream->conflict_bytes -= c->size;
-    free(c);
+        js_shard_send(c->stream->shard, c->stream->account, &reply);
+    held_free(&c->held);
 }
 
 void js_conflict_reply(void *hosted_stream, const struct stream_message *m)
 {
     struct hosted_stream *h = hosted_stream;
-    JS_ASSERT_OWNER(h->shard);
-    size_t size = sizeof(struct conflict) + m->subject.len + m->data.len;
-    struct conflict *c = h->conflict_bytes + size <= HELD_BYTES_MAX ? malloc(size) : NULL;
+    const struct internal_msg reply = {.subject = m->subject, .data = m->data};
+    struct conflict *c = held_new(&h->conflicts, HELD_CONFLICTS, sizeof *c, &reply);
     if (c == NULL)
         return;
-    *c = (struct conflict){.waiter = {.fn = on_verdict}, .stream = h, .size = size};
-    uint8_t *to = c->bytes;
-    c->reply.to = bytes_keep(&to, m->subject);
-    c->reply.data = bytes_keep(&to, m->data);
-    h->conflict_bytes += size;
+    c->waiter.fn = on_verdict;
+    c->stream = h;
     replica_check_lead(h, &c->waiter);
 }

@@ -1,14 +1,8 @@
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica_private.h"
 
-#define LETTERS_MAX   ((size_t)1 << 20)
-#define LETTERS_BYTES ((size_t)512 << 20)
-#define TIMEOUT       INT64_C(10000000000) /* ns, with consumers that do not come */
-
-struct link_sub {
-    struct link_sub *next;
-    struct sub *sub;
-};
+#define QUEUED_MSGS  ((size_t)1 << 20)
+#define QUEUED_BYTES ((size_t)512 << 20)
+#define TIMEOUT      (10 * NS_PER_SECOND) /* for the consumer replicas to open */
 
 enum replica_state {
     REPLICA_NEW,      /* It has not joined its group, and the stream takes no publishes. */
@@ -27,39 +21,28 @@ static const struct js_state states[] = {
 };
 
 struct replica {
-    struct internal_sub box; /* must be first; the queue of messages from the system account */
-    struct hosted_stream *stream;
+    struct group_member member; /* must be first */
+    struct internal_sub box;    /* the queue of messages from the system account */
     struct account *system;
-    struct link_sub *subs;
+    struct names subs; /* of the catch-ups, by subject */
     struct stream_group *engine;
-    struct raft_group *group; /* NULL: not joined yet, or closed */
     enum replica_state state;
-    /* These three are independent of the state. */
+    /* These two are independent of the state. */
     bool leaving;   /* replica_release waits for the outstanding entries */
-    bool gave_up;   /* a write has failed, and it must not be elected again */
     bool regrouped; /* the group's members have changed since the last turn */
-    int64_t since;  /* when it began to lead */
-    struct js_waiters waiters;
     size_t awaited; /* consumers, without which nothing is applied before the deadline */
     int64_t consumers_deadline;
     struct net_timer timer;
     struct replica_reads reads;
-    struct leader_check *check;
     struct replica_repair repair;
     struct config_watch watch;
     struct epoch_node dead;
-    struct js_group_config config; /* its name is stored after `peers` */
-    raft_id peers[];
+    raft_id room[]; /* for group_member_init */
 };
-
-static struct js_node *node_of(const struct replica *r)
-{
-    return r->stream->shard->node;
-}
 
 static void set_state(struct replica *r, enum replica_state next)
 {
-    js_check_transition(r->stream->shard, states, r->state, next, r->stream->name);
+    js_check_transition(r->member.stream->shard, states, r->state, next, r->member.stream->name);
     r->state = next;
 }
 
@@ -79,97 +62,74 @@ static bool needs_read_index(const struct replica *r)
 static void link_subscribe(void *ctx, slice subject, bool on)
 {
     struct replica *r = ctx;
-    struct link_sub **at = &r->subs;
-    while (*at != NULL && !slice_eq(sub_subject((*at)->sub), subject))
-        at = &(*at)->next;
-    if (on == (*at != NULL))
+    struct sub *sub = on ? names_get(&r->subs, subject) : names_take(&r->subs, subject);
+    if (!on)
+        js_unsubscribe(&r->box, r->system, &sub, 1);
+    if (!on || sub != NULL)
         return;
-    struct link_sub *s = on ? malloc(sizeof *s) : *at;
-    if (!on) {
-        *at = s->next;
-        internal_sub_unsubscribe(&r->box, r->system, s->sub);
-        free(s);
-        return;
-    }
-    struct sub *sub = s == NULL ? NULL : internal_sub_subscribe(&r->box, r->system, subject, SLICE_EMPTY, 0);
-    if (sub == NULL) {
-        free(s); /* nothing comes, and it is tried again */
-        log_err(node_of(r)->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
-                r->stream->name, LOG_SLICE(subject));
-        return;
-    }
-    *s = (struct link_sub){r->subs, sub};
-    r->subs = s;
+    if (names_reserve(&r->subs) && js_subscribe(&r->box, r->system, &sub, 0, "%.*s", ROOT_TEXT(subject)))
+        (void)names_put(&r->subs, sub_subject(sub), sub);
+    else /* The catch-up receives nothing, and is repeated. */
+        log_err(r->member.node->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
+                r->member.stream->name, LOG_SLICE(subject));
 }
 
 static void link_send(void *ctx, slice subject, slice reply, slice body)
 {
     struct replica *r = ctx;
     const struct js_outgoing out = {.to = subject, .reply = reply, .data = body};
-    js_shard_send(r->stream->shard, r->system, &out);
+    js_shard_send(r->member.stream->shard, r->system, &out);
 }
 
 static void link_random(void *ctx, void *buf, size_t len)
 {
-    env_random(((struct replica *)ctx)->stream->shard->loop->env, buf, len);
+    env_random(((struct group_member *)ctx)->stream->shard->loop->env, buf, len);
 }
 
 static void link_log(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct replica *)ctx)->stream->shard, level, line);
+    js_shard_log(((struct group_member *)ctx)->stream->shard, level, line);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
-    struct replica *r = (struct replica *)box;
+    struct replica *r = CONTAINER_OF(box, struct replica, box);
     if (l->tag == REPAIR_TAG)
         replica_repair_receive(&r->repair, l);
     else if (l->tag >= READS_TERM_TAG)
         reads_receive(&r->reads, l);
     else if (r->engine != NULL)
-        stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->stream->shard));
+        stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->member.stream->shard));
     return true;
 }
 
 /* ---- the engine's callbacks ---- */
 
-static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
-{
-    struct replica *r = ctx;
-    return js_group_event(
-        r->group,
-        (struct raft_event){.type = RAFT_EV_PROPOSE, .term = term, .entries = entries, .count = count});
-}
-
-static void on_applied(void *ctx, uint64_t processed, uint64_t applied)
-{
-    js_group_applied(((struct replica *)ctx)->group, processed, applied);
-}
-
 static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
 {
     struct replica *r = ctx;
-    return replica_repair_allows_snapshot(&r->repair) ? js_group_snapshot(r->group, state, force)
+    return replica_repair_allows_snapshot(&r->repair) ? js_group_snapshot(r->member.group, state, force)
                                                       : RAFT_SNAPSHOT_BUSY;
 }
 
 static enum raft_rc on_draft(void *ctx, slice state)
 {
     struct replica *r = ctx;
-    return replica_repair_allows_snapshot(&r->repair) ? raft_node_draft(raft_group_node(r->group), state)
-                                                      : RAFT_SNAPSHOT_BUSY;
+    return replica_repair_allows_snapshot(&r->repair)
+               ? raft_node_draft(raft_group_node(r->member.group), state)
+               : RAFT_SNAPSHOT_BUSY;
 }
 
 static void on_save_draft(void *ctx)
 {
-    raft_node_save_draft(raft_group_node(((struct replica *)ctx)->group));
+    raft_node_save_draft(raft_group_node(((struct group_member *)ctx)->group));
 }
 
 static void answer(struct replica *r, const struct entry_requester *who, const struct js_failure *why,
                    uint64_t count)
 {
-    struct js_waiter *a = js_waiter_new(node_of(r), r->stream->account->name, who->subject, who->reply,
-                                        who->client, SLICE_EMPTY);
+    struct js_waiter *a = js_waiter_new(r->member.node, r->member.stream->account->name, who->subject,
+                                        who->reply, who->client, SLICE_EMPTY);
     if (a != NULL)
         js_waiter_reply_result(a, why, count);
 }
@@ -189,73 +149,56 @@ static void on_flow(void *ctx, slice reply, slice hdr)
     struct replica *r = ctx;
     const struct js_outgoing out = {.to = reply, .hdr = hdr};
     if (is_leader(r))
-        js_shard_send(r->stream->shard, r->stream->account, &out);
-}
-
-void replica_allow_leadership(struct replica *r, bool on)
-{
-    JS_ASSERT_OWNER(r->stream->shard);
-    if (r->group == NULL)
-        return;
-    if (!on)
-        js_group_step_down(node_of(r)->cluster, r->group, 0);
-    js_group_event(r->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = !on || r->gave_up});
+        js_shard_send(r->member.stream->shard, r->member.stream->account, &out);
 }
 
 static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
 {
     struct replica *r = ctx;
-    struct hosted_stream *h = r->stream;
-    log_err(node_of(r)->options.log, "JetStream cluster stream '%.*s > %s': %s", LOG_SLICE(h->account->name),
-            h->name, why);
+    struct hosted_stream *h = r->member.stream;
+    log_err(r->member.node->options.log, "JetStream cluster stream '%.*s > %s': %s",
+            LOG_SLICE(h->account->name), h->name, why);
     if (trouble == STREAM_GROUP_RESET) {
         js_replicas_reset(h);
         return;
     }
     group_advise_full(h);
-    r->gave_up = true;
-    js_replicas_reopen(h);
-    replica_allow_leadership(r, false);
+    group_member_give_up(&r->member);
 }
 
 static bool has_leader(void *ctx)
 {
     const struct replica *r = ctx;
-    struct raft_status s;
-    if (r->group == NULL)
-        return false;
-    js_group_status(r->group, &s);
-    return s.leader != 0;
+    return r->member.group != NULL && js_group_state(r->member.group).leader != 0;
 }
 
 static bool has_settled(void *ctx)
 {
     const struct replica *r = ctx;
-    struct raft_status s;
-    js_group_status(r->group, &s);
+    const struct raft_status s = js_group_state(r->member.group);
     return s.applied == s.pindex;
 }
 
+/* Returns false if a known JetStream server is older than 2.15. */
 static bool may_extend(void *ctx)
 {
-    return !config_watch_has_old_peers(((const struct replica *)ctx)->stream);
-}
-
-static void on_step_down(void *ctx)
-{
-    struct replica *r = ctx;
-    js_group_step_down(node_of(r)->cluster, r->group, 0);
+    const struct js_peers *peers = js_cluster_peers(((const struct group_member *)ctx)->node->cluster);
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->list[i].jetstream && js_peer_is_older(&peers->list[i], 2015000))
+            return false;
+    }
+    return true;
 }
 
 static void on_pause(void *ctx, bool on)
 {
-    js_group_event(((struct replica *)ctx)->group,
+    js_group_event(((struct group_member *)ctx)->group,
                    (struct raft_event){.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME});
 }
 
 static void on_wake(void *ctx)
 {
-    hosted_stream_wake(((struct replica *)ctx)->stream);
+    hosted_stream_wake(((struct group_member *)ctx)->stream);
 }
 
 /* ---- from the Raft group ---- */
@@ -274,8 +217,8 @@ static void on_state(void *ctx, uint64_t index, slice data)
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct replica *r = ctx;
-    struct hosted_stream *h = r->stream;
-    struct log *log = node_of(r)->options.log;
+    struct hosted_stream *h = r->member.stream;
+    struct log *log = r->member.node->options.log;
     switch (note->note) {
     case RAFT_NOTE_LEADER:
         atomic_store(&h->leaderless, 0);
@@ -284,7 +227,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
-            js_waiters_free(&r->waiters); /* the leader replies */
+            js_waiters_free(&r->member.waiters); /* the leader replies */
             stream_group_new_leader(r->engine);
         }
         replica_repair_led(&r->repair, false, note->term);
@@ -301,11 +244,12 @@ static void on_note(void *ctx, const struct raft_effect *note)
         log_wrn(log, "JetStream cluster stream '%.*s > %s' has NO quorum, stalled",
                 LOG_SLICE(h->account->name), h->name);
         atomic_store(&h->leaderless, h->shard->loop->now - CLUSTERED_LEADERLESS_NS - 1);
-        group_advise(h, NULL, r->group, GROUP_QUORUM_LOST);
+        group_advise(&r->member, NULL, GROUP_QUORUM_LOST);
         return;
     case RAFT_NOTE_CLOSED:
         log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
-                LOG_SLICE(h->account->name), h->name, strerror(-raft_node_error(raft_group_node(r->group))));
+                LOG_SLICE(h->account->name), h->name,
+                strerror(-raft_node_error(raft_group_node(r->member.group))));
         group_advise_full(h);
         return;
     case RAFT_NOTE_REOPENED:
@@ -317,49 +261,34 @@ static void on_note(void *ctx, const struct raft_effect *note)
     }
 }
 
-static void on_refused(void *ctx, slice data, enum raft_rc why)
-{
-    (void)ctx; /* nothing is proposed that way */
-    (void)data;
-    (void)why;
-}
-
 /* ---- the lead ---- */
 
 static void follow_lead(struct replica *r, bool leads, int64_t now)
 {
-    struct hosted_stream *h = r->stream;
+    struct hosted_stream *h = r->member.stream;
     if (leads == is_leader(r))
         return;
     set_state(r, leads ? REPLICA_LEADER : REPLICA_FOLLOWER);
     atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, leads);
     reads_lead(&r->reads, leads);
-    if (!hosted_stream_subscribe(h))
-        log_err(node_of(r)->options.log, "out of memory: stream %s misses messages", h->name);
+    hosted_stream_resubscribe(h);
     if (!leads) {
         hosted_source_close(h);
         return;
     }
-    r->since = stream_wall(r->stream->engine, now);
-    log_inf(node_of(r)->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
+    r->member.since = stream_wall(r->member.stream->engine, now);
+    log_inf(r->member.node->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
-    group_advise(h, NULL, r->group, GROUP_LEADER_ELECTED);
-}
-
-static void on_time(void *ctx)
-{
-    hosted_stream_wake(((struct replica *)ctx)->stream);
+    group_advise(&r->member, NULL, GROUP_LEADER_ELECTED);
 }
 
 static bool awaits_consumers(struct replica *r, int64_t now)
 {
-    size_t count = 0;
-    for (const struct consumer_replica *c = r->stream->consumer_replicas; c != NULL;
-         c = consumer_replica_next(c))
-        count++;
-    for (size_t i = 0; i < r->stream->consumers.count; i++) /* those without a Raft group */
-        count += ((const struct hosted_consumer *)r->stream->consumers.items[i].value)->replica == NULL;
+    size_t count = r->member.stream->consumer_replica_names.count;
+    for (size_t i = 0; i < r->member.stream->consumers.count; i++) /* those without a Raft group */
+        count +=
+            ((const struct hosted_consumer *)r->member.stream->consumers.items[i].value)->replica == NULL;
     if (count >= r->awaited || now >= r->consumers_deadline)
         r->awaited = 0;
     return r->awaited > 0;
@@ -368,12 +297,11 @@ static bool awaits_consumers(struct replica *r, int64_t now)
 /* Tells the stream when it is the only member, before the meta leader can learn that and delete the log. */
 static void follow_members(struct replica *r)
 {
-    struct raft_status s;
-    if (!r->regrouped || !stream_ready(r->stream->engine))
+    if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
     r->regrouped = false;
-    js_group_status(r->group, &s);
-    stream_log_may_end(r->stream->engine, s.peers.count == 1);
+    const struct raft_status s = js_group_state(r->member.group);
+    stream_log_may_end(r->member.stream->engine, s.peers.count == 1);
 }
 
 static int64_t earlier(int64_t a, int64_t b)
@@ -386,7 +314,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
     struct stream_group_status s;
-    if (r->group == NULL) {
+    if (r->member.group == NULL) {
         stream_turn(h->engine, now);
         return;
     }
@@ -399,22 +327,19 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     stream_group_status(r->engine, &s);
     follow_lead(r, s.leads && !s.broken && (is_leader(r) || config_watch_may_lead(&r->watch, h, r->engine)),
                 now);
-    if (is_leader(r) && r->waiters.count > 0 && stream_group_is_configured(r->engine) &&
+    if (is_leader(r) && r->member.waiters.count > 0 && stream_group_is_configured(r->engine) &&
         hosted_source_is_settled(h))
-        js_waiters_reply_info(&r->waiters);
+        js_waiters_reply_info(&r->member.waiters);
     reads_turn(&r->reads, now);
     int64_t at = waits ? r->consumers_deadline : stream_group_deadline(r->engine);
     at = earlier(at, reads_at(&r->reads));
-    at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->group, now));
-    if (at == STORE_TIME_NONE)
-        net_disarm(h->shard->loop, &r->timer);
-    else
-        js_shard_arm(h->shard, &r->timer, at, on_time, r);
+    at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
+    js_shard_arm(h->shard, &r->timer, at, on_wake, r);
 }
 
 void replica_updated(struct replica *r, uint64_t meta_index)
 {
-    JS_ASSERT_OWNER(r->stream->shard);
+    JS_ASSERT_OWNER(r->member.stream->shard);
     stream_group_updated(r->engine, meta_index);
 }
 
@@ -429,10 +354,8 @@ void replica_add_waiter(struct hosted_stream *h, struct js_waiter *a)
     struct replica *r = h->replica;
     if (is_leader(r) && stream_group_is_configured(r->engine) && hosted_source_is_settled(h))
         js_waiter_reply_info(a);
-    else if (!is_leader(r) && js_group_is_led_elsewhere(r->group))
-        js_waiter_free(a); /* the leader replies */
     else
-        js_waiters_add(&r->waiters, a);
+        group_member_add_waiter(&r->member, a, is_leader(r));
 }
 
 /* ---- requests ---- */
@@ -500,7 +423,7 @@ void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
     else if (!is_leader(r))
         w->fn(w, LEADER_UNCONFIRMED);
     else
-        leader_check_wait(&r->check, h->shard, r->group, r->config.name, w);
+        leader_check_wait(&r->member, w);
 }
 
 bool replica_leads(const struct replica *r)
@@ -510,7 +433,7 @@ bool replica_leads(const struct replica *r)
 
 bool replica_has_leader(const struct replica *r)
 {
-    return replica_leads(r) || (r->group != NULL && js_group_is_led_elsewhere(r->group));
+    return replica_leads(r) || (r->member.group != NULL && js_group_is_led_elsewhere(r->member.group));
 }
 
 bool replica_is_behind(const struct replica *r)
@@ -522,55 +445,27 @@ void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct replica *r = h->replica;
-    const struct js_node_options *o = &node_of(r)->options;
-    struct raft_status s;
-    js_group_status(r->group, &s);
-    const struct js_peer *leader = js_peers_find(js_cluster_peers(node_of(r)->cluster), s.leader);
-    codec_json_object(w);
-    codec_json_put_string(w, "name", o->clustering.name);
-    codec_json_put_string(w, "raft_group", r->config.name);
-    if (leader != NULL &&
-        (is_leader(r) || s.leader != js_cluster_self(node_of(r)->cluster))) /* it hears by now */
-        codec_json_put_string(w, "leader", leader->name);
-    if (is_leader(r))
-        js_time_put(w, "leader_since", r->since);
-    js_group_put_traffic(node_of(r)->cluster, r->group, w);
-    codec_json_key(w, SLICE_LIT("replicas"));
-    js_group_put_replicas(node_of(r)->cluster, r->group, false, w);
+    raft_id leader = js_group_state(r->member.group).leader;
+    /* An elected server is not named until it has subscribed to the stream's subjects. */
+    bool unready = !is_leader(r) && leader == js_cluster_self(r->member.node->cluster);
+    group_member_put(&r->member, unready ? 0 : leader, is_leader(r), w);
     replica_repair_put(&r->repair, w);
     codec_json_object_end(w);
 }
 
-void replica_write(const struct hosted_stream *h, struct codec_out *out)
-{
-    struct codec_json_writer w = codec_json_writer_on(out);
-    if (h->replica->group != NULL)
-        replica_put(h, &w);
-}
-
-slice replica_group_name(const struct replica *r)
-{
-    return r->config.name;
-}
-
 /* ---- lifecycle ---- */
-
-struct raft_group *replica_group(const struct replica *r)
-{
-    return r == NULL ? NULL : r->group;
-}
 
 const char *replica_health_error(const struct replica *r)
 {
     struct stream_group_status s;
-    if (r->group == NULL)
+    if (r->member.group == NULL)
         return NULL;
     stream_group_status(r->engine, &s);
     const char *damage = replica_repair_health_error(&r->repair);
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
-                            : js_group_health_error(r->group);
+                            : js_group_health_error(r->member.group);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)
@@ -585,12 +480,10 @@ struct stream_log replica_log(struct replica *r)
 
 static bool make_engine(struct replica *r, slice sync)
 {
-    char self[9];
-    struct js_node *n = node_of(r);
-    raft_id_text(js_cluster_self(n->cluster), self);
+    struct js_node *n = r->member.node;
     struct stream_group_options o = {.sink = {.ctx = r,
-                                              .propose = on_propose,
-                                              .applied = on_applied,
+                                              .propose = group_member_propose,
+                                              .applied = group_member_applied,
                                               .snapshot = on_snapshot,
                                               .draft = on_draft,
                                               .save_pending_snapshot = on_save_draft,
@@ -601,7 +494,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .has_leader = has_leader,
                                               .has_settled = has_settled,
                                               .may_extend = may_extend,
-                                              .step_down = on_step_down,
+                                              .step_down = group_member_step_down,
                                               .pause = on_pause,
                                               .wake = on_wake},
                                      .link = {.ctx = r,
@@ -614,7 +507,7 @@ static bool make_engine(struct replica *r, slice sync)
                                      .snapshots_sources = n->options.clustering.snapshots_sources,
                                      .one_by_one = n->options.clustering.no_ranges,
                                      .outstanding = &n->clustered->catchups};
-    memcpy(o.self, self, CATCHUP_NAME);
+    memcpy(o.self, n->clustered->self, CATCHUP_NAME);
     r->engine = stream_group_new(&o);
     return r->engine != NULL;
 }
@@ -622,57 +515,40 @@ static bool make_engine(struct replica *r, slice sync)
 struct replica *replica_new(struct hosted_stream *h, const struct replica_config *c)
 {
     JS_ASSERT_OWNER(h->shard);
-    size_t ids = c->peer_count * sizeof(raft_id);
-    struct replica *r = calloc(1, sizeof *r + ids + c->group.len);
-    struct account *system = accounts_system(accounts_now(h->shard->node->options.accounts));
-    if (r == NULL || system == NULL) {
-        free(r);
-        return NULL;
-    }
-    r->stream = h;
-    memcpy(r->peers, c->peers, ids);
-    memcpy(&r->peers[c->peer_count], slice_ptr(c->group), c->group.len);
-    r->config = (struct js_group_config){.name = slice_make(&r->peers[c->peer_count], c->group.len),
-                                         .memory = c->memory,
-                                         .peers = r->peers,
-                                         .peer_count = c->peer_count,
-                                         .fresh = c->fresh,
-                                         .preferred = c->preferred,
-                                         .learner = c->learner};
-    if (!make_engine(r, c->sync)) {
+    struct replica *r = calloc(1, sizeof *r + group_member_room(c));
+    struct account *system = js_node_system(h->shard->node);
+    if (r != NULL)
+        group_member_init(&r->member, h, c, r->room);
+    if (r == NULL || system == NULL || !make_engine(r, c->sync)) {
         free(r);
         return NULL;
     }
     r->system = account_ref(system);
     r->reads = (struct replica_reads){
-        .stream = h, .box = &r->box, .system = r->system, .engine = r->engine, .group_name = r->config.name};
+        .stream = h, .box = &r->box, .system = r->system, .member = &r->member, .engine = r->engine};
     r->reads.terms = (struct term_probe){.shard = h->shard, .box = &r->box, .tag = READS_TERM_TAG};
     if (c->sync.len > sizeof r->reads.name)
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
-    js_waiters_add(&r->waiters, c->waiter);
+    js_waiters_add(&r->member.waiters, c->waiter);
     r->regrouped = true;
     r->awaited = c->consumers;
     r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;
-    internal_sub_init(&r->box, h->shard->delivery, LETTERS_MAX, LETTERS_BYTES, on_internal_msg);
+    internal_sub_init(&r->box, h->shard->delivery, QUEUED_MSGS, QUEUED_BYTES, on_internal_msg);
     atomic_store(&h->leads, false);
     return r;
 }
 
 static bool join(struct hosted_stream *h)
 {
-    static const struct raft_upper upper = {on_apply, on_state, on_note, on_refused};
+    static const struct raft_upper upper = {.apply = on_apply, .apply_snapshot = on_state, .note = on_note};
     struct replica *r = h->replica;
-    r->config.account = h->account->name;
-    r->config.upper = &upper;
-    r->config.ctx = r;
     atomic_store(&h->leaderless, h->shard->loop->now);
-    int rc = js_group_open(node_of(r)->cluster, h->shard->loop->index, &r->config, &r->group);
+    int rc = group_member_join(&r->member, &upper);
     if (rc != 0)
-        log_err(node_of(r)->options.log,
+        log_err(r->member.node->options.log,
                 "JetStream cluster could not open the group of stream '%.*s > %s': %s",
                 LOG_SLICE(h->account->name), h->name, strerror(-rc));
-    r->reads.group = r->group;
     return rc == 0;
 }
 
@@ -708,32 +584,19 @@ bool replica_release(struct hosted_stream *h)
     r->leaving = true;
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
         return false;
-    if (r->group != NULL)
-        raft_group_sync_removal(r->group);
+    if (r->member.group != NULL)
+        raft_group_sync_removal(r->member.group);
     replica_close(h, true);
     atomic_store(&h->leaderless, 0);
     atomic_store(&h->led_since, h->shard->loop->now);
     atomic_store(&h->leads, true);
-    if (!hosted_stream_subscribe(h))
-        log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
+    hosted_stream_resubscribe(h);
     return true;
 }
 
 bool replica_is_leaving(const struct hosted_stream *h)
 {
     return h->replica != NULL && h->replica->leaving;
-}
-
-bool replica_is_in_group(const struct replica *r, slice group)
-{
-    return slice_eq(r->config.name, group);
-}
-
-void replica_promote(struct replica *r)
-{
-    JS_ASSERT_OWNER(r->stream->shard);
-    if (r->group != NULL)
-        js_group_event(r->group, (struct raft_event){.type = RAFT_EV_LEARNER});
 }
 
 static void free_replica(struct epoch_node *n)
@@ -743,7 +606,7 @@ static void free_replica(struct epoch_node *n)
 
 static void box_gone(struct internal_sub *box)
 {
-    struct replica *r = (struct replica *)box;
+    struct replica *r = CONTAINER_OF(box, struct replica, box);
     epoch_retire(&box->mail.owner->reader, &r->dead, free_replica);
 }
 
@@ -762,25 +625,25 @@ void replica_close(struct hosted_stream *h, bool destroy)
     struct replica *r = h->replica;
     if (r == NULL)
         return;
-    if (r->group != NULL && !destroy)
+    if (r->member.group != NULL && !destroy)
         stream_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
-    if (r->group != NULL && destroy && is_leader(r) &&
-        !r->leaving) /* others need not wait until they miss us */
-        js_group_step_down(node_of(r)->cluster, r->group, 0);
-    leader_check_close(&r->check);
+    /* The peers then elect a leader without waiting for a timeout. */
+    if (r->member.group != NULL && destroy && is_leader(r) && !r->leaving)
+        group_member_step_down(r);
+    leader_check_close(&r->member);
     replica_repair_close(&r->repair);
     reads_close(&r->reads, r->leaving);
     stream_group_free(r->engine);
     r->engine = NULL;
-    r->reads.group = NULL;
-    if (r->group != NULL)
-        raft_group_close(r->group, destroy, group_gone, h->shard);
-    r->group = NULL;
+    if (r->member.group != NULL)
+        raft_group_close(r->member.group, destroy, group_gone, h->shard);
+    r->member.group = NULL;
     set_state(r, REPLICA_CLOSED);
-    while (r->subs != NULL)
-        link_subscribe(r, sub_subject(r->subs->sub), false);
+    while (r->subs.count > 0)
+        link_subscribe(r, r->subs.items[0].name, false);
+    free(r->subs.items);
     net_disarm(h->shard->loop, &r->timer);
-    js_waiters_free(&r->waiters);
+    js_waiters_free(&r->member.waiters);
     account_unref(r->system, &h->shard->loop->reader);
     h->replica = NULL;
     internal_sub_close(&r->box, box_gone);

@@ -12,13 +12,13 @@
  *   consumer_replica.c  a consumer's replica      replica_repair.c  repair and scrub
  *   leader_check.c      is this still the leader  term_probe.c      the terms of the members
  *   group_advise.c      advisories                config_watch.c    the meta group's configuration
- *   leadership.c        accounts that may not be led here
+ *   group_member.c      what both replicas share
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_REPLICA_H
 #define JETSTREAM_NODE_REPLICA_H
 
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/clustered/clustered.h"
 
 struct consumer_group;
 struct consumer_replica;
@@ -29,14 +29,8 @@ struct replica;
 
 /* How a stream or consumer joins its Raft group. Functions copy what they keep of it. */
 struct replica_config {
-    slice group; /* its name */
-    const raft_id *peers;
-    size_t peer_count;
-    bool memory;    /* the log is not kept on disk */
-    bool fresh;     /* the group is new, so an empty log does not mean that state was lost */
-    bool preferred; /* this server should be the first leader */
-    bool learner;   /* this server receives the data before it may vote */
-    slice sync;     /* the subject for catch-up requests, $JSC.SYNC.<8 characters> */
+    struct js_group_config group; /* without `account`, `upper` and `ctx` */
+    slice sync;                   /* the subject for catch-up requests, $JSC.SYNC.<8 characters> */
     /* A stream applies no entry until this many consumer replicas are open, for ten seconds at most, because
      * interest and work queue retention depend on them. */
     size_t consumers;
@@ -45,6 +39,36 @@ struct replica_config {
     /* The client that gets a reply when this server leads, or NULL. A successful call takes ownership. */
     struct js_waiter *waiter;
 };
+
+/* ==== group_member.c: this server as a member of the Raft group of a stream or a consumer. */
+
+/* The first field of both kinds of replica. */
+struct group_member {
+    struct hosted_stream *stream;
+    struct js_node *node;
+    struct raft_group *group;      /* NULL: not joined yet, or closed */
+    struct js_group_config config; /* its name and peers lie in the replica's allocation */
+    bool gave_up;                  /* a write has failed, so it must not be elected again */
+    int64_t since;                 /* when it began to lead */
+    struct js_waiters waiters;     /* clients that wait for a creation or an update */
+    struct leader_check *check;
+};
+
+/* Returns the stream's member, or NULL for an R1 stream. */
+static inline struct group_member *replica_member(const struct hosted_stream *h)
+{
+    return (struct group_member *)h->replica;
+}
+/* Returns the stream's Raft group, or NULL if it has joined none. */
+static inline struct raft_group *replica_group(const struct hosted_stream *h)
+{
+    return h->replica == NULL ? NULL : replica_member(h)->group;
+}
+/* Returns whether the member belongs to the wanted group. If so, a learner that `wanted` no longer names as
+ * one becomes a voting member, whatever its log says. `member` and `wanted` may be NULL. */
+bool group_member_stays(struct group_member *, const struct replica_config *wanted);
+
+/* ==== replica.c */
 
 /* ---- lifecycle ---- */
 
@@ -71,11 +95,6 @@ void replica_close(struct hosted_stream *, bool destroy);
 /* Runs the stream's turn in place of stream_turn: applies committed entries, follows changes of the leader,
  * and serves waiting reads. */
 void replica_turn(struct hosted_stream *, int64_t now);
-/* Makes a learner a voting member, whatever its log says. */
-void replica_promote(struct replica *);
-/* Allows this server to lead, or makes it step down and stay a follower. A replica that has failed to write
- * never leads again. */
-void replica_allow_leadership(struct replica *, bool on);
 /* Reports that the stream's configuration changes at that index of the meta group's log. */
 void replica_updated(struct replica *, uint64_t meta_index);
 
@@ -115,14 +134,9 @@ bool replica_is_behind(const struct replica *);
  * at that index of the meta group's log; true for NULL. When the result changes, consumer_replica_reply is
  * called. */
 bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
-/* Returns the Raft group, or NULL if none was joined. */
-struct raft_group *replica_group(const struct replica *);
 
 /* ---- other queries ---- */
 
-/* Returns the name of the Raft group, which is valid as long as the replica. */
-slice replica_group_name(const struct replica *);
-bool replica_is_in_group(const struct replica *, slice group);
 /* Returns a static text for the health check, or NULL if the replica is healthy. */
 const char *replica_health_error(const struct replica *);
 /* Returns how many messages this server has yet to send to that peer in a catch-up. */
@@ -131,8 +145,6 @@ uint64_t replica_lag(const struct replica *, slice peer);
 struct stream_log replica_log(struct replica *);
 /* Writes the `cluster` object of the stream's info. The replica must have joined its group. */
 void replica_put(const struct hosted_stream *, struct codec_json_writer *);
-/* Appends the same object, or nothing if the replica has not joined its group. */
-void replica_write(const struct hosted_stream *, struct codec_out *);
 
 /* ==== consumer_replica.c: this server's replica of a replicated consumer. It connects the consumer to its
  * Raft group, through the engine of cluster/replication/consumer_group.h.
@@ -142,7 +154,35 @@ void replica_write(const struct hosted_stream *, struct codec_out *);
  *
  *     OPENING --> JOINED --close--> CLOSING --the group has closed--> CLOSED
  *
- * Callers see only JOINED replicas. consumer_replica.c has the states and their table. */
+ * Callers see only JOINED replicas, and only read their fields. consumer_replica.c has the table of
+ * transitions. */
+
+enum consumer_replica_state {
+    CONSUMER_REPLICA_OPENING,
+    CONSUMER_REPLICA_JOINED,  /* It is in its group and in the stream's list, as follower or leader. */
+    CONSUMER_REPLICA_CLOSING, /* It has no engine, and must not touch its stream in later turns. */
+    CONSUMER_REPLICA_CLOSED,  /* Its group has closed. It is freed as soon as no turn is queued. */
+};
+
+struct consumer_replica {
+    struct group_member member; /* must be first */
+    struct js_shard *shard;
+    struct consumer_replica *next; /* in hosted_stream.consumer_replicas */
+    struct consumer_group *engine;
+    struct consumer_instance instance;
+    struct consumer_config config;
+    int64_t created;
+    int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
+    struct net_task turn; /* runs what the group's callbacks may not do */
+    bool turn_queued;
+    bool turn_yielded; /* the queued turn has let the consumer's run go first */
+    enum consumer_replica_state state;
+    enum consumer_end end; /* why it leads no longer */
+    uint64_t meta_index;   /* of its creation, or the last update that a client waits for */
+    struct net_timer timer;
+    char name[JS_NAME_MAX + 1];
+    raft_id room[]; /* for group_member_init */
+};
 
 /* ---- lifecycle ---- */
 
@@ -167,28 +207,13 @@ void consumer_replica_close(struct consumer_replica *, bool destroy);
 void consumer_replica_stream_updated(struct consumer_replica *);
 /* Replies to the clients that wait for its creation or update, if it leads and replica_knows_consumer. */
 void consumer_replica_reply(struct consumer_replica *);
-/* Makes a learner a voting member, whatever its log says. */
-void consumer_replica_promote(struct consumer_replica *);
-/* Allows this server to lead, or makes it step down and stay a follower. A replica that has failed never
- * leads again. */
-void consumer_replica_allow_leadership(struct consumer_replica *, bool on);
 /* Schedules a turn, which retries the deliveries that met backpressure. */
-void consumer_replica_wake(struct consumer_replica *);
-/* Calls the waiter as leader_check_wait does. */
-void consumer_replica_check_lead(struct consumer_replica *, struct leader_waiter *);
+void consumer_replica_wake(void *consumer_replica);
 
 /* ---- queries; their results are valid as long as the replica ---- */
 
 /* Returns the stream's consumer replica of that name, or NULL. */
 struct consumer_replica *consumer_replica_find(const struct hosted_stream *, slice name);
-/* Returns the next one in hosted_stream.consumer_replicas, or NULL. */
-struct consumer_replica *consumer_replica_next(const struct consumer_replica *);
-slice consumer_replica_name(const struct consumer_replica *);
-slice consumer_replica_group_name(const struct consumer_replica *);
-bool consumer_replica_is_in_group(const struct consumer_replica *, slice group);
-/* Returns the Raft group, or NULL if the argument is NULL. */
-struct raft_group *consumer_replica_group(const struct consumer_replica *);
-struct consumer_group *consumer_replica_engine(const struct consumer_replica *);
 /* Returns whether this server does not lead the consumer, and so runs no hosted consumer for it. */
 bool consumer_replica_is_follower(const struct consumer_replica *);
 /* Returns a static text for the health check, or NULL if the replica is healthy. A new consumer has five
@@ -197,9 +222,8 @@ const char *consumer_replica_health_error(const struct consumer_replica *);
 /* Writes the fields of a follower's info, without `cluster`, into an open JSON object. `config` includes the
  * configuration. */
 void consumer_replica_view(const struct consumer_replica *, struct codec_json_writer *, bool config);
-/* These write the `cluster` object of the consumer's info, to a JSON writer or to a buffer. */
+/* Writes the `cluster` object of the consumer's info. */
 void consumer_replica_put(const struct consumer_replica *, struct codec_json_writer *);
-void consumer_replica_write(const struct consumer_replica *, struct codec_out *);
 
 /* ==== leader_check.c: confirms that this server still leads a Raft group, before it replies to an info
  * request or refuses a publish (leader_check.c).
@@ -223,12 +247,10 @@ struct leader_waiter {
     void (*fn)(struct leader_waiter *, enum leader_verdict);
 };
 
-/* Calls the waiter exactly once, perhaps before it returns. *check is NULL at first. The group and its name
- * must live until leader_check_close. */
-void leader_check_wait(struct leader_check **check, struct js_shard *, const struct raft_group *,
-                       slice group_name, struct leader_waiter *);
-/* Calls all waiters, frees the check and sets *check to NULL. It may be NULL already. */
-void leader_check_close(struct leader_check **check);
+/* Calls the waiter exactly once, perhaps before it returns. The member must have joined its group. */
+void leader_check_wait(struct group_member *, struct leader_waiter *);
+/* Calls all waiters and frees the member's check, if it has one. */
+void leader_check_close(struct group_member *);
 
 /* ==== leader_check.c: holds the refusal of a publish with a wrong expected sequence or message id until a
  * quorum has confirmed that this server still leads the stream.

@@ -9,6 +9,34 @@
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/node/replica/replica.h"
 
+/* ==== group_member.c */
+
+/* Returns the bytes that group_member_init needs for its copies. */
+static inline size_t group_member_room(const struct replica_config *c)
+{
+    return c->group.peer_count * sizeof(raft_id) + c->group.name.len;
+}
+/* Initializes a member that has not joined its group. It does not take the waiter. */
+void group_member_init(struct group_member *, struct hosted_stream *, const struct replica_config *,
+                       raft_id *room);
+/* Opens the group, whose callbacks get the member as their context. Returns 0 or -errno. */
+int group_member_join(struct group_member *, const struct raft_upper *);
+/* Records a failed write. The member steps down for good, and its stream is reopened. */
+void group_member_give_up(struct group_member *);
+/* Takes ownership of a waiter, which may be NULL. Frees it if another server leads, because that one replies.
+ */
+void group_member_add_waiter(struct group_member *, struct js_waiter *, bool leads);
+/* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
+void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
+
+/* Returns whether the server has announced a version below major * 1000000 + minor * 1000 + patch. */
+bool js_peer_is_older(const struct js_peer *, unsigned version);
+
+/* The callbacks that both replication engines need. Their context is a member. */
+enum raft_rc group_member_propose(void *, uint64_t term, const struct raft_entry *, size_t count);
+void group_member_applied(void *, uint64_t processed, uint64_t applied);
+void group_member_step_down(void *);
+
 /* ==== term_probe.c: asks the members of a Raft group for their terms.
  *
  * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
@@ -28,14 +56,11 @@ struct term_probe {
 };
 
 /* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
-void term_probe_send(struct term_probe *, const struct raft_group *, slice group_name, bool new_inbox);
+void term_probe_send(struct term_probe *, const struct group_member *, bool new_inbox);
 /* Passes an internal message with the probe's tag on to the read point. */
 void term_probe_receive(const struct term_probe *, const struct internal_msg *, struct read_index *);
 /* Unsubscribes. The probe may be used again. */
 void term_probe_close(struct term_probe *);
-
-/* Writes eight random letters and digits, for an inbox. */
-void js_inbox_token(struct js_shard *, char out[8]);
 
 /* ==== replica_reads.c: linearizable reads on any replica of a stream, by Raft's ReadIndex
  * (cluster/replication/read_index.h).
@@ -60,9 +85,8 @@ struct replica_reads {
     struct hosted_stream *stream;
     struct internal_sub *box;
     struct account *system;
-    struct raft_group *group; /* NULL before the replica has joined, and after it has closed */
+    struct group_member *member;
     struct stream_group *engine;
-    slice group_name;
     bool damaged; /* messages are missing here, so other replicas serve the gets */
     char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
 
@@ -73,8 +97,8 @@ struct replica_reads {
     struct read_index point;
     struct sub *leader_sub, *answers;
     struct term_probe terms;
-    char inbox[READS_INBOX];
-    bool behind; /* the stream has unsubscribed from direct gets */
+    char inbox[8]; /* the random token in the subject of `answers` */
+    bool behind;   /* the stream has unsubscribed from direct gets */
 };
 
 /* Queues a copy of a request, with which `answer` is called in a later turn. If `answer` is
@@ -172,8 +196,6 @@ int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct
  * configuration is outdated. */
 bool config_watch_may_lead(const struct config_watch *, const struct hosted_stream *,
                            const struct stream_group *);
-/* Returns whether any known JetStream server is older than 2.15. */
-bool config_watch_has_old_peers(const struct hosted_stream *);
 
 /* ==== group_advise.c: publishes the advisories about the Raft group of a stream or consumer. */
 
@@ -181,8 +203,7 @@ enum group_advisory { GROUP_LEADER_ELECTED, GROUP_QUORUM_LOST };
 
 /* Publishes the advisory in the stream's account and in the system account, where it has subscribers.
  * `consumer` is NULL for the stream's own group. GROUP_LEADER_ELECTED names this server as the leader. */
-void group_advise(struct hosted_stream *, const char *consumer, const struct raft_group *,
-                  enum group_advisory);
+void group_advise(const struct group_member *, const char *consumer, enum group_advisory);
 /* Call it after a failed write. If less than 1 MiB of the disk is free, it logs an error and publishes
  * OUT_OF_STORAGE in the system account. */
 void group_advise_full(const struct hosted_stream *);

@@ -66,7 +66,7 @@ static void answer_some(struct replica_reads *r, struct held_queue *list, size_t
     }
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 static void send_system(struct replica_reads *r, slice subject, slice reply, slice body)
 {
@@ -74,17 +74,14 @@ static void send_system(struct replica_reads *r, slice subject, slice reply, sli
     js_shard_send(r->stream->shard, r->system, &out);
 }
 
-/* Where its answer is to go; false on allocation failure: it is asked again. */
+/* Writes the reply subject of a query. Returns false on allocation failure; the engine then repeats the
+ * query. */
 static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
 {
-    char name[8];
-    if (r->answers == NULL) {
-        js_inbox_token(r->stream->shard, name);
-        snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%.8s.*", name);
-        r->answers = internal_sub_subscribe(r->box, r->system, slice_str(r->inbox), SLICE_EMPTY, TAG_ANSWER);
-    }
-    snprintf(reply, READS_INBOX, "%.15s.%" PRIu32, r->inbox, number);
-    return r->answers != NULL;
+    if (r->answers == NULL)
+        js_shard_token(r->stream->shard, r->inbox, sizeof r->inbox);
+    snprintf(reply, READS_INBOX, "$JSC.R.%.8s.%" PRIu32, r->inbox, number);
+    return js_subscribe(r->box, r->system, &r->answers, TAG_ANSWER, "$JSC.R.%.8s.*", r->inbox);
 }
 
 static void request_index(void *ctx, uint32_t number)
@@ -100,11 +97,8 @@ static void request_sequences(void *ctx, uint32_t number)
 {
     struct replica_reads *r = ctx;
     char reply[READS_INBOX];
-    struct codec_out subject = js_out();
-    codec_out_put(&subject, SLICE_LIT("$JSC.SI."));
-    codec_out_put(&subject, r->stream->account->name);
-    codec_out_byte(&subject, '.');
-    codec_out_put(&subject, slice_str(r->stream->name));
+    struct codec_out subject =
+        js_format("$JSC.SI.%.*s.%s", ROOT_TEXT(r->stream->account->name), r->stream->name);
     if (codec_out_ok(&subject) && open_inbox(r, number, reply))
         send_system(r, codec_out_slice(&subject), slice_str(reply), SLICE_LIT("{\"state\":true}"));
     free(subject.ptr);
@@ -113,20 +107,18 @@ static void request_sequences(void *ctx, uint32_t number)
 static void request_terms(void *ctx, bool new_inbox)
 {
     struct replica_reads *r = ctx;
-    term_probe_send(&r->terms, r->group, r->group_name, new_inbox);
+    term_probe_send(&r->terms, r->member, new_inbox);
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 static struct read_view look(const struct replica_reads *r, struct raft_status *s)
 {
     struct stream_group_status g;
-    struct store_state st;
-    js_group_status(r->group, s);
+    js_group_status(r->member->group, s);
     stream_group_status(r->engine, &g);
-    store_state(stream_store(r->stream->engine), &st);
-    const struct js_peer *leader =
-        js_peers_find(js_cluster_peers(r->stream->shard->node->cluster), s->leader);
+    const struct store_state st = hosted_store_state(r->stream);
+    const struct js_peer *leader = js_node_peer(r->stream->shard->node, s->leader);
     return (struct read_view){.leader = s->leader,
                               .go_leads = leader != NULL && !leader->consumer_settings,
                               .term = s->term,
@@ -158,7 +150,7 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
 {
     struct raft_status s;
     struct peer_state told;
-    size_t prefix = strlen(r->inbox) - 1;
+    size_t prefix = sizeof "$JSC.R." + sizeof r->inbox;
     uint32_t number;
     if (subject.len < prefix || !codec_line_number(slice_from(subject, prefix), &number))
         return;
@@ -174,7 +166,7 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
 
 void reads_receive(struct replica_reads *r, const struct internal_msg *l)
 {
-    if (r->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
+    if (r->member->group == NULL || r->stream->engine == NULL || !stream_ready(r->stream->engine))
         return;
     switch (l->tag) {
     case TAG_ASKED:
@@ -196,9 +188,7 @@ static void step_back(struct replica_reads *r, bool on)
     if (r->behind == on)
         return;
     r->behind = on;
-    if (!hosted_stream_subscribe(r->stream))
-        log_err(r->stream->shard->node->options.log, "out of memory: stream %s misses messages",
-                r->stream->name);
+    hosted_stream_resubscribe(r->stream);
 }
 
 /* Hands a direct get to the other replicas. Returns false if only this replica can serve the read, or no
@@ -247,7 +237,7 @@ static void come_back(struct replica_reads *r)
         step_back(r, false);
 }
 
-/* May those who wait be answered now? */
+/* Returns whether the reads in `asked` can be served now. */
 static bool may_answer(struct replica_reads *r, int64_t now)
 {
     const struct read_link link = {r, request_index, request_sequences, request_terms};
@@ -299,15 +289,10 @@ int64_t reads_at(const struct replica_reads *r)
 
 void reads_lead(struct replica_reads *r, bool on)
 {
-    char subject[32];
-    int n = snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->name);
-    if (on && r->leader_sub == NULL && r->name[0] != 0) {
-        r->leader_sub =
-            internal_sub_subscribe(r->box, r->system, slice_make(subject, (size_t)n), SLICE_EMPTY, TAG_ASKED);
-    } else if (!on && r->leader_sub != NULL) {
-        internal_sub_unsubscribe(r->box, r->system, r->leader_sub);
-        r->leader_sub = NULL;
-    }
+    if (on && r->name[0] != 0) /* After an allocation failure the followers' reads time out. */
+        (void)js_subscribe(r->box, r->system, &r->leader_sub, TAG_ASKED, "$JSC.READ.%.8s", r->name);
+    else
+        js_unsubscribe(r->box, r->system, &r->leader_sub, 1);
 }
 
 void reads_close(struct replica_reads *r, bool answer)
@@ -322,7 +307,5 @@ void reads_close(struct replica_reads *r, bool answer)
     held_drop_all(&r->later);
     reads_lead(r, false);
     term_probe_close(&r->terms);
-    if (r->answers != NULL)
-        internal_sub_unsubscribe(r->box, r->system, r->answers);
-    r->answers = NULL;
+    js_unsubscribe(r->box, r->system, &r->answers, 1);
 }

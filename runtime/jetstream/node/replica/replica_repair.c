@@ -1,4 +1,3 @@
-#include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
@@ -45,16 +44,13 @@ static void on_subscribe(void *ctx, slice subject, bool on)
     struct replica_repair *r = ctx;
     for (size_t i = 0; i < sizeof r->subs / sizeof r->subs[0]; i++) {
         if (on && r->subs[i] == NULL) {
-            r->subs[i] =
-                internal_sub_subscribe(r->reads->box, r->reads->system, subject, SLICE_EMPTY, REPAIR_TAG);
-            if (r->subs[i] == NULL)
+            if (!js_subscribe(r->reads->box, r->reads->system, &r->subs[i], REPAIR_TAG, "%.*s",
+                              ROOT_TEXT(subject)))
                 on_log(r, 3, "cannot listen for repairs: out of memory");
             return;
         }
-        if (!on && r->subs[i] != NULL && slice_eq(sub_subject(r->subs[i]), subject)) {
-            internal_sub_unsubscribe(r->reads->box, r->reads->system, r->subs[i]);
-            r->subs[i] = NULL;
-        }
+        if (!on && r->subs[i] != NULL && slice_eq(sub_subject(r->subs[i]), subject))
+            js_unsubscribe(r->reads->box, r->reads->system, &r->subs[i], 1);
     }
 }
 
@@ -68,10 +64,9 @@ static bool on_send(void *ctx, slice subject, slice reply, slice body)
 static void on_step_down(void *ctx)
 {
     const struct replica_repair *r = ctx;
-    struct raft_status s;
-    js_group_status(r->reads->group, &s);
+    const struct raft_status s = js_group_state(r->reads->member->group);
     if (s.role == RAFT_LEADER && s.peers.count > 1)
-        js_group_step_down(cluster_of(r), r->reads->group, 0);
+        js_group_step_down(cluster_of(r), r->reads->member->group, 0);
 }
 
 static void on_restored(void *ctx)
@@ -119,15 +114,14 @@ static void on_scrub(void *ctx)
  * committed since, so peers that have applied that much can be compared with it. */
 static struct repair_view look(struct replica_repair *r)
 {
-    struct raft_status s;
     struct stream_group_status g;
-    js_group_status(r->reads->group, &s);
+    const struct raft_status s = js_group_state(r->reads->member->group);
     stream_group_status(r->reads->engine, &g);
     bool complete = !g.catching_up && !g.broken;
     if (!complete)
         r->current_at = 0;
     else if (r->current_at == 0 && s.leader != 0 && !s.catching_up && !s.paused && !s.learner &&
-             raft_term_at(raft_node_raft(raft_group_node(r->reads->group)), s.commit) == s.term)
+             raft_term_at(raft_node_raft(raft_group_node(r->reads->member->group)), s.commit) == s.term)
         r->current_at = s.commit;
     if (r->was_catching_up && !g.catching_up)
         repair_recheck(r->engine);
@@ -159,8 +153,7 @@ static void open_engine(struct replica_repair *r)
  */
 static void set_guard(struct replica_repair *r)
 {
-    struct raft_status s;
-    js_group_status(r->reads->group, &s);
+    const struct raft_status s = js_group_state(r->reads->member->group);
     store_repair_guard(store_of(r), !stream_ready(stream_of(r)->engine) ? STORE_GUARD_WATCH
                                     : s.leader == 0                     ? STORE_GUARD_DAMAGED
                                                                         : STORE_GUARD_ALL);

@@ -1,0 +1,132 @@
+#include "jetstream/node/replica/replica_private.h"
+
+void group_member_init(struct group_member *m, struct hosted_stream *h, const struct replica_config *c,
+                       raft_id *room)
+{
+    uint8_t *name = (uint8_t *)(room + c->group.peer_count);
+    *m = (struct group_member){.stream = h, .node = h->shard->node, .config = c->group};
+    m->config.peers = memcpy(room, c->group.peers, c->group.peer_count * sizeof(raft_id));
+    m->config.name = bytes_keep(&name, c->group.name);
+    m->config.account = h->account->name;
+    m->config.ctx = m;
+}
+
+int group_member_join(struct group_member *m, const struct raft_upper *upper)
+{
+    m->config.upper = upper;
+    return js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
+}
+
+bool group_member_stays(struct group_member *m, const struct replica_config *wanted)
+{
+    if (m == NULL || wanted == NULL || !slice_eq(m->config.name, wanted->group.name))
+        return false;
+    if (!wanted->group.learner && m->group != NULL)
+        js_group_event(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
+    return true;
+}
+
+void group_member_add_waiter(struct group_member *m, struct js_waiter *w, bool leads)
+{
+    if (!leads && js_group_is_led_elsewhere(m->group))
+        free(w);
+    else
+        js_waiters_add(&m->waiters, w);
+}
+
+void group_member_put(const struct group_member *m, raft_id leader, bool leads, struct codec_json_writer *w)
+{
+    const struct js_peer *p = js_node_peer(m->node, leader);
+    codec_json_object(w);
+    codec_json_put_string(w, "name", m->node->options.clustering.name);
+    codec_json_put_string(w, "raft_group", m->config.name);
+    if (p != NULL)
+        codec_json_put_string(w, "leader", p->name);
+    if (leads)
+        js_time_put(w, "leader_since", m->since);
+    js_group_put_traffic(m->node->cluster, m->group, w);
+    codec_json_key(w, SLICE_LIT("replicas"));
+    js_group_put_replicas(m->node->cluster, m->group, false, w);
+}
+
+bool js_peer_is_older(const struct js_peer *p, unsigned version)
+{
+    char text[32];
+    unsigned v[3] = {0};
+    snprintf(text, sizeof text, "%.*s", ROOT_TEXT(p->version));
+    return sscanf(text, "%u.%u.%u", &v[0], &v[1], &v[2]) >= 2 &&
+           v[0] * 1000000 + v[1] * 1000 + v[2] < version;
+}
+
+/* ---- the engines' callbacks ---- */
+
+enum raft_rc group_member_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    const struct raft_event e = {.type = RAFT_EV_PROPOSE, .term = term, .entries = entries, .count = count};
+    return js_group_event(((struct group_member *)ctx)->group, e);
+}
+
+void group_member_applied(void *ctx, uint64_t processed, uint64_t applied)
+{
+    js_group_applied(((struct group_member *)ctx)->group, processed, applied);
+}
+
+void group_member_step_down(void *ctx)
+{
+    const struct group_member *m = ctx;
+    js_group_step_down(m->node->cluster, m->group, 0);
+}
+
+/* ---- permission to lead ---- */
+
+static void allow_leadership(struct group_member *m, bool on)
+{
+    if (m->group == NULL)
+        return;
+    if (!on)
+        group_member_step_down(m);
+    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = !on || m->gave_up});
+}
+
+void group_member_give_up(struct group_member *m)
+{
+    m->gave_up = true;
+    js_replicas_reopen(m->stream);
+    allow_leadership(m, false);
+}
+
+/* A server must not lead an account's streams while the account's clients on other servers cannot reach it.
+ */
+struct permission {
+    struct js_node *node;
+    bool on;
+    slice account; /* stored after the struct */
+};
+
+static void each_loop(struct net_loop *l, void *ctx)
+{
+    const struct permission *p = ctx;
+    for (struct hosted_stream *h = p->node->shards[l->index].streams; h != NULL; h = h->next) {
+        if (h->replica == NULL || !slice_eq(h->account->name, p->account))
+            continue;
+        allow_leadership(replica_member(h), p->on);
+        for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
+            allow_leadership(&r->member, p->on);
+    }
+}
+
+void js_node_allow_leadership(struct js_node *n, slice account, bool on)
+{
+    if (n->cluster == NULL)
+        return;
+    struct permission *p = malloc(sizeof *p + account.len);
+    if (p != NULL) {
+        *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
+        memcpy(p + 1, account.ptr, account.len);
+    }
+    if (p != NULL && net_gather(n->options.loops, each_loop, free, p) == 0)
+        return;
+    free(p);
+    log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",
+            LOG_SLICE(account));
+}
