@@ -286,6 +286,10 @@ struct sublist_watch;
 struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice queue, sublist_watch_fn fn,
                                         void *ctx, bool *now);
 
+/* [any] Calls `fn` with true after each subscription that is added, whatever its subject. Every subscription
+ * pays for such a watch, so keep it briefly. Returns NULL on allocation failure. */
+struct sublist_watch *sublist_watch_additions(struct sublist *sl, sublist_watch_fn fn, void *ctx);
+
 /* [any] After it returns `fn` is not called any more. */
 void sublist_watch_free(struct sublist *sl, struct sublist_watch *w);
 

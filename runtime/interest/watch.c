@@ -27,6 +27,13 @@ void sublist_watches_tell(struct sublist *sl, const struct sub *s, bool came)
         if (w->matching == (came ? 1 : 0))
             w->fn(w->ctx, came);
     }
+    hash = sublist_hash(sl, SLICE_LIT(""));
+    for (struct table_link *link = came ? table_first(&sl->watches, hash) : NULL; link != NULL;
+         link = table_next(link)) {
+        struct sublist_watch *w = CONTAINER_OF(link, struct sublist_watch, link);
+        if (w->subject_len == 0)
+            w->fn(w->ctx, true);
+    }
 }
 
 static void count_sub(void *ctx, struct sub *s)
@@ -59,6 +66,20 @@ struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice
     word_each(sublist_literal(sl, subject, hash, &pos), count_sub, w);
     table_add(&sl->watches, &w->link, hash);
     *now = w->matching > 0;
+    latch_release(&sl->lock);
+    return w;
+}
+
+/* Such a watch has the empty subject, which no subscription has. */
+struct sublist_watch *sublist_watch_additions(struct sublist *sl, sublist_watch_fn fn, void *ctx)
+{
+    struct sublist_watch *w = calloc(1, sizeof(*w));
+    if (w == NULL)
+        return NULL;
+    w->fn = fn;
+    w->ctx = ctx;
+    latch_take(&sl->lock);
+    table_add(&sl->watches, &w->link, sublist_hash(sl, SLICE_LIT("")));
     latch_release(&sl->lock);
     return w;
 }

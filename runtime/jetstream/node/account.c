@@ -83,20 +83,6 @@ static bool read_request(struct internal_sub *box, const struct internal_msg *l)
 
 /* ---- in the account's subject space ---- */
 
-static bool enter(struct js_account *a)
-{
-    struct epoch_reader *r = &a->node->api_loop->reader;
-    a->api_sub = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->ingress);
-    if (a->api_sub == NULL)
-        return false;
-    delivery_set_kind(a->api_sub, DELIVERY_SERVICE);
-    if (sublist_insert(a->account->sublist, r, a->api_sub) == 0)
-        return true;
-    sub_free(a->api_sub);
-    a->api_sub = NULL;
-    return false;
-}
-
 static void leave(struct js_account *a)
 {
     if (a->api_sub != NULL)
@@ -286,7 +272,9 @@ static bool follow(struct js_account *a, struct account *account, const struct a
         a->account = account_ref(account);
     }
     bool clustered = a->node->cluster != NULL; /* then requests come by the system account */
-    if (a->api_sub == NULL && !clustered && !enter(a))
+    if (a->api_sub == NULL && !clustered)
+        a->api_sub = js_subscribe_service(a->node->api_shard, account, &a->ingress, SLICE_LIT("$JS.API.>"));
+    if (a->api_sub == NULL && !clustered)
         return false;
     if (!wanted)
         return true;
@@ -310,14 +298,13 @@ static struct js_account *add(struct js_node *n, struct account *account)
     if (a == NULL)
         return NULL;
     slice name = slice_make(memcpy(a->name, account->name.ptr, account->name.len), account->name.len);
-    a->enqueue_sub = sub_new(SLICE_LIT("$JS.API.>"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&a->box);
+    a->enqueue_sub = js_enqueue_sub_new(&a->box);
     if (a->enqueue_sub == NULL || !names_put(&n->accounts_by_name, name, a)) {
         if (a->enqueue_sub != NULL)
             sub_free(a->enqueue_sub);
         free(a);
         return NULL;
     }
-    delivery_set_kind(a->enqueue_sub, DELIVERY_MAILBOX);
     a->node = n;
     a->ingress.take = on_request;
     a->account = account_ref(account);
@@ -367,16 +354,11 @@ void js_accounts_apply_config(struct js_node *n)
 
 /* ---- the end ---- */
 
-static void box_gone(struct internal_sub *box)
-{
-    (void)box; /* its memory stays until the end */
-}
-
 void js_account_close(struct js_account *a, struct net_loop *l)
 {
     JS_ASSERT_API_LOOP(a->node);
     leave(a);
-    internal_sub_close(&a->box, box_gone);
+    internal_sub_close(&a->box, NULL);
     account_unref(a->account, &l->reader);
 }
 

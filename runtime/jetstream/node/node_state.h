@@ -57,9 +57,8 @@ struct js_node {
     struct js_api *api;
     struct js_account *accounts; /* a list of all; account.h */
     struct names accounts_by_name;
-    unsigned placed;            /* streams assigned to shards so far */
-    atomic_uint stores_opening; /* recovery jobs that run, on all shards; slow_open.c */
-    atomic_uint open_jobs;      /* open jobs that run, on all shards; open_job.c */
+    unsigned placed;          /* streams assigned to shards so far */
+    atomic_uint open_jobs[2]; /* open jobs that run, on all shards; open_job.c */
     struct ledger atomic_batches, fast_batches;
 
     /* The current values of the options that a reload may change. */
@@ -123,12 +122,13 @@ static inline void js_node_arm(const struct js_node *n, struct net_timer *t, int
 struct js_args {
     slice name, text;
     int64_t number;
-    bool in_order; /* a call on a stream waits for the stream's earlier tasks (task_queue.c) */
+    const void *identity; /* an object to compare with, which may be freed by then */
+    bool in_order;        /* a call on a stream waits for the stream's earlier tasks (task_queue.c) */
 };
 
-/* Calls `fn` on the stream's loop, unless its shard has stopped by then. */
-bool js_call_stream(struct hosted_stream *, void (*fn)(struct hosted_stream *, const struct js_args *),
-                    struct js_args);
+/* Calls `fn` on the stream's loop, unless its shard has stopped by then and has freed the stream. */
+bool js_call_stream(struct js_shard *, struct hosted_stream *,
+                    void (*fn)(struct hosted_stream *, const struct js_args *), struct js_args);
 /* [any] Calls `fn` on the API loop, with a copy of a stream's name. That stream may be gone by then. */
 bool js_call_api(struct js_account *, const char *stream,
                  void (*fn)(struct js_account *, slice stream, const struct js_args *), struct js_args);
@@ -171,13 +171,15 @@ void js_check_transition(const struct js_shard *, const struct js_state *table, 
 
 /* [API loop] Runs a task. `node` is a struct js_node. JS_STREAM_CREATE also chooses the stream's shard. */
 void js_task_run(void *node, struct js_task *);
-/* [API loop] Runs a JS_STREAM_CREATE on the files that a restore has unpacked. The result goes to
- * js_restore_opened. Takes ownership of the list of consumers. */
-void js_task_create_restored(struct js_node *, struct js_task *, struct js_restore *,
-                             struct found_consumer *);
-/* [API loop] Runs a JS_STREAM_SNAPSHOT. Takes ownership of the list, which holds the consumers that other
- * servers may lead. */
-void js_task_snapshot(struct js_node *, struct js_task *, struct js_saved_consumer *);
+struct js_task_extras {
+    struct js_restore *restore; /* a JS_STREAM_CREATE opens its files, and reports to js_restore_opened */
+    struct found_consumer *consumers; /* of that restore */
+    struct js_saved_consumer *saved;  /* of a JS_STREAM_SNAPSHOT: the consumers that other servers may lead */
+};
+/* [API loop] Runs a task with extras, and takes ownership of both lists. */
+void js_task_start(struct js_node *, struct js_task *, const struct js_task_extras *);
+/* [API loop] Completes a task of the API without running it: with that error, or with success for JS_OK. */
+void js_task_end(const struct js_node *, struct js_task *, enum js_error);
 
 /* [stream's loop] Fails the running tasks of a stream that has closed with "stream not found". After the
  * shard has stopped, it frees them without a reply. */

@@ -30,7 +30,7 @@ static bool post(struct call call, const char *stream)
 {
     struct call *c = malloc(sizeof *c + strlen(stream) + call.args.name.len + call.args.text.len);
     if (c == NULL) {
-        log_err(call.shard->node->options.log, "out of memory for an event of JetStream stream %s", stream);
+        log_err(call.shard->node->options.log, "out of memory for a call between JetStream's loops");
         return false;
     }
     uint8_t *to = c->bytes;
@@ -43,11 +43,11 @@ static bool post(struct call call, const char *stream)
     return true;
 }
 
-bool js_call_stream(struct hosted_stream *h, void (*fn)(struct hosted_stream *, const struct js_args *),
-                    struct js_args args)
+bool js_call_stream(struct js_shard *s, struct hosted_stream *h,
+                    void (*fn)(struct hosted_stream *, const struct js_args *), struct js_args args)
 {
-    JS_ASSERT_API_LOOP(h->shard->node);
-    return post((struct call){.on_stream = fn, .stream = h, .shard = h->shard, .args = args}, h->name);
+    JS_ASSERT_API_LOOP(s->node);
+    return post((struct call){.on_stream = fn, .stream = h, .shard = s, .args = args}, "");
 }
 
 bool js_call_api(struct js_account *a, const char *stream,

@@ -290,7 +290,6 @@ void js_shard_stop(struct js_shard *s)
     atomic_store(&s->over, true);
     net_disarm(s->loop, &s->tick);
     net_disarm(s->loop, &s->round);
-    hosted_streams_stop_opening(s);
     js_open_jobs_stop(s);
     js_task_queues_stop(s);
     while (s->streams != NULL) {

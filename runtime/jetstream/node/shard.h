@@ -19,7 +19,6 @@
 struct hosted_stream;
 struct js_open_job;
 struct js_shard;
-struct js_store_opening;
 struct js_view_walk;
 
 /* A shard's queue for open_job.c. */
@@ -57,15 +56,13 @@ struct js_shard {
     struct net_timer round;        /* runs the next step of `upkeep` */
     struct hosted_stream *streams; /* all that were prepared and are not released */
     struct hosted_stream *next_maintained;
-    struct js_view_walk *walks; /* iterations over `streams` in progress; view.h */
-    struct long_work upkeep;    /* the stores that have a backlog of maintenance */
-    bool stopped;               /* all streams are released, and nothing may be opened */
-    atomic_bool over;           /* the same, for jobs on other threads */
-    unsigned opening;           /* recovery jobs that run; slow_open.c */
-    struct js_open_jobs open_jobs;
+    struct js_view_walk *walks;       /* iterations over `streams` in progress; view.h */
+    struct long_work upkeep;          /* the stores that have a backlog of maintenance */
+    bool stopped;                     /* all streams are released, and nothing may be opened */
+    atomic_bool over;                 /* the same, for jobs on other threads */
+    struct js_open_jobs open_jobs[2]; /* indexed by js_open_job.recovers */
     struct js_throttle throttle;
     struct js_stream_list awaiting_groups;
-    struct js_store_opening *to_open; /* recovery jobs that have not started */
 };
 
 struct js_storage_thread {
@@ -182,6 +179,7 @@ void js_zones_free(struct js_shard *);
 struct js_open_job {
     struct js_open_job *next;
     struct js_shard *shard;
+    bool recovers; /* It reads a whole store. Such jobs have their own queue, and one place for each shard. */
     void (*work)(void *ctx); /* runs on another thread, or on the shard if there is none to be had */
     void (*done)(void *ctx); /* runs on the shard; without `work` if the shard has stopped before that */
     void *ctx;

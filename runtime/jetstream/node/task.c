@@ -23,8 +23,7 @@ struct work {
     struct js_saved_consumer *saved; /* for a backup */
     uint64_t known; /* consumers of the stream on all servers; 0: it is asked how many it has */
     /* In the list of the stream's while it is carried out there: it ends with the stream at the latest. */
-    struct work *before, *next;
-    bool listed;
+    struct work *next, **link;
 };
 
 static struct work *work_of(struct net_task *t)
@@ -82,34 +81,15 @@ static void run_done(struct net_task *t, struct net_loop *l)
     else
         complete_task(w->node, w->task, &answer);
     if (kind == JS_STREAM_SNAPSHOT && !w->failed)
-        js_snapshot_start_sending(w->stream);
+        js_snapshot_start_sending(w->shard, w->stream);
     free_work(w);
-}
-
-static void enlist(struct work *w)
-{
-    w->next = w->stream->works;
-    if (w->next != NULL)
-        w->next->before = w;
-    w->stream->works = w;
-    w->listed = true;
-}
-
-static void strike(struct work *w)
-{
-    if (!w->listed)
-        return;
-    *(w->before != NULL ? &w->before->next : &w->stream->works) = w->next;
-    if (w->next != NULL)
-        w->next->before = w->before;
-    w->listed = false;
 }
 
 /* [stream's loop] */
 static void finish(struct work *w)
 {
     JS_ASSERT_OWNER(w->shard);
-    strike(w);
+    DLIST_UNLINK(w, next, link);
     if (!codec_out_ok(&w->state) || !codec_out_ok(&w->object) || !codec_out_ok(&w->mirror) ||
         !codec_out_ok(&w->sources) || !codec_out_ok(&w->cluster)) {
         w->state.len = w->object.len = w->mirror.len = w->sources.len = w->cluster.len = 0;
@@ -141,7 +121,7 @@ void js_task_abandon(struct hosted_stream *h)
             finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
             continue;
         }
-        h->works = w->next; /* the API frees the tasks when it ends */
+        DLIST_UNLINK(w, next, link); /* the API frees the tasks when it ends */
         free_work(w);
     }
 }
@@ -395,7 +375,7 @@ static void goal_reached(struct js_goal *g, enum js_goal_result result)
         finish_as(w, result == JS_GOAL_ENDED);
         return;
     }
-    enlist(w);
+    DLIST_PUSH(&w->stream->works, w, next, link);
     if (g->consumer.len == 0)
         hosted_source_when_settled(w->stream, stream_made, w);
     else if (result == JS_GOAL_OPENED || kind == JS_CONSUMER_UPDATE)
@@ -448,8 +428,7 @@ static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict 
     if (verdict == LEADER_CLOSED && w->shard->stopped)
         return;                     /* js_task_abandon ends it */
     if (verdict == LEADER_CLOSED) { /* the task starts again, and finds what has become of its target */
-        strike(w);
-        w->before = NULL;
+        DLIST_UNLINK(w, next, link);
         net_post(w->shard->loop, &w->post);
     } else if (moved || accept_info(w, verdict == LEADER_CONFIRMED)) {
         answer_info(w);
@@ -540,7 +519,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
     } else if (h->engine == NULL) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else {
-        enlist(w);
+        DLIST_PUSH(&w->stream->works, w, next, link);
         carry_out(w);
         if (hosted_stream_is_open(h))
             hosted_stream_wake(h);
@@ -555,8 +534,7 @@ bool js_task_look_ahead(struct net_task *t)
 /* In a cluster some may run on other servers alone. */
 static uint64_t count_consumers(const struct js_node *n, const struct js_task *t)
 {
-    const struct meta_account *a = n->cluster == NULL ? NULL : meta_account(n->meta, t->account);
-    const struct meta_stream *s = a == NULL ? NULL : meta_stream(a, t->stream);
+    const struct meta_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);
     uint64_t count = 0;
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
         const struct meta_consumer *c = s->consumers.items[i].value;
@@ -565,16 +543,10 @@ static uint64_t count_consumers(const struct js_node *n, const struct js_task *t
     return count;
 }
 
-/* The objects that are passed with a task. */
-struct attachments {
-    struct js_restore *restore;
-    struct found_consumer *consumers;
-    struct js_saved_consumer *saved;
-};
-
 /* Posts the task to its stream, which takes ownership of the attachments. Returns false if there is no such
  * stream, or on allocation failure. */
-static bool start(struct js_node *n, struct js_account *a, struct js_task *t, const struct attachments *with)
+static bool start(struct js_node *n, struct js_account *a, struct js_task *t,
+                  const struct js_task_extras *with)
 {
     struct work *w = a != NULL ? malloc(sizeof *w) : NULL;
     if (w == NULL)
@@ -604,9 +576,8 @@ static bool start(struct js_node *n, struct js_account *a, struct js_task *t, co
     return false;
 }
 
-void js_task_run(void *ctx, struct js_task *t)
+void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_extras *with)
 {
-    struct js_node *n = ctx;
     JS_ASSERT_API_LOOP(n);
     struct js_account *a = js_account_find(n, t->account);
     struct js_failure f = {0};
@@ -619,8 +590,10 @@ void js_task_run(void *ctx, struct js_task *t)
         js_restore_begin(n, a, t);
         return;
     }
-    if (start(n, a, t, &(struct attachments){.restore = NULL}))
+    if (start(n, a, t, with))
         return;
+    js_load_free_consumers(with->consumers);
+    js_saved_free(with->saved);
     const struct js_removal offline = {JS_REMOVAL_REQUESTED, .name = {t->account, t->stream, SLICE_EMPTY}};
     if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&
         js_remove(n, &offline) == STORE_OK) {
@@ -628,31 +601,21 @@ void js_task_run(void *ctx, struct js_task *t)
         return;
     }
     js_fail(&f, t->kind != JS_STREAM_CREATE ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_INSUFFICIENT_RESOURCES);
-    complete_task(n, t, &refused);
+    if (with->restore != NULL)
+        js_restore_opened(with->restore, &refused, NULL);
+    else
+        complete_task(n, t, &refused);
 }
 
-void js_task_create_restored(struct js_node *n, struct js_task *t, struct js_restore *restore,
-                             struct found_consumer *consumers)
+void js_task_run(void *node, struct js_task *t)
 {
-    JS_ASSERT_API_LOOP(n);
-    struct js_failure f = {0};
-    const struct js_task_result refused = {.failure = &f};
-    const struct attachments with = {.restore = restore, .consumers = consumers};
-    if (start(n, js_account_find(n, t->account), t, &with))
-        return;
-    js_load_free_consumers(consumers);
-    js_fail(&f, JS_ERR_INSUFFICIENT_RESOURCES);
-    js_restore_opened(restore, &refused, NULL);
+    js_task_start(node, t, &(struct js_task_extras){.restore = NULL});
 }
 
-void js_task_snapshot(struct js_node *n, struct js_task *t, struct js_saved_consumer *saved)
+void js_task_end(const struct js_node *n, struct js_task *t, enum js_error error)
 {
-    JS_ASSERT_API_LOOP(n);
-    struct js_failure f = {0};
-    const struct attachments with = {.saved = saved};
-    if (start(n, js_account_find(n, t->account), t, &with))
-        return;
-    js_saved_free(saved);
-    js_fail(&f, JS_ERR_STREAM_NOT_FOUND);
-    complete_task(n, t, &(struct js_task_result){.failure = &f});
+    struct js_failure why = {0};
+    if (error != JS_OK)
+        js_fail(&why, error);
+    js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL}, js_node_wall(n));
 }

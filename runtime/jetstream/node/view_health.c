@@ -35,8 +35,7 @@ static bool is_assigned(const struct js_clustered *c, const struct asset_stream 
 /* js_view_unhealthy judges a stream that has an engine. */
 static bool has_engine(const struct js_node *n, const struct asset_stream *s)
 {
-    const struct js_account *a = js_account_find(n, s->account);
-    const struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->name);
+    const struct hosted_stream *h = js_node_hosted(n, s->account, s->name);
     if (h == NULL)
         return false;
     enum hosted_stream_state state = h->state;

@@ -37,7 +37,7 @@ void js_saved_free(struct js_saved_consumer *list);
 bool js_snapshot_begin(struct hosted_stream *, const struct js_task *, struct js_saved_consumer *elsewhere,
                        struct js_failure *);
 /* [API loop] Lets the oldest prepared snapshot send its chunks. Call it after replying to its request. */
-void js_snapshot_start_sending(struct hosted_stream *);
+void js_snapshot_start_sending(struct js_shard *, struct hosted_stream *);
 /* Fails all snapshots of a stream that is closing, and notifies their receivers. */
 void js_snapshots_end(struct hosted_stream *);
 

@@ -62,8 +62,6 @@ struct js_restore {
     bool cancelled;      /* its assignment has gone; the name may be another stream's */
     bool stopped;        /* the server ends */
     struct js_failure failure;
-    struct net_task last;
-    struct epoch_node dead;
     char id[JS_ID_LEN];
 };
 
@@ -176,24 +174,6 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 
 /* ---- the end ---- */
 
-static void free_restore(struct epoch_node *n)
-{
-    free(CONTAINER_OF(n, struct js_restore, dead));
-}
-
-static void run_last(struct net_task *task, struct net_loop *l)
-{
-    struct js_restore *r = CONTAINER_OF(task, struct js_restore, last);
-    epoch_retire(&l->reader, &r->dead, free_restore);
-}
-
-static void box_gone(struct internal_sub *box)
-{
-    struct js_restore *r = (struct js_restore *)box;
-    r->last.fn = run_last;
-    net_post(box->mail.owner, &r->last);
-}
-
 /* Its files are cleaned away; nothing is out any more. */
 static void cleaned(void *ctx)
 {
@@ -206,7 +186,7 @@ static void cleaned(void *ctx)
     free(r->last_reply.ptr);
     free(r->client.ptr);
     free(r->unpacker.meta.ptr);
-    internal_sub_close(&r->box, box_gone);
+    internal_sub_free(&r->box, NULL);
 }
 
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
@@ -220,14 +200,8 @@ static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(vo
 
 static void release(struct js_restore *r)
 {
-    struct js_restore **at = &r->node->restores;
-    while (*at != NULL && *at != r)
-        at = &(*at)->next;
-    if (*at == r)
-        *at = r->next;
-    if (r->sub != NULL)
-        internal_sub_unsubscribe(&r->box, r->account->account, r->sub);
-    r->sub = NULL;
+    SLIST_UNLINK(&r->node->restores, r, next);
+    js_unsubscribe(&r->box, r->account->account, &r->sub, 1);
     net_disarm(r->node->api_loop, &r->stall);
     run_job(r, clean, cleaned);
 }
@@ -367,8 +341,7 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
 static void open_stream(struct js_restore *r)
 {
     slice account = r->account->account->name;
-    const struct meta_account *a = meta_account(r->node->meta, account);
-    struct meta_stream *m = a == NULL ? NULL : meta_stream(a, slice_str(r->name));
+    struct meta_stream *m = js_node_listed(r->node, account, slice_str(r->name));
     if (m == NULL || !m->hidden) { /* the account was purged */
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
@@ -393,7 +366,7 @@ static void open_stream(struct js_restore *r)
                                .stream = slice_str(r->name),
                                .stream_config = r->config,
                                .created = r->unpacker.created};
-    js_task_create_restored(r->node, &r->task, r, consumers);
+    js_task_start(r->node, &r->task, &(struct js_task_extras){.restore = r, .consumers = consumers});
 }
 
 static void note_failure(struct js_restore *r)
@@ -542,17 +515,11 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
     return codec_out_ok(&s->meta) && codec_out_ok(&r->client);
 }
 
-static void random_bytes(void *ctx, void *buf, size_t len)
-{
-    env_random(ctx, buf, len);
-}
-
 static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t)
 {
     struct js_restore *r = calloc(1, sizeof *r);
     if (r == NULL)
         return NULL;
-    const struct js_api_sink sink = {.random = random_bytes, .ctx = n->options.env};
     r->node = n;
     r->account = a;
     r->start = t->created;
@@ -561,7 +528,7 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
     r->unpacker.meta = js_out();
     codec_out_put(&r->client, t->client);
     snprintf(r->name, sizeof r->name, "%.*s", LOG_SLICE(t->stream));
-    js_id(&sink, r->id);
+    js_shard_token(n->api_shard, r->id, JS_ID_LEN);
     internal_sub_init(&r->box, n->api_shard->delivery, WAITING_MSGS, WAITING_BYTES, read_chunk);
     r->next = n->restores;
     n->restores = r;

@@ -33,84 +33,27 @@ struct js_snapshot {
     uint64_t messages;
     int64_t start, heard;
     struct codec_out client, deliver;
-    struct net_task last;
-    struct epoch_node dead;
     char id[JS_ID_LEN];
 };
 
 /* ---- the advisory, on the API loop ---- */
 
-struct ended {
-    struct net_task post; /* first */
-    struct js_node *node;
-    struct codec_out account, client;
-    char stream[JS_NAME_MAX + 1];
+/* `end` has the client as its name, the error as its text, and the start time. */
+static void advise_end(struct js_account *a, slice stream, const struct js_args *end)
+{
     char error[WHY_MAX];
-    int64_t start;
-};
-
-static void run_ended(struct net_task *t, struct net_loop *l)
-{
-    struct ended *e = (struct ended *)t;
-    const struct js_transfer transfer = {.account = codec_out_slice(&e->account),
-                                         .stream = slice_str(e->stream),
-                                         .client = codec_out_slice(&e->client),
-                                         .start = e->start};
-    js_api_snapshot_ended(e->node->api, &transfer, e->error[0] != 0 ? e->error : NULL, env_wall_ns(l->env));
-    free(e->account.ptr);
-    free(e->client.ptr);
-    free(e);
-}
-
-static void post_ended(const struct js_snapshot *s, const char *error)
-{
-    struct hosted_stream *h = s->stream;
-    struct ended *e = calloc(1, sizeof *e);
-    if (e == NULL)
-        return;
-    *e = (struct ended){.post = {.fn = run_ended},
-                        .node = h->shard->node,
-                        .account = js_out(),
-                        .client = js_out(),
-                        .start = s->start};
-    codec_out_put(&e->account, h->account->name);
-    codec_out_put(&e->client, codec_out_slice(&s->client));
-    snprintf(e->stream, sizeof e->stream, "%s", h->name);
-    snprintf(e->error, sizeof e->error, "%s", error != NULL ? error : "");
-    net_post(h->shard->node->api_loop, &e->post);
+    const struct js_transfer t = {
+        .account = a->account->name, .stream = stream, .client = end->name, .start = end->number};
+    snprintf(error, sizeof error, "%.*s", ROOT_TEXT(end->text));
+    js_api_snapshot_ended(a->node->api, &t, error[0] != 0 ? error : NULL, js_node_wall(a->node));
 }
 
 /* ---- the end ---- */
 
-static void free_snapshot(struct epoch_node *n)
-{
-    free(CONTAINER_OF(n, struct js_snapshot, dead));
-}
-
-static void run_last(struct net_task *task, struct net_loop *l)
-{
-    struct js_snapshot *s = CONTAINER_OF(task, struct js_snapshot, last);
-    if (s->queued)
-        net_post(l, task);
-    else
-        epoch_retire(&l->reader, &s->dead, free_snapshot);
-}
-
-static void box_gone(struct internal_sub *box)
-{
-    struct js_snapshot *s = (struct js_snapshot *)box;
-    s->last.fn = run_last;
-    net_post(box->mail.owner, &s->last);
-}
-
 static void release(struct js_snapshot *s)
 {
-    struct js_snapshot **at = &s->stream->snapshots;
-    while (*at != s)
-        at = &(*at)->next;
-    *at = s->next;
-    if (s->acks != NULL)
-        internal_sub_unsubscribe(&s->box, s->stream->account, s->acks);
+    SLIST_UNLINK(&s->stream->snapshots, s, next);
+    js_unsubscribe(&s->box, s->stream->account, &s->acks, 1);
     net_disarm(s->stream->shard->loop, &s->look);
     backup_free(s->backup);
     js_saved_free(s->consumers);
@@ -119,7 +62,7 @@ static void release(struct js_snapshot *s)
     free(s->client.ptr);
     free(s->deliver.ptr);
     s->backup = NULL;
-    internal_sub_close(&s->box, box_gone);
+    internal_sub_free(&s->box, &s->queued);
 }
 
 static bool publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
@@ -139,7 +82,10 @@ static void end(struct js_snapshot *s, const char *status, const char *error)
         status = "204";
     int n = status == NULL ? 0 : snprintf(hdr, sizeof hdr, "NATS/1.0 %s\r\n\r\n", status);
     publish(s, SLICE_EMPTY, slice_make(hdr, (size_t)n), SLICE_EMPTY);
-    post_ended(s, error);
+    const struct js_args ended = {.name = codec_out_slice(&s->client),
+                                  .text = slice_str(error != NULL ? error : ""),
+                                  .number = s->start};
+    js_call_api(h->js_account, h->name, advise_end, ended);
     if (error != NULL)
         log_wrn(log, "Snapshot for stream '%.*s > %s' failed: %s", LOG_SLICE(h->account->name), h->name,
                 error);
@@ -311,37 +257,24 @@ static void look(void *ctx)
     }
 }
 
-struct go {
-    struct net_task post; /* first */
-    struct hosted_stream *stream;
-};
-
-static void run_go(struct net_task *t, struct net_loop *l)
+static void start_sending(struct hosted_stream *h, const struct js_args *none)
 {
-    struct go *g = (struct go *)t;
-    (void)l;
-    /* The oldest is the last, and it may be that one which is meant: they are answered in their order. */
+    (void)none;
+    /* Requests get their replies in order, and the oldest snapshot is the last in the list. */
     struct js_snapshot *first = NULL;
-    for (struct js_snapshot *s = g->stream->snapshots; s != NULL; s = s->next) {
+    for (struct js_snapshot *s = h->snapshots; s != NULL; s = s->next) {
         if (s->heard == 0)
             first = s;
     }
     if (first != NULL) {
-        first->heard = l->now;
+        first->heard = h->shard->loop->now;
         look(first);
     }
-    free(g);
 }
 
-void js_snapshot_start_sending(struct hosted_stream *h)
+void js_snapshot_start_sending(struct js_shard *shard, struct hosted_stream *h)
 {
-    JS_ASSERT_API_LOOP(h->shard->node);
-    struct go *g = calloc(1, sizeof *g);
-    if (g == NULL)
-        return;
-    g->post.fn = run_go;
-    g->stream = h;
-    net_post(h->shard->loop, &g->post);
+    js_call_stream(shard, h, start_sending, (struct js_args){.in_order = false});
 }
 
 void js_snapshots_end(struct hosted_stream *h)
@@ -423,27 +356,11 @@ static bool add_sources(struct js_snapshot *s, const struct hosted_stream *h)
     return ok;
 }
 
-static void random_bytes(void *ctx, void *buf, size_t len)
-{
-    env_random(ctx, buf, len);
-}
-
-static bool subscribe_acks(struct js_snapshot *s)
-{
-    char subject[JS_NAME_MAX + 64];
-    int n =
-        snprintf(subject, sizeof subject, "$JS.SNAPSHOT.ACK.%s.%.*s.>", s->stream->name, JS_ID_LEN, s->id);
-    s->acks =
-        internal_sub_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n), SLICE_EMPTY, 0);
-    return s->acks != NULL;
-}
-
 bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
                        struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct js_snapshot_request *r = &t->snapshot;
-    const struct js_api_sink sink = {.random = random_bytes, .ctx = h->shard->loop->env};
     struct js_snapshot *s = calloc(1, sizeof *s);
     if (s == NULL) {
         js_saved_free(elsewhere);
@@ -461,12 +378,14 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->deliver = js_out();
     codec_out_put(&s->client, t->client);
     codec_out_put(&s->deliver, r->deliver_subject);
-    js_id(&sink, s->id);
+    js_shard_token(h->shard, s->id, JS_ID_LEN);
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
     bool ok = codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
-              (r->no_consumers || add_consumers(s, h)) && subscribe_acks(s) &&
+              (r->no_consumers || add_consumers(s, h)) &&
+              js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
+                           s->id) &&
               backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
               add_sources(s, h);
     if (!ok)

@@ -84,7 +84,6 @@ struct js_clustered {
     struct clustered_adoption *adoption; /* clustered_adopt.c */
     struct clustered_deleted *deleted;   /* clustered_deleted.c */
     struct clustered_query *queries;     /* clustered_query.c */
-    struct clustered_backup *backups;    /* clustered_backup.c */
     struct clustered_deferred *deferred; /* clustered_deferred.c */
     struct converging *converging;       /* clustered_converge.c */
     struct clustered_reopen *reopens;    /* clustered_reopen.c */
@@ -286,11 +285,25 @@ struct clustered_asset {
     slice account, stream, consumer;
 };
 
+/* A task that waits for the replies of other servers. */
+struct clustered_query {
+    struct clustered_query *next;
+    struct js_clustered *clustered;
+    struct js_task *task;
+    struct net_timer timer;
+    char token[CLUSTERED_TOKEN];
+    struct js_saved_consumer *consumers; /* of a backup */
+    size_t missing;                      /* those whose leaders have not replied */
+};
+/* Returns a query with a new token, which goes to `timeout` after four seconds. On allocation failure it
+ * completes the task with an error and returns NULL. */
+struct clustered_query *js_clustered_query_new(struct js_clustered *, struct js_task *,
+                                               void (*timeout)(void *));
+/* Frees the query and its consumers. Returns its task, which is not completed. */
+struct js_task *js_clustered_query_free(struct clustered_query *);
 /* Completes an info task with the reply of the asset's leader. It fails with JS_ERR_CLUSTER_INCOMPLETE after
  * four seconds, or at once if all peers of the asset are offline. */
 void js_clustered_query(struct js_clustered *, struct js_task *);
-/* Writes a random token, without a NUL. */
-void js_clustered_token(const struct js_clustered *, char to[CLUSTERED_TOKEN]);
 /* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
 void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],
                              const struct clustered_asset *, slice body);
@@ -309,17 +322,15 @@ void js_clustered_drop_queries(struct js_clustered *);
  * delivered sequence and ack floor; if messages wait for an ack there, the consumer is saved at its ack
  * floor, and delivers some of them again after a restore. */
 
-/* Passes a JS_STREAM_SNAPSHOT to js_task_snapshot when all leaders have replied, or after four seconds. On
+/* Passes a JS_STREAM_SNAPSHOT to js_task_start when all leaders have replied, or after four seconds. On
  * allocation failure it completes the task with an error. */
 void js_clustered_backup(struct js_clustered *, struct js_task *);
-/* Records the consumer state or info in `body`. Returns false if no backup has that token. */
-bool js_clustered_backup_on_reply(struct js_clustered *, slice token, slice body);
+/* Records the consumer state or info in `body`. */
+void js_clustered_backup_on_reply(struct clustered_query *, slice body);
 /* Serves another server's query for a consumer's whole state, to which only the consumer's leader replies.
  * Returns false if the query is to be served as one for the info. */
 bool js_clustered_backup_on_query(struct js_clustered *, const struct clustered_asset *, slice reply,
                                   slice body);
-/* Drops the waiting tasks without completing them, when the API loop stops. */
-void js_clustered_drop_backups(struct js_clustered *);
 
 /* ==== clustered_alternates.c: lists a stream and its mirrors, so that a client can read from the nearest
  * one. */
@@ -375,8 +386,6 @@ bool js_clustered_lingers(const struct js_clustered *, const struct meta_change 
 void js_clustered_done(struct js_node *, struct js_task *, const struct js_task_result *);
 /* Reports to the meta leader that this server could not run an assignment. The caller keeps the task. */
 void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
-/* Requests the meta leader to delete an inactive consumer. The request is sent once. */
-void js_clustered_expire(struct js_node *, const struct meta_consumer *);
 /* Asks the meta leader once to delete the consumer, if it still has that creation time. */
 void js_clustered_delete_consumer(struct js_clustered *, slice account, slice stream, slice consumer,
                                   int64_t created);
@@ -392,9 +401,6 @@ void js_clustered_delete_consumer(struct js_clustered *, slice account, slice st
 void js_replicas_stream(struct js_clustered *, const struct meta_change *, enum js_removal_reason);
 /* Does the same for a consumer, if its stream is on this server. */
 void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
-/* Tests whether a failed replica can write again. If so, it is closed and opened. Otherwise another probe is
- * scheduled (clustered_reopen.c). */
-void js_replicas_probe(struct js_account *, slice stream);
 
 /* [stream's loop] Discards a replica whose store does not match its log. In later turns its files are
  * deleted, and it is created again and catches up from its peers. */
@@ -407,6 +413,9 @@ void js_replicas_reopen(struct hosted_stream *);
  *
  * The delay begins at one second and doubles up to 30. It is reset after two minutes without a failure. */
 
+/* Tests whether a failed replica can write again. If so, it is closed and opened. Otherwise another probe is
+ * scheduled. */
+void js_replicas_probe(struct js_account *, slice stream);
 /* Schedules js_replicas_probe for the stream, unless one is scheduled already. `failed_again` doubles the
  * delay. An allocation failure is logged. */
 void js_reopen_schedule(struct js_clustered *, struct js_account *, slice stream, bool failed_again);

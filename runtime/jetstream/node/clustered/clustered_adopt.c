@@ -260,21 +260,12 @@ static enum store_rc advance_rename(struct js_clustered *c, bool offers)
 
 /* ---- steps ---- */
 
-static bool is_member(const struct js_clustered *c, const struct raft_status *s)
-{
-    for (uint32_t i = 0; i < s->peers.count; i++) {
-        if (s->peers.ids[i] == js_cluster_self(c->node->cluster))
-            return true;
-    }
-    return false;
-}
-
 /* The leader ignores the offers of a server that is no member yet. */
 static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
 {
     struct clustered_adoption *d = c->adoption;
     int64_t now = c->node->api_loop->now;
-    if (s->leader == 0 || !is_member(c, s) || now < d->offer_at)
+    if (s->leader == 0 || !js_group_has_member(s, js_cluster_self(c->node->cluster)) || now < d->offer_at)
         return false;
     d->offer_at = now + d->offer_pause;
     d->offer_pause = 2 * d->offer_pause < OFFER_PAUSE_MAX ? 2 * d->offer_pause : OFFER_PAUSE_MAX;

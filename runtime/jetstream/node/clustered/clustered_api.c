@@ -66,8 +66,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     const struct asset_group *g = a != NULL ? &a->now->group : &s->now->group;
     if (!asset_group_has(g, slice_str(c->self)))
         return API_ABSENT;
-    const struct js_account *account = js_account_find(c->node, s->account);
-    struct hosted_stream *h = account == NULL ? NULL : names_get(&account->streams, s->name);
+    struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
     const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
     if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))
         return API_FOLLOWS; /* the table is still being read or caught up: the API does not know the stream
@@ -266,11 +265,6 @@ bool js_clustered_listen(struct js_clustered *c)
     return true;
 }
 
-static void box_gone(struct internal_sub *box)
-{
-    (void)box; /* its memory stays until the end */
-}
-
 void js_clustered_end(struct js_clustered *c, struct net_loop *l)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -281,19 +275,15 @@ void js_clustered_end(struct js_clustered *c, struct net_loop *l)
     net_disarm(l, &c->resolve);
     js_clustered_close_table(c);
     js_clustered_drop_queries(c);
-    js_clustered_drop_backups(c);
     js_clustered_drop_deferred(c);
     js_clustered_drop_late(c);
     js_clustered_drop_restored(c);
     js_converge_end(c);
     if (c->system == NULL)
         return;
-    for (size_t i = 0; i < CLUSTERED_SUBS; i++) {
-        if (c->subs[i] != NULL)
-            internal_sub_unsubscribe(&c->box, c->system, c->subs[i]);
-    }
-    internal_sub_close(&c->box, box_gone);
+    js_unsubscribe(&c->box, c->system, c->subs, CLUSTERED_SUBS);
+    internal_sub_close(&c->box, NULL);
     for (size_t i = 0; i < CLUSTERED_LANES; i++)
-        internal_sub_close(&c->lanes[i].box, box_gone);
+        internal_sub_close(&c->lanes[i].box, NULL);
     account_unref(c->system, &l->reader);
 }

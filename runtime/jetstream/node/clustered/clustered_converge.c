@@ -159,8 +159,7 @@ static void again(struct converging *g, int64_t wait)
 
 static void go_there(struct converging *g, int what)
 {
-    struct js_account *a = js_account_find(g->clustered->node, g->account);
-    g->stream = a == NULL ? NULL : names_get(&a->streams, g->name);
+    g->stream = js_node_hosted(g->clustered->node, g->account, g->name);
     if (g->stream == NULL) {
         again(g, LATER);
         return;
@@ -334,10 +333,8 @@ static void take_step(struct converging *g, const struct scene *s, const struct 
 static bool is_gone(const struct converging *g, slice id)
 {
     const struct converge_peer *p = g->view.peers;
-    bool known = false;
     const struct raft_status meta = js_group_state(js_cluster_meta(g->clustered->node->cluster));
-    for (uint32_t i = 0; i < meta.peers.count; i++)
-        known |= meta.peers.ids[i] == raft_id_of((const char *)id.ptr);
+    bool known = js_group_has_member(&meta, raft_id_of((const char *)id.ptr));
     while (p < g->view.peers + g->view.count && !slice_eq(slice_make(p->id, 8), id))
         p++;
     bool silent = p == g->view.peers + g->view.count || p->silent >= SILENT;
@@ -464,7 +461,7 @@ static void add(struct js_clustered *c, slice account, slice stream, slice consu
     g->account = bytes_keep(&to, account);
     g->name = bytes_keep(&to, stream);
     g->consumer = bytes_keep(&to, consumer);
-    js_clustered_token(c, g->token);
+    js_shard_token(c->node->api_shard, g->token, CLUSTERED_TOKEN);
     g->next = c->converging;
     c->converging = g;
     again(g, SOON);

@@ -79,51 +79,34 @@ void js_converge_add_info(const struct js_clustered *c, slice account, slice str
 
 /* ---- what others ask ---- */
 
-struct question {
-    struct net_task post; /* first */
-    struct hosted_stream *stream;
-    size_t len;
-    char reply[];
-};
-
-static void run_question(struct net_task *task, struct net_loop *l)
+/* [stream's loop] The text of the query is its reply subject. */
+static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
-    struct question *q = (struct question *)task;
-    struct hosted_stream *h = q->stream;
     struct js_node *n = h->shard->node;
     struct account *system = accounts_system(accounts_now(n->options.accounts));
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct stream_info_options plain = {0};
-    char self[9];
-    (void)l;
-    if (!h->shard->stopped && hosted_stream_is_open(h) && stream_ready(h->engine) && system != NULL) {
-        raft_id_text(js_cluster_self(n->cluster), self);
+    if (hosted_stream_is_ready(h) && system != NULL) {
         codec_json_object(&w);
-        codec_json_put_string(&w, "peer", slice_str(self));
+        codec_json_put_string(&w, "peer", slice_str(n->clustered->self));
         codec_json_key(&w, SLICE_LIT("state"));
         stream_state_write(h->engine, &w, &plain);
         codec_json_object_end(&w);
-        const struct js_outgoing to = {.to = slice_make(q->reply, q->len), .data = codec_out_slice(&out)};
+        const struct js_outgoing to = {.to = q->text, .data = codec_out_slice(&out)};
         if (codec_out_ok(&out))
             js_shard_send(h->shard, system, &to);
     }
     free(out.ptr);
-    free(q);
 }
 
 bool js_converge_on_query(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct js_account *a = js_account_find(c->node, s->account);
-    struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->name);
-    struct question *q;
+    struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
     if (!slice_eq_str(body, "{\"state\":true}"))
         return false;
-    if (h == NULL || (q = calloc(1, sizeof *q + reply.len)) == NULL)
-        return true; /* the leader repeats its query */
-    *q = (struct question){.post = {.fn = run_question}, .stream = h, .len = reply.len};
-    memcpy(q->reply, reply.ptr, reply.len);
-    net_post(h->shard->loop, &q->post);
+    if (h != NULL) /* Without a reply the leader repeats its query. */
+        js_call_stream(h->shard, h, send_state, (struct js_args){.text = reply});
     return true;
 }

@@ -7,13 +7,6 @@ static void answer(const struct js_clustered *c, struct js_task *t, const struct
     js_api_done(t, a, js_node_wall(c->node));
 }
 
-static void refuse(const struct js_clustered *c, struct js_task *t, enum js_error error)
-{
-    struct js_failure why = {0};
-    js_fail(&why, error);
-    answer(c, t, &(struct js_task_result){.failure = &why});
-}
-
 #define NO_STATE                                                                                        \
     "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
     "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
@@ -26,8 +19,7 @@ static bool propose_restore(struct js_clustered *c, const struct js_task *t, con
 {
     if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(NO_STATE), f))
         return false;
-    const struct meta_account *a = meta_account(c->node->meta, t->account);
-    struct meta_stream *reserved = a == NULL ? NULL : meta_stream(a, t->stream_config.name);
+    struct meta_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
     if (reserved != NULL)
         reserved->hidden = false;
     return true;
@@ -117,13 +109,14 @@ static void request_index(struct js_clustered *c, struct js_task *t)
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
     if (c->lead == NULL ||
         (t->client.len > 0 && !codec_json_read(&client_info_table, &client, t->client, &how, &wrong))) {
-        refuse(c, t, JS_ERR_CLUSTER_NOT_AVAIL);
+        js_task_end(c->node, t, JS_ERR_CLUSTER_NOT_AVAIL);
         return;
     }
     client.joining = false;
     bool offline = (removes || creates) && is_offline(c, t);
     if (offline && creates) { /* The watchers and ordered consumers of nats.go retry after 10023 alone. */
-        refuse(c, t, t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
+        js_task_end(c->node, t,
+                    t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
@@ -248,7 +241,7 @@ void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const str
     else if (s->now->group.peers.count > 1)
         answer(c, t, &(struct js_task_result){.elsewhere = true}); /* another replica leads, or will */
     else
-        refuse(c, t, JS_ERR_STREAM_OFFLINE);
+        js_task_end(c->node, t, JS_ERR_STREAM_OFFLINE);
 }
 
 /* ---- assignments that have failed ---- */

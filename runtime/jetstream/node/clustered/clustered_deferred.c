@@ -73,11 +73,7 @@ static bool has_target(const struct meta_engine *table, const struct js_task *t)
 
 static void complete_delete(const struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
-    struct js_failure why = {0};
-    enum js_error error = has_target(c->table, t) ? JS_ERR_CLUSTER_NOT_AVAIL : outcome;
-    if (error != JS_OK)
-        js_fail(&why, error);
-    js_api_done(t, &(struct js_task_result){.failure = error != JS_OK ? &why : NULL}, js_node_wall(c->node));
+    js_task_end(c->node, t, has_target(c->table, t) ? JS_ERR_CLUSTER_NOT_AVAIL : outcome);
 }
 
 /* The client gets no reply if the outcome is unknown. */
@@ -100,10 +96,7 @@ static void review(void *ctx)
         net_arm(l, &e->timer, e->deadline, review, e);
         return;
     }
-    struct clustered_deferred **at = &c->deferred;
-    while (*at != e)
-        at = &(*at)->next;
-    *at = e->next;
+    SLIST_UNLINK(&c->deferred, e, next);
     if (deletes)
         complete_delete(c, t, e->outcome);
     else if (e->proposal > 0)

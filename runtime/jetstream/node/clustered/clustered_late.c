@@ -194,8 +194,7 @@ static int64_t responsible_since(const struct js_clustered *c, slice account, sl
         return 0;
     if (stream.len == 0)
         return c->lead != NULL ? c->led_since : 0;
-    const struct js_account *a = js_account_find(c->node, account);
-    struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, stream);
+    struct hosted_stream *h = js_node_hosted(c->node, account, stream);
     return h != NULL && atomic_load(&h->leads) ? atomic_load(&h->led_since) : 0;
 }
 

@@ -1,3 +1,4 @@
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #include <midge/subject.h>
@@ -9,63 +10,47 @@
 
 enum { TOKEN = CLUSTERED_TOKEN };
 
-struct clustered_query {
-    struct clustered_query *next;
-    struct js_clustered *clustered;
-    struct js_task *task;
-    struct net_timer timer;
-    char token[TOKEN];
-};
-
-static void take_out(struct clustered_query *a)
+struct clustered_query *js_clustered_query_new(struct js_clustered *c, struct js_task *t,
+                                               void (*timeout)(void *))
 {
-    struct clustered_query **at = &a->clustered->queries;
-    while (*at != a)
-        at = &(*at)->next;
-    *at = a->next;
-    net_disarm(a->clustered->node->api_loop, &a->timer);
+    struct clustered_query *q = malloc(sizeof *q);
+    if (q == NULL) {
+        js_task_end(c->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
+        return NULL;
+    }
+    *q = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
+    c->queries = q;
+    js_shard_token(c->node->api_shard, q->token, TOKEN);
+    js_node_arm(c->node, &q->timer, TIMEOUT, timeout, q);
+    return q;
 }
 
-static void end(struct clustered_query *a, const struct js_task_result *answer)
+struct js_task *js_clustered_query_free(struct clustered_query *q)
 {
-    struct js_clustered *c = a->clustered;
-    struct js_task *task = a->task;
-    take_out(a);
-    free(a);
-    js_api_done(task, answer, js_node_wall(c->node));
+    struct js_task *t = q->task;
+    SLIST_UNLINK(&q->clustered->queries, q, next);
+    net_disarm(q->clustered->node->api_loop, &q->timer);
+    js_saved_free(q->consumers);
+    free(q);
+    return t;
 }
 
 static void give_up(void *ctx)
 {
-    struct js_failure why = {0};
-    js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
-    end(ctx, &(struct js_task_result){.failure = &why});
-}
-
-void js_clustered_token(const struct js_clustered *c, char text[TOKEN])
-{
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    uint8_t random[TOKEN];
-    env_random(c->node->options.env, random, sizeof(random));
-    for (size_t i = 0; i < TOKEN; i++)
-        text[i] = digits[random[i] % (sizeof(digits) - 1)];
+    const struct js_node *n = ((struct clustered_query *)ctx)->clustered->node;
+    js_task_end(n, js_clustered_query_free(ctx), JS_ERR_CLUSTER_INCOMPLETE);
 }
 
 void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], const struct clustered_asset *w,
                              slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct codec_out subject = js_out();
     char reply[48];
     int len = snprintf(reply, sizeof(reply), "$SYS._INBOX.%s.%.*s", c->self, TOKEN, token);
-    codec_out_put(&subject, w->consumer.len > 0 ? SLICE_LIT("$JSC.CI.") : SLICE_LIT("$JSC.SI."));
-    codec_out_put(&subject, w->account);
-    codec_out_byte(&subject, '.');
-    codec_out_put(&subject, w->stream);
-    if (w->consumer.len > 0) {
-        codec_out_byte(&subject, '.');
-        codec_out_put(&subject, w->consumer);
-    }
+    bool consumer = w->consumer.len > 0;
+    struct codec_out subject =
+        js_format("$JSC.%s.%.*s.%.*s%s%.*s", consumer ? "CI" : "SI", ROOT_TEXT(w->account),
+                  ROOT_TEXT(w->stream), consumer ? "." : "", ROOT_TEXT(w->consumer));
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
     free(subject.ptr);
@@ -133,19 +118,9 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
 void js_clustered_query(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
-    if (answer_gone(c, t))
+    const struct clustered_query *a = answer_gone(c, t) ? NULL : js_clustered_query_new(c, t, give_up);
+    if (a == NULL)
         return;
-    struct clustered_query *a = calloc(1, sizeof(*a));
-    if (a == NULL) {
-        struct js_failure why = {0};
-        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-        js_api_done(t, &(struct js_task_result){.failure = &why}, js_node_wall(c->node));
-        return;
-    }
-    *a = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
-    c->queries = a;
-    js_clustered_token(c, a->token);
-    js_node_arm(c->node, &a->timer, TIMEOUT, give_up, a);
     js_clustered_send_query(
         c, a->token,
         &(struct clustered_asset){t->account, t->stream,
@@ -160,23 +135,20 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
     struct clustered_query *a = c->queries;
     while (a != NULL && !slice_eq(slice_make(a->token, TOKEN), id))
         a = a->next;
-    if (a != NULL)
-        end(a, &(struct js_task_result){.object = body});
-    else if (!js_clustered_backup_on_reply(c, id, body))
+    if (a == NULL)
         js_converge_on_reply(c, id, body);
+    else if (a->task->kind == JS_STREAM_SNAPSHOT)
+        js_clustered_backup_on_reply(a, body);
+    else
+        js_api_done(js_clustered_query_free(a), &(struct js_task_result){.object = body},
+                    js_node_wall(c->node));
 }
 
 void js_clustered_drop_queries(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct clustered_query *next;
-    for (struct clustered_query *a = c->queries; a != NULL;
-         a = next) { /* the API frees the tasks when it ends */
-        next = a->next;
-        net_disarm(c->node->api_loop, &a->timer);
-        free(a);
-    }
-    c->queries = NULL;
+    while (c->queries != NULL)
+        (void)js_clustered_query_free(c->queries); /* The API frees the tasks when it ends. */
 }
 
 /* ---- the other side ---- */

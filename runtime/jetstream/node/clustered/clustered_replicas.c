@@ -274,6 +274,8 @@ void js_replicas_consumer(struct js_clustered *c, const struct meta_change *m)
 
 /* ---- resetting and reopening a stream ---- */
 
+enum { KEEP_FILES = -1 };
+
 static bool runs_here(const struct js_clustered *c, const struct asset_group *g)
 {
     return asset_group_has(g, slice_str(c->self)) || group_lingers(g, slice_str(c->self));
@@ -303,120 +305,65 @@ static const struct asset_stream *assigned_here(const struct js_account *a, slic
     return s != NULL && s->now != NULL && s->stopped == NULL && runs_here(c, &s->now->group) ? s : NULL;
 }
 
-/* A test whether a stream can write again, on its way to the stream's loop and back. */
-struct probe {
-    struct net_task post; /* first */
-    struct js_account *account;
-    struct hosted_stream *stream;
-    struct js_shard *shard;
-    bool writable;
-    char name[JS_NAME_MAX + 1];
-};
-
-/* [API loop] */
-static void run_probed(struct net_task *task, struct net_loop *l)
+/* [API loop] The number says whether the stream can write. */
+static void probed(struct js_account *a, slice name, const struct js_args *writable)
 {
-    const struct probe *p = (struct probe *)task;
-    struct js_account *a = p->account;
-    slice name = slice_str(p->name);
     const struct asset_stream *s = assigned_here(a, name);
-    bool stays = s != NULL && group_has_log(&s->now->group) && names_get(&a->streams, name) == p->stream;
-    (void)l;
-    if (stays && !p->writable) {
+    if (s == NULL || !group_has_log(&s->now->group) || names_get(&a->streams, name) != writable->identity)
+        return;
+    if (writable->number == 0) {
         js_reopen_schedule(a->node->clustered, a, name, false);
-    } else if (stays) {
-        log_inf(a->node->options.log, "JetStream cluster stream '%.*s > %s' is opened again",
-                LOG_SLICE(s->account), p->name);
-        give(new_order(a->node, JS_WANT_CLOSED, name, SLICE_EMPTY), a); /* The log has what was not saved. */
-        again(a->node->clustered, a, s, true);
+        return;
     }
-    free(task);
+    log_inf(a->node->options.log, "JetStream cluster stream '%.*s > %.*s' is opened again",
+            LOG_SLICE(s->account), ROOT_TEXT(name));
+    give(new_order(a->node, JS_WANT_CLOSED, name, SLICE_EMPTY), a); /* The log has what was not saved. */
+    again(a->node->clustered, a, s, true);
 }
 
 /* [stream's loop] A store whose write has failed retries in store_maintain. It is only closed when all that
  * it holds is durable. */
-static void run_probe(struct net_task *task, struct net_loop *l)
+static void probe(struct hosted_stream *h, const struct js_args *none)
 {
-    struct probe *p = (struct probe *)task;
-    (void)l;
-    if (p->shard->stopped) {
-        free(p);
-        return;
-    }
-    if (hosted_stream_defer(p->stream, task))
-        return;
-    struct store *store = hosted_stream_is_open(p->stream) ? stream_store(p->stream->engine) : NULL;
-    p->writable = store == NULL || (store_maintain(store, js_shard_wall(p->shard)) == STORE_OK &&
-                                    store_sync_now(store) == STORE_OK);
+    struct store *store = hosted_stream_is_open(h) ? stream_store(h->engine) : NULL;
+    bool writable = store == NULL || (store_maintain(store, js_shard_wall(h->shard)) == STORE_OK &&
+                                      store_sync_now(store) == STORE_OK);
+    (void)none;
     if (store != NULL)
-        hosted_stream_wake(p->stream);
-    task->fn = run_probed;
-    net_post(p->shard->node->api_loop, task);
+        hosted_stream_wake(h);
+    js_call_api(h->js_account, h->name, probed, (struct js_args){.number = writable, .identity = h});
 }
 
 void js_replicas_probe(struct js_account *a, slice stream)
 {
     JS_ASSERT_API_LOOP(a->node);
     struct hosted_stream *h = names_get(&a->streams, stream);
-    if (h == NULL || assigned_here(a, stream) == NULL)
-        return;
-    struct probe *p = malloc(sizeof *p);
-    if (p == NULL) {
+    if (h != NULL && assigned_here(a, stream) != NULL &&
+        !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true}))
         js_reopen_schedule(a->node->clustered, a, stream, false);
-        return;
-    }
-    *p = (struct probe){.post = {.fn = run_probe}, .account = a, .stream = h, .shard = h->shard};
-    memcpy(p->name, h->name, sizeof p->name);
-    net_post(h->shard->loop, &p->post);
 }
 
-struct reset {
-    struct net_task post; /* first */
-    bool keep_files;
-    enum js_removal_reason why; /* without keep_files */
-    struct js_account *account;
-    char stream[JS_NAME_MAX + 1];
-};
-
-/* [API loop] */
-static void run_again(struct net_task *task, struct net_loop *l)
+/* [API loop] The number is the reason for removing the files, or KEEP_FILES. */
+static void run_again(struct js_account *a, slice stream, const struct js_args *why)
 {
-    struct reset *g = (struct reset *)task;
-    struct js_account *a = g->account;
     struct js_clustered *c = a->node->clustered;
-    const struct asset_stream *s =
-        c->ended ? NULL : meta_engine_stream(c->table, a->account->name, slice_str(g->stream));
-    (void)l;
-    if (s != NULL && s->now != NULL && g->keep_files) {
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
+    if (s != NULL && s->now != NULL && why->number == KEEP_FILES) {
         js_reopen_schedule(c, a, s->name, true);
     } else if (s != NULL && s->now != NULL) {
-        order_end(a, s->name, g->why, NULL);
+        order_end(a, s->name, (enum js_removal_reason)why->number, NULL);
         again(c, a, s, false);
     }
-    free(g);
-}
-
-static void post_again(struct hosted_stream *h, bool keep_files)
-{
-    JS_ASSERT_OWNER(h->shard);
-    struct reset *g = calloc(1, sizeof *g);
-    if (g == NULL) {
-        log_err(h->shard->node->options.log, "out of memory: stream %s is not reset", h->name);
-        return;
-    }
-    *g = (struct reset){.post = {.fn = run_again}, .keep_files = keep_files, .account = h->js_account};
-    /* A copy that was in no group has messages that no peer can give back. */
-    g->why = h->replica != NULL ? JS_REMOVAL_DIVERGED : JS_REMOVAL_ELSEWHERE;
-    memcpy(g->stream, h->name, sizeof g->stream);
-    net_post(h->shard->node->api_loop, &g->post);
 }
 
 void js_replicas_reset(struct hosted_stream *h)
 {
-    post_again(h, false);
+    /* A copy that was in no group has messages that no peer can give back. */
+    enum js_removal_reason why = h->replica != NULL ? JS_REMOVAL_DIVERGED : JS_REMOVAL_ELSEWHERE;
+    js_call_api(h->js_account, h->name, run_again, (struct js_args){.number = why});
 }
 
 void js_replicas_reopen(struct hosted_stream *h)
 {
-    post_again(h, true);
+    js_call_api(h->js_account, h->name, run_again, (struct js_args){.number = KEEP_FILES});
 }

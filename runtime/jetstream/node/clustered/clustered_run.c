@@ -239,8 +239,7 @@ static bool gets_backup(const struct js_clustered *c, const struct stream_assign
 /* Nobody sees it before it is whole. */
 static void take_backup(struct js_clustered *c, const struct whose *w, const struct stream_assignment *s)
 {
-    struct meta_account *a = meta_account(c->node->meta, w->account);
-    struct meta_stream *m = a == NULL ? NULL : meta_stream(a, w->stream);
+    struct meta_stream *m = js_node_listed(c->node, w->account, w->stream);
     struct assigned_task *o = task_new(JS_STREAM_RESTORE, w);
     if (m != NULL)
         m->hidden = true;
@@ -272,8 +271,7 @@ static enum js_stored review_stored(struct js_clustered *c, const struct meta_ch
 static void run_stream(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
-    struct js_account *a = js_account_find(c->node, m->account);
-    const struct hosted_stream *h = a == NULL ? NULL : names_get(&a->streams, s->config.name);
+    const struct hosted_stream *h = js_node_hosted(c->node, m->account, s->config.name);
     bool here = h != NULL, runs = m->effect == META_RUN;
     const struct whose w = {.client = &s->client,
                             .account = m->account,
@@ -462,10 +460,4 @@ void js_clustered_delete_consumer(struct js_clustered *c, slice account, slice s
         js_clustered_publish(c, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), SLICE_EMPTY,
                              codec_out_slice(&out));
     free(out.ptr);
-}
-
-void js_clustered_expire(struct js_node *n, const struct meta_consumer *consumer)
-{
-    js_clustered_delete_consumer(n->clustered, consumer->stream->account->name, consumer->stream->name,
-                                 consumer->name, consumer->created);
 }

@@ -150,11 +150,7 @@ static void advise_removal(const struct js_clustered *c)
 static bool is_member(const struct js_clustered *c)
 {
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-    for (uint32_t i = 0; i < s.peers.count; i++) {
-        if (s.peers.ids[i] == js_cluster_self(c->node->cluster))
-            return true;
-    }
-    return false;
+    return js_group_has_member(&s, js_cluster_self(c->node->cluster));
 }
 
 /* Closes this server's streams, unless it has been admitted again since its removal. */

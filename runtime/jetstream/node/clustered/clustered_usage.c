@@ -81,15 +81,6 @@ static void get_members(const struct js_clustered *c, struct raft_status *s)
         js_group_status(js_cluster_meta(c->node->cluster), s);
 }
 
-static bool is_member(const struct raft_status *s, raft_id peer)
-{
-    for (uint32_t i = 0; i < s->peers.count; i++) {
-        if (s->peers.ids[i] == peer)
-            return true;
-    }
-    return false;
-}
-
 /* Returns the sum of the members' reports about an account. */
 static struct report sum_reports(const struct js_clustered *c, const struct raft_status *members,
                                  slice account)
@@ -97,7 +88,7 @@ static struct report sum_reports(const struct js_clustered *c, const struct raft
     const struct account_reports *all = names_get(&c->usages, account);
     struct report sum = {0};
     for (const struct report *r = all == NULL ? NULL : all->first; r != NULL; r = r->next) {
-        if (!is_member(members, r->peer))
+        if (!js_group_has_member(members, r->peer))
             continue;
         for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
             for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
@@ -173,7 +164,8 @@ void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice bod
     }
     struct raft_status members;
     get_members(c, &members);
-    struct report *kept = is_member(&members, received.peer) ? report_of(c, account, received.peer) : NULL;
+    struct report *kept =
+        js_group_has_member(&members, received.peer) ? report_of(c, account, received.peer) : NULL;
     if (kept == NULL)
         return;
     received.next = kept->next;
@@ -196,16 +188,10 @@ void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigne
 
 /* ---- this server's reports ---- */
 
-static void put(uint8_t *to, uint64_t v)
-{
-    for (int i = 0; i < 8; i++, v >>= 8)
-        to[i] = (uint8_t)v;
-}
-
 static void put_bytes(uint8_t *record, const struct account_usage *u, unsigned tier)
 {
-    put(record, account_usage_local(u, tier, STORE_MEMORY));
-    put(record + 8, account_usage_local(u, tier, STORE_FILE));
+    put_u64(record, account_usage_local(u, tier, STORE_MEMORY));
+    put_u64(record + 8, account_usage_local(u, tier, STORE_FILE));
 }
 
 /* Writes an account's report into a zeroed buffer and returns its length. The first record is that of flat
@@ -218,8 +204,8 @@ static size_t write_report(uint8_t body[JS_USAGE_REPORT_MAX], struct js_account 
     a->reports_tiers = a->reports_tiers || m->limits.tiered;
     if (!m->limits.tiered)
         put_bytes(body, &a->usage, USAGE_ALL);
-    put(body + 16, m->requests);
-    put(body + 24, m->errors);
+    put_u64(body + 16, m->requests);
+    put_u64(body + 24, m->errors);
     if (!a->reports_tiers)
         return HEAD;
     body[32] = JS_REPLICAS_MAX;
@@ -227,7 +213,7 @@ static size_t write_report(uint8_t body[JS_USAGE_REPORT_MAX], struct js_account 
     for (unsigned tier = 1; tier < USAGE_TIERS; tier++, record += RECORD + 2) {
         if (m->limits.tiered)
             put_bytes(record, &a->usage, tier);
-        put(record + 16, 2);
+        put_u64(record + 16, 2);
         record[RECORD] = 'R';
         record[RECORD + 1] = (uint8_t)('0' + tier);
     }

@@ -15,13 +15,6 @@ struct confirmation {
     uint8_t bytes[];
 };
 
-static slice keep(uint8_t **to, slice s)
-{
-    memcpy(*to, slice_ptr(s), s.len);
-    *to += s.len;
-    return slice_make(*to - s.len, s.len);
-}
-
 static struct confirmation *add(struct hosted_stream *h, slice consumer, slice to, slice payload)
 {
     JS_ASSERT_OWNER(h->shard);
@@ -30,9 +23,9 @@ static struct confirmation *add(struct hosted_stream *h, slice consumer, slice t
         return NULL;
     uint8_t *at = c->bytes;
     *c = (struct confirmation){.next = h->confirmations, .stream = h};
-    c->consumer = keep(&at, consumer);
-    c->to = keep(&at, to);
-    c->payload = keep(&at, payload);
+    c->consumer = bytes_keep(&at, consumer);
+    c->to = bytes_keep(&at, to);
+    c->payload = bytes_keep(&at, payload);
     h->confirmations = c;
     hosted_stream_wake(h);
     return c;

@@ -2,7 +2,6 @@
 #include "jetstream/node/hosted/hosted.h"
 
 #define GRACE (2 * NS_PER_SECOND) /* ns */
-#define POLL  (10 * NS_PER_MS)
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
 {
@@ -37,24 +36,29 @@ static bool serve_if_due(void *ctx, struct held_request *p)
     return true;
 }
 
-static void poll_interest(void *ctx)
+void early_pulls_release(void *hosted_consumer)
 {
-    struct hosted_consumer *c = ctx;
-    struct net_loop *loop = c->stream->shard->loop;
-    held_release(&c->early.queue, serve_if_due, c);
-    if (c->early.queue.first != NULL)
-        net_arm(loop, &c->early.timer, loop->now + POLL, poll_interest, c);
+    struct hosted_consumer *c = hosted_consumer;
+    struct early_pulls *e = &c->early;
+    /* The watch precedes the check, so that no subscription is missed. Without one the timer ends the wait.
+     */
+    if (e->watch == NULL)
+        e->watch = sublist_watch_additions(c->stream->account->sublist, hosted_consumer_notify, c);
+    held_release(&e->queue, serve_if_due, c);
+    if (e->queue.first == NULL)
+        early_pulls_close(c);
+    else
+        net_arm(c->stream->shard->loop, &e->timer, e->queue.first->msg.came + GRACE, early_pulls_release, c);
 }
 
 bool early_pulls_hold(struct hosted_consumer *c, const struct internal_msg *l)
 {
-    struct net_loop *loop = c->stream->shard->loop;
     struct early_pulls *e = &c->early;
     if (l->reply.len == 0 || !may_have_overtaken(c->stream, l->from) || js_reply_has_interest(c, l->reply))
         return false;
     struct held_request *p = held_add(&e->queue, &e->budget, HELD_EARLY_PULLS, sizeof *p, l);
     if (p != NULL && p == e->queue.first)
-        net_arm(loop, &e->timer, loop->now + POLL, poll_interest, c);
+        early_pulls_release(c);
     return p != NULL;
 }
 
@@ -62,4 +66,7 @@ void early_pulls_close(struct hosted_consumer *c)
 {
     net_disarm(c->stream->shard->loop, &c->early.timer);
     held_drop_all(&c->early.queue);
+    if (c->early.watch != NULL)
+        sublist_watch_free(c->stream->account->sublist, c->early.watch);
+    c->early.watch = NULL;
 }

@@ -167,12 +167,10 @@ static bool changes_rules(const struct stream_config *old, const struct stream_c
 
 static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
 {
-    struct js_goal *g = ctx, **at = &g->stream->updating;
+    struct js_goal *g = ctx;
     struct hosted_stream *h = g->stream;
     (void)count;
-    while (*at != g)
-        at = &(*at)->next_updating;
-    *at = g->next_updating;
+    SLIST_UNLINK(&h->updating, g, next_updating);
     if (failure != NULL) {
         g->failure = *failure;
         reach(g, JS_GOAL_FAILED);
@@ -493,19 +491,10 @@ bool js_goal_post(struct js_goal *g, struct js_account *a)
     return true;
 }
 
-struct release {
-    struct net_task post; /* first */
-    struct hosted_stream *stream;
-    struct js_shard *shard;
-};
-
-static void run_release(struct net_task *task, struct net_loop *l)
+static void release(struct hosted_stream *h, const struct js_args *none)
 {
-    const struct release *r = (struct release *)task;
-    (void)l;
-    if (!r->shard->stopped) /* A shard that stops releases all its streams. */
-        hosted_stream_release(r->stream);
-    free(task);
+    (void)none;
+    hosted_stream_release(h);
 }
 
 void js_goal_finish(struct js_goal *g)
@@ -523,9 +512,6 @@ void js_goal_finish(struct js_goal *g)
             return;
         names_take(&g->account->streams, g->name);
     }
-    struct release *r = malloc(sizeof *r);
-    if (r == NULL)
-        return; /* The stream's memory stays until the shard stops. */
-    *r = (struct release){.post = {.fn = run_release}, .stream = h, .shard = g->shard};
-    net_post(r->shard->loop, &r->post);
+    /* A shard that stops releases all its streams, also after a failure of this call. */
+    (void)js_call_stream(g->shard, h, release, (struct js_args){.in_order = false});
 }

@@ -70,9 +70,6 @@ void js_task_queues_stop(struct js_shard *);
 
 /* [API loop] Initializes the ingress of a new stream. Returns false on allocation failure. */
 bool js_ingest_init(struct hosted_stream *);
-/* [stream's loop] Subscribes the ingress to a subject. Returns the subscription, which the caller ends with
- * internal_sub_unsubscribe on the stream's `box`, or NULL on allocation failure. */
-struct sub *js_ingest_subscribe(struct hosted_stream *, slice subject);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
 void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);
@@ -125,11 +122,11 @@ void js_confirm_close(struct hosted_stream *);
 /* ==== events.c: passes events that no request has caused from a stream's loop to the API loop, which owns
  * the list of consumers and sends the advisories. An event is logged and dropped on allocation failure. */
 
-/* Has the API loop send the advisory for an abandoned batch. Copies `batch`; `reason` must be static. */
-void js_event_batch_abandoned(struct hosted_stream *, slice batch, const char *reason);
+/* Has the API loop send the advisory for an abandoned batch. Copies the strings. */
+void js_event_batch_abandoned(void *hosted_stream, slice batch, const char *reason);
 /* Starts the deletion of a consumer that has passed its inactive_threshold. The consumer is closed in a later
  * turn. In a cluster the meta leader decides, unless it is a direct consumer. */
-void js_event_consumer_inactive(struct hosted_consumer *);
+void js_event_consumer_inactive(void *hosted_consumer);
 
 /* ==== hosted_source.c: connects the engine of a mirror or of sources (source/source.h) to the stream's
  * account.

@@ -240,11 +240,6 @@ static void wake(void *ctx, int64_t at)
         js_shard_arm(c->stream->shard, &c->timer, at, queue_run, c);
 }
 
-static void inactive(void *ctx)
-{
-    js_event_consumer_inactive(ctx);
-}
-
 static void random_bytes(void *ctx, void *buf, size_t len)
 {
     struct hosted_consumer *c = ctx;
@@ -278,7 +273,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .advise = advise,
                                           .settled = settled,
                                           .wake = wake,
-                                          .inactive = inactive,
+                                          .inactive = js_event_consumer_inactive,
                                           .random = random_bytes,
                                           .postpone = postpone,
                                           .log = log_line,
@@ -391,13 +386,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 static bool subscribe(struct hosted_consumer *c, slice name, enum tag tag, const char *prefix,
                       const char *suffix)
 {
-    char subject[2 * JS_NAME_MAX + 384];
-    int n =
-        snprintf(subject, sizeof subject, "%s%s.%.*s%s", prefix, c->stream->name, LOG_SLICE(name), suffix);
-    if (c->subs[tag] == NULL)
-        c->subs[tag] = internal_sub_subscribe(&c->box, c->stream->account, slice_make(subject, (size_t)n),
-                                              SLICE_EMPTY, tag);
-    return c->subs[tag] != NULL;
+    return js_subscribe(&c->box, c->stream->account, &c->subs[tag], tag, "%s%s.%.*s%s", prefix,
+                        c->stream->name, LOG_SLICE(name), suffix);
 }
 
 /* Adds the subscriptions that the consumer lacks. Returns false on allocation failure. */
@@ -426,8 +416,18 @@ static void heard(struct net_task *task, struct net_loop *l)
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, heard);
     (void)l;
     atomic_store(&c->heard_posted, false);
-    if (c->state != HOSTED_CONSUMER_CLOSED)
+    if (c->watch != NULL)
         consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
+    if (c->early.queue.first != NULL)
+        early_pulls_release(c);
+}
+
+void hosted_consumer_notify(void *ctx, bool unused)
+{
+    struct hosted_consumer *c = ctx;
+    (void)unused;
+    if (!atomic_exchange(&c->heard_posted, true))
+        net_post(c->stream->shard->loop, &c->heard);
 }
 
 /* [any loop, under the lock of the account's sublist] */
@@ -435,8 +435,7 @@ static void on_interest(void *ctx, bool there)
 {
     struct hosted_consumer *c = ctx;
     atomic_store(&c->bound, there);
-    if (!atomic_exchange(&c->heard_posted, true))
-        net_post(c->stream->shard->loop, &c->heard);
+    hosted_consumer_notify(c, there);
 }
 
 static bool watch(struct hosted_consumer *c)
@@ -661,28 +660,6 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
            known;
 }
 
-static void free_hosted(struct epoch_node *n)
-{
-    free(CONTAINER_OF(n, struct hosted_consumer, dead));
-}
-
-/* Runs after the last notification of the watch, which may have been in flight. */
-static void run_last(struct net_task *task, struct net_loop *l)
-{
-    struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, last);
-    if (c->run_queued)
-        net_post(l, task);
-    else
-        epoch_retire(&l->reader, &c->dead, free_hosted);
-}
-
-static void box_gone(struct internal_sub *box)
-{
-    struct hosted_consumer *c = (struct hosted_consumer *)box;
-    c->last.fn = run_last;
-    net_post(box->mail.owner, &c->last);
-}
-
 enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
 {
     JS_ASSERT_OWNER(c->stream->shard);
@@ -692,10 +669,7 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
         w->moved = why != CONSUMER_DELETED;
     call_waiters(c, NULL);
     unwatch(c);
-    for (size_t i = 0; i < sizeof c->subs / sizeof c->subs[0]; i++) {
-        if (c->subs[i] != NULL)
-            internal_sub_unsubscribe(&c->box, s->account, c->subs[i]);
-    }
+    js_unsubscribe(&c->box, s->account, c->subs, sizeof c->subs / sizeof c->subs[0]);
     consumer_instance_leave(&c->instance, s, why == CONSUMER_DELETED);
     if (c->engine != NULL) {
         names_take(&s->consumers, consumer_name(c->engine));
@@ -710,6 +684,6 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
     net_disarm(l, &c->timer);
     net_disarm(l, &c->retry);
     early_pulls_close(c);
-    internal_sub_close(&c->box, box_gone);
+    internal_sub_free(&c->box, &c->run_queued); /* This also waits for a `heard` that is in flight. */
     return rc;
 }

@@ -70,13 +70,16 @@ enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, 
 struct early_pulls {
     struct held_queue queue;
     struct held_budget budget;
-    struct net_timer timer;
+    struct net_timer timer;      /* ends the wait of the first request */
+    struct sublist_watch *watch; /* of new subscriptions, while requests wait */
 };
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
+/* Gives the consumer the requests that have interest now, or are overdue. */
+void early_pulls_release(void *hosted_consumer);
 /* Drops the requests that wait. */
 void early_pulls_close(struct hosted_consumer *);
 
@@ -121,9 +124,6 @@ struct hosted_consumer {
     atomic_bool bound; /* the subject has a subscriber */
     struct net_task heard;
     atomic_bool heard_posted;
-
-    struct net_task last; /* frees it */
-    struct epoch_node dead;
 };
 
 /* Subscribes for an R1 consumer that a task of the paused queue (task_queue.c) will open, so that its pulls,
@@ -151,6 +151,8 @@ struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *, slice nam
                                                struct consumer_instance *, struct js_failure *);
 /* Returns the consumer of that name if this server delivers its messages, and otherwise NULL. */
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice name);
+/* [any] Reports a change of the account's subscriptions. It is a sublist_watch_fn. */
+void hosted_consumer_notify(void *hosted_consumer, bool interest);
 /* Queues a turn of the consumer's engine. */
 void hosted_consumer_wake(struct hosted_consumer *);
 /* Starts to write a configuration of an R1 consumer, which goes on with its present one. */

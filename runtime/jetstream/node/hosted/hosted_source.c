@@ -33,8 +33,6 @@ struct hosted_source {
     struct net_timer timeout;
     int64_t configured;    /* monotonic: when its origins last changed */
     struct net_timer poll; /* for hosted_source_is_settled */
-    struct net_task last;  /* frees it */
-    struct epoch_node dead;
 };
 
 /* ---- effects ---- */
@@ -117,10 +115,7 @@ static void on_time(void *ctx)
 static void wake_at(void *ctx, int64_t at)
 {
     struct hosted_source *s = ctx;
-    if (at == STORE_TIME_NONE)
-        net_disarm(s->stream->shard->loop, &s->timer);
-    else
-        js_shard_arm(s->stream->shard, &s->timer, at, on_time, s);
+    js_shard_arm(s->stream->shard, &s->timer, at, on_time, s);
 }
 
 static void random_bytes(void *ctx, void *buf, size_t len)
@@ -177,11 +172,7 @@ void hosted_source_resume(struct hosted_stream *h)
 
 static void stand_back(struct hosted_source *s)
 {
-    for (int i = 0; i < 2; i++) {
-        if (s->direct[i] != NULL)
-            internal_sub_unsubscribe(&s->box, s->stream->account, s->direct[i]);
-        s->direct[i] = NULL;
-    }
+    js_unsubscribe(&s->box, s->stream->account, s->direct, 2);
 }
 
 /* Joins the queue group of the origin's direct gets. */
@@ -400,24 +391,6 @@ void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, stru
     sourcing_sources_write(s->engine, &o, js_shard_now(h->shard));
 }
 
-static void free_source(struct epoch_node *n)
-{
-    free(CONTAINER_OF(n, struct hosted_source, dead));
-}
-
-static void run_last(struct net_task *task, struct net_loop *l)
-{
-    struct hosted_source *s = CONTAINER_OF(task, struct hosted_source, last);
-    epoch_retire(&l->reader, &s->dead, free_source);
-}
-
-static void box_gone(struct internal_sub *box)
-{
-    struct hosted_source *s = (struct hosted_source *)box;
-    s->last.fn = run_last;
-    net_post(box->mail.owner, &s->last);
-}
-
 void hosted_source_leave(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
@@ -441,5 +414,5 @@ void hosted_source_close(struct hosted_stream *h)
     net_disarm(h->shard->loop, &s->timer);
     net_disarm(h->shard->loop, &s->timeout);
     net_disarm(h->shard->loop, &s->poll);
-    internal_sub_close(&s->box, box_gone);
+    internal_sub_free(&s->box, NULL);
 }

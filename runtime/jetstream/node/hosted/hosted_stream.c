@@ -53,12 +53,6 @@ static bool offer_message(void *ctx, const struct stream_message *m)
     return taken;
 }
 
-static void on_batch_abandoned(void *ctx, slice batch, const char *reason)
-{
-    struct hosted_stream *h = ctx;
-    js_event_batch_abandoned(h, batch, reason);
-}
-
 static void on_upkeep(void *ctx)
 {
     struct hosted_stream *h = ctx;
@@ -245,15 +239,6 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 /* ---- subscriptions ---- */
 
-static void unsubscribe(struct hosted_stream *h, struct sub **subs, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (subs[i] != NULL)
-            internal_sub_unsubscribe(&h->box, h->account, subs[i]);
-        subs[i] = NULL;
-    }
-}
-
 /* A subscription from before an update. `sub` is NULL once the new configuration has taken it over. */
 struct known_sub {
     slice subject;
@@ -295,7 +280,7 @@ static bool subscribe_direct(struct hosted_stream *h, const struct stream_config
     char subject[JS_NAME_MAX + 32];
     if (!c->allow_direct || replica_is_behind(h->replica) ||
         (h->replica != NULL && !hosted_stream_is_open(h))) {
-        unsubscribe(h, h->direct, 2);
+        js_unsubscribe(&h->box, h->account, h->direct, 2);
         return true;
     }
     for (int i = 0; i < 2; i++) {
@@ -327,11 +312,11 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
         slice subject = c->subjects.items[i];
         subs[i] = take_known(known, known_count, subject);
         if (subs[i] == NULL)
-            subs[i] = js_ingest_subscribe(h, subject);
+            subs[i] = js_subscribe_service(h->shard, h->account, &h->ingress, subject);
         ok = ok && subs[i] != NULL && internal_sub_follow(&h->box, h->account, subs[i]);
     }
     for (size_t i = 0; i < known_count; i++)
-        unsubscribe(h, &known[i].sub, 1);
+        js_unsubscribe(&h->box, h->account, &known[i].sub, 1);
     free(known);
     free(h->subs);
     h->subs = subs;
@@ -505,7 +490,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .conflict = js_conflict_reply,
                                         .offer = offer_message,
                                         .republish = send_message,
-                                        .batch_abandoned = on_batch_abandoned,
+                                        .batch_abandoned = js_event_batch_abandoned,
                                         .log = log_line,
                                         .wake_at = wake_at,
                                         .upkeep = on_upkeep,
@@ -522,41 +507,9 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
     return stream_new(&o);
 }
 
-static bool make_dir(struct hosted_stream *h)
-{
-    const char *root = h->shard->node->dir;
-    size_t room = strlen(root) + h->account->name.len + strlen(h->name) + sizeof "//streams/";
-    h->dir = malloc(room);
-    if (h->dir != NULL)
-        snprintf(h->dir, room, "%s/%.*s/streams/%s", root, LOG_SLICE(h->account->name), h->name);
-    return h->dir != NULL;
-}
-
 static bool is_listed(const struct hosted_stream *h)
 {
     return h->state != HOSTED_STREAM_NEW && h->state != HOSTED_STREAM_RELEASED;
-}
-
-static void list_add(struct hosted_stream *h)
-{
-    h->next = h->shard->streams;
-    if (h->next != NULL)
-        h->next->prev = h;
-    h->shard->streams = h;
-}
-
-static void list_remove(struct hosted_stream *h)
-{
-    if (h->shard->next_maintained == h)
-        h->shard->next_maintained = h->next;
-    js_view_pass(h->shard->walks, h);
-    if (h->prev != NULL)
-        h->prev->next = h->next;
-    else if (h->shard->streams == h)
-        h->shard->streams = h->next;
-    if (h->next != NULL)
-        h->next->prev = h->prev;
-    h->prev = h->next = NULL;
 }
 
 bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created,
@@ -564,14 +517,17 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
 {
     JS_ASSERT_OWNER(h->shard);
     if (!is_listed(h))
-        list_add(h);
+        DLIST_PUSH(&h->shard->streams, h, next, link);
     h->engine = make_engine(h, c, created);
     if (h->engine != NULL)
         set_state(h, HOSTED_STREAM_PREPARED);
     else if (h->state != HOSTED_STREAM_CLOSED)
         set_state(h, HOSTED_STREAM_CLOSED);
-    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL || make_dir(h)) &&
-        hosted_stream_subscribe(h))
+    if (c->storage == STORE_FILE && h->dir == NULL)
+        h->dir =
+            (char *)js_format("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name)
+                .ptr;
+    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL) && hosted_stream_subscribe(h))
         return true;
     return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
@@ -662,8 +618,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     hosted_ids_cancel(h);
     if (hosted_stream_is_open(h) && !destroy)
         hosted_ids_save(h);
-    unsubscribe(h, h->subs, h->sub_count);
-    unsubscribe(h, h->direct, 2);
+    js_unsubscribe(&h->box, h->account, h->subs, h->sub_count);
+    js_unsubscribe(&h->box, h->account, h->direct, 2);
     (void)hosted_redrive_listen(h, false, TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
     storage_plug(h->shard->host.port); /* The consumers and the stream share a group. */
@@ -700,7 +656,10 @@ void hosted_stream_release(struct hosted_stream *h)
     if (is_listed(h)) {
         JS_ASSERT_OWNER(h->shard);
         long_work_remove(&h->shard->upkeep, &h->upkeep);
-        list_remove(h);
+        if (h->shard->next_maintained == h)
+            h->shard->next_maintained = h->next;
+        js_view_pass(h->shard->walks, h);
+        DLIST_UNLINK(h, next, link);
     }
     set_state(h, HOSTED_STREAM_RELEASED);
     internal_sub_close(&h->box, box_gone);

@@ -66,7 +66,7 @@ struct hosted_stream {
     struct names consumer_replica_names;   /* the same by name */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;
-    struct hosted_stream *prev, *next;      /* in the shard's list */
+    struct hosted_stream *next, **link;     /* in the shard's list */
     struct account *account;                /* a counted reference */
     char *dir;                              /* NULL unless it has had file storage */
     struct stream *engine;                  /* not NULL while it is PREPARED, OPEN or CLOSING */

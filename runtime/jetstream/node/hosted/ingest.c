@@ -77,24 +77,8 @@ bool js_ingest_init(struct hosted_stream *h)
 {
     h->ingress.take = take;
     h->ingress.traces = true;
-    h->enqueue_sub = sub_new(SLICE_LIT(">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->box);
-    if (h->enqueue_sub == NULL)
-        return false;
-    delivery_set_kind(h->enqueue_sub, DELIVERY_MAILBOX);
-    return true;
-}
-
-struct sub *js_ingest_subscribe(struct hosted_stream *h, slice subject)
-{
-    JS_ASSERT_OWNER(h->shard);
-    struct sub *s = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)&h->ingress);
-    if (s == NULL)
-        return NULL;
-    delivery_set_kind(s, DELIVERY_SERVICE);
-    if (sublist_insert(h->account->sublist, &h->shard->loop->reader, s) == 0)
-        return s;
-    sub_free(s);
-    return NULL;
+    h->enqueue_sub = js_enqueue_sub_new(&h->box);
+    return h->enqueue_sub != NULL;
 }
 
 void js_ingest_dequeued(struct hosted_stream *h, const struct internal_msg *l)

@@ -2,13 +2,6 @@
 
 /* ---- the queue of one stream ---- */
 
-static void append_task(struct js_task_list *list, struct net_task *task)
-{
-    task->next = NULL;
-    *(list->first == NULL ? &list->first : &list->last->next) = task;
-    list->last = task;
-}
-
 static struct net_task *take_task(struct js_task_list *list)
 {
     struct net_task *task = list->first;
@@ -21,7 +14,7 @@ bool hosted_stream_defer(struct hosted_stream *h, struct net_task *task)
     JS_ASSERT_OWNER(h->shard);
     if (!h->tasks_paused)
         return false;
-    append_task(&h->deferred, task);
+    QUEUE_APPEND(&h->deferred, task, next);
     js_preload_look_ahead(h);
     return true;
 }
@@ -57,7 +50,7 @@ void hosted_stream_resume(struct hosted_stream *h)
 void hosted_stream_park(struct hosted_stream *h, struct net_task *task)
 {
     JS_ASSERT_OWNER(h->shard);
-    append_task(&h->parked, task);
+    QUEUE_APPEND(&h->parked, task, next);
 }
 
 void hosted_stream_unpark(struct hosted_stream *h)
@@ -67,13 +60,6 @@ void hosted_stream_unpark(struct hosted_stream *h)
 }
 
 /* ---- streams that wait for their shard ---- */
-
-static void append_stream(struct js_stream_list *list, struct hosted_stream *h)
-{
-    h->next_waiting = NULL;
-    *(list->first == NULL ? &list->first : &list->last->next_waiting) = h;
-    list->last = h;
-}
 
 static struct hosted_stream *take_stream(struct js_stream_list *list)
 {
@@ -98,7 +84,7 @@ static void resume_streams(struct net_task *task, struct net_loop *l)
 static void resume_in_later_turn(struct hosted_stream *h)
 {
     struct js_throttle *t = &h->shard->throttle;
-    append_stream(&t->streams, h);
+    QUEUE_APPEND(&t->streams, h, next_waiting);
     if (t->posted)
         return;
     t->posted = true;
@@ -135,7 +121,7 @@ bool hosted_stream_await_groups(struct hosted_stream *h, struct net_task *task)
     if (!is_closing_groups(h->shard))
         return false;
     hosted_stream_hold(h, task);
-    append_stream(&h->shard->awaiting_groups, h);
+    QUEUE_APPEND(&h->shard->awaiting_groups, h, next_waiting);
     return true;
 }
 

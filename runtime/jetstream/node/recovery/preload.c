@@ -1,4 +1,3 @@
-#include "base/arena.h"
 #include "jetstream/cluster/groups/group_load.h"
 #include "jetstream/node/replica/replica.h"
 
@@ -8,27 +7,20 @@ struct js_preload {
     struct js_open_job job;
     struct hosted_stream *stream; /* NULL: abandoned */
     struct js_preload *next;      /* among those of the stream's consumers */
-    struct account *account;      /* a reference, for its name */
-    struct arena *arena;
-    slice name; /* of the consumer; empty for a stream's group */
+    slice name;                   /* of the consumer; empty for a stream's group */
     bool finished, awaited;
-    struct js_group_load *group; /* or NULL */
+    struct js_group_load *group;
 };
 
 /* [job] */
 static void work(void *ctx)
 {
-    struct js_preload *p = ctx;
-    if (p->group != NULL)
-        js_group_load_run(p->group);
+    js_group_load_run(((struct js_preload *)ctx)->group);
 }
 
 static void free_preload(struct js_preload *p)
 {
-    struct js_shard *s = p->job.shard;
     js_group_load_free(p->group);
-    account_unref(p->account, &s->loop->reader);
-    arena_free(p->arena);
     free(p);
 }
 
@@ -44,36 +36,22 @@ static void done(void *ctx)
 
 /* ---- starting ---- */
 
-static struct js_preload *preload_new(struct hosted_stream *h, slice name)
+static struct js_preload *start(struct hosted_stream *h, slice name, const struct replica_config *c)
 {
+    struct js_shard *s = h->shard;
     struct js_preload *p = calloc(1, sizeof *p);
-    if (p == NULL || (p->arena = arena_new(0)) == NULL) {
+    if (p != NULL)
+        p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);
+    if (p == NULL || p->group == NULL) {
         free(p);
         return NULL;
     }
-    p->job = (struct js_open_job){.shard = h->shard, .work = work, .done = done, .ctx = p};
+    p->job = (struct js_open_job){.shard = s, .work = work, .done = done, .ctx = p};
     p->stream = h;
-    p->account = account_ref(h->account);
-    p->name = arena_copy(p->arena, name);
-    return p;
-}
-
-static bool add_group(struct js_preload *p, const struct replica_config *c)
-{
-    const struct js_shard *s = p->job.shard;
-    p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);
-    return p->group != NULL;
-}
-
-static struct js_preload *start(struct js_preload *p, bool complete)
-{
-    if (!complete || arena_failed(p->arena)) {
-        free_preload(p);
-        return NULL;
-    }
-    if (p->name.len > 0) {
-        p->next = p->stream->preloads;
-        p->stream->preloads = p;
+    p->name = name;
+    if (name.len > 0) {
+        p->next = h->preloads;
+        h->preloads = p;
     }
     js_open_job_submit(&p->job);
     return p;
@@ -94,15 +72,13 @@ struct js_preload *js_preload_consumer(struct hosted_stream *h, slice name,
     if (!hosted_stream_is_open(h) || group == NULL || find(h, name) != NULL ||
         hosted_consumer_find(h, name) != NULL || consumer_replica_find(h, name) != NULL)
         return NULL;
-    struct js_preload *p = preload_new(h, name);
-    return p == NULL ? NULL : start(p, add_group(p, group));
+    return start(h, name, group);
 }
 
 struct js_preload *js_preload_group(struct hosted_stream *h, const struct replica_config *group)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct js_preload *p = preload_new(h, SLICE_EMPTY);
-    return p == NULL ? NULL : start(p, add_group(p, group));
+    return start(h, SLICE_EMPTY, group);
 }
 
 void js_preload_look_ahead(struct hosted_stream *h)
@@ -125,16 +101,8 @@ bool js_preload_await(struct js_preload *p, struct net_task *task)
 
 void js_preload_offer(struct js_preload *p)
 {
-    if (p != NULL && p->group != NULL)
+    if (p != NULL)
         js_group_load_offer(p->group);
-}
-
-static void unlist(const struct js_preload *p)
-{
-    struct js_preload **at = &p->stream->preloads;
-    while (*at != p)
-        at = &(*at)->next;
-    *at = p->next;
 }
 
 void js_preload_end(struct js_preload **preload)
@@ -144,7 +112,7 @@ void js_preload_end(struct js_preload **preload)
         return;
     *preload = NULL;
     if (p->name.len > 0) /* That of a stream's group may outlive the stream, when the shard stops. */
-        unlist(p);
+        SLIST_UNLINK(&p->stream->preloads, p, next);
     p->stream = NULL;
     if (p->finished)
         free_preload(p);

@@ -138,7 +138,7 @@ void js_early_free(struct js_account *);
 /* ==== slow_open.c: opens a stream's file store in a job, and pauses the stream's tasks meanwhile.
  *
  * Creating a store takes several fsyncs, and recovering one after a crash may read many blocks. A job does
- * either, so that the shard keeps serving its other streams. New stores use open_job.c. Recoveries run in
+ * either, so that the shard keeps serving its other streams. Both use open_job.c. Recoveries run in
  * order: about as many at once as there are shards, and at least one for each shard.
  *
  * Owner thread: the stream's loop. */
@@ -155,8 +155,6 @@ bool hosted_stream_slow_open(struct hosted_stream *, const struct stream_config 
  * STORE_OK with *store NULL if no job has run. */
 enum store_rc hosted_stream_take_store(struct hosted_stream *, const struct store_hooks *,
                                        struct store **store);
-/* Cancels the recoveries that have not started, and calls their `fn`. The shard must have stopped. */
-void hosted_streams_stop_opening(struct js_shard *);
 
 /* ==== preload.c: the files of a Raft group, opened by a job before the task that needs them runs.
  *
@@ -170,8 +168,8 @@ void hosted_streams_stop_opening(struct js_shard *);
  *
  * Owner: the stream's loop. NULL is a preload that has nothing and is finished. */
 
-/* Starts to open a consumer's group. Copies its arguments. Returns NULL if `group` is NULL, the name is in
- * use, or memory is short: the shard then opens the files itself. */
+/* Starts to open a consumer's group. Borrows `name` until js_preload_end. Returns NULL if `group` is NULL,
+ * the name is in use, or memory is short: the shard then opens the files itself. */
 struct js_preload *js_preload_consumer(struct hosted_stream *, slice name,
                                        const struct replica_config *group);
 /* The same for the group of a stream. */

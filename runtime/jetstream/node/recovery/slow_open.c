@@ -6,8 +6,7 @@
 #define LARGE (UINT64_C(64) << 20) /* bytes of a store's files */
 
 struct js_store_opening {
-    struct js_store_opening *next; /* that waits for its turn */
-    struct js_open_job creation;
+    struct js_open_job job;
     struct hosted_stream *stream;
     struct js_shard *shard;
     struct file_store_options options;
@@ -40,12 +39,6 @@ static void notify(void *ctx)
 }
 
 /* [a thread of its own] */
-static void log_line(void *ctx, int level, const char *line)
-{
-    js_shard_log(ctx, level, line);
-}
-
-/* [a thread of its own] */
 static void work(void *ctx)
 {
     struct js_store_opening *f = ctx;
@@ -54,11 +47,10 @@ static void work(void *ctx)
         f->store = NULL;
 }
 
-/* ---- one after another ---- */
-
 /* When the shard has stopped, its streams are gone. */
-static void finish(struct js_store_opening *f)
+static void finish(void *ctx)
 {
+    struct js_store_opening *f = ctx;
     struct hosted_stream *h = f->stream;
     void (*fn)(void *) = f->fn;
     void *to = f->ctx;
@@ -70,55 +62,6 @@ static void finish(struct js_store_opening *f)
     h->opened_store = f;
     fn(to);
     hosted_stream_resume(h);
-}
-
-static void on_created(void *ctx)
-{
-    finish(ctx);
-}
-
-static bool may_begin(const struct js_shard *s)
-{
-    return s->opening == 0 || atomic_load(&s->node->stores_opening) < s->node->shard_count;
-}
-
-static bool begin(struct js_store_opening *f);
-
-/* One that can have no thread is opened by its loop. */
-static void begin_next(struct js_shard *s)
-{
-    while (s->to_open != NULL && (s->stopped || may_begin(s))) {
-        struct js_store_opening *f = s->to_open;
-        s->to_open = f->next;
-        if (s->stopped || !begin(f))
-            finish(f);
-    }
-}
-
-static void done(void *ctx)
-{
-    struct js_store_opening *f = ctx;
-    struct js_shard *s = f->shard;
-    net_enter(s->loop);
-    s->opening--;
-    atomic_fetch_sub(&s->node->stores_opening, 1);
-    finish(f);
-    begin_next(s);
-}
-
-static bool begin(struct js_store_opening *f)
-{
-    const struct env_job job = {.work = work, .done = done, .ctx = f, .waits = true};
-    if (env_job(f->shard->loop->el, &job) != 0)
-        return false;
-    f->shard->opening++;
-    atomic_fetch_add(&f->shard->node->stores_opening, 1);
-    return true;
-}
-
-void hosted_streams_stop_opening(struct js_shard *s)
-{
-    begin_next(s);
 }
 
 static struct js_store_opening *prepare(struct hosted_stream *h, const struct stream_config *c,
@@ -145,7 +88,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     }
     slice names = slice_from(codec_out_slice(&f->names), dir);
     f->options.host = &f->host;
-    f->options.hooks = (struct store_hooks){.ctx = s, .log = log_line};
+    f->options.hooks = (struct store_hooks){.ctx = s, .log = js_shard_log};
     f->options.dir = (const char *)f->names.ptr;
     f->options.name = slice_make(names.ptr, strlen(h->name));
     f->options.keys.info = slice_from(names, strlen(h->name));
@@ -194,16 +137,8 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
     f->fn = fn;
     f->ctx = ctx;
     hosted_stream_pause(h);
-    if (!takes_long) {
-        f->creation = (struct js_open_job){.shard = s, .work = work, .done = on_created, .ctx = f};
-        js_open_job_submit(&f->creation);
-        return true;
-    }
-    struct js_store_opening **at = &s->to_open;
-    while (*at != NULL)
-        at = &(*at)->next;
-    *at = f;
-    begin_next(s);
+    f->job = (struct js_open_job){.shard = s, .recovers = takes_long, .work = work, .done = finish, .ctx = f};
+    js_open_job_submit(&f->job);
     return true;
 }
 
