@@ -9,7 +9,7 @@
 
 #include "base/names.h"
 #include "delivery/internal_sub.h"
-#include "jetstream/node/account_usage.h"
+#include "jetstream/meta/account_usage.h"
 
 struct js_node;
 struct js_task;

@@ -82,6 +82,13 @@ static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
     return used;
 }
 
+static void api_alternates(void *ctx, slice account, slice stream, slice asker, struct codec_json_writer *w)
+{
+    const struct js_node *n = ctx;
+    meta_view_put_alternates(meta_engine_streams(js_clustered_table(n->clustered), account),
+                             n->options.domain, stream, asker, w);
+}
+
 static void api_random(void *ctx, void *buf, size_t len)
 {
     env_random(((struct js_node *)ctx)->options.env, buf, len);
@@ -134,7 +141,7 @@ static bool make_engines(struct js_node *n)
                                                .random = api_random,
                                                .log = api_log,
                                                .disposition = js_clustered_responder,
-                                               .alternates = js_clustered_put_alternates},
+                                               .alternates = api_alternates},
                                       .server = o->server,
                                       .version = o->version,
                                       .domain = o->domain,

@@ -4,7 +4,7 @@
  *   node.c        lifecycle and options        task.c     API tasks          view.c         monitoring
  *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
  *   shard.c       worker loops and clocks      zones.c    time zones         checks.c       assertions
- *   held_queue.c  requests that wait           account_usage.c  an account's bytes
+ *   held_queue.c  requests that wait
  *   post.c        calls between loops          set_aside_watch.c  what is set aside_watch.c  items set
  * aside
  *

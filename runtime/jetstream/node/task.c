@@ -40,7 +40,7 @@ static void free_work(struct work *w)
     free(w->sources.ptr);
     free(w->object.ptr);
     free(w->cluster.ptr);
-    js_load_free_consumers(w->consumers);
+    stored_free_consumers(w->consumers);
     js_saved_free(w->saved);
     free(w);
 }
@@ -289,23 +289,10 @@ static void delete_message(struct work *w)
 static void step_down(struct work *w, struct raft_group *g)
 {
     /* The only replica would be elected again at once. */
-    finish_as(w, g == NULL || js_clustered_step_down(w->node->cluster, g, &w->task->step_down, &w->failure));
+    finish_as(w, g == NULL || js_group_step_down_as(w->node->cluster, g, &w->task->step_down, &w->failure));
 }
 
 /* ---- consumers ---- */
-
-static void write_consumer(struct work *w, struct hosted_consumer *c)
-{
-    struct codec_json_writer json = codec_json_writer_on(&w->object);
-    struct codec_out cluster = js_out();
-    bool asks = slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
-    hosted_consumer_put_cluster(c, &cluster);
-    codec_json_object(&json);
-    (asks ? consumer_info_write : consumer_create_info_write)(&json, c->engine, codec_out_slice(&cluster),
-                                                              now_of(w));
-    codec_json_object_end(&json);
-    free(cluster.ptr);
-}
 
 static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_consumer *c)
 {
@@ -313,7 +300,7 @@ static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_co
     if (c != NULL && asks_for_info(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
         return;
     if (c != NULL)
-        write_consumer(w, c);
+        (void)hosted_consumer_describe(c, !asks_for_info(w), &w->object); /* finish checks the buffer. */
     w->elsewhere = waiter->moved; /* as if it had asked a moment later: "not found" would be a lie */
     finish_as(w, c != NULL || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
 }
@@ -592,7 +579,7 @@ void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_ex
     }
     if (start(n, a, t, with))
         return;
-    js_load_free_consumers(with->consumers);
+    stored_free_consumers(with->consumers);
     js_saved_free(with->saved);
     const struct js_removal offline = {JS_REMOVAL_REQUESTED, .name = {t->account, t->stream, SLICE_EMPTY}};
     if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&

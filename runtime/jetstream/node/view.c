@@ -134,10 +134,7 @@ struct hosted_stream *js_view_next(struct js_view_walk *w)
 void js_view_end(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 {
     JS_ASSERT_OWNER(&n->shards[l->index]);
-    struct js_view_walk **at = &n->shards[l->index].walks;
-    while (*at != w)
-        at = &(*at)->next;
-    *at = w->next;
+    SLIST_UNLINK(&n->shards[l->index].walks, w, next);
 }
 
 void js_view_pass(struct js_view_walk *walks, const struct hosted_stream *h)

@@ -24,6 +24,8 @@
 struct account;
 struct codec_json_writer;
 struct js_cluster;
+struct js_failure;
+struct js_step_down_request;
 
 /* ---- groups ---- */
 
@@ -105,6 +107,10 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
 /* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best one that is online. */
 enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
+/* [shard] Transfers leadership to a peer that matches the request's placement. Returns false with the failure
+ * if there is no such peer, or Raft refuses. */
+bool js_group_step_down_as(struct js_cluster *, struct raft_group *, const struct js_step_down_request *,
+                           struct js_failure *);
 
 /* [shard] Writes the `replicas` array of an info reply, sorted by name, and returns its length. It omits
  * this server unless `all` is set or the group has no leader. */

@@ -329,8 +329,8 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
     const struct consumer_config inherited = consumer_settings_of_stream(&r->config, room);
     if (why->error == JS_OK)
         (void)js_screen_allows_restore(codec_out_slice(&r->client), a, &inherited, why);
-    for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = js_load_next(f)) {
-        const struct consumer_config *c = js_load_describe(f).config;
+    for (const struct found_consumer *f = consumers; f != NULL && why->error == JS_OK; f = f->next) {
+        const struct consumer_config *c = &f->config;
         if (js_screen_allows_restore(codec_out_slice(&r->client), a, c, why) && r->node->clustered != NULL &&
             consumer_needs_midge(c) &&
             !js_clustered_on_midge(r->node->clustered, a->name, slice_str(r->name)))
@@ -356,7 +356,7 @@ static void open_stream(struct js_restore *r)
     struct found_consumer *consumers = js_load_restored_consumers(r->account, m, r->unpacker.place, &why);
     check_settings(r, consumers, &why);
     if (why.error != JS_OK) {
-        js_load_free_consumers(consumers);
+        stored_free_consumers(consumers);
         js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }

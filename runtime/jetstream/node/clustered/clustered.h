@@ -21,7 +21,7 @@
  *   clustered_query.c     infos of other servers    clustered_stored.c     directories on disk
  *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
  *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
- *   clustered_usage.c     usage reports             clustered_alternates.c  a stream's mirrors
+ *   clustered_usage.c     usage reports
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
@@ -30,6 +30,7 @@
 #include "base/table.h"
 #include "jetstream/cluster/metagroup/api_responder.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
+#include "jetstream/cluster/metagroup/meta_view.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -172,6 +173,8 @@ enum clustered_stage {
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
 /* Publishes a message in the system account. Does nothing after js_clustered_end. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
+/* Does the same without a reply subject, unless writing the body has failed. Frees the body. */
+void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *body);
 
 /* Returns whether this server serves a request, ignores it, or refuses it with the failure. It is the `whose`
  * callback of struct js_api_sink. */
@@ -332,21 +335,9 @@ void js_clustered_backup_on_reply(struct clustered_query *, slice body);
 bool js_clustered_backup_on_query(struct js_clustered *, const struct clustered_asset *, slice reply,
                                   slice body);
 
-/* ==== clustered_alternates.c: lists a stream and its mirrors, so that a client can read from the nearest
- * one. */
-
-/* Writes the field `alternates` of a stream's info, or nothing if the stream has no mirror. `asker` is the
- * client's info as JSON, and the streams in its own cluster come first. `node` is a struct js_node. */
-void js_clustered_put_alternates(void *node, slice account, slice stream, slice asker,
-                                 struct codec_json_writer *);
-
-/* ==== clustered_system.c: the requests of operators: leader step-down, removal or evacuation of a server,
+/* ==== clustered_system.c: the requests of operators: removal or evacuation of a server,
  * and the rescue of a meta group that has lost its quorum. */
 
-/* [the group's loop] Transfers the group's leadership to a peer that matches the request's placement. Returns
- * false with the failure if there is no such peer, or Raft refuses. */
-bool js_clustered_step_down(struct js_cluster *, struct raft_group *, const struct js_step_down_request *,
-                            struct js_failure *);
 /* Runs a JS_SERVER_REMOVE. A removal completes the task after it is committed, and only one may be in flight.
  * An evacuation keeps the server in the meta group, and completes the task at once. */
 void js_clustered_remove_server(struct js_clustered *, struct js_task *);
@@ -499,8 +490,8 @@ void js_clustered_restored(struct js_clustered *, struct js_account *, slice str
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
 /* Appends the body of such a request, which is compressed if it has the state. After an allocation failure
  * codec_out_ok is false. */
-void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *,
-                               const struct found_consumer_info *, bool with_state);
+void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *, const struct found_consumer *,
+                               bool with_state);
 /* Delays an assignment until an older stream or restore of that name has left this server. Then calls
  * js_clustered_run, if the assignment is still current. */
 void js_clustered_await_end(struct js_clustered *, const struct meta_change *);

@@ -87,28 +87,24 @@ static void offer_consumers(struct js_clustered *c, struct js_account *a, const 
                             const struct asset_stream *s, int64_t created, struct byte_buf *left)
 {
     const struct asset_stream named = {.account = g->account, .name = g->stream};
-    struct found_consumer *all = g->consumers.count == 0 ? NULL : js_load_read_consumers(a, g->stream);
+    struct found_consumer *all =
+        g->consumers.count == 0 ? NULL : stored_read_consumers(js_stored(a), g->stream);
     uint8_t head[8];
     put_u64(head, (uint64_t)created);
-    for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
-        struct found_consumer_info k = js_load_describe(f);
-        if (k.config->direct || k.unsupported || names_get(&g->consumers, k.name) == NULL ||
-            (s != NULL && meta_engine_consumer(s, k.name) != NULL))
+    for (struct found_consumer *f = all; f != NULL; f = f->next) {
+        if (f->config.direct || f->offline[0] != '\0' || names_get(&g->consumers, f->name) == NULL ||
+            (s != NULL && meta_engine_consumer(s, f->name) != NULL))
             continue;
-        struct consumer_config config = *k.config;
         struct codec_out body = js_out();
-        config.num_replicas = config.num_replicas > 1 ? 0 : config.num_replicas;
-        k.config = &config;
-        adopt_list_add(left, g->account, g->stream, k.name);
+        if (f->config.num_replicas > 1)
+            f->config.num_replicas = 0;
+        adopt_list_add(left, g->account, g->stream, f->name);
         codec_out_put(&body, s == NULL ? slice_make(head, sizeof head) : SLICE_EMPTY);
-        js_clustered_put_consumer(&body, &named, &k, false);
-        if (codec_out_ok(&body))
-            js_clustered_publish(
-                c, s == NULL ? SLICE_LIT(PREFIX OFFER_CONSUMER) : SLICE_LIT(CLUSTERED_CREATE_CONSUMER),
-                SLICE_EMPTY, codec_out_slice(&body));
-        free(body.ptr);
+        js_clustered_put_consumer(&body, &named, f, false);
+        js_clustered_send(
+            c, s == NULL ? SLICE_LIT(PREFIX OFFER_CONSUMER) : SLICE_LIT(CLUSTERED_CREATE_CONSUMER), &body);
     }
-    js_load_free_consumers(all);
+    stored_free_consumers(all);
 }
 
 /* Advances the entries of a stream that the table lacks. */
@@ -151,7 +147,7 @@ static void advance_consumers(struct js_clustered *c, struct js_account *a, cons
         js_stored_review(c, &name, NULL) == JS_STORED_WAITS) {
         buf_slice(&p->left, g->entries);
     } else if (p->offers) {
-        if (js_time_ns(s->now->created) == js_load_created(a, g->stream, SLICE_EMPTY))
+        if (js_time_ns(s->now->created) == stored_created(js_stored(a), g->stream, SLICE_EMPTY))
             offer_consumers(c, a, g, s, 0, &p->left);
     } else {
         for (size_t i = 0; i < g->consumers.count; i++) {

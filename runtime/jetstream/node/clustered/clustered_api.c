@@ -234,6 +234,13 @@ void js_clustered_publish(struct js_clustered *c, slice subject, slice reply, sl
         js_shard_send(c->node->api_shard, c->system, &out);
 }
 
+void js_clustered_send(struct js_clustered *c, slice subject, struct codec_out *body)
+{
+    if (codec_out_ok(body))
+        js_clustered_publish(c, subject, SLICE_EMPTY, codec_out_slice(body));
+    free(body->ptr);
+}
+
 /* ---- lifecycle ---- */
 
 bool js_clustered_listen(struct js_clustered *c)

@@ -294,12 +294,10 @@ static void report(const struct converging *g, const struct converge_input *s,
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     converge_write(&w, g->account, g->name, g->consumer, s, step);
-    if (codec_out_ok(&out))
-        js_clustered_publish(g->clustered,
-                             g->consumer.len > 0 ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RECONCILE")
-                                                 : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RECONCILE"),
-                             SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
+    js_clustered_send(g->clustered,
+                      g->consumer.len > 0 ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RECONCILE")
+                                          : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RECONCILE"),
+                      &out);
 }
 
 static void take_step(struct converging *g, const struct scene *s, const struct converge_step *step)

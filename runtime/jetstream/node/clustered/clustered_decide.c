@@ -163,7 +163,7 @@ static void step_down(struct js_clustered *c, struct js_task *t)
         return;
     }
     struct raft_group *meta = js_cluster_meta(c->node->cluster);
-    bool ok = js_clustered_step_down(c->node->cluster, meta, &t->step_down, &why);
+    bool ok = js_group_step_down_as(c->node->cluster, meta, &t->step_down, &why);
     answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 

@@ -51,20 +51,20 @@ static void pack(struct codec_out *out, slice json)
 }
 
 void js_clustered_put_consumer(struct codec_out *out, const struct asset_stream *s,
-                               const struct found_consumer_info *k, bool with_state)
+                               const struct found_consumer *k, bool with_state)
 {
     struct codec_out config = js_out(), json = js_out();
     struct codec_json_writer w = codec_json_writer_on(&config);
-    consumer_config_write(&w, k->config);
+    consumer_config_write(&w, &k->config);
     const struct request r = {.account = s->account,
                               .stream = s->name,
                               .consumer = k->name,
                               .created = js_time_at(k->created),
                               .config = codec_out_slice(&config),
-                              .state = with_state ? codec_out_slice(k->state) : SLICE_EMPTY};
+                              .state = with_state ? codec_out_slice(&k->state) : SLICE_EMPTY};
     w = codec_json_writer_on(&json);
     codec_json_write(&w, &table, &r);
-    if (!codec_out_ok(&config) || !codec_out_ok(&json) || (with_state && !codec_out_ok(k->state)))
+    if (!codec_out_ok(&config) || !codec_out_ok(&json) || (with_state && !codec_out_ok(&k->state)))
         out->len = out->cap + 1;
     else if (with_state)
         pack(out, codec_out_slice(&json));
@@ -191,8 +191,7 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     return false;
 }
 
-static bool remember(struct js_clustered *c, const struct asset_stream *s,
-                     const struct found_consumer_info *k)
+static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_consumer *k)
 {
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
     if (*at == NULL)
@@ -235,11 +234,10 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
     if (group_has_log(&s->now->group))
         js_replicas_stream(c, &change, JS_REMOVAL_REQUESTED);
-    for (const struct found_consumer *f = consumers; f != NULL; f = js_load_next(f)) {
-        struct found_consumer_info k = js_load_describe(f);
-        if (!remember(c, s, &k))
+    for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
+        if (!remember(c, s, f))
             log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
-                    LOG_SLICE(k.name));
+                    LOG_SLICE(f->name));
     }
     settle_early_consumers(c, s);
     ask(c);

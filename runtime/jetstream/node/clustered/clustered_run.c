@@ -2,99 +2,11 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
-/* ---- what requests see ---- */
+/* ---- the view ---- */
 
-static void show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
+void js_clustered_update_view(void *clustered, const struct meta_change *m)
 {
-    struct meta_stream *m = meta_stream(a, s->config.name);
-    int64_t created = js_time_ns(s->created);
-    struct stream_config config;
-    if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
-        meta_stream_drop(m);
-        m = NULL;
-    }
-    if (!stream_config_copy(&config, &s->config))
-        return;
-    if (m != NULL ? !meta_stream_follow(m, &config) : meta_stream_load(a, &config, created, stopped) == NULL)
-        stream_config_free(&config);
-}
-
-static void show_consumer(const struct meta_account *a, const struct consumer_assignment *c,
-                          const char *stopped)
-{
-    struct meta_stream *s = meta_stream(a, c->stream_name);
-    struct meta_consumer *m = s == NULL ? NULL : meta_consumer(s, c->name);
-    int64_t created = js_time_ns(c->created);
-    struct consumer_config config;
-    if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
-        meta_consumer_drop(m);
-        m = NULL;
-    }
-    if (s == NULL || !consumer_config_copy(&config, &c->config))
-        return;
-    if (m != NULL)
-        meta_consumer_follow(m, &config);
-    else if (meta_consumer_load(s, c->name, &config, created, stopped) == NULL)
-        consumer_config_free(&config);
-}
-
-static void hide(const struct meta_account *a, const struct meta_change *c)
-{
-    struct meta_stream *s = meta_stream(a, c->stream->config.name);
-    struct meta_consumer *consumer =
-        s == NULL || c->consumer == NULL ? NULL : meta_consumer(s, c->consumer->name);
-    if (consumer != NULL && consumer->created <= js_time_ns(c->consumer->created))
-        meta_consumer_drop(consumer);
-    if (s != NULL && c->consumer == NULL && s->created <= js_time_ns(c->stream->created))
-        meta_stream_drop(s);
-}
-
-void js_clustered_update_view(void *ctx, const struct meta_change *c)
-{
-    const struct js_clustered *clustered = ctx;
-    struct meta_account *a = meta_account(clustered->node->meta, c->account);
-    const char *stopped = c->member ? c->stopped : NULL;
-    if (a == NULL)
-        return;
-    if (c->effect == META_REMOVED)
-        hide(a, c);
-    else if (c->consumer != NULL)
-        show_consumer(a, c->consumer, stopped);
-    else
-        show_stream(a, c->stream, stopped);
-}
-
-/* Those that streams are filled by are known to their server alone. */
-static void hide_unknown(struct meta_account *a, const struct meta_engine *table)
-{
-    for (size_t i = a->streams.count; i-- > 0;) {
-        struct meta_stream *m = a->streams.items[i].value;
-        const struct asset_stream *s = meta_engine_stream(table, a->name, m->name);
-        for (size_t j = m->consumers.count; s != NULL && j-- > 0;) {
-            struct meta_consumer *c = m->consumers.items[j].value;
-            if (!c->config.direct && meta_engine_consumer(s, c->name) == NULL)
-                meta_consumer_drop(c);
-        }
-        if (s == NULL)
-            meta_stream_drop(m);
-    }
-}
-
-static void show_account(struct meta_account *a, const struct meta_engine *table)
-{
-    const struct names *streams = meta_engine_streams(table, a->name);
-    hide_unknown(a, table);
-    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
-        const struct asset_stream *s = streams->items[i].value;
-        if (s->now == NULL)
-            continue;
-        show_stream(a, s->now, s->stopped);
-        for (size_t j = 0; j < s->consumers.count; j++) {
-            const struct asset_consumer *c = s->consumers.items[j].value;
-            if (c->now != NULL)
-                show_consumer(a, c->now, c->stopped);
-        }
-    }
+    meta_view_update(((struct js_clustered *)clustered)->node->meta, m);
 }
 
 void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine *table)
@@ -103,50 +15,46 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
     for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
         struct meta_account *m = meta_account(c->node->meta, a->account->name);
         if (m != NULL)
-            show_account(m, table);
+            meta_view_rebuild(m, table);
     }
 }
 
 /* ---- tasks of our own ---- */
 
-/* What js_task_run needs until it is done, and whom to answer then. */
-struct assigned_task {
-    struct js_task task; /* first; without a call */
-    bool answer;
-    uint8_t bytes[];
-};
-
-struct whose {
-    const struct client_info *client;
-    slice account, stream, consumer, subject, reply, group;
-    int64_t created;
-    bool answer;
-};
-
-static struct assigned_task *task_new(enum js_task_kind kind, const struct whose *w)
+/* Returns whether a client waits for this server to carry out the change. */
+static bool is_requested(const struct meta_change *m)
 {
+    return m->member && !(m->consumer != NULL ? m->consumer->recovered : m->stream->recovered);
+}
+
+/* Returns a task without a call, which js_clustered_done frees, or NULL on allocation failure. */
+static struct js_task *task_new(enum js_task_kind kind, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    const struct consumer_assignment *k = m->consumer;
+    slice consumer = k != NULL ? k->name : SLICE_EMPTY, group = k != NULL ? k->group.name : s->group.name;
+    slice subject = k != NULL ? k->subject : s->subject, reply = k != NULL ? k->reply : s->reply;
     struct codec_out client = js_out();
     struct codec_json_writer json = codec_json_writer_on(&client);
-    codec_json_write(&json, &client_info_table, w->client);
-    size_t room = w->account.len + w->stream.len + w->consumer.len + w->subject.len + w->reply.len +
-                  w->group.len + client.len;
-    struct assigned_task *o = codec_out_ok(&client) ? calloc(1, sizeof(*o) + room) : NULL;
-    if (o != NULL) {
-        uint8_t *to = o->bytes;
-        o->answer = w->answer && w->reply.len > 0;
-        o->task = (struct js_task){.kind = kind,
-                                   .account = bytes_keep(&to, w->account),
-                                   .stream = bytes_keep(&to, w->stream),
-                                   .consumer = bytes_keep(&to, w->consumer),
-                                   .client = bytes_keep(&to, codec_out_slice(&client)),
-                                   .subject = bytes_keep(&to, w->subject),
-                                   .reply = bytes_keep(&to, w->reply),
-                                   .group = bytes_keep(&to, w->group),
-                                   .created = w->created,
-                                   .unanswered = !o->answer};
+    codec_json_write(&json, &client_info_table, k != NULL ? &k->client : &s->client);
+    size_t room =
+        m->account.len + s->config.name.len + consumer.len + subject.len + reply.len + group.len + client.len;
+    struct js_task *t = codec_out_ok(&client) ? malloc(sizeof *t + room) : NULL;
+    if (t != NULL) {
+        uint8_t *to = (uint8_t *)(t + 1);
+        *t = (struct js_task){.kind = kind,
+                              .account = bytes_keep(&to, m->account),
+                              .stream = bytes_keep(&to, s->config.name),
+                              .consumer = bytes_keep(&to, consumer),
+                              .client = bytes_keep(&to, codec_out_slice(&client)),
+                              .subject = bytes_keep(&to, subject),
+                              .reply = bytes_keep(&to, reply),
+                              .group = bytes_keep(&to, group),
+                              .created = js_time_ns(k != NULL ? k->created : s->created),
+                              .unanswered = !is_requested(m) || reply.len == 0};
     }
     free(client.ptr);
-    return o;
+    return t;
 }
 
 /* ---- what came of them ---- */
@@ -178,18 +86,15 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
     if (t->kind == JS_STREAM_UPDATE)
         codec_json_put_bool(&w, "is_update", true);
     codec_json_object_end(&w);
-    if (codec_out_ok(&out))
-        js_clustered_publish(c,
-                             consumer ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT")
-                                      : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RESULT"),
-                             SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
+    js_clustered_send(c,
+                      consumer ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT")
+                               : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RESULT"),
+                      &out);
 }
 
 void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     JS_ASSERT_API_LOOP(n);
-    struct assigned_task *o = (struct assigned_task *)t;
     bool removal = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     struct js_task_result told = *answer;
     const struct js_api_request r = {.account = t->account,
@@ -206,27 +111,27 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
                 LOG_SLICE(t->stream), t->consumer.len > 0 ? " > " : "", (int)t->consumer.len,
                 (const char *)slice_ptr(t->consumer), answer->failure->text);
         js_clustered_failed(n->clustered, t, answer->failure);
-    } else if (o->answer) {
+    } else if (!t->unanswered) {
         js_api_reply_applied(n->api, &r, t->consumer, &told, js_node_wall(n));
     } else if (t->kind == JS_STREAM_DELETE && answer->failure == NULL && !t->quiet) {
         js_api_stream_deleted(n->api, t->account, t->stream, js_node_wall(n));
     }
     stream_config_free(&t->stream_config);
     consumer_config_free(&t->consumer_config);
-    free(o);
+    free(t);
 }
 
 /* ---- what runs ---- */
 
-static void run_task(struct js_clustered *c, struct assigned_task *o, bool complete)
+static void run_task(struct js_clustered *c, struct js_task *o, bool complete)
 {
     const struct js_failure why = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
     if (o == NULL)
         log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
     else if (complete)
-        js_task_run(c->node, &o->task);
+        js_task_run(c->node, o);
     else
-        js_clustered_done(c->node, &o->task, &(struct js_task_result){.failure = &why});
+        js_clustered_done(c->node, o, &(struct js_task_result){.failure = &why});
 }
 
 /* Its backup comes to this server: to the one that is to lead first. */
@@ -236,14 +141,15 @@ static bool gets_backup(const struct js_clustered *c, const struct stream_assign
            (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
 }
 
-/* Nobody sees it before it is whole. */
-static void take_backup(struct js_clustered *c, const struct whose *w, const struct stream_assignment *s)
+/* Starts a restore. Clients do not see the stream before it is complete. */
+static void take_backup(struct js_clustered *c, const struct meta_change *change)
 {
-    struct meta_stream *m = js_node_listed(c->node, w->account, w->stream);
-    struct assigned_task *o = task_new(JS_STREAM_RESTORE, w);
+    const struct stream_assignment *s = change->stream;
+    struct meta_stream *m = js_node_listed(c->node, change->account, s->config.name);
+    struct js_task *o = task_new(JS_STREAM_RESTORE, change);
     if (m != NULL)
         m->hidden = true;
-    run_task(c, o, o != NULL && m != NULL && stream_config_copy(&o->task.stream_config, &s->config));
+    run_task(c, o, o != NULL && m != NULL && stream_config_copy(&o->stream_config, &s->config));
 }
 
 /* Cancels a restore of this name whose assignment the change removes or replaces. Returns true if the change
@@ -273,14 +179,6 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
     const struct stream_assignment *s = m->stream;
     const struct hosted_stream *h = js_node_hosted(c->node, m->account, s->config.name);
     bool here = h != NULL, runs = m->effect == META_RUN;
-    const struct whose w = {.client = &s->client,
-                            .account = m->account,
-                            .stream = s->config.name,
-                            .subject = s->subject,
-                            .reply = s->reply,
-                            .group = s->group.name,
-                            .created = js_time_ns(s->created),
-                            .answer = m->member && !s->recovered};
     if (here ? runs && js_stored_defers_founding(c, s) : waits_for_restore(c, m))
         return;
     enum js_stored stored = here ? JS_STORED_NONE : review_stored(c, m);
@@ -291,7 +189,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         if (here) /* the one that had its name is still on its way out */
             js_clustered_await_end(c, m);
         else
-            take_backup(c, &w, s);
+            take_backup(c, m);
         return;
     }
     enum js_removal_reason why = runs || !here ? JS_REMOVAL_REQUESTED : js_stored_reason(c, m);
@@ -299,34 +197,21 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         js_replicas_stream(c, m, why);
         return;
     }
-    if (!runs && !here && !(m->effect == META_REMOVED && w.answer))
+    if (!runs && !here && !(m->effect == META_REMOVED && is_requested(m)))
         return;
     bool updates = here && !h->unwanted; /* An earlier stream of this name may be on its way out. */
-    struct assigned_task *o = task_new(!runs     ? JS_STREAM_DELETE
-                                       : updates ? JS_STREAM_UPDATE
-                                                 : JS_STREAM_CREATE,
-                                       &w);
+    struct js_task *o = task_new(!runs ? JS_STREAM_DELETE : updates ? JS_STREAM_UPDATE : JS_STREAM_CREATE, m);
     if (o != NULL)
-        o->task.quiet = m->effect != META_REMOVED || s->recovered;
-    run_task(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->task.stream_config)));
+        o->quiet = m->effect != META_REMOVED || s->recovered;
+    run_task(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->stream_config)));
 }
 
 static void run_consumer(struct js_clustered *c, const struct meta_change *m)
 {
     const struct consumer_assignment *a = m->consumer;
-    const struct js_account *account = js_account_find(c->node, m->account);
-    bool here = account != NULL && names_get(&account->streams, m->stream->config.name) != NULL,
+    bool here = js_node_hosted(c->node, m->account, m->stream->config.name) != NULL,
          runs = m->effect == META_RUN;
-    const struct whose w = {.client = &a->client,
-                            .account = m->account,
-                            .stream = m->stream->config.name,
-                            .consumer = a->name,
-                            .subject = a->subject,
-                            .reply = a->reply,
-                            .group = a->group.name,
-                            .created = js_time_ns(a->created),
-                            .answer = m->member && !a->recovered};
-    if (!here && !(runs || (m->effect == META_REMOVED && w.answer)))
+    if (!here && !(runs || (m->effect == META_REMOVED && is_requested(m))))
         return;
     if (!here && runs && !js_stored_is_current(c))
         return; /* It runs with its stream, which waits for the table. */
@@ -338,11 +223,11 @@ static void run_consumer(struct js_clustered *c, const struct meta_change *m)
         return;
     }
     bool known = m->old_consumer != NULL && asset_group_has(&m->old_consumer->group, slice_str(c->self));
-    struct assigned_task *o = task_new(!runs   ? JS_CONSUMER_DELETE
-                                       : known ? JS_CONSUMER_UPDATE
-                                               : JS_CONSUMER_CREATE,
-                                       &w);
-    run_task(c, o, o != NULL && (!runs || consumer_config_copy(&o->task.consumer_config, &a->config)));
+    struct js_task *o = task_new(!runs   ? JS_CONSUMER_DELETE
+                                 : known ? JS_CONSUMER_UPDATE
+                                         : JS_CONSUMER_CREATE,
+                                 m);
+    run_task(c, o, o != NULL && (!runs || consumer_config_copy(&o->consumer_config, &a->config)));
 }
 
 /* What had no log has nothing that the others could get from it. */
@@ -364,7 +249,7 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
     slice stream = m->stream->config.name, consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
     bool known = m->consumer != NULL ? m->old_consumer != NULL : m->old_stream != NULL;
     int64_t created = js_time_ns(m->consumer != NULL ? m->consumer->created : m->stream->created);
-    return a != NULL && !known && js_load_created(a, stream, consumer) == created;
+    return a != NULL && !known && stored_created(js_stored(a), stream, consumer) == created;
 }
 
 void js_clustered_run(void *ctx, const struct meta_change *m)
@@ -439,7 +324,7 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
         js_early_begin(a);
     js_stored_wake(c);
     if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
-        show_account(shown, js_clustered_table(c));
+        meta_view_rebuild(shown, js_clustered_table(c));
     for (size_t i = 0; streams != NULL && i < streams->count; i++)
         js_clustered_run_with_consumers(c, streams->items[i].value);
 }
@@ -456,8 +341,5 @@ void js_clustered_delete_consumer(struct js_clustered *c, slice account, slice s
     codec_json_put_string(&w, "consumer", consumer);
     js_time_put(&w, "created", created);
     codec_json_object_end(&w);
-    if (codec_out_ok(&out))
-        js_clustered_publish(c, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), SLICE_EMPTY,
-                             codec_out_slice(&out));
-    free(out.ptr);
+    js_clustered_send(c, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), &out);
 }

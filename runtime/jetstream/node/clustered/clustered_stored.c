@@ -94,14 +94,13 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
 /* Sets aside the consumers that the table lacks, of a stream that is about to open. */
 static void review_consumers(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
 {
-    struct found_consumer *all = js_load_read_consumers(a, s->name);
-    for (const struct found_consumer *f = all; f != NULL; f = js_load_next(f)) {
-        const struct found_consumer_info k = js_load_describe(f);
-        const struct asset_name name = {s->account, s->name, k.name};
-        if (!k.config->direct && meta_engine_consumer(s, k.name) == NULL && !js_adopt_is_listed(c, &name))
+    struct found_consumer *all = stored_read_consumers(js_stored(a), s->name);
+    for (const struct found_consumer *f = all; f != NULL; f = f->next) {
+        const struct asset_name name = {s->account, s->name, f->name};
+        if (!f->config.direct && meta_engine_consumer(s, f->name) == NULL && !js_adopt_is_listed(c, &name))
             js_remove(c->node, &(struct js_removal){.why = JS_REMOVAL_UNASSIGNED, .name = name});
     }
-    js_load_free_consumers(all);
+    stored_free_consumers(all);
 }
 
 static enum js_stored remove_stream(struct js_clustered *c, const struct stored_stream *s,
@@ -143,7 +142,7 @@ void js_stored_review_consumer(struct js_clustered *c, const struct meta_change 
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_name name = {m->account, m->stream->config.name, m->consumer->name};
     struct js_account *a = js_account_find(c->node, m->account);
-    int64_t stored = a == NULL ? STORE_TIME_NONE : js_load_created(a, name.stream, name.consumer),
+    int64_t stored = a == NULL ? STORE_TIME_NONE : stored_created(js_stored(a), name.stream, name.consumer),
             assigned = js_time_ns(m->consumer->created);
     if (stored == STORE_TIME_NONE || stored == assigned)
         return;

@@ -239,11 +239,7 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
         return;
     a->usage_rounds = 0;
     memcpy(a->sent_usage, body, sizeof body);
-    struct codec_out subject = js_out();
-    codec_out_put(&subject, SLICE_LIT("$JSC.ARU."));
-    codec_out_put(&subject, a->account->name);
-    codec_out_byte(&subject, '.');
-    codec_out_put(&subject, slice_make(c->self, 8));
+    struct codec_out subject = js_format("$JSC.ARU.%.*s.%s", ROOT_TEXT(a->account->name), c->self);
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
     free(subject.ptr);

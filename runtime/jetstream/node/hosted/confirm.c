@@ -71,9 +71,7 @@ static void on_removal_durable(void *ctx, const struct js_failure *failure, uint
 {
     struct confirmation *c = ctx;
     (void)count;
-    *c->at_removal = c->next_removal;
-    if (c->next_removal != NULL)
-        c->next_removal->at_removal = c->at_removal;
+    DLIST_UNLINK(c, next_removal, at_removal);
     end_wait(c, failure == NULL ? STORE_OK : STORE_IO);
     if (c->waits == 0)
         hosted_stream_wake(c->stream);
@@ -92,11 +90,7 @@ static void start_waits(struct confirmation *c)
     if (has_store)
         consumer_store_when_durable(consumer->instance.state, &c->saved, js_shard_wall(h->shard));
     if (removes) {
-        c->at_removal = &h->awaiting_removal;
-        c->next_removal = h->awaiting_removal;
-        if (c->next_removal != NULL)
-            c->next_removal->at_removal = &c->next_removal;
-        h->awaiting_removal = c;
+        DLIST_PUSH(&h->awaiting_removal, c, next_removal, at_removal);
         stream_when_durable(h->engine, on_removal_durable, c, 0);
     }
     bool deleted = consumer == NULL && c->fn == NULL && consumer_replica_find(h, c->consumer) == NULL;

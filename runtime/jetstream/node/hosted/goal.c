@@ -365,7 +365,8 @@ static void open_alone(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     struct hosted_consumer *c =
-        hosted_consumer_open(h, g->consumer, g->consumer_config, g->created, g->state, &g->failure);
+        hosted_consumer_start(h, g->consumer, g->consumer_config, g->created,
+                              &(struct consumer_origin){.initial = g->state}, &g->failure);
     if (c == NULL) {
         reach(g, JS_GOAL_NOT_OPENED);
         return;
@@ -377,15 +378,6 @@ static void open_alone(struct js_goal *g)
         when_saved(g, consumer_created_durably);
     else
         reach(g, JS_GOAL_OPENED);
-}
-
-static void run_alone(struct js_goal *g)
-{
-    struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
-    if (c != NULL)
-        update_alone(g, c);
-    else
-        open_alone(g);
 }
 
 static void reconcile_consumer(struct js_goal *g)
@@ -409,8 +401,10 @@ static void reconcile_consumer(struct js_goal *g)
         regroup_consumer(g);
         if (g->replica != NULL)
             reach(g, run_replicated(g));
+        else if (hosted_consumer_find(h, g->consumer) != NULL) /* The regrouping may have started it. */
+            update_alone(g, hosted_consumer_find(h, g->consumer));
         else
-            run_alone(g);
+            open_alone(g);
     }
 }
 

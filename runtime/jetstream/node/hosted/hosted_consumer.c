@@ -281,24 +281,19 @@ static const struct consumer_sink sink = {.deliver = deliver,
 
 /* ---- incoming messages ---- */
 
-void hosted_consumer_put_cluster(const struct hosted_consumer *c, struct codec_out *out)
+bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, struct codec_out *info)
 {
-    struct codec_json_writer w = codec_json_writer_on(out);
+    struct codec_out cluster = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&cluster);
     if (c->replica != NULL)
         consumer_replica_put(c->replica, &w);
     else
-        codec_out_put(out, js_clustered_r1_info(c->stream->shard->node));
-}
-
-/* Writes the consumer's info. Returns false on allocation failure. */
-static bool describe(struct hosted_consumer *c, struct codec_out *info, int64_t now)
-{
-    struct codec_json_writer w = codec_json_writer_on(info);
-    struct codec_out cluster = js_out();
-    hosted_consumer_put_cluster(c, &cluster);
+        codec_out_put(&cluster, js_clustered_r1_info(c->stream->shard->node));
     bool ok = codec_out_ok(&cluster);
+    w = codec_json_writer_on(info);
     codec_json_object(&w);
-    consumer_info_write(&w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now);
+    (as_created ? consumer_create_info_write : consumer_info_write)(
+        &w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now_of(c));
     codec_json_object_end(&w);
     free(cluster.ptr);
     return ok && codec_out_ok(info);
@@ -348,7 +343,7 @@ static void reset(struct hosted_consumer *c, const struct consumer_request *r, i
         return;
     stream_report_removals(c->stream->engine, now);
     bool done = js_reset_read(r->data, &seq, &why) && consumer_reset(c->engine, seq, now, &at, &why);
-    if (done && !describe(c, &info, now))
+    if (done && !hosted_consumer_describe(c, false, &info))
         done = js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
     js_reset_write(&text, done ? NULL : &why, consumer_config(c->engine),
                    c->stream->shard->node->options.version, done ? codec_out_slice(&info) : SLICE_EMPTY, at);
@@ -504,14 +499,6 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
            ((subscribe_all(c, name, config) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
 }
 
-/* What belongs to a consumer alone: not yet there, lent by its replica, or that of the one before it. */
-struct past {
-    struct consumer_replica *replica;
-    struct consumer_store *state;
-    struct consumer_instance *instance;
-    slice initial; /* the state of a backup */
-};
-
 /* Returns a STARTING consumer without subscriptions, or NULL on allocation failure. */
 static struct hosted_consumer *allocate(struct hosted_stream *s)
 {
@@ -558,9 +545,9 @@ void hosted_consumers_drop_prepared(struct hosted_stream *s)
         hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
 }
 
-static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
-                                     const struct consumer_config *config, int64_t created,
-                                     const struct past *past, struct js_failure *why)
+struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice name,
+                                              const struct consumer_config *config, int64_t created,
+                                              const struct consumer_origin *from, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
     struct hosted_consumer *c = names_take(&s->prepared_consumers, name);
@@ -570,45 +557,23 @@ static struct hosted_consumer *begin(struct hosted_stream *s, slice name,
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    c->replica = past->replica;
-    if (past->instance != NULL)
-        c->instance = *past->instance;
+    c->replica = from->replica;
+    if (from->instance != NULL)
+        c->instance = *from->instance;
     internal_sub_resume(&c->box);
-    bool opens = past->replica == NULL && past->instance == NULL;
+    bool opens = from->replica == NULL && from->instance == NULL;
     bool ok = !opens || consumer_instance_open(&c->instance, s, name, config, created, why);
     /* A failure deletes only a consumer that this call has created. */
     bool existed = c->instance.state != NULL && consumer_store_has_state(c->instance.state);
     if (ok &&
-        consumer_instance_set_initial_state(&c->instance, past->initial, js_shard_wall(s->shard), why) &&
-        start_engine(c, name, config, created, past->replica != NULL ? past->state : c->instance.state,
+        consumer_instance_set_initial_state(&c->instance, from->initial, js_shard_wall(s->shard), why) &&
+        start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
                      why) &&
         (names_put(&s->consumers, consumer_name(c->engine), c) ||
          js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
         return c;
     hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
     return NULL;
-}
-
-struct hosted_consumer *hosted_consumer_open(struct hosted_stream *s, slice name,
-                                             const struct consumer_config *config, int64_t created,
-                                             slice state, struct js_failure *why)
-{
-    return begin(s, name, config, created, &(struct past){.initial = state}, why);
-}
-
-struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *s, slice name,
-                                             const struct consumer_config *config, int64_t created,
-                                             struct consumer_replica *replica, struct consumer_store *state,
-                                             struct js_failure *why)
-{
-    return begin(s, name, config, created, &(struct past){.replica = replica, .state = state}, why);
-}
-
-struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *s, slice name,
-                                               const struct consumer_config *config, int64_t created,
-                                               struct consumer_instance *instance, struct js_failure *why)
-{
-    return begin(s, name, config, created, &(struct past){.instance = instance}, why);
 }
 
 void hosted_consumer_detach(struct hosted_consumer *c, struct consumer_instance *to)

@@ -132,23 +132,20 @@ struct hosted_consumer {
 void hosted_consumer_prepare(struct hosted_stream *, slice name, const struct consumer_config *);
 /* Closes the prepared consumers that were not opened, and drops their messages. */
 void hosted_consumers_drop_prepared(struct hosted_stream *);
-/* Creates an R1 consumer, or recovers it from its directory. `state` is as for
- * consumer_instance_set_initial_state. */
-struct hosted_consumer *hosted_consumer_open(struct hosted_stream *, slice name,
-                                             const struct consumer_config *, int64_t created, slice state,
-                                             struct js_failure *);
-/* Starts the consumer of a replica that has become the leader. It borrows `state` until it is closed. */
-struct hosted_consumer *hosted_consumer_lead(struct hosted_stream *, slice name,
-                                             const struct consumer_config *, int64_t created,
-                                             struct consumer_replica *, struct consumer_store *state,
-                                             struct js_failure *);
+/* Where a consumer's state comes from. A zeroed one creates an R1 consumer, or recovers it from its
+ * directory. */
+struct consumer_origin {
+    slice initial;                    /* as for consumer_instance_set_initial_state */
+    struct consumer_replica *replica; /* has become the leader, and lends `state` until the consumer closes */
+    struct consumer_store *state;
+    struct consumer_instance *instance; /* is open and has not joined the stream; the R1 consumer takes it */
+};
+struct hosted_consumer *hosted_consumer_start(struct hosted_stream *, slice name,
+                                              const struct consumer_config *, int64_t created,
+                                              const struct consumer_origin *, struct js_failure *);
 /* Closes an R1 consumer that is to be replicated, and moves its instance, with the store still open, to `to`.
  */
 void hosted_consumer_detach(struct hosted_consumer *, struct consumer_instance *to);
-/* Starts an R1 consumer on an open instance that has not joined the stream, and takes ownership of it. */
-struct hosted_consumer *hosted_consumer_attach(struct hosted_stream *, slice name,
-                                               const struct consumer_config *, int64_t created,
-                                               struct consumer_instance *, struct js_failure *);
 /* Returns the consumer of that name if this server delivers its messages, and otherwise NULL. */
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice name);
 /* [any] Reports a change of the account's subscriptions. It is a sublist_watch_fn. */
@@ -164,8 +161,8 @@ bool hosted_consumer_update(struct hosted_consumer *, const struct consumer_conf
 /* Calls the waiter once, perhaps before it returns, when the count of pending messages is complete. That can
  * take several turns on a large stream, and on a follower includes waiting for the stream's read index. */
 void hosted_consumer_when_counted(struct hosted_consumer *, struct consumer_waiter *);
-/* Appends the `cluster` object of the consumer's info, or nothing on a standalone server. */
-void hosted_consumer_put_cluster(const struct hosted_consumer *, struct codec_out *);
+/* Writes the info, or that for the reply to a create request. Returns false on allocation failure. */
+bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, struct codec_out *);
 /* Publishes the DELETED advisory of each consumer that this server leads, before their stream is deleted. */
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Stops the consumer, calls its waiters and frees it later; the caller must not use it again. For

@@ -1,27 +1,15 @@
-#include "delivery/client_info.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/node/hosted/hosted.h"
 
 #include <inttypes.h>
 
+#define REDRIVE_SUBJECT "$JSC.REDRIVE.%.*s.%s"
+
 /* ---- redriven messages ---- */
-
-static struct account *system_account(const struct hosted_stream *h)
-{
-    return accounts_system(accounts_now(h->shard->node->options.accounts));
-}
-
-static void put_redrive_subject(const struct hosted_stream *h, struct codec_out *out)
-{
-    codec_out_put(out, SLICE_LIT("$JSC.REDRIVE."));
-    codec_out_put(out, h->account->name);
-    codec_out_byte(out, '.');
-    codec_out_put(out, slice_str(h->name));
-}
 
 bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
 {
-    struct account *system = leads && h->replica != NULL ? system_account(h) : NULL;
+    struct account *system = leads && h->replica != NULL ? js_node_system(h->shard->node) : NULL;
     if (system == NULL && h->redrives != NULL) {
         internal_sub_unsubscribe(&h->box, h->redrives_in, h->redrives);
         account_unref(h->redrives_in, &h->shard->loop->reader);
@@ -29,8 +17,7 @@ bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
     }
     if (system == NULL || h->redrives != NULL)
         return true;
-    struct codec_out subject = js_out();
-    put_redrive_subject(h, &subject);
+    struct codec_out subject = js_format(REDRIVE_SUBJECT, ROOT_TEXT(h->account->name), h->name);
     if (codec_out_ok(&subject))
         h->redrives = internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
     free(subject.ptr);
@@ -52,9 +39,8 @@ static bool store_again(struct hosted_stream *h, const struct consumer_message *
         hosted_stream_wake(h);
         return hosted_redrive_take(h, &own, js_shard_now(h->shard));
     }
-    struct account *system = system_account(h);
-    struct codec_out to = js_out();
-    put_redrive_subject(h, &to);
+    struct account *system = js_node_system(h->shard->node);
+    struct codec_out to = js_format(REDRIVE_SUBJECT, ROOT_TEXT(h->account->name), h->name);
     const struct js_outgoing out = {
         .to = codec_out_slice(&to), .reply = reply, .hdr = m->hdr, .data = m->data, .after = h->account};
     bool sent = system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;
@@ -64,25 +50,10 @@ static bool store_again(struct hosted_stream *h, const struct consumer_message *
 
 /* ---- sending ---- */
 
-struct requester {
-    struct origin_client who;
-    const struct hosted_stream *stream;
-};
-
-/* The API of a cluster is a service of the system account, which needs to know the requester's account. */
-static void describe(const struct origin_client *who, struct client_info *out)
-{
-    const struct hosted_stream *h = CONTAINER_OF(who, struct requester, who)->stream;
-    *out = (struct client_info){.account = h->account->name,
-                                .cluster = h->shard->node->options.clustering.name,
-                                .kind = SLICE_LIT("JetStream")};
-}
-
 enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const struct consumer_message *m,
                                               slice inbox)
 {
     struct hosted_stream *h = c->stream;
-    const struct requester requester = {.who = {.tell = describe}, .stream = h};
     char reply[96] = "";
     if (inbox.len > 0)
         snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
@@ -99,7 +70,7 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
         .reply = slice_str(reply),
         .hdr = m->hdr,
         .data = m->data,
-        .client = m->how == CONSUMER_SEND_REQUEST ? &requester.who : NULL,
+        .client = m->how == CONSUMER_SEND_REQUEST ? &h->requester : NULL,
         .after = h->account};
     bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
                                         ? js_reply_has_interest(c, out.to)

@@ -1,46 +1,38 @@
 #include "jetstream/node/hosted/hosted.h"
-#include "store/storage_edit.h"
 
 #define SCHEDULES     "msgs/sched.db"
 #define SCHEDULES_MAX (UINT64_C(1) << 32)
 #define SAVED_EVERY   (120 * NS_PER_SECOND) /* ns, and a second more for each so many bytes */
 #define BYTES_A_SEC   (1u << 20)
 
-static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
+static bool has_file(const struct hosted_stream *h)
 {
-    return h->dir != NULL && stream_config(h->engine)->allow_msg_schedules &&
-           files_path(path, h->dir, SCHEDULES);
+    return h->dir != NULL && stream_config(h->engine)->allow_msg_schedules;
 }
 
 void hosted_schedules_load(struct hosted_stream *h)
 {
-    char path[DISK_PATH_MAX];
     struct byte_buf bytes = {0};
-    if (path_of(h, path) &&
-        files_read(h->shard->node->options.env->disk, path, SCHEDULES_MAX, &bytes) == STORE_OK)
+    hosted_file_read(h, has_file(h) ? h->dir : NULL, SCHEDULES, SCHEDULES_MAX, &bytes);
+    if (bytes.len > 0)
         stream_schedules_read(h->engine, buf_view(&bytes));
     buf_free(&bytes);
 }
 
 void hosted_schedules_encode(struct hosted_stream *h, struct byte_buf *out)
 {
-    char path[DISK_PATH_MAX];
     *out = (struct byte_buf){0};
-    if (path_of(h, path))
+    if (has_file(h))
         (void)stream_schedules_write(h->engine, out);
 }
 
 void hosted_schedules_write(struct hosted_stream *h, struct byte_buf *bytes)
 {
-    char path[DISK_PATH_MAX];
-    enum store_rc rc = bytes->failed ? STORE_NO_MEMORY : STORE_OK;
-    if (bytes->len > 0 && files_path(path, h->dir, SCHEDULES)) {
-        if (rc == STORE_OK)
-            rc = files_rc(storage_put_later(h->shard->host.port, path, buf_view(bytes)));
-        if (rc != STORE_OK)
-            log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
-                    store_rc_text(rc));
-    }
+    if (bytes->failed)
+        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s/" SCHEDULES "\": %s", h->dir,
+                store_rc_text(STORE_NO_MEMORY));
+    else if (bytes->len > 0)
+        hosted_file_write(h, SCHEDULES, buf_view(bytes));
     buf_free(bytes);
 }
 

@@ -1,8 +1,6 @@
-#include "delivery/client_info.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
 #include "store/source_table.h"
-#include "store/storage_edit.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
@@ -18,7 +16,6 @@
 struct hosted_source {
     struct internal_sub box; /* first */
     struct hosted_stream *stream;
-    struct origin_client who;
     struct sourcing *engine; /* NULL: it has ended */
     struct net_timer timer;
     struct sub **subs; /* of the engine */
@@ -37,20 +34,11 @@ struct hosted_source {
 
 /* ---- effects ---- */
 
-/* The JetStream of a cluster is a service of the system account, and asks whom a request comes from. */
-static void tell(const struct origin_client *who, struct client_info *out)
-{
-    const struct hosted_source *s = CONTAINER_OF(who, struct hosted_source, who);
-    *out = (struct client_info){.account = s->stream->account->name,
-                                .cluster = s->stream->shard->node->options.clustering.name,
-                                .kind = SLICE_LIT("JetStream")};
-}
-
 static bool send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_source *s = ctx;
     const struct js_outgoing out = {
-        .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .client = &s->who};
+        .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .client = &s->stream->requester};
     return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
 }
 
@@ -193,33 +181,23 @@ static void stand_in(struct hosted_source *s, const struct stream_config *c)
 void hosted_source_save(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    char path[DISK_PATH_MAX];
     struct byte_buf sources;
-    if (h->source == NULL || h->source->engine == NULL || h->dir == NULL ||
-        !files_path(path, h->dir, SOURCE_TABLE_FILE))
+    if (h->source == NULL || h->source->engine == NULL || h->dir == NULL)
         return;
     const struct store_state st = hosted_store_state(h);
     if (stream_visible(h->engine) < st.last) /* a position must not be ahead of the messages */
         return;
     h->source->saved = js_shard_now(h->shard);
     stream_sources_write(h->engine, &sources);
-    if (sources.len > 0 && !sources.failed) {
-        enum store_rc rc = files_rc(storage_put_later(h->shard->host.port, path, buf_view(&sources)));
-        if (rc != STORE_OK)
-            log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
-                    store_rc_text(rc));
-    }
+    if (sources.len > 0 && !sources.failed)
+        hosted_file_write(h, SOURCE_TABLE_FILE, buf_view(&sources));
     buf_free(&sources);
 }
 
 /* Reads the positions that the last run has saved, or that the backup of a memory stream has brought. */
 static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
 {
-    char path[DISK_PATH_MAX];
-    const char *dir = h->dir != NULL ? h->dir : h->restored;
-    if (dir != NULL && files_path(path, dir, SOURCE_TABLE_FILE) &&
-        files_read(h->shard->node->options.env->disk, path, POSITIONS_MAX, out) != STORE_OK)
-        out->len = 0;
+    hosted_file_read(h, h->dir != NULL ? h->dir : h->restored, SOURCE_TABLE_FILE, POSITIONS_MAX, out);
 }
 
 bool hosted_source_track(struct hosted_stream *h)
@@ -239,32 +217,22 @@ bool hosted_source_track(struct hosted_stream *h)
 
 static void read_identity(struct hosted_source *s)
 {
-    char path[DISK_PATH_MAX];
     struct byte_buf file = {0};
-    const struct hosted_stream *h = s->stream;
-    if (h->dir != NULL && files_path(path, h->dir, ORIGIN) &&
-        files_read(h->shard->node->options.env->disk, path, IDENTITY_MAX, &file) == STORE_OK &&
-        file.len > 0) {
-        memcpy(s->identity, file.ptr, file.len);
-        s->identity_len = file.len;
-    }
+    hosted_file_read(s->stream, s->stream->dir, ORIGIN, IDENTITY_MAX, &file);
+    memcpy(s->identity, slice_ptr(buf_view(&file)), file.len);
+    s->identity_len = file.len;
     buf_free(&file);
 }
 
 static void keep_identity(struct hosted_source *s)
 {
-    char path[DISK_PATH_MAX];
-    const struct hosted_stream *h = s->stream;
     slice now = sourcing_mirrored(s->engine);
     if (now.len == 0 || now.len > IDENTITY_MAX || slice_eq(now, slice_make(s->identity, s->identity_len)) ||
-        h->dir == NULL || !files_path(path, h->dir, ORIGIN))
+        s->stream->dir == NULL)
         return;
     memcpy(s->identity, now.ptr, now.len);
     s->identity_len = now.len;
-    enum store_rc rc =
-        files_rc(storage_put_later(h->shard->host.port, path, slice_make(s->identity, s->identity_len)));
-    if (rc != STORE_OK)
-        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path, store_rc_text(rc));
+    hosted_file_write(s->stream, ORIGIN, now);
 }
 
 /* ---- lifecycle ---- */
@@ -275,7 +243,6 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     if (s == NULL)
         return NULL;
     s->stream = h;
-    s->who.tell = tell;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
     read_identity(s);
     const struct sourcing_options o = {

@@ -1,3 +1,4 @@
+#include "delivery/client_info.h"
 #include "delivery/msg_trace.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/backup/backup.h"
@@ -6,6 +7,7 @@
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 #include "store/prefetch.h"
+#include "store/storage_edit.h"
 
 /* Of direct gets, beside what may wait to be stored. */
 #define GETS_MSGS  100000
@@ -365,7 +367,37 @@ void hosted_stream_set_wall_offset(struct hosted_stream *h, int64_t offset)
     hosted_stream_wake(h);
 }
 
+/* ---- small files ---- */
+
+void hosted_file_read(const struct hosted_stream *h, const char *dir, const char *name, uint64_t max,
+                      struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    if (dir != NULL && files_path(path, dir, name) &&
+        files_read(h->shard->host.disk, path, max, out) != STORE_OK)
+        out->len = 0;
+}
+
+void hosted_file_write(const struct hosted_stream *h, const char *name, slice content)
+{
+    char path[DISK_PATH_MAX];
+    int rc = h->dir != NULL && files_path(path, h->dir, name)
+                 ? storage_put_later(h->shard->host.port, path, content)
+                 : 0;
+    if (files_rc(rc) != STORE_OK)
+        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
+                store_rc_text(files_rc(rc)));
+}
+
 /* ---- lifecycle ---- */
+
+static void describe_requester(const struct origin_client *who, struct client_info *out)
+{
+    const struct hosted_stream *h = CONTAINER_OF(who, struct hosted_stream, requester);
+    *out = (struct client_info){.account = h->account->name,
+                                .cluster = h->shard->node->options.clustering.name,
+                                .kind = SLICE_LIT("JetStream")};
+}
 
 struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a, slice name)
 {
@@ -379,6 +411,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     }
     h->shard = s;
     h->js_account = a;
+    h->requester.tell = describe_requester;
     atomic_init(&h->leads, true);
     atomic_init(&h->led_since, s->node->api_loop->now);
     h->turn.fn = run_turn;

@@ -85,8 +85,9 @@ struct hosted_stream {
     struct names consumers;          /* of struct hosted_consumer */
     struct names prepared_consumers; /* those that wait to be opened; hosted_consumer_prepare */
     struct js_account *js_account;
-    int64_t quota_bytes; /* what quota.c has added to the account's usage */
-    unsigned quota_tier; /* and in which tier */
+    struct origin_client requester; /* names the account in its requests to a cluster's API */
+    int64_t quota_bytes;            /* what quota.c has added to the account's usage */
+    unsigned quota_tier;            /* and in which tier */
     struct hosted_group group;
     struct work *works;                                                /* the running tasks; task.c */
     struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
@@ -206,6 +207,12 @@ void hosted_stream_maintain(struct hosted_stream *, int64_t now);
 void hosted_stream_wake(struct hosted_stream *);
 /* Runs the stream's turn now: commits writes, sends the replies that are due, and continues long work. */
 void hosted_stream_run(struct hosted_stream *);
+
+/* Reads a small file of the stream in `dir`, which may be NULL. An unreadable one leaves the buffer empty. */
+void hosted_file_read(const struct hosted_stream *, const char *dir, const char *name, uint64_t max,
+                      struct byte_buf *);
+/* Has a small file in the stream's directory replaced, if it has one. A failure is logged. */
+void hosted_file_write(const struct hosted_stream *, const char *name, slice content);
 
 /* Returns the options of the stream's file store, without `host`, `hooks` and `loop`. Writes the metadata
  * document to `meta`, which the caller frees. The options point into the arguments. */

@@ -24,10 +24,8 @@ static bool subscribe(struct stream_goal *g)
     h->restored = g->restored;
     if (!hosted_stream_prepare(h, g->config, g->created, &g->failure))
         return false;
-    for (const struct found_consumer *c = g->consumers; c != NULL; c = js_load_next(c)) {
-        const struct found_consumer_info info = js_load_describe(c);
-        hosted_consumer_prepare(h, info.name, info.config);
-    }
+    for (const struct found_consumer *c = g->consumers; c != NULL; c = c->next)
+        hosted_consumer_prepare(h, c->name, &c->config);
     g->step = STREAM_GOAL_GROUP;
     return true;
 }

@@ -2,63 +2,37 @@
 
 /* Each of the two tasks goes to the stream's loop and back, so `end` returns last. */
 struct early_stream {
-    struct net_task begin, end;
-    struct stream_goal goal; /* it owns the consumers */
-    struct stream_config config;
+    struct js_startup start;
+    struct net_task end;
     bool taken;
 };
 
 static void free_early(struct early_stream *e)
 {
-    js_load_free_consumers(e->goal.consumers);
-    stream_config_free(&e->config);
+    stored_free_consumers(e->start.goal.consumers);
+    stream_config_free(&e->start.config);
     free(e);
-}
-
-static void run_subscribed(struct net_task *task, struct net_loop *l)
-{
-    struct js_node *n = CONTAINER_OF(task, struct early_stream, begin)->goal.shard->node;
-    (void)l;
-    n->subscribing--;
-    js_start_check_ready(n);
-}
-
-/* [stream's loop] */
-static void run_begin(struct net_task *task, struct net_loop *l)
-{
-    struct stream_goal *g = &CONTAINER_OF(task, struct early_stream, begin)->goal;
-    (void)l;
-    if (!g->shard->stopped) {
-        g->stream->awaits_table = true;
-        stream_goal_subscribe(g);
-    }
-    task->fn = run_subscribed;
-    net_post(g->shard->node->api_loop, task);
 }
 
 static void add(struct js_account *a, slice name)
 {
     struct early_stream *e = calloc(1, sizeof *e);
-    int64_t created = e == NULL ? STORE_TIME_NONE : js_load_stream(a, name, &e->config);
+    int64_t created = e == NULL ? STORE_TIME_NONE : stored_read_stream(js_stored(a), name, &e->start.config);
     if (created == STORE_TIME_NONE) {
         free(e);
         return;
     }
-    bool wanted = e->config.num_replicas <= 1 && slice_eq(e->config.name, name) && names_reserve(&a->early);
+    bool wanted =
+        e->start.config.num_replicas <= 1 && slice_eq(e->start.config.name, name) && names_reserve(&a->early);
     struct hosted_stream *h = wanted ? hosted_stream_new(js_node_next_shard(a->node), a, name) : NULL;
     if (h == NULL) {
         free_early(e);
         return;
     }
-    (void)names_put(&a->early, e->config.name, e); /* The room is reserved. */
-    e->goal = (struct stream_goal){.stream = h,
-                                   .shard = h->shard,
-                                   .config = &e->config,
-                                   .created = created,
-                                   .consumers = js_load_read_consumers(a, name)};
-    e->begin.fn = run_begin;
-    a->node->subscribing++;
-    net_post(h->shard->loop, &e->begin);
+    (void)names_put(&a->early, e->start.config.name, e); /* The room is reserved. */
+    e->start.goal = (struct stream_goal){
+        .stream = h, .created = created, .consumers = stored_read_consumers(js_stored(a), name)};
+    js_start_subscribe(&e->start);
 }
 
 void js_early_begin(struct js_account *a)
@@ -89,7 +63,7 @@ static void run_ended(struct net_task *task, struct net_loop *l)
 static void run_end(struct net_task *task, struct net_loop *l)
 {
     const struct early_stream *e = CONTAINER_OF(task, struct early_stream, end);
-    struct hosted_stream *h = e->goal.shard->stopped ? NULL : e->goal.stream;
+    struct hosted_stream *h = e->start.goal.shard->stopped ? NULL : e->start.goal.stream;
     (void)l;
     if (h != NULL && e->taken) {
         h->awaits_table = false;
@@ -101,16 +75,16 @@ static void run_end(struct net_task *task, struct net_loop *l)
         hosted_stream_release(h);
     }
     task->fn = run_ended;
-    net_post(e->goal.shard->node->api_loop, task);
+    net_post(e->start.goal.shard->node->api_loop, task);
 }
 
 static void end(struct js_account *a, slice name)
 {
     struct early_stream *e = names_take(&a->early, name);
-    if (e->taken && names_get(&a->streams, name) != e->goal.stream)
-        e->goal.stream = NULL; /* It was removed meanwhile. */
+    if (e->taken && names_get(&a->streams, name) != e->start.goal.stream)
+        e->start.goal.stream = NULL; /* It was removed meanwhile. */
     e->end.fn = run_end;
-    net_post(e->goal.shard->loop, &e->end);
+    net_post(e->start.goal.shard->loop, &e->end);
 }
 
 static bool same_subjects(const struct stream_config *a, const struct stream_config *b)
@@ -126,13 +100,13 @@ struct hosted_stream *js_early_take(struct js_account *a, const struct js_goal *
     struct early_stream *e = names_get(&a->early, g->name);
     if (e == NULL)
         return NULL;
-    if (e->taken || g->replica != NULL || g->created != e->goal.created ||
-        !same_subjects(&e->config, g->config)) {
+    if (e->taken || g->replica != NULL || g->created != e->start.goal.created ||
+        !same_subjects(&e->start.config, g->config)) {
         end(a, g->name);
         return NULL;
     }
     e->taken = true;
-    return e->goal.stream;
+    return e->start.goal.stream;
 }
 
 void js_early_end(struct js_account *a)

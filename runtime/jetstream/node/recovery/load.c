@@ -1,5 +1,5 @@
 #include "jetstream/cluster/replication/consumer_state_json.h"
-#include "jetstream/node/recovery/load_read_private.h"
+#include "jetstream/node/recovery/recovery.h"
 #include "store/storage_edit.h"
 
 #include <midge/duration.h>
@@ -22,14 +22,11 @@ struct js_unrecovered {
 };
 
 struct recovery {
-    struct net_task post; /* first */
+    struct js_startup start; /* first */
     struct js_node *node;
     struct js_account *account;
-    struct stream_goal goal; /* it owns the consumers */
-    struct stream_config config;
     char name[JS_NAME_MAX + 1];
-    bool complete; /* these are all */
-    bool large;    /* see hosted_stream_is_large_recovery */
+    bool complete; /* all its consumers could be read */
     bool failed;
     int64_t begun;
 };
@@ -80,17 +77,6 @@ static void warn(const struct hosted_stream *h, slice consumer, const char *why)
             consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
-void js_load_free_consumers(struct found_consumer *c)
-{
-    while (c != NULL) {
-        struct found_consumer *next = c->next;
-        consumer_config_free(&c->config);
-        free(c->state.ptr);
-        free(c);
-        c = next;
-    }
-}
-
 /* The stream has lost its end: what comes now under those numbers is new to the consumer. */
 static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 {
@@ -130,7 +116,7 @@ void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
     struct js_failure why = {0};
     for (; c != NULL; c = c->next) {
         const struct hosted_consumer *opened =
-            hosted_consumer_open(h, c->name, &c->config, c->created, SLICE_EMPTY, &why);
+            hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, &why);
         if (opened == NULL)
             warn(h, c->name, why.text);
         if (opened != NULL && opened->engine != NULL)
@@ -161,11 +147,11 @@ static void log_restored(const struct recovery *t)
     size_t count = 0;
     struct log *log = t->node->options.log;
     slice account = t->account->account->name;
-    const struct store_state st = hosted_store_state(t->goal.stream);
-    codec_duration_text((js_shard_now(t->goal.shard) - t->begun) / 1000 * 1000, span);
+    const struct store_state st = hosted_store_state(t->start.goal.stream);
+    codec_duration_text((js_shard_now(t->start.goal.shard) - t->begun) / 1000 * 1000, span);
     log_inf(log, "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
             LOG_SLICE(account), t->name, span);
-    for (const struct found_consumer *c = t->goal.consumers; c != NULL; c = c->next)
+    for (const struct found_consumer *c = t->start.goal.consumers; c != NULL; c = c->next)
         count++;
     if (count > 0)
         log_inf(log, "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account),
@@ -181,7 +167,7 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     if (!t->failed)
         js_load_mark_recovered(t->account, slice_str(t->name));
     n->opening--;
-    n->opening_large -= t->large;
+    n->opening_large -= t->start.large;
     n->opened++;
     js_start_check_ready(n);
     free(task);
@@ -189,7 +175,7 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
 
 static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
 {
-    struct recovery *t = CONTAINER_OF(g, struct recovery, goal);
+    struct recovery *t = CONTAINER_OF(g, struct recovery, start.goal);
     t->failed = result == STREAM_GOAL_FAILED;
     if (t->failed)
         warn(g->stream, SLICE_EMPTY, g->failure.text);
@@ -197,49 +183,23 @@ static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
         log_restored(t);
     if (result == STREAM_GOAL_REACHED && t->complete) /* An unreadable consumer may need any message. */
         stream_check_interest(g->stream->engine);
-    stream_config_free(&t->config);
-    js_load_free_consumers(g->consumers);
-    t->post.fn = run_recovered;
-    net_post(t->node->api_loop, &t->post);
+    stream_config_free(&t->start.config);
+    stored_free_consumers(g->consumers);
+    t->start.post.fn = run_recovered;
+    net_post(t->node->api_loop, &t->start.post);
 }
 
 static void run_open(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
-    struct hosted_stream *h = t->goal.stream; /* The API loop may free `t` before the goal returns. */
-    const struct js_shard *shard = t->goal.shard;
+    struct hosted_stream *h = t->start.goal.stream; /* The API loop may free `t` before the goal returns. */
+    const struct js_shard *shard = t->start.goal.shard;
     (void)l;
     t->begun = js_shard_now(shard);
     log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
             LOG_SLICE(t->account->account->name), t->name);
-    if (!stream_goal_reach(&t->goal) && !shard->stopped)
+    if (!stream_goal_reach(&t->start.goal) && !shard->stopped)
         hosted_stream_resume(h);
-}
-
-/* [API loop] */
-static void run_subscribed(struct net_task *task, struct net_loop *l)
-{
-    struct recovery *t = (struct recovery *)task;
-    (void)l;
-    t->node->subscribing--;
-    t->node->opening_large += t->large;
-    js_start_check_ready(t->node);
-    t->post.fn = run_open;
-    net_post(t->goal.shard->loop, &t->post);
-}
-
-/* Subscribes for the stream and its consumers. The stream's tasks wait until it is open. */
-static void run_prepare(struct net_task *task, struct net_loop *l)
-{
-    struct recovery *t = (struct recovery *)task;
-    (void)l;
-    if (!t->goal.shard->stopped) {
-        hosted_stream_pause(t->goal.stream);
-        stream_goal_subscribe(&t->goal);
-        t->large = hosted_stream_is_large_recovery(t->goal.stream);
-    }
-    t->post.fn = run_subscribed;
-    net_post(t->node->api_loop, &t->post);
 }
 
 /* ---- metadata, on the API loop ---- */
@@ -292,7 +252,8 @@ static bool list_dir(const struct js_node *n, const char *dir, struct files_list
     return false;
 }
 
-/* All that can be read, known to meta. `why` NULL: they are ours. */
+/* Returns the readable consumers in `dir`, and adds them to the catalog. `why` is NULL unless they come from
+ * a backup. */
 static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
                                              struct js_failure *why)
 {
@@ -305,14 +266,14 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     if (listed) {
         for (size_t i = 0; i < list.count && (why == NULL || why->error == JS_OK); i++) {
             struct found_consumer *c =
-                list.is_dir[i] ? load_consumer(l->account, obs, name, list.names[i]) : NULL;
+                list.is_dir[i] ? stored_read_consumer(js_stored(l->account), obs, name, list.names[i]) : NULL;
             l->incomplete |= c == NULL && list.is_dir[i];
             if (c == NULL)
                 continue;
             c->next = all;
             all = c;
             if (why == NULL && c->offline[0] != 0) {
-                load_log_unsupported(l->account, obs, name, c->name, c->offline);
+                stored_log_unsupported(js_stored(l->account), obs, name, c->name, c->offline);
                 snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
             }
             if (why == NULL)
@@ -339,33 +300,25 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     struct hosted_stream *h =
         t == NULL ? NULL : hosted_stream_new(js_node_next_shard(l->node), l->account, m->name);
     if (h == NULL || !names_put(&l->account->streams, slice_str(h->name), h) ||
-        !stream_config_copy(&t->config, &m->config)) {
+        !stream_config_copy(&t->start.config, &m->config)) {
         free(t); /* the stream that was made stays without messages */
-        js_load_free_consumers(consumers);
+        stored_free_consumers(consumers);
         return;
     }
-    t->post.fn = run_prepare;
+    t->start.open = run_open;
     t->node = l->node;
     t->account = l->account;
-    t->goal = (struct stream_goal){.stream = h,
-                                   .shard = h->shard,
-                                   .config = &t->config,
-                                   .created = m->created,
-                                   .consumers = consumers,
-                                   .done = stream_opened};
+    t->start.goal = (struct stream_goal){
+        .stream = h, .created = m->created, .consumers = consumers, .done = stream_opened};
     snprintf(t->name, sizeof t->name, "%s", h->name);
     t->complete = !l->incomplete;
     l->node->opening++;
-    l->node->subscribing++;
-    net_post(h->shard->loop, &t->post);
+    js_start_subscribe(&t->start);
 }
 
-bool js_load_dir(const struct js_account *a, const char *stream, char dir[DISK_PATH_MAX])
+static bool stream_dir(const struct js_account *a, const char *stream, char dir[DISK_PATH_MAX])
 {
-    char streams[DISK_PATH_MAX];
-    return (size_t)snprintf(streams, sizeof streams, "%s/%.*s/streams", a->node->dir,
-                            LOG_SLICE(a->account->name)) < sizeof streams &&
-           files_path(dir, streams, stream);
+    return root_path(&a->node->root, dir, "%.*s/streams/%s", LOG_SLICE(a->account->name), stream);
 }
 
 /* A stream that cannot be read stays unrecovered. */
@@ -375,8 +328,8 @@ static void read_stream(struct js_loader *l, const char *name)
     struct js_node *n = l->node;
     struct stream_config config;
     int64_t created;
-    if (!js_load_dir(l->account, name, dir) ||
-        !load_config(l->account, dir, name, &created, &config, offline))
+    if (!stream_dir(l->account, name, dir) ||
+        !stored_read_config(js_stored(l->account), dir, name, &created, &config, offline))
         return;
     struct meta_stream *m = meta_stream_load(meta_account(n->meta, l->account->account->name), &config,
                                              created, offline[0] != 0 ? offline : NULL);
@@ -394,90 +347,11 @@ static void read_stream(struct js_loader *l, const char *name)
         m->offline = strdup(offline);
     }
     if (offline[0] != 0) {
-        js_load_free_consumers(consumers);
+        stored_free_consumers(consumers);
         js_load_mark_recovered(l->account, slice_str(name));
         return;
     }
     recovery(l, m, consumers);
-}
-
-int64_t js_load_stream(struct js_account *a, slice stream, struct stream_config *config)
-{
-    JS_ASSERT_API_LOOP(a->node);
-    char dir[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    struct disk_stat st;
-    struct meta_file file = {0};
-    struct js_failure why = {0};
-    struct hash_key key = hash_key_of(stream);
-    int64_t created = STORE_TIME_NONE;
-    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
-    if (!js_load_dir(a, name, dir) || disk_stat(a->node->options.env->disk, dir, &st) != 0)
-        return STORE_TIME_NONE;
-    bool ok = load_document(a, dir, &key, stream, true, &file) &&
-              stream_meta_read(slice_make(file.json.ptr, file.json.len), false, &created, config, &why);
-    meta_free(&file);
-    return ok ? created : STORE_TIME_NONE;
-}
-
-struct found_consumer *js_load_read_consumers(struct js_account *a, slice stream)
-{
-    JS_ASSERT_API_LOOP(a->node);
-    char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    struct files_list list = {0};
-    struct found_consumer *all = NULL;
-    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
-    if (js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
-        files_list_dir(a->node->options.env->disk, obs, &list) == STORE_OK) {
-        for (size_t i = 0; i < list.count; i++) {
-            struct found_consumer *c = list.is_dir[i] ? load_consumer(a, obs, name, list.names[i]) : NULL;
-            if (c == NULL)
-                continue;
-            c->next = all;
-            all = c;
-        }
-    }
-    files_free_list(&list);
-    return all;
-}
-
-const struct found_consumer *js_load_next(const struct found_consumer *c)
-{
-    return c->next;
-}
-
-struct found_consumer_info js_load_describe(const struct found_consumer *c)
-{
-    return (struct found_consumer_info){c->name, c->created, &c->config, &c->state, c->offline[0] != 0};
-}
-
-int64_t js_load_created(struct js_account *a, slice stream, slice consumer)
-{
-    JS_ASSERT_API_LOOP(a->node);
-    struct stream_config config;
-    int64_t created = STORE_TIME_NONE;
-    if (consumer.len == 0) {
-        created = js_load_stream(a, stream, &config);
-        if (created != STORE_TIME_NONE)
-            stream_config_free(&config);
-        return created;
-    }
-    char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX], path[DISK_PATH_MAX], name[JS_NAME_MAX + 1],
-        own[JS_NAME_MAX + 1];
-    struct disk_stat st;
-    snprintf(name, sizeof name, "%.*s", LOG_SLICE(stream));
-    snprintf(own, sizeof own, "%.*s", LOG_SLICE(consumer));
-    if (js_load_dir(a, name, dir) && files_path(obs, dir, "obs") && files_path(path, obs, own))
-        storage_await_edits(a->node->writer.storage, path);
-    /* A consumer that is being created has a directory before it has meta.inf. */
-    struct found_consumer *c = js_load_dir(a, name, dir) && files_path(obs, dir, "obs") &&
-                                       files_path(path, obs, own) && files_path(dir, path, "meta.inf") &&
-                                       disk_stat(a->node->options.env->disk, dir, &st) == 0
-                                   ? load_consumer(a, obs, name, own)
-                                   : NULL;
-    if (c != NULL)
-        created = c->created;
-    js_load_free_consumers(c);
-    return created;
 }
 
 /* ---- one after the other ---- */
@@ -495,7 +369,7 @@ void js_load_end(struct js_account *a)
 static void remove_hidden(const struct js_account *a, const char *name)
 {
     char dir[DISK_PATH_MAX];
-    if (js_load_dir(a, name, dir))
+    if (stream_dir(a, name, dir))
         files_remove_tree(a->node->options.env->disk, dir);
 }
 
@@ -527,8 +401,7 @@ static void remove_leftovers(const struct js_account *a)
     char dir[DISK_PATH_MAX];
     const struct js_node *n = a->node;
     root_clean_staging(&n->root);
-    if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/__snapshots__", n->dir, LOG_SLICE(a->account->name)) <
-        sizeof dir)
+    if (root_path(&n->root, dir, "%.*s/__snapshots__", LOG_SLICE(a->account->name)))
         files_remove_tree(n->options.env->disk, dir);
 }
 
@@ -544,8 +417,7 @@ bool js_load_begin(struct js_account *a)
     a->loader = l;
     js_load_mark_recovered(a, SLICE_EMPTY);
     remove_leftovers(a);
-    if ((size_t)snprintf(dir, sizeof dir, "%s/%.*s/streams", n->dir, LOG_SLICE(a->account->name)) <
-            sizeof dir &&
+    if (root_path(&n->root, dir, "%.*s/streams", LOG_SLICE(a->account->name)) &&
         !list_dir(n, dir, &l->streams))
         mark_unrecovered(a, "*");                 /* any number of streams, for the health check */
     for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */

@@ -3,13 +3,14 @@
  *   store_dir.c  the directory and its owner       early.c      subscriptions ahead of the meta group
  *   start.c      when clients are admitted         slow_open.c  stores that a job opens
  *   load.c       stored streams and consumers      preload.c    Raft groups that a job opens
- *   load_read.c  their meta.inf files */
+ */
 #ifndef JETSTREAM_NODE_RECOVERY_H
 #define JETSTREAM_NODE_RECOVERY_H
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/stream_config.h"
 #include "jetstream/directory/owner.h"
+#include "jetstream/directory/stored.h"
 #include "jetstream/node/hosted/hosted.h"
 
 struct js_preload;
@@ -43,6 +44,18 @@ void js_store_dir_log_fsync(const struct js_node *);
  *
  * Owner thread: the API loop. */
 
+/* A stored stream that subscribes before it is opened. */
+struct js_startup {
+    struct net_task post;    /* must be first */
+    struct stream_goal goal; /* it owns the consumers, and points to `config` */
+    struct stream_config config;
+    bool large; /* see hosted_stream_is_large_recovery */
+    void (*open)(struct net_task *,
+                 struct net_loop *); /* runs on the stream's loop afterwards; NULL: early.c */
+};
+/* Has the stream and its consumers subscribe. With `open`, the stream's tasks wait until it is open.
+ * Otherwise its messages wait for the table. */
+void js_start_subscribe(struct js_startup *);
 /* Arms a timer that logs the progress once a second. */
 void js_start_begin(struct js_node *);
 /* Calls `ready` if its condition holds, unless it was called before. Call this function whenever an account
@@ -57,8 +70,7 @@ void js_start_end(struct js_node *);
  *
  * A standalone server recovers all of them. The API loop reads the metadata of a few streams in each turn,
  * and each stream then opens on its own loop. A stream is "unrecovered", and fails the health check, until it
- * has opened. A clustered server opens only what is assigned to it, and uses the functions for single
- * streams.
+ * has opened. A clustered server opens only what is assigned to it, through stored.h.
  *
  * Owner thread: the API loop, unless a function names another. Most functions wait for the disk. */
 
@@ -72,33 +84,12 @@ void js_load_end(struct js_account *);
 /* [also after the loops have ended] Removes a stream from the unrecovered ones, or all for an empty name. */
 void js_load_mark_recovered(struct js_account *, slice name);
 
-/* ---- one stream ---- */
+/* Returns the account as the functions of stored.h take it. */
+static inline struct stored_account js_stored(const struct js_account *a)
+{
+    return (struct stored_account){&a->node->root, a->node->options.log, a->account->name};
+}
 
-/* Writes the path of a stream's directory. Returns false if it is too long. */
-bool js_load_dir(const struct js_account *, const char *stream, char dir[DISK_PATH_MAX]);
-/* Reads a stream's stored configuration, which the caller frees, and returns its creation time. Returns
- * STORE_TIME_NONE, and no configuration, if there is no readable one. */
-int64_t js_load_stream(struct js_account *, slice stream, struct stream_config *);
-/* Returns the stored creation time of a stream, or of its consumer if that name is not empty. Returns
- * STORE_TIME_NONE if there is no readable metadata. */
-int64_t js_load_created(struct js_account *, slice stream, slice consumer);
-
-/* ---- consumers ---- */
-
-/* A list of consumers that were read from disk; NULL is the empty list. It has one owner at a time, on any
- * loop, which frees it with js_load_free_consumers. */
-
-/* The fields of one entry. They point into the list. */
-struct found_consumer_info {
-    slice name;
-    int64_t created;
-    const struct consumer_config *config;
-    const struct codec_out *state; /* JSON; js_load_open_consumers sets it after a restore in a cluster */
-    bool unsupported;              /* only a newer server can run it */
-};
-
-/* Returns the readable consumers of a stored stream. */
-struct found_consumer *js_load_read_consumers(struct js_account *, slice stream);
 /* Reads the consumers of a backup that was unpacked into `dir`, validates each like a new one, and adds it to
  * the meta stream. Stops at the first invalid one and fills in the failure, which must be zeroed before. The
  * caller owns the returned list in either case. */
@@ -107,10 +98,6 @@ struct found_consumer *js_load_restored_consumers(struct js_account *, struct me
 /* [stream's loop] Opens each consumer of the list on an open stream, and logs those that fail. The caller
  * keeps the list. */
 void js_load_open_consumers(struct hosted_stream *, struct found_consumer *);
-/* [the list's owner] These iterate over a list and free it. */
-const struct found_consumer *js_load_next(const struct found_consumer *);
-struct found_consumer_info js_load_describe(const struct found_consumer *);
-void js_load_free_consumers(struct found_consumer *);
 
 /* ==== early.c: subscribes for a member's stored R1 streams before the meta group has confirmed them.
  *

@@ -24,11 +24,6 @@ static void report(struct js_node *n, const char *failure)
         ready(n->ready_ctx, failure);
 }
 
-static void admit_clients(void *ctx)
-{
-    report(ctx, NULL);
-}
-
 static void log_progress(void *ctx)
 {
     struct js_node *n = ctx;
@@ -47,6 +42,44 @@ static void log_absent(void *ctx, slice account, slice stream)
                     stream.len == 0 ? "the account is missing" : "the account has no JetStream");
 }
 
+static void run_subscribed(struct net_task *task, struct net_loop *l)
+{
+    struct js_startup *s = (struct js_startup *)task;
+    struct js_node *n = s->goal.shard->node;
+    (void)l;
+    n->subscribing--;
+    n->opening_large += s->large;
+    js_start_check_ready(n);
+    task->fn = s->open;
+    if (s->open != NULL)
+        net_post(s->goal.shard->loop, task);
+}
+
+/* [stream's loop] */
+static void run_subscribe(struct net_task *task, struct net_loop *l)
+{
+    struct js_startup *s = (struct js_startup *)task;
+    (void)l;
+    if (!s->goal.shard->stopped) {
+        s->goal.stream->awaits_table = s->open == NULL;
+        if (s->open != NULL)
+            hosted_stream_pause(s->goal.stream);
+        stream_goal_subscribe(&s->goal);
+        s->large = s->open != NULL && hosted_stream_is_large_recovery(s->goal.stream);
+    }
+    task->fn = run_subscribed;
+    net_post(s->goal.shard->node->api_loop, task);
+}
+
+void js_start_subscribe(struct js_startup *s)
+{
+    s->goal.shard = s->goal.stream->shard;
+    s->goal.config = &s->config;
+    s->goal.shard->node->subscribing++;
+    s->post.fn = run_subscribe;
+    net_post(s->goal.shard->loop, &s->post);
+}
+
 void js_start_begin(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
@@ -62,7 +95,7 @@ void js_start_check_ready(struct js_node *n)
     if (n->ready != NULL && n->clustered == NULL && (n->opening == 0 || n->opening_large > 0))
         js_view_absent(n, log_absent, n);
     if (n->opening_large > 0)
-        admit_clients(n);
+        report(n, NULL);
     if (n->opening > 0)
         return;
     net_disarm(n->api_loop, &n->progress);
@@ -70,7 +103,7 @@ void js_start_check_ready(struct js_node *n)
         log_inf(n->options.log, "JetStream recovered %zu streams in %.3f s", n->opened,
                 (double)(env_mono_ns(n->options.env) - n->began) / 1e9);
     n->opened = 0;
-    admit_clients(n);
+    report(n, NULL);
 }
 
 void js_start_fail(struct js_node *n, const char *why)

@@ -52,7 +52,8 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
     struct js_failure why = {0};
     bool is_new = !consumer_store_has_state(r->instance.state);
     struct hosted_consumer *c =
-        hosted_consumer_lead(r->member.stream, slice_str(r->name), &r->config, r->created, r, state, &why);
+        hosted_consumer_start(r->member.stream, slice_str(r->name), &r->config, r->created,
+                              &(struct consumer_origin){.replica = r, .state = state}, &why);
     if (c == NULL) {
         complain(r, why.text);
         return false;
@@ -355,7 +356,8 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     r->instance = (struct consumer_instance){.state = NULL};
     raft_group_sync_removal(r->member.group);
     consumer_replica_close(r, true);
-    bool ok = hosted_consumer_attach(h, slice_str(name), &config, created, &instance, why) != NULL;
+    bool ok = hosted_consumer_start(h, slice_str(name), &config, created,
+                                    &(struct consumer_origin){.instance = &instance}, why) != NULL;
     consumer_config_free(&config);
     return ok;
 }

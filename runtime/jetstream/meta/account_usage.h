@@ -7,8 +7,8 @@
  * This server's share is exact. The share of the others is their latest report (clustered_usage.c).
  *
  * Threads: any. The counters are atomic, but a check and the addition after it are two steps. */
-#ifndef JETSTREAM_NODE_ACCOUNT_USAGE_H
-#define JETSTREAM_NODE_ACCOUNT_USAGE_H
+#ifndef JETSTREAM_META_ACCOUNT_USAGE_H
+#define JETSTREAM_META_ACCOUNT_USAGE_H
 
 #include "jetstream/meta/meta.h"
 #include "store/store.h"

@@ -1,4 +1,4 @@
-#include "jetstream/node/account_usage.h"
+#include "jetstream/meta/account_usage.h"
 
 #include <assert.h>
 

@@ -1,10 +1,15 @@
-/* Implements load_read_private.h. */
+#include "jetstream/directory/stored.h"
+
 #include "jetstream/config/metadata.h"
-#include "jetstream/node/recovery/load_read_private.h"
+#include "store/files.h"
+#include "store/storage_edit.h"
 
 #include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-/* In the words of the Go server, for those who look for them. */
+/* Logs a fault with the Go server's text, which operators search for. */
 static void log_fault(struct log *log, const char *dir, const char *what, enum meta_fault fault,
                       const struct meta_file *f)
 {
@@ -39,15 +44,15 @@ static void log_fault(struct log *log, const char *dir, const char *what, enum m
     }
 }
 
-/* The document of a directory; false: there is none that can be used, and the log has the reason. */
-bool load_document(const struct js_account *a, const char *dir, const struct hash_key *key, slice context,
-                   bool check_sum, struct meta_file *file)
+/* Reads and decrypts the metadata file in `dir`. Returns false after logging why it is unusable. The caller
+ * frees `file` in either case. */
+static bool load_document(struct stored_account a, const char *dir, const struct hash_key *key, slice context,
+                          bool check_sum, struct meta_file *file)
 {
-    const struct js_node *n = a->node;
-    struct store_keys keys = n->options.keys;
-    keys.info = a->account->name;
-    enum meta_fault fault = meta_read(n->options.env->disk, dir, key, check_sum, &keys, context, file);
-    log_fault(n->options.log, dir, check_sum ? "stream" : "consumer", fault, file);
+    struct store_keys keys = a.root->keys;
+    keys.info = a.name;
+    enum meta_fault fault = meta_read(a.root->disk, dir, key, check_sum, &keys, context, file);
+    log_fault(a.log, dir, check_sum ? "stream" : "consumer", fault, file);
     return fault == META_GOOD;
 }
 
@@ -70,18 +75,18 @@ static bool is_unsupported(const struct js_failure *strict, const struct codec_j
 }
 
 /* `consumer` is empty when it is about the stream. */
-void load_log_unsupported(const struct js_account *a, const char *dir, const char *stream, slice consumer,
-                          const char *why)
+void stored_log_unsupported(struct stored_account a, const char *dir, const char *stream, slice consumer,
+                            const char *why)
 {
     static const char decoding[] = "decoding error: ";
-    struct log *log = a->node->options.log;
+    struct log *log = a.log;
     const char *what = consumer.len > 0 ? "consumer" : "stream";
     if (strncmp(why, decoding, sizeof decoding - 1) == 0)
         log_wrn(log, "  Error unmarshalling %s metafile \"%s/meta.inf\": %s", what, dir,
                 why + sizeof decoding - 1);
     else
-        log_wrn(log, "  Detected unsupported %s '%.*s > %s%s%.*s': %s", what, LOG_SLICE(a->account->name),
-                stream, consumer.len > 0 ? " > " : "", (int)consumer.len,
+        log_wrn(log, "  Detected unsupported %s '%.*s > %s%s%.*s': %s", what, LOG_SLICE(a.name), stream,
+                consumer.len > 0 ? " > " : "", (int)consumer.len,
                 consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
@@ -95,8 +100,8 @@ static bool read_consumer_document(struct found_consumer *c, slice json, struct 
     return true;
 }
 
-struct found_consumer *load_consumer(const struct js_account *a, const char *dir, const char *stream,
-                                     const char *name)
+struct found_consumer *stored_read_consumer(struct stored_account a, const char *dir, const char *stream,
+                                            const char *name)
 {
     char path[DISK_PATH_MAX], context[2 * JS_NAME_MAX + 2];
     struct meta_file file = {0};
@@ -108,7 +113,7 @@ struct found_consumer *load_consumer(const struct js_account *a, const char *dir
               load_document(a, path, &key, slice_make(context, (size_t)n), false, &file) &&
               read_consumer_document(c, slice_make(file.json.ptr, file.json.len), &why);
     if (!ok && why.error != JS_OK)
-        log_wrn(a->node->options.log, "JetStream consumer in \"%s\": %s", path, why.text);
+        log_wrn(a.log, "JetStream consumer in \"%s\": %s", path, why.text);
     meta_free(&file);
     if (ok)
         return c;
@@ -117,9 +122,9 @@ struct found_consumer *load_consumer(const struct js_account *a, const char *dir
 }
 
 /* Repairs a configuration that older servers accepted. Returns false if it cannot be repaired. */
-static bool repair_config(const struct js_account *a, const char *dir, struct stream_config *c)
+static bool repair_config(struct stored_account a, const char *dir, struct stream_config *c)
 {
-    struct log *log = a->node->options.log;
+    struct log *log = a.log;
     for (size_t i = 0; i < c->subjects.count; i++) {
         slice *subject = &c->subjects.items[i], trimmed = *subject;
         if (codec_subject_is_valid(*subject))
@@ -145,9 +150,8 @@ static bool repair_config(const struct js_account *a, const char *dir, struct st
     return true;
 }
 
-/* What its directory says of a stream, with the reason why it cannot run here. */
-bool load_config(const struct js_account *a, const char *dir, const char *name, int64_t *created,
-                 struct stream_config *config, char offline[LOAD_REASON])
+bool stored_read_config(struct stored_account a, const char *dir, const char *name, int64_t *created,
+                        struct stream_config *config, char offline[LOAD_REASON])
 {
     struct meta_file file = {0};
     struct js_failure why = {0}, strict = {0};
@@ -156,19 +160,91 @@ bool load_config(const struct js_account *a, const char *dir, const char *name, 
     slice json = slice_make(file.json.ptr, file.json.len);
     if (ok && !stream_meta_read(json, true, created, config, &strict) &&
         !stream_meta_read(json, false, created, config, &why)) {
-        log_wrn(a->node->options.log, "  Error unmarshalling stream metafile \"%s/meta.inf\": %s", dir,
-                why.text);
+        log_wrn(a.log, "  Error unmarshalling stream metafile \"%s/meta.inf\": %s", dir, why.text);
         ok = false;
     }
     meta_free(&file);
     if (!ok)
         return false;
     if (is_unsupported(&strict, &config->metadata, offline)) {
-        load_log_unsupported(a, dir, name, SLICE_EMPTY, offline);
+        stored_log_unsupported(a, dir, name, SLICE_EMPTY, offline);
         return true;
     }
     ok = repair_config(a, dir, config);
     if (!ok)
         stream_config_free(config);
     return ok;
+}
+
+void stored_free_consumers(struct found_consumer *c)
+{
+    while (c != NULL) {
+        struct found_consumer *next = c->next;
+        consumer_config_free(&c->config);
+        free(c->state.ptr);
+        free(c);
+        c = next;
+    }
+}
+
+int64_t stored_read_stream(struct stored_account a, slice stream, struct stream_config *config)
+{
+    char dir[DISK_PATH_MAX];
+    struct meta_file file = {0};
+    struct js_failure why = {0};
+    struct hash_key key = hash_key_of(stream);
+    int64_t created = STORE_TIME_NONE;
+    bool ok = root_asset_path(a.root, &(struct asset_name){.account = a.name, .stream = stream}, dir) &&
+              root_has(a.root, dir) && load_document(a, dir, &key, stream, true, &file) &&
+              stream_meta_read(buf_view(&file.json), false, &created, config, &why);
+    meta_free(&file);
+    return ok ? created : STORE_TIME_NONE;
+}
+
+/* Writes the stream's name with a NUL, and the directory of its consumers. */
+static bool consumers_dir(struct stored_account a, slice stream, char name[JS_NAME_MAX + 1],
+                          char obs[DISK_PATH_MAX])
+{
+    snprintf(name, JS_NAME_MAX + 1, "%.*s", ROOT_TEXT(stream));
+    return root_path(a.root, obs, "%.*s/streams/%s/obs", ROOT_TEXT(a.name), name);
+}
+
+struct found_consumer *stored_read_consumers(struct stored_account a, slice stream)
+{
+    char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
+    struct files_list list = {0};
+    struct found_consumer *all = NULL;
+    bool listed = consumers_dir(a, stream, name, obs) && files_list_dir(a.root->disk, obs, &list) == STORE_OK;
+    for (size_t i = 0; listed && i < list.count; i++) {
+        struct found_consumer *c = list.is_dir[i] ? stored_read_consumer(a, obs, name, list.names[i]) : NULL;
+        if (c == NULL)
+            continue;
+        c->next = all;
+        all = c;
+    }
+    files_free_list(&list);
+    return all;
+}
+
+int64_t stored_created(struct stored_account a, slice stream, slice consumer)
+{
+    char obs[DISK_PATH_MAX], dir[DISK_PATH_MAX], path[DISK_PATH_MAX], name[JS_NAME_MAX + 1],
+        own[JS_NAME_MAX + 1];
+    if (consumer.len == 0) {
+        struct stream_config config;
+        int64_t created = stored_read_stream(a, stream, &config);
+        if (created != STORE_TIME_NONE)
+            stream_config_free(&config);
+        return created;
+    }
+    snprintf(own, sizeof own, "%.*s", ROOT_TEXT(consumer));
+    if (!consumers_dir(a, stream, name, obs) || !files_path(dir, obs, own) ||
+        !files_path(path, dir, "meta.inf"))
+        return STORE_TIME_NONE;
+    storage_await_edits(a.root->storage, dir);
+    /* A consumer that is being created has a directory before it has meta.inf. */
+    struct found_consumer *c = root_has(a.root, path) ? stored_read_consumer(a, obs, name, own) : NULL;
+    int64_t created = c != NULL ? c->created : STORE_TIME_NONE;
+    stored_free_consumers(c);
+    return created;
 }

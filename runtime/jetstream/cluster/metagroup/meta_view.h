@@ -1,0 +1,22 @@
+/* meta_view.h: shows the table of assignments to the API. The "view" is the catalog (meta/meta.h) against
+ * which requests are checked.
+ *
+ * The functions have no I/O, and belong to the meta group's thread. On allocation failure an asset is not
+ * shown. */
+#ifndef JETSTREAM_META_VIEW_H
+#define JETSTREAM_META_VIEW_H
+
+#include "jetstream/cluster/metagroup/meta_engine.h"
+#include "jetstream/meta/meta.h"
+
+/* Applies one change of the table to the view. */
+void meta_view_update(struct meta *, const struct meta_change *);
+/* Makes the view of an account equal to the table. Direct consumers, which no table has, stay. */
+void meta_view_rebuild(struct meta_account *, const struct meta_engine *);
+/* Writes the field `alternates` of a stream's info, or nothing if the stream has no mirror among the
+ * account's `streams`, which may be NULL. `asker` is the client's info as JSON, and the streams in its
+ * cluster come first. */
+void meta_view_put_alternates(const struct names *streams, slice domain, slice stream, slice asker,
+                              struct codec_json_writer *);
+
+#endif
