@@ -9,12 +9,10 @@
 
 #include "base/names.h"
 #include "delivery/internal_sub.h"
-#include "jetstream/meta/account_usage.h"
+#include "jetstream/meta/usage_report.h"
 
 struct js_node;
 struct js_task;
-
-enum { JS_USAGE_REPORT_MAX = 174 /* bytes */ };
 
 enum js_account_state {
     JS_ACCOUNT_OFF,
@@ -46,7 +44,7 @@ struct js_account {
     _Atomic int64_t limit_logged; /* when quota.c last logged a refusal by those limits */
 
     /* What was last reported to the other servers; clustered_usage.c. */
-    uint8_t sent_usage[JS_USAGE_REPORT_MAX];
+    uint8_t sent_usage[USAGE_REPORT_MAX];
     uint64_t usage_seen;
     unsigned usage_rounds;
     bool reports_tiers;

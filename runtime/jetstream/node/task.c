@@ -26,11 +26,6 @@ struct work {
     struct work *next, **link;
 };
 
-static struct work *work_of(struct net_task *t)
-{
-    return (struct work *)t;
-}
-
 /* ---- returning the result ---- */
 
 static void free_work(struct work *w)
@@ -59,7 +54,7 @@ static void complete_task(struct js_node *n, struct js_task *t, const struct js_
 static void run_done(struct net_task *t, struct net_loop *l)
 {
     (void)l;
-    struct work *w = work_of(t);
+    struct work *w = (struct work *)t;
     if (w->cluster.len > 0)
         js_converge_add_info(w->node->clustered, w->task->account, w->task->stream, &w->cluster);
     const struct js_task_result answer = {.failure = w->failed ? &w->failure : NULL,
@@ -103,13 +98,6 @@ static void finish_as(struct work *w, bool ok)
 {
     w->failed = !ok;
     finish(w);
-}
-
-/* The server is stopping, so it sends no reply. Another server may. */
-static void give_up(struct work *w)
-{
-    w->elsewhere = true;
-    finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
 }
 
 void js_task_abandon(struct hosted_stream *h)
@@ -496,11 +484,12 @@ static bool only_reads(const struct work *w)
 /* [stream's loop] */
 static void run_work(struct net_task *t, struct net_loop *l)
 {
-    struct work *w = work_of(t);
+    struct work *w = (struct work *)t;
     struct hosted_stream *h = w->stream;
     (void)l;
     if (w->shard->stopped) {
-        give_up(w);
+        w->elsewhere = true; /* This server sends no reply. Another one may. */
+        finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else if (hosted_stream_defer(h, t) || (!only_reads(w) && hosted_stream_throttle(h, t))) {
         /* The task runs again later. */
     } else if (h->engine == NULL) {
@@ -515,7 +504,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
 
 bool js_task_look_ahead(struct net_task *t)
 {
-    return t->fn == run_work && only_reads(work_of(t));
+    return t->fn == run_work && only_reads((struct work *)t);
 }
 
 /* In a cluster some may run on other servers alone. */

@@ -177,33 +177,25 @@ static void begin_consumer(struct codec_json_writer *w, const char *key, bool *a
     codec_json_object(w);
 }
 
-/* It has no others; one server alone names itself for its streams. */
-static void put_self(const struct js_node *n, struct codec_json_writer *w)
+/* Writes the field `cluster` of the stream, or of a consumer, whose replica may be NULL. An R1 asset names
+ * this server as its leader. */
+static void put_cluster(const struct hosted_stream *h, bool consumer, const struct consumer_replica *r,
+                        struct codec_json_writer *w)
 {
+    const struct js_node *n = h->shard->node;
+    codec_json_key(w, SLICE_LIT("cluster"));
+    if (consumer ? r != NULL : replica_group(h) != NULL) {
+        if (consumer)
+            consumer_replica_put(r, w);
+        else
+            replica_put(h, w);
+        return;
+    }
     codec_json_object(w);
     if (n->clustered != NULL)
         codec_json_put_string(w, "name", n->options.clustering.name);
     codec_json_put_string(w, "leader", n->options.server);
     codec_json_object_end(w);
-}
-
-static void put_stream_cluster(const struct hosted_stream *h, struct codec_json_writer *w)
-{
-    codec_json_key(w, SLICE_LIT("cluster"));
-    if (replica_group(h) != NULL)
-        replica_put(h, w);
-    else
-        put_self(h->shard->node, w);
-}
-
-static void put_consumer_cluster(const struct hosted_stream *h, const struct consumer_replica *r,
-                                 struct codec_json_writer *w)
-{
-    codec_json_key(w, SLICE_LIT("cluster"));
-    if (r != NULL)
-        consumer_replica_put(r, w);
-    else
-        put_self(h->shard->node, w);
 }
 
 static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w, const char *key,
@@ -218,7 +210,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
         begin_consumer(w, key, &any);
         consumer_monitor_info_write(w, c->engine, now, config);
         if (h->shard->node->clustered != NULL)
-            put_consumer_cluster(h, c->replica, w);
+            put_cluster(h, true, c->replica, w);
         codec_json_object_end(w);
     }
     for (const struct consumer_replica *r = direct ? NULL : h->consumer_replicas; r != NULL; r = r->next) {
@@ -226,7 +218,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
             continue;
         begin_consumer(w, key, &any);
         consumer_replica_view(r, w, config);
-        put_consumer_cluster(h, r, w);
+        put_cluster(h, true, r, w);
         codec_json_object_end(w);
     }
     if (any)
@@ -296,7 +288,7 @@ void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int par
     codec_json_object(w);
     codec_json_put_string(w, "name", slice_str(h->name));
     js_time_put(w, "created", stream_created(h->engine));
-    put_stream_cluster(h, w);
+    put_cluster(h, false, NULL, w);
     if (parts & JS_VIEW_CONFIG) {
         codec_json_key(w, SLICE_LIT("config"));
         stream_config_write(w, stream_config(h->engine));

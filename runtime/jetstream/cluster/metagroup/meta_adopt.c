@@ -26,7 +26,46 @@ static const struct codec_json_table create_table =
 static const struct codec_json_table delete_table = {"server.consumerAssignmentDelete", notice_rows, 4,
                                                      sizeof(struct notice)};
 
-/* One with a state comes packed, behind a byte 1. */
+/* A request with a state is a byte 1, followed by the compressed JSON. */
+static void pack(struct codec_out *out, slice json)
+{
+    struct s2_table *t = malloc(sizeof(*t));
+    uint8_t *packed = malloc(s2_stream_bound(S2_FAST, json.len));
+    codec_out_byte(out, 1);
+    if (t != NULL && packed != NULL)
+        codec_out_put(out, slice_make(packed, s2_stream_encode(t, S2_FAST, json, packed)));
+    else
+        out->len = out->cap + 1;
+    free(t);
+    free(packed);
+}
+
+void meta_consumer_request_write(struct codec_out *out, const struct asset_stream *s, slice name,
+                                 int64_t created, const struct consumer_config *c, slice state)
+{
+    struct codec_out config = js_out(), json = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&config);
+    if (c != NULL)
+        consumer_config_write(&w, c);
+    const struct notice n = {.account = s->account,
+                             .stream = s->name,
+                             .consumer = name,
+                             .created = js_time_at(created),
+                             .config = codec_out_slice(&config),
+                             .state = state};
+    w = codec_json_writer_on(&json);
+    if (codec_out_ok(&config))
+        codec_json_write(&w, c != NULL ? &create_table : &delete_table, &n);
+    if (!codec_out_ok(&config) || !codec_out_ok(&json))
+        out->len = out->cap + 1;
+    else if (state.len > 0)
+        pack(out, codec_out_slice(&json));
+    else
+        codec_out_put(out, codec_out_slice(&json));
+    free(config.ptr);
+    free(json.ptr);
+}
+
 static bool read_create(slice body, struct notice *n)
 {
     struct js_failure unread = {0};

@@ -109,6 +109,17 @@ bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stre
  * inactive one. Both ignore invalid and obsolete requests. */
 bool meta_lead_adopt_consumer(struct meta_lead *, slice body, struct js_failure *);
 bool meta_lead_expire_consumer(struct meta_lead *, slice body, struct js_failure *);
+/* [any server] Appends the body of such a request: a create, or with a NULL configuration a delete. `state`
+ * is JSON, or empty. Only the names of the stream are used. After an allocation failure codec_out_ok is
+ * false. */
+void meta_consumer_request_write(struct codec_out *, const struct asset_stream *, slice name, int64_t created,
+                                 const struct consumer_config *, slice state);
+/* Handles a server's report that it could not run an assignment, on STREAM.ASSIGNMENT.RESULT or
+ * CONSUMER.ASSIGNMENT.RESULT. Passes the error for the client to `reply`. Proposes to delete the asset if its
+ * restore has failed, or if it was created in the last five seconds and this was no update of a stream.
+ * Ignores an invalid body. */
+typedef void (*meta_reply_fn)(void *ctx, slice to, slice body);
+void meta_lead_assignment_failed(struct meta_lead *, slice body, int64_t now, meta_reply_fn reply, void *ctx);
 /* Works like meta_lead_adopt_consumer, but only if the stream has that creation time. */
 bool meta_lead_adopt_consumer_of(struct meta_lead *, int64_t stream_created, slice body, struct js_failure *);
 /* Gives a new cluster name to the streams and consumers whose servers all report it. Placement looks for

@@ -61,6 +61,8 @@ int64_t js_restore_created(const struct js_node *, slice account, slice stream);
 /* Ends a restore whose assignment has gone, without a reply or a report. It still runs until its current disk
  * job is done. The stream must not be open. */
 void js_restore_cancel(struct js_node *, slice account, slice stream);
+/* Has the assignment with that creation time run after the end of a restore, which must be running. */
+void js_restore_precede(struct js_node *, slice account, slice stream, int64_t successor);
 /* Ends a restore with the result of opening its stream, and replies to the last chunk. A failure deletes the
  * files. The caller keeps the list of consumers, and must not use the restore again. */
 void js_restore_opened(struct js_restore *, const struct js_task_result *, const struct found_consumer *);

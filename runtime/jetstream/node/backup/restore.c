@@ -51,6 +51,7 @@ struct js_restore {
     struct codec_out last_reply;
     uint64_t bytes;
     int64_t start;
+    int64_t successor; /* see js_clustered_name_freed */
     struct net_timer stall;
     struct unpacker unpacker;
     struct js_task task; /* to open it in the end */
@@ -201,6 +202,7 @@ static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(vo
 static void release(struct js_restore *r)
 {
     SLIST_UNLINK(&r->node->restores, r, next);
+    js_clustered_name_freed(r->account, r->name, r->successor);
     js_unsubscribe(&r->box, r->account->account, &r->sub, 1);
     net_disarm(r->node->api_loop, &r->stall);
     run_job(r, clean, cleaned);
@@ -309,6 +311,11 @@ int64_t js_restore_created(const struct js_node *n, slice account, slice stream)
 {
     const struct js_restore *r = find(n, account, stream);
     return r == NULL ? STORE_TIME_NONE : r->start;
+}
+
+void js_restore_precede(struct js_node *n, slice account, slice stream, int64_t successor)
+{
+    find(n, account, stream)->successor = successor;
 }
 
 void js_restore_cancel(struct js_node *n, slice account, slice stream)

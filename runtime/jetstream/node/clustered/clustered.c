@@ -118,12 +118,6 @@ bool js_clustered_start(struct js_node *n, char err[JS_NODE_ERROR_MAX])
     return rc == 0;
 }
 
-void js_clustered_stop(struct js_node *n, struct net_loop *l)
-{
-    if (n->clustered != NULL)
-        js_clustered_end(n->clustered, l);
-}
-
 void js_clustered_free(struct js_node *n)
 {
     struct js_clustered *c = n->clustered;

@@ -38,6 +38,11 @@
 #define CLUSTERED_LEADERLESS_NS (10 * NS_PER_SECOND)
 #define CLUSTERED_NO_QUORUM_NS  (2 * NS_PER_SECOND)
 
+/* The state of an empty stream, as JSON. */
+#define CLUSTERED_NO_STATE                                                                              \
+    "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
+    "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
+
 enum { CLUSTERED_SUBS = 6, CLUSTERED_TOKEN = 8 };
 
 /* One of the queues among which the API requests of accounts are divided. */
@@ -96,7 +101,6 @@ struct js_clustered {
     /* clustered_restored.c */
     struct clustered_restored_consumer *restored_consumers; /* those that the table lacks */
     struct net_timer missing;
-    struct clustered_awaited *awaited; /* restores that wait for the deletion of an older stream */
 
     /* clustered_accounts.c */
     struct names fetching; /* accounts whose requests wait for the resolver */
@@ -126,7 +130,8 @@ bool js_clustered_open(struct js_node *);
 /* Starts the meta group and subscribes in the system account. Returns false with a message in `err`; the
  * server then receives no requests. */
 bool js_clustered_start(struct js_node *, char err[JS_NODE_ERROR_MAX]);
-/* Drops all waiting requests when the API loop stops. Does nothing on a standalone server. */
+/* Unsubscribes, stops all timers, and drops the waiting requests without a reply, when the API loop stops.
+ * Does nothing on a standalone server. */
 void js_clustered_stop(struct js_node *, struct net_loop *);
 /* [after the loops have ended] Frees the node's `clustered`, if it has one. */
 void js_clustered_free(struct js_node *);
@@ -161,8 +166,6 @@ const struct meta_engine *js_clustered_table(const struct js_clustered *);
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
  * allocation failure or without a system account. */
 bool js_clustered_listen(struct js_clustered *);
-/* Unsubscribes, stops all timers of this directory, and drops the waiting requests without a reply. */
-void js_clustered_end(struct js_clustered *, struct net_loop *);
 /* What a request has already waited for. */
 enum clustered_stage {
     CLUSTERED_RECEIVED,  /* nothing */
@@ -171,7 +174,7 @@ enum clustered_stage {
 };
 /* Serves an API request, or holds a copy until it has reached the next stage. */
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
-/* Publishes a message in the system account. Does nothing after js_clustered_end. */
+/* Publishes a message in the system account. Does nothing after js_clustered_stop. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
 /* Does the same without a reply subject, unless writing the body has failed. Frees the body. */
 void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *body);
@@ -269,15 +272,6 @@ void js_clustered_task_done(struct js_clustered *, struct js_task *, const struc
 /* Handles another server's message on $SYS.JSC.>. Only the meta leader acts on it. */
 void js_clustered_report(struct js_clustered *, slice subject, slice body);
 
-/* ==== clustered_decide.c: handles a server's report that it could not run an assignment.
- *
- * Owner thread: the API loop of the meta leader. */
-
-/* Forwards the error in the JSON `body` to the client. Proposes to delete the asset if its restore has
- * failed, or if it was created in the last five seconds and this was no update of a stream. Ignores an
- * invalid body. */
-void js_clustered_result(struct js_clustered *, slice body);
-
 /* ==== clustered_query.c: queries other servers for the info of a stream ($JSC.SI.>) or a consumer
  * ($JSC.CI.>), and serves their queries. The meta leader builds lists that way.
  *
@@ -349,6 +343,10 @@ void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
 void js_clustered_server_removed(struct js_clustered *, raft_id);
 /* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
 void js_clustered_members_changed(struct js_clustered *);
+/* [the shard's loop] Publishes an advisory about this server in the system account, if it has subscribers.
+ * `put` may be NULL, or writes the fields that follow the server's name and ID. */
+void js_clustered_advise(const struct js_shard *, slice subject, const char *type,
+                         void (*put)(struct codec_json_writer *, const void *), const void *ctx);
 
 /* ==== clustered_run.c: acts on changes of the table. It updates the view, and creates, updates or deletes
  * the assets of this server (clustered.h defines these terms).
@@ -458,11 +456,10 @@ bool js_converge_on_reply(struct js_clustered *, slice token, slice body);
 bool js_converge_on_query(struct js_clustered *, const struct asset_stream *, slice reply, slice body);
 /* Returns a description of a stream's current step, valid for this turn, and sets *type to its kind. Returns
  * NULL if the stream is not migrating or this server does not lead it. */
-const char *js_converge_status(const struct js_clustered *, slice account, slice stream, const char **type);
+const char *js_converge_status(struct js_clustered *, slice account, slice stream, const char **type);
 /* Adds the field `desired` to `cluster`, a complete JSON object of a stream's info, if the stream migrates.
  */
-void js_converge_add_info(const struct js_clustered *, slice account, slice stream,
-                          struct codec_out *cluster);
+void js_converge_add_info(struct js_clustered *, slice account, slice stream, struct codec_out *cluster);
 /* Stops all migrations and scheduled reopens, when the API loop stops. */
 void js_converge_end(struct js_clustered *);
 /* [after the loops have ended] Frees the migrations. */
@@ -488,14 +485,10 @@ void js_clustered_restored(struct js_clustered *, struct js_account *, slice str
  * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
  * lasts. */
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
-/* Appends the body of such a request, which is compressed if it has the state. After an allocation failure
- * codec_out_ok is false. */
-void js_clustered_put_consumer(struct codec_out *, const struct asset_stream *, const struct found_consumer *,
-                               bool with_state);
-/* Delays an assignment until an older stream or restore of that name has left this server. Then calls
- * js_clustered_run, if the assignment is still current. */
-void js_clustered_await_end(struct js_clustered *, const struct meta_change *);
-/* Drops the repeated requests and delayed assignments, when the API loop stops. */
+/* Call it when a stream or restore has left this server. Runs the assignment that has waited for the name, in
+ * a later turn, if the table still has it. `successor` is its creation time, or 0 if none waits. */
+void js_clustered_name_freed(struct js_account *, const char *stream, int64_t successor);
+/* Drops the repeated requests, when the API loop stops. */
 void js_clustered_drop_restored(struct js_clustered *);
 
 /* ==== clustered_stored.c: decides what becomes of the directories that a member finds on its disk.
@@ -538,6 +531,9 @@ bool js_stored_is_current(const struct js_clustered *);
  * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
  */
 bool js_stored_defers_founding(const struct js_clustered *, const struct stream_assignment *);
+/* Returns whether this server is one of the group's peers, or must keep running it until others have the
+ * data. */
+bool js_clustered_runs_here(const struct js_clustered *, const struct asset_group *);
 /* Keeps the Raft group of an assignment that concerns this server. Call it for every change of the table. */
 void js_stored_note_group(struct js_clustered *, const struct meta_change *);
 

@@ -100,7 +100,7 @@ static void offer_consumers(struct js_clustered *c, struct js_account *a, const 
             f->config.num_replicas = 0;
         adopt_list_add(left, g->account, g->stream, f->name);
         codec_out_put(&body, s == NULL ? slice_make(head, sizeof head) : SLICE_EMPTY);
-        js_clustered_put_consumer(&body, &named, f, false);
+        meta_consumer_request_write(&body, &named, f->name, f->created, &f->config, SLICE_EMPTY);
         js_clustered_send(
             c, s == NULL ? SLICE_LIT(PREFIX OFFER_CONSUMER) : SLICE_LIT(CLUSTERED_CREATE_CONSUMER), &body);
     }

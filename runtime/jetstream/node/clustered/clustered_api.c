@@ -272,9 +272,12 @@ bool js_clustered_listen(struct js_clustered *c)
     return true;
 }
 
-void js_clustered_end(struct js_clustered *c, struct net_loop *l)
+void js_clustered_stop(struct js_node *n, struct net_loop *l)
 {
-    JS_ASSERT_API_LOOP(c->node);
+    JS_ASSERT_API_LOOP(n);
+    struct js_clustered *c = n->clustered;
+    if (c == NULL)
+        return;
     c->ended = true;
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);

@@ -505,11 +505,9 @@ void js_converge_free(struct js_clustered *c)
     }
 }
 
-const char *js_converge_status(const struct js_clustered *c, slice account, slice stream, const char **type)
+const char *js_converge_status(struct js_clustered *c, slice account, slice stream, const char **type)
 {
-    const struct converging *g = c->converging;
-    while (g != NULL && !(g->consumer.len == 0 && slice_eq(g->name, stream) && slice_eq(g->account, account)))
-        g = g->next;
+    const struct converging *g = *find(c, account, stream, SLICE_EMPTY);
     if (g == NULL || g->type == NULL || !g->led)
         return NULL;
     *type = g->type;

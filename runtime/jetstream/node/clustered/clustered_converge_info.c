@@ -58,8 +58,7 @@ static void put_desired(const struct js_clustered *c, struct codec_json_writer *
     codec_json_object_end(w);
 }
 
-void js_converge_add_info(const struct js_clustered *c, slice account, slice stream,
-                          struct codec_out *cluster)
+void js_converge_add_info(struct js_clustered *c, slice account, slice stream, struct codec_out *cluster)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
     const char *type = NULL, *doing = js_converge_status(c, account, stream, &type);

@@ -1,5 +1,4 @@
 #include "delivery/client_info.h"
-#include "jetstream/config/fields.h"
 #include "jetstream/node/clustered/clustered.h"
 
 static void answer(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
@@ -7,17 +6,13 @@ static void answer(const struct js_clustered *c, struct js_task *t, const struct
     js_api_done(t, a, js_node_wall(c->node));
 }
 
-#define NO_STATE                                                                                        \
-    "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
-    "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
-
 /* The stream's state comes from the backup, not from the request. The API has reserved the name with a hidden
  * stream, which only the server that receives the backup would reveal. That server hides its own entry when
  * it applies the assignment. */
 static bool propose_restore(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
                             struct js_failure *f)
 {
-    if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(NO_STATE), f))
+    if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(CLUSTERED_NO_STATE), f))
         return false;
     struct meta_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
     if (reserved != NULL)
@@ -244,88 +239,12 @@ void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const str
         js_task_end(c->node, t, JS_ERR_STREAM_OFFLINE);
 }
 
-/* ---- assignments that have failed ---- */
-
-#define YOUNG (5 * NS_PER_SECOND) /* later it is not the making that has failed */
-
-struct result {
-    void *memory;
-    slice account, stream, consumer;
-    slice create_response, restore_response, response; /* JSON: what the client is to get */
-    bool is_update, has_created;
-    struct js_time created; /* of the assignment that failed; Go servers and 315967e send none */
-};
-
-#define R struct result
-static const struct codec_json_field rows[] = {
-    FIELD(R, account, CODEC_JSON_T_STRING, KEEP),       FIELD(R, stream, CODEC_JSON_T_STRING, KEEP),
-    FIELD(R, consumer, CODEC_JSON_T_STRING, OMIT),      FIELD(R, create_response, CODEC_JSON_T_RAW, OMIT),
-    FIELD(R, restore_response, CODEC_JSON_T_RAW, OMIT), FIELD(R, response, CODEC_JSON_T_RAW, OMIT),
-    FIELD(R, is_update, CODEC_JSON_T_BOOL, OMIT),       FIELD_TIME(R, created),
-};
-#undef R
-static const struct codec_json_table table = CODEC_JSON_TABLE("server.assignmentResult", struct result, rows);
-
-/* A clock that has stepped back must not make an old stream look new: it would be deleted. */
-static bool is_young(struct js_time created, int64_t now)
-{
-    return js_time_ns(created) > now - YOUNG && js_time_ns(created) < now + YOUNG;
-}
-
-/* The name may belong to a newer asset by now. */
-static bool is_for_another(const struct result *r, struct js_time created)
-{
-    return r->has_created && js_time_ns(r->created) != js_time_ns(created);
-}
-
-static void consumer_failed(struct js_clustered *c, const struct asset_stream *s, const struct result *r,
-                            int64_t now)
-{
-    const struct consumer_assignment *a = meta_engine_consumer(s, r->consumer);
-    struct js_failure why = {0};
-    if (a == NULL || is_for_another(r, a->created))
-        return;
-    if (a->reply.len > 0)
-        js_clustered_publish(c, a->reply, SLICE_EMPTY, r->response);
-    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    if (is_young(a->created, now))
-        meta_lead_delete_consumer(c->lead, &ask, r->stream, r->consumer, &why);
-}
-
-static void stream_failed(struct js_clustered *c, const struct asset_stream *s, const struct result *r,
-                          int64_t now)
-{
-    const struct stream_assignment *a = s->now;
-    struct js_failure why = {0};
-    if (is_for_another(r, a->created) ||
-        (r->restore_response.len > 0 && a->restore_state.len == 0 && !r->has_created))
-        return;
-    if (a->reply.len > 0)
-        js_clustered_publish(c, a->reply, SLICE_EMPTY,
-                             r->create_response.len > 0 ? r->create_response : r->restore_response);
-    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    /* An adopted stream has data and no request, and must outlive a failure to open it. */
-    if (r->restore_response.len > 0 || (!r->is_update && a->subject.len > 0 && is_young(a->created, now)))
-        meta_lead_delete_stream(c->lead, &ask, r->stream, &why);
-}
-
-void js_clustered_result(struct js_clustered *c, slice body)
-{
-    JS_ASSERT_API_LOOP(c->node);
-    struct result r = {0};
-    struct js_failure unread = {0};
-    int64_t now = js_node_wall(c->node);
-    if (!js_document_read(&table, &r, body, false, &unread))
-        return;
-    const struct asset_stream *s = meta_engine_stream(meta_lead_table(c->lead), r.account, r.stream);
-    if (s != NULL && r.consumer.len > 0)
-        consumer_failed(c, s, &r, now);
-    else if (s != NULL)
-        stream_failed(c, s, &r, now);
-    js_document_free(&table, &r);
-}
-
 /* ---- reports ---- */
+
+static void reply_to_client(void *clustered, slice to, slice body)
+{
+    js_clustered_publish(clustered, to, SLICE_EMPTY, body);
+}
 
 void js_clustered_report(struct js_clustered *c, slice subject, slice body)
 {
@@ -346,7 +265,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
         ok = meta_lead_expire_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "STREAM.ASSIGNMENT.RESULT") ||
              slice_eq_str(what, "CONSUMER.ASSIGNMENT.RESULT"))
-        js_clustered_result(c, body);
+        meta_lead_assignment_failed(c->lead, body, now, reply_to_client, c);
     if (!ok)
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
 }

@@ -4,10 +4,6 @@
 #include <midge/subject.h>
 
 #define TIMEOUT (4 * NS_PER_SECOND)
-#define NO_STATE                                                                                        \
-    "{\"messages\":0,\"bytes\":0,\"first_seq\":0,\"first_ts\":\"0001-01-01T00:00:00Z\",\"last_seq\":0," \
-    "\"last_ts\":\"0001-01-01T00:00:00Z\",\"consumer_count\":0}"
-
 enum { TOKEN = CLUSTERED_TOKEN };
 
 struct clustered_query *js_clustered_query_new(struct js_clustered *c, struct js_task *t,
@@ -106,7 +102,7 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     }
     const struct js_task_result said = {
         .failure = &why,
-        .state = SLICE_LIT(NO_STATE),
+        .state = SLICE_LIT(CLUSTERED_NO_STATE),
         .object = codec_out_ok(&object) ? codec_out_slice(&object) : SLICE_EMPTY,
         .cluster = codec_out_ok(&cluster) ? codec_out_slice(&cluster) : SLICE_EMPTY};
     js_api_done(t, &said, now);

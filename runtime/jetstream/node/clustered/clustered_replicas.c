@@ -276,11 +276,6 @@ void js_replicas_consumer(struct js_clustered *c, const struct meta_change *m)
 
 enum { KEEP_FILES = -1 };
 
-static bool runs_here(const struct js_clustered *c, const struct asset_group *g)
-{
-    return asset_group_has(g, slice_str(c->self)) || group_lingers(g, slice_str(c->self));
-}
-
 /* Orders the stream and its consumers again, after an order that closes them. If that has removed the files,
  * a consumer without other replicas has lost its state, and is only back when the server starts. */
 static void again(struct js_clustered *c, struct js_account *a, const struct asset_stream *s, bool files_kept)
@@ -291,7 +286,7 @@ static void again(struct js_clustered *c, struct js_account *a, const struct ass
         const struct meta_change m = {
             .effect = META_RUN, .account = s->account, .stream = s->now, .consumer = k->now};
         if (k->stopped == NULL && (files_kept || k->now->group.peers.count > 1) &&
-            runs_here(c, &k->now->group))
+            js_clustered_runs_here(c, &k->now->group))
             order_consumer(c, &m, true);
     }
 }
@@ -302,7 +297,9 @@ static const struct asset_stream *assigned_here(const struct js_account *a, slic
     const struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s =
         c->ended || a->state != JS_ACCOUNT_ON ? NULL : meta_engine_stream(c->table, a->account->name, stream);
-    return s != NULL && s->now != NULL && s->stopped == NULL && runs_here(c, &s->now->group) ? s : NULL;
+    return s != NULL && s->now != NULL && s->stopped == NULL && js_clustered_runs_here(c, &s->now->group)
+               ? s
+               : NULL;
 }
 
 /* [API loop] The number says whether the stream can write. */

@@ -1,11 +1,8 @@
-#include "base/s2.h"
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/fields.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #define AGAIN (5 * NS_PER_SECOND)
-#define SOON  (20 * NS_PER_MS)
 
 /* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. */
 struct clustered_restored_consumer {
@@ -16,63 +13,6 @@ struct clustered_restored_consumer {
     slice account, stream, consumer;
     uint8_t bytes[];
 };
-
-struct request {
-    void *memory;
-    slice account, stream, consumer;
-    struct js_time created;
-    slice config, state; /* JSON */
-};
-
-#define R struct request
-static const struct codec_json_field rows[] = {
-    FIELD(R, account, CODEC_JSON_T_STRING, KEEP),  FIELD(R, stream, CODEC_JSON_T_STRING, KEEP),
-    FIELD(R, consumer, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(R, created, "created"),
-    FIELD(R, config, CODEC_JSON_T_RAW, KEEP),      FIELD(R, state, CODEC_JSON_T_RAW, OMIT),
-};
-#undef R
-static const struct codec_json_table table =
-    CODEC_JSON_TABLE("server.consumerAssignmentCreate", struct request, rows);
-
-/* ---- requests ---- */
-
-/* A request with a state is a byte 1, followed by the compressed JSON. */
-static void pack(struct codec_out *out, slice json)
-{
-    struct s2_table *t = malloc(sizeof(*t));
-    uint8_t *packed = malloc(s2_stream_bound(S2_FAST, json.len));
-    codec_out_byte(out, 1);
-    if (t != NULL && packed != NULL)
-        codec_out_put(out, slice_make(packed, s2_stream_encode(t, S2_FAST, json, packed)));
-    else
-        out->len = out->cap + 1;
-    free(t);
-    free(packed);
-}
-
-void js_clustered_put_consumer(struct codec_out *out, const struct asset_stream *s,
-                               const struct found_consumer *k, bool with_state)
-{
-    struct codec_out config = js_out(), json = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&config);
-    consumer_config_write(&w, &k->config);
-    const struct request r = {.account = s->account,
-                              .stream = s->name,
-                              .consumer = k->name,
-                              .created = js_time_at(k->created),
-                              .config = codec_out_slice(&config),
-                              .state = with_state ? codec_out_slice(&k->state) : SLICE_EMPTY};
-    w = codec_json_writer_on(&json);
-    codec_json_write(&w, &table, &r);
-    if (!codec_out_ok(&config) || !codec_out_ok(&json) || (with_state && !codec_out_ok(&k->state)))
-        out->len = out->cap + 1;
-    else if (with_state)
-        pack(out, codec_out_slice(&json));
-    else
-        codec_out_put(out, codec_out_slice(&json));
-    free(config.ptr);
-    free(json.ptr);
-}
 
 /* ---- until they are known ---- */
 
@@ -196,8 +136,10 @@ static bool remember(struct js_clustered *c, const struct asset_stream *s, const
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
     if (*at == NULL)
         return false;
-    js_clustered_put_consumer(&(*at)->request, s, k, group_has_log(&s->now->group));
-    if (codec_out_ok(&(*at)->request))
+    bool with_state = group_has_log(&s->now->group), whole = !with_state || codec_out_ok(&k->state);
+    slice state = with_state && whole ? codec_out_slice(&k->state) : SLICE_EMPTY;
+    meta_consumer_request_write(&(*at)->request, s, k->name, k->created, &k->config, state);
+    if (whole && codec_out_ok(&(*at)->request))
         return true;
     drop(at);
     return false;
@@ -243,65 +185,25 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     ask(c);
 }
 
-/* ---- until there is room ---- */
+/* ---- assignments that wait for their name ---- */
 
-struct clustered_awaited {
-    struct clustered_awaited *next;
-    struct js_clustered *clustered;
-    struct net_timer timer;
-    struct stream_assignment *now; /* shared */
-};
-
-static void drop_awaited(struct clustered_awaited **at)
+static void run_awaited(struct js_account *a, slice name, const struct js_args *created)
 {
-    struct clustered_awaited *w = *at;
-    *at = w->next;
-    net_disarm(w->clustered->node->api_loop, &w->timer);
-    stream_assignment_free(w->now);
-    free(w);
-}
-
-static void look(void *ctx)
-{
-    struct clustered_awaited *w = ctx;
-    struct js_clustered *c = w->clustered;
-    slice account = client_info_owner(&w->now->client), name = w->now->config.name;
-    const struct js_account *a = js_account_find(c->node, account);
-    const struct asset_stream *s = meta_engine_stream(c->table, account, name);
-    bool wanted = a != NULL && s != NULL && s->now == w->now;
-    if (wanted && (names_get(&a->streams, name) != NULL || js_restore_is_running(c->node, account, name))) {
-        js_node_arm(c->node, &w->timer, SOON, look, w);
-        return;
-    }
-    if (wanted)
+    struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, name);
+    if (s != NULL && s->now != NULL && js_time_ns(s->now->created) == created->number)
         js_clustered_run_with_consumers(c, s);
-    struct clustered_awaited **at = &c->awaited;
-    while (*at != w)
-        at = &(*at)->next;
-    drop_awaited(at);
 }
 
-void js_clustered_await_end(struct js_clustered *c, const struct meta_change *m)
+void js_clustered_name_freed(struct js_account *a, const char *stream, int64_t successor)
 {
-    JS_ASSERT_API_LOOP(c->node);
-    struct clustered_awaited *w = calloc(1, sizeof(*w));
-    if (w == NULL) {
-        log_err(c->node->options.log, "out of memory: the backup of stream '%.*s' is not taken",
-                LOG_SLICE(m->stream->config.name));
-        return;
-    }
-    w->clustered = c;
-    w->now = stream_assignment_ref((struct stream_assignment *)(uintptr_t)m->stream);
-    w->next = c->awaited;
-    c->awaited = w;
-    js_node_arm(c->node, &w->timer, SOON, look, w);
+    if (successor != 0)
+        js_call_api(a, stream, run_awaited, (struct js_args){.number = successor});
 }
 
 void js_clustered_drop_restored(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    while (c->awaited != NULL)
-        drop_awaited(&c->awaited);
     net_disarm(c->node->api_loop, &c->missing);
     while (c->restored_consumers != NULL)
         drop(&c->restored_consumers);

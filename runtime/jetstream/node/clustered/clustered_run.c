@@ -163,7 +163,7 @@ static bool waits_for_restore(struct js_clustered *c, const struct meta_change *
     if (m->effect != META_RUN || !js_restore_is_running(c->node, m->account, name))
         return false;
     if (!same)
-        js_clustered_await_end(c, m);
+        js_restore_precede(c->node, m->account, name, js_time_ns(m->stream->created));
     return true;
 }
 
@@ -177,7 +177,7 @@ static enum js_stored review_stored(struct js_clustered *c, const struct meta_ch
 static void run_stream(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
-    const struct hosted_stream *h = js_node_hosted(c->node, m->account, s->config.name);
+    struct hosted_stream *h = js_node_hosted(c->node, m->account, s->config.name);
     bool here = h != NULL, runs = m->effect == META_RUN;
     if (here ? runs && js_stored_defers_founding(c, s) : waits_for_restore(c, m))
         return;
@@ -186,8 +186,8 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         return;
     /* After a crash the assignment may be applied again, although its backup has arrived. */
     if (runs && m->old_stream == NULL && gets_backup(c, s) && stored != JS_STORED_RUNS) {
-        if (here) /* the one that had its name is still on its way out */
-            js_clustered_await_end(c, m);
+        if (here) /* An earlier stream of this name is still being removed. */
+            h->successor = js_time_ns(s->created);
         else
             take_backup(c, m);
         return;
@@ -334,12 +334,7 @@ void js_clustered_delete_consumer(struct js_clustered *c, slice account, slice s
 {
     JS_ASSERT_API_LOOP(c->node);
     struct codec_out out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    codec_json_object(&w);
-    codec_json_put_string(&w, "account", account);
-    codec_json_put_string(&w, "stream", stream);
-    codec_json_put_string(&w, "consumer", consumer);
-    js_time_put(&w, "created", created);
-    codec_json_object_end(&w);
+    meta_consumer_request_write(&out, &(struct asset_stream){.account = account, .name = stream}, consumer,
+                                created, NULL, SLICE_EMPTY);
     js_clustered_send(c, SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.DELETE"), &out);
 }

@@ -38,7 +38,7 @@ static bool is_stream(const struct stream_assignment *a, const struct stored_str
     return a != NULL && js_time_ns(a->created) == s->created;
 }
 
-static bool concerns(const struct js_clustered *c, const struct asset_group *g)
+bool js_clustered_runs_here(const struct js_clustered *c, const struct asset_group *g)
 {
     return asset_group_has(g, slice_str(c->self)) || group_lingers(g, slice_str(c->self));
 }
@@ -73,7 +73,7 @@ static bool was_in_group(const struct js_clustered *c, const struct stored_strea
     if (!is_stream(s->old, s) || !group_has_log(&s->old->group))
         return false;
     return asset_group_has(&s->old->group, slice_str(c->self)) ||
-           (s->config.num_replicas > 1 && concerns(c, &s->old->group));
+           (s->config.num_replicas > 1 && js_clustered_runs_here(c, &s->old->group));
 }
 
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
@@ -84,7 +84,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
         return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created, slice_str(c->self))
                            ? JS_REMOVAL_REQUESTED
                            : JS_REMOVAL_UNASSIGNED);
-    if (concerns(c, &s->assigned->group))
+    if (js_clustered_runs_here(c, &s->assigned->group))
         return (struct verdict){.state = JS_STORED_RUNS};
     if (js_adopt_is_on_former_name(c, &s->assigned->group))
         return (struct verdict){.state = JS_STORED_WAITS};
@@ -183,7 +183,7 @@ static bool review_found(void *ctx, slice account, slice stream)
     }
     if (js_stored_review(c, &(struct asset_name){.account = account, .stream = stream}, NULL) !=
             JS_STORED_WAITS &&
-        s != NULL && s->stopped == NULL && concerns(c, &s->now->group) && a != NULL &&
+        s != NULL && s->stopped == NULL && js_clustered_runs_here(c, &s->now->group) && a != NULL &&
         a->state == JS_ACCOUNT_ON)
         js_clustered_run_with_consumers(c, s); /* It has waited for this moment. */
     return true;
@@ -208,7 +208,7 @@ static void review_all(struct js_clustered *c)
 void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
 {
     const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &m->stream->group;
-    if (m->effect != META_REMOVED && concerns(c, g))
+    if (m->effect != META_REMOVED && js_clustered_runs_here(c, g))
         names_take(&c->stored->unnamed, g->name);
 }
 

@@ -67,25 +67,32 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     answer(c, t, &why);
 }
 
-static void advise_removal(const struct js_clustered *c)
+static void put_server(const struct js_node *n, struct codec_json_writer *w)
 {
-    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED");
-    const struct js_node_options *o = &c->node->options;
-    const struct js_peer *self = js_node_peer(c->node, js_cluster_self(c->node->cluster));
-    struct delivery *d = c->node->api_shard->delivery;
-    if (!event_is_wanted(d, c->system, subject))
+    const struct js_peer *self = js_node_peer(n, js_cluster_self(n->cluster));
+    codec_json_put_string(w, "server", n->options.server);
+    codec_json_put_string(w, "server_id", self == NULL ? SLICE_EMPTY : self->server_id);
+}
+
+void js_clustered_advise(const struct js_shard *s, slice subject, const char *type,
+                         void (*put)(struct codec_json_writer *, const void *), const void *ctx)
+{
+    const struct js_node_options *o = &s->node->options;
+    struct account *system = js_node_system(s->node);
+    if (system == NULL || !event_is_wanted(s->delivery, system, subject))
         return;
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
-    event_put_head(d, &w, "io.nats.jetstream.advisory.v1.server_removed");
-    codec_json_put_string(&w, "server", o->server);
-    codec_json_put_string(&w, "server_id", self == NULL ? SLICE_EMPTY : self->server_id);
+    event_put_head(s->delivery, &w, type);
+    put_server(s->node, &w);
+    if (put != NULL)
+        put(&w, ctx);
     codec_json_put_string(&w, "cluster", o->clustering.name);
     if (o->domain.len > 0)
         codec_json_put_string(&w, "domain", o->domain);
     codec_json_object_end(&w);
-    event_send(d, c->system, subject, &out);
+    event_send(s->delivery, system, subject, &out);
     free(out.ptr);
 }
 
@@ -101,7 +108,8 @@ static void leave(struct js_clustered *c)
     if (c->expelled || is_member(c))
         return;
     log_err(c->node->options.log, "JetStream being DISABLED, our server was removed from the cluster");
-    advise_removal(c);
+    js_clustered_advise(c->node->api_shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED"),
+                        "io.nats.jetstream.advisory.v1.server_removed", NULL, NULL);
     c->expelled = true;
     js_accounts_apply_config(c->node);
 }
@@ -150,38 +158,21 @@ static const struct codec_json_field rescue_rows[] = {
 static const struct codec_json_table rescue_table =
     CODEC_JSON_TABLE("server.JSApiMetaRescueRequest", struct rescue_body, rescue_rows);
 
-static void put_quorum(const struct js_clustered *c, struct codec_json_writer *w, slice id, int64_t before,
-                       int64_t now)
+struct quorums {
+    int64_t before, now;
+};
+
+static void put_quorums(struct codec_json_writer *w, const void *ctx)
 {
-    codec_json_put_string(w, "server", c->node->options.server);
-    codec_json_put_string(w, "server_id", id);
-    if (before > 0)
-        codec_json_put_int(w, "prev_quorum", before);
-    if (now > 0)
-        codec_json_put_int(w, "new_quorum", now);
+    const struct quorums *q = ctx;
+    if (q->before > 0)
+        codec_json_put_int(w, "prev_quorum", q->before);
+    if (q->now > 0)
+        codec_json_put_int(w, "new_quorum", q->now);
 }
 
-static void advise_rescue(const struct js_clustered *c, slice id, int64_t before, int64_t now)
-{
-    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.META_RESCUE");
-    struct delivery *d = c->node->api_shard->delivery;
-    if (!event_is_wanted(d, c->system, subject))
-        return;
-    struct codec_out out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    codec_json_object(&w);
-    event_put_head(d, &w, "io.nats.jetstream.advisory.v1.meta_rescue");
-    put_quorum(c, &w, id, before, now);
-    codec_json_put_string(&w, "cluster", c->node->options.clustering.name);
-    if (c->node->options.domain.len > 0)
-        codec_json_put_string(&w, "domain", c->node->options.domain);
-    codec_json_object_end(&w);
-    event_send(d, c->system, subject, &out);
-    free(out.ptr);
-}
-
-/* false: see the failure. */
-static bool rescue(struct js_clustered *c, const struct internal_msg *l, int64_t *before, int64_t *now,
+/* Lowers the quorum. Returns false with the failure. */
+static bool rescue(struct js_clustered *c, const struct internal_msg *l, struct quorums *q,
                    struct js_failure *why)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -197,15 +188,11 @@ static bool rescue(struct js_clustered *c, const struct internal_msg *l, int64_t
     uint64_t quorum = b.quorum_needed > 0 ? (uint64_t)b.quorum_needed : 0;
     js_document_free(&rescue_table, &b);
     enum raft_rc rc = js_group_event(g, (struct raft_event){.type = RAFT_EV_RESCUE, .index = quorum});
-    if (rc != RAFT_OK) {
-        js_fail_text(why, JS_ERR_CLUSTER_RESCUE, "%s", raft_rc_text(rc));
-        return false;
-    }
-    *before = s.quorum;
-    js_group_status(g, &s);
-    *now = s.quorum;
+    if (rc != RAFT_OK)
+        return js_fail_text(why, JS_ERR_CLUSTER_RESCUE, "%s", raft_rc_text(rc));
+    *q = (struct quorums){s.quorum, js_group_state(g).quorum};
     log_wrn(c->node->options.log, "Unsafe quorum rescue applied, quorum lowered %lld -> %lld for 5m0s",
-            (long long)*before, (long long)*now);
+            (long long)q->before, (long long)q->now);
     return true;
 }
 
@@ -213,24 +200,24 @@ void js_clustered_rescue(struct js_clustered *c, const struct internal_msg *l)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
-    const struct js_peer *self = js_node_peer(c->node, js_cluster_self(c->node->cluster));
-    slice id = self == NULL ? SLICE_EMPTY : self->server_id;
-    int64_t before = 0, now = 0;
+    struct quorums q = {0};
     if (js_cluster_meta(c->node->cluster) == NULL)
         return;
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
-    bool ok = rescue(c, l, &before, &now, &why);
+    bool ok = rescue(c, l, &q, &why);
     codec_json_object(&w);
     codec_json_put_string(&w, "type", SLICE_LIT("io.nats.jetstream.api.v1.meta_rescue_response"));
     if (!ok) {
         codec_json_key(&w, SLICE_LIT("error"));
         js_failure_write(&w, &why);
     }
-    put_quorum(c, &w, id, before, now);
+    put_server(c->node, &w);
+    put_quorums(&w, &q);
     codec_json_object_end(&w);
     if (ok)
-        advise_rescue(c, id, before, now);
+        js_clustered_advise(c->node->api_shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.META_RESCUE"),
+                            "io.nats.jetstream.advisory.v1.meta_rescue", put_quorums, &q);
     if (l->reply.len > 0 && codec_out_ok(&out))
         js_clustered_publish(c, l->reply, SLICE_EMPTY, codec_out_slice(&out));
     free(out.ptr);

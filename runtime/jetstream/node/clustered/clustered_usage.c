@@ -6,18 +6,13 @@ enum {
     STEPS_IN_ROUND = 6,   /* a round takes 1.5 seconds and visits every account */
     REPEAT_ROUNDS = 20,   /* an unchanged report is repeated after so many */
     REPORTS_MAX = 100000, /* that are kept */
-    /* Sizes on the wire: a report without tiers, its head with them, and the head of each further tier. */
-    SHORTEST = 32,
-    HEAD = 44,
-    RECORD = 24,
 };
 
 /* The latest report of one server about one account. */
 struct report {
     struct report *next;
     raft_id peer;
-    uint64_t bytes[USAGE_TIERS][USAGE_KINDS]; /* USAGE_ALL has the sum, with the bytes of no known tier */
-    uint64_t requests, errors;
+    struct usage_report usage;
 };
 
 struct account_reports {
@@ -65,14 +60,6 @@ static struct report *report_of(struct js_clustered *c, slice account, raft_id p
     return r;
 }
 
-static uint64_t number(slice s, size_t at, size_t size)
-{
-    uint64_t v = 0;
-    for (size_t i = size; i-- > 0;)
-        v = v << 8 | s.ptr[at + i];
-    return v;
-}
-
 /* Fills in the meta group's status, which has no peers while the group is not running. */
 static void get_members(const struct js_clustered *c, struct raft_status *s)
 {
@@ -82,20 +69,20 @@ static void get_members(const struct js_clustered *c, struct raft_status *s)
 }
 
 /* Returns the sum of the members' reports about an account. */
-static struct report sum_reports(const struct js_clustered *c, const struct raft_status *members,
-                                 slice account)
+static struct usage_report sum_reports(const struct js_clustered *c, const struct raft_status *members,
+                                       slice account)
 {
     const struct account_reports *all = names_get(&c->usages, account);
-    struct report sum = {0};
+    struct usage_report sum = {0};
     for (const struct report *r = all == NULL ? NULL : all->first; r != NULL; r = r->next) {
         if (!js_group_has_member(members, r->peer))
             continue;
         for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
             for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
-                sum.bytes[tier][kind] = usage_sum(sum.bytes[tier][kind], r->bytes[tier][kind]);
+                sum.bytes[tier][kind] = usage_sum(sum.bytes[tier][kind], r->usage.bytes[tier][kind]);
         }
-        sum.requests += r->requests;
-        sum.errors += r->errors;
+        sum.requests += r->usage.requests;
+        sum.errors += r->usage.errors;
     }
     return sum;
 }
@@ -104,49 +91,12 @@ static struct report sum_reports(const struct js_clustered *c, const struct raft
 static void apply_reports(const struct js_clustered *c, const struct raft_status *members,
                           struct js_account *a)
 {
-    struct report sum = sum_reports(c, members, a->account->name);
+    struct usage_report sum = sum_reports(c, members, a->account->name);
     for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
         for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
             atomic_store_explicit(&a->usage.remote[tier][kind], (int64_t)sum.bytes[tier][kind],
                                   memory_order_relaxed);
     }
-}
-
-/* Adds a record, which begins with the bytes in memory and in files. The Go server's counters are signed and
- * can be negative for a moment. */
-static void add_record(struct report *r, slice record, slice name)
-{
-    unsigned tier = name.len == 2 && name.ptr[0] == 'R' ? (unsigned)(name.ptr[1] - '0') : USAGE_ALL;
-    for (unsigned kind = 0; kind < USAGE_KINDS; kind++) {
-        uint64_t bytes = number(record, kind == STORE_MEMORY ? 0 : 8, 8);
-        if (bytes > INT64_MAX)
-            continue;
-        r->bytes[USAGE_ALL][kind] = usage_sum(r->bytes[USAGE_ALL][kind], bytes);
-        if (tier != USAGE_ALL && tier < USAGE_TIERS)
-            r->bytes[tier][kind] = bytes;
-    }
-}
-
-/* Reads a report of at least SHORTEST bytes. Returns false if a tier's name or record is cut off. */
-static bool parse_report(slice body, struct report *r)
-{
-    r->requests = number(body, 16, 8);
-    r->errors = number(body, 24, 8);
-    if (body.len < HEAD) {
-        add_record(r, body, SLICE_EMPTY);
-        return true;
-    }
-    size_t head = HEAD;
-    for (uint64_t left = number(body, 32, 4) + 1; left > 0; left--, head = RECORD) {
-        if (body.len < head)
-            return false;
-        uint64_t name_len = number(body, head - 8, 8);
-        if (name_len > body.len - head)
-            return false;
-        add_record(r, body, slice_make(body.ptr + head, (size_t)name_len));
-        body = slice_from(body, head + (size_t)name_len);
-    }
-    return true;
 }
 
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
@@ -156,10 +106,10 @@ void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice bod
     if (!split(subject, &account, &peer) || slice_eq_str(peer, c->self))
         return;
     struct report received = {.peer = raft_id_of((const char *)peer.ptr)};
-    if (body.len < SHORTEST || !parse_report(body, &received)) {
+    if (!usage_report_read(body, &received.usage)) {
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("usage report"), "%s",
-                        body.len < SHORTEST ? "Ignoring remote usage update with size too short"
-                                            : "Received corrupt remote usage update");
+                        body.len < USAGE_REPORT_MIN ? "Ignoring remote usage update with size too short"
+                                                    : "Received corrupt remote usage update");
         return;
     }
     struct raft_status members;
@@ -179,7 +129,7 @@ void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigne
 {
     struct raft_status members;
     get_members(c, &members);
-    struct report sum = sum_reports(c, &members, account);
+    struct usage_report sum = sum_reports(c, &members, account);
     to->memory += sum.bytes[tier][STORE_MEMORY];
     to->storage += sum.bytes[tier][STORE_FILE];
     to->requests += sum.requests;
@@ -187,38 +137,6 @@ void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigne
 }
 
 /* ---- this server's reports ---- */
-
-static void put_bytes(uint8_t *record, const struct account_usage *u, unsigned tier)
-{
-    put_u64(record, account_usage_local(u, tier, STORE_MEMORY));
-    put_u64(record + 8, account_usage_local(u, tier, STORE_FILE));
-}
-
-/* Writes an account's report into a zeroed buffer and returns its length. The first record is that of flat
- * limits. A Go server remembers every tier that it was ever told of, so an account that has had tiers keeps
- * reporting all of them. */
-static size_t write_report(uint8_t body[JS_USAGE_REPORT_MAX], struct js_account *a,
-                           const struct meta_account *m)
-{
-    static_assert(JS_USAGE_REPORT_MAX == HEAD + JS_REPLICAS_MAX * (RECORD + 2), "the longest report fits");
-    a->reports_tiers = a->reports_tiers || m->limits.tiered;
-    if (!m->limits.tiered)
-        put_bytes(body, &a->usage, USAGE_ALL);
-    put_u64(body + 16, m->requests);
-    put_u64(body + 24, m->errors);
-    if (!a->reports_tiers)
-        return HEAD;
-    body[32] = JS_REPLICAS_MAX;
-    uint8_t *record = body + HEAD;
-    for (unsigned tier = 1; tier < USAGE_TIERS; tier++, record += RECORD + 2) {
-        if (m->limits.tiered)
-            put_bytes(record, &a->usage, tier);
-        put_u64(record + 16, 2);
-        record[RECORD] = 'R';
-        record[RECORD + 1] = (uint8_t)('0' + tier);
-    }
-    return JS_USAGE_REPORT_MAX;
-}
 
 /* A server that has just started needs the usage of a limited account soon, whether or not that changes. */
 static bool is_due_again(struct js_account *a)
@@ -231,10 +149,11 @@ static bool is_due_again(struct js_account *a)
 static void publish_report(struct js_clustered *c, struct js_account *a, bool new_round)
 {
     const struct meta_account *m = meta_account(c->node->meta, a->account->name);
-    uint8_t body[JS_USAGE_REPORT_MAX] = {0};
+    uint8_t body[USAGE_REPORT_MAX] = {0};
     if (m == NULL)
         return;
-    size_t len = write_report(body, a, m);
+    a->reports_tiers = a->reports_tiers || m->limits.tiered;
+    size_t len = usage_report_write(body, &a->usage, m, a->reports_tiers);
     if (memcmp(body, a->sent_usage, sizeof body) == 0 && !(new_round && is_due_again(a)))
         return;
     a->usage_rounds = 0;

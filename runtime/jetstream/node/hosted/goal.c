@@ -96,21 +96,17 @@ static void confirm_removal(struct js_goal *g)
 
 /* ---- streams ---- */
 
-static void stream_opened(struct stream_goal *opening, enum stream_goal_result result)
+static void stream_opened(struct js_goal *g, enum js_goal_result result)
 {
-    struct js_goal *g = CONTAINER_OF(opening, struct js_goal, opening);
-    if (result == STREAM_GOAL_STOPPED) {
-        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
-        return;
-    }
-    g->failure = opening->failure;
-    if (result == STREAM_GOAL_REACHED) {
+    if (result == JS_GOAL_INTERRUPTED)
+        js_fail(&g->failure, JS_ERR_STREAM_NOT_FOUND);
+    if (result == JS_GOAL_OPENED) {
         hosted_group_set(&g->stream->group, g->group);
         g->stream->just_created = g->replica == NULL;
         hosted_stream_run(g->stream);
         hosted_stream_wake(g->stream);
     }
-    reach(g, result == STREAM_GOAL_REACHED ? JS_GOAL_OPENED : JS_GOAL_NOT_OPENED);
+    reach(g, result);
 }
 
 static void open_stream(struct js_goal *g)
@@ -120,16 +116,9 @@ static void open_stream(struct js_goal *g)
     if (h->state == HOSTED_STREAM_PREPARED && !stream_config_equal(stream_config(h->engine), g->config))
         (void)hosted_stream_close(h, false);
     assert(h->engine == NULL || (h->state == HOSTED_STREAM_PREPARED && g->replica == NULL));
-    g->opening = (struct stream_goal){.stream = g->stream,
-                                      .shard = g->shard,
-                                      .config = g->config,
-                                      .created = g->created,
-                                      .replica = g->replica,
-                                      .consumers = g->consumers,
-                                      .restored = g->restored,
-                                      .done = stream_opened,
-                                      .step = h->engine != NULL ? STREAM_GOAL_GROUP : STREAM_GOAL_SUBSCRIBE};
-    stream_goal_reach(&g->opening);
+    g->opened = stream_opened;
+    g->step = h->engine != NULL ? STREAM_GOAL_GROUP : STREAM_GOAL_SUBSCRIBE;
+    stream_goal_reach(g);
 }
 
 /* Takes an open stream into the wanted Raft group, or out of any. Returns false if it cannot leave its old
@@ -505,6 +494,7 @@ void js_goal_finish(struct js_goal *g)
         if (!gone || h->pending_creates > 0)
             return;
         names_take(&g->account->streams, g->name);
+        js_clustered_name_freed(g->account, h->name, h->successor);
     }
     /* A shard that stops releases all its streams, also after a failure of this call. */
     (void)js_call_stream(g->shard, h, release, (struct js_args){.in_order = false});

@@ -27,39 +27,15 @@ struct replica_config;
  *
  * Owner thread: the stream's loop. */
 
-enum stream_goal_result {
-    STREAM_GOAL_REACHED, /* The stream is open. */
-    STREAM_GOAL_FAILED,  /* The stream is closed, and its files stay. `failure` has the reason. */
-    STREAM_GOAL_STOPPED, /* The shard has stopped, so the stream must not be touched. */
-};
-
 enum stream_goal_step { STREAM_GOAL_SUBSCRIBE, STREAM_GOAL_GROUP, STREAM_GOAL_STORE, STREAM_GOAL_OPEN };
-
-/* The caller zeroes a goal and fills in the fields up to `done`. The goal and all that it points to must stay
- * valid until `done` is called. */
-struct stream_goal {
-    struct hosted_stream *stream;
-    struct js_shard *shard;
-    const struct stream_config *config;
-    int64_t created;
-    /* NULL for an R1 stream. Its waiter is set to NULL when the replica has taken ownership of that. */
-    struct replica_config *replica;
-    struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
-    const char *restored;             /* the directory of the backup that it comes from; or NULL */
-    void (*done)(struct stream_goal *, enum stream_goal_result);
-
-    struct js_failure failure;
-    enum stream_goal_step step; /* the next one */
-    struct js_preload *group;
-    struct net_task resume;
-};
+struct js_goal;
 
 /* Takes the step SUBSCRIBE ahead of the others. The shard must not have stopped. If the step fails, the
  * stream is closed, and stream_goal_reach repeats the step. */
-void stream_goal_subscribe(struct stream_goal *);
-/* Takes all remaining steps, and calls `done` once. Returns true if a step has paused the stream's tasks,
- * which then resume after `done`. In either case `done` may have been called already. */
-bool stream_goal_reach(struct stream_goal *);
+void stream_goal_subscribe(struct js_goal *);
+/* Takes all remaining steps, and calls `opened` once. Returns true if a step has paused the stream's tasks,
+ * which then resume after `opened`. In either case `opened` may have been called already. */
+bool stream_goal_reach(struct js_goal *);
 
 /* ==== goal.c */
 
@@ -100,8 +76,8 @@ struct js_goal {
     bool counted;                     /* it counts in hosted_stream.orders_posted */
     bool last;                        /* the stream's name is free as soon as the goal is posted */
     enum js_removal_reason why;       /* of JS_WANT_REMOVED */
-    struct found_consumer *consumers; /* these two as in struct stream_goal */
-    const char *restored;
+    struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
+    const char *restored;             /* the directory of the backup that the stream comes from; or NULL */
     /* [stream's loop] Is called once. The caller then returns to the API loop and calls js_goal_finish. */
     void (*reached)(struct js_goal *, enum js_goal_result);
 
@@ -114,7 +90,10 @@ struct js_goal {
     bool led;         /* This server led what it has removed, or nobody did, so it replies to the client. */
 
     struct net_task post; /* private, like the rest */
-    struct stream_goal opening;
+    /* Ends the steps with OPENED, NOT_OPENED or INTERRUPTED. A start, which takes them itself, sets it. */
+    void (*opened)(struct js_goal *, enum js_goal_result);
+    enum stream_goal_step step; /* the next one */
+    struct net_task resume;     /* continues them after the preload */
     struct js_preload *preload;
     struct js_open_job removal; /* waits until that is durable */
     char *removed_dir;

@@ -17,9 +17,9 @@ static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
 
 void hosted_ids_load(struct hosted_stream *h)
 {
-    char path[DISK_PATH_MAX];
     struct byte_buf bytes = {0};
-    if (path_of(h, path) && files_read(h->shard->node->options.env->disk, path, IDS_MAX, &bytes) == STORE_OK)
+    hosted_file_read(h, h->dir, IDS, IDS_MAX, &bytes);
+    if (bytes.len > 0)
         stream_ids_read(h->engine, buf_view(&bytes));
     stream_ids_count(h->engine, &h->ids_newest);
     buf_free(&bytes);

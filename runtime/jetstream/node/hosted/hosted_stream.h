@@ -121,6 +121,7 @@ struct hosted_stream {
     /* goal.h */
     unsigned pending_creates; /* [API loop] goals in flight that may open it again */
     bool unwanted;            /* [API loop] its latest goal removes it */
+    int64_t successor;        /* [API loop] see js_clustered_name_freed */
     uint64_t goals_started;   /* of those for the stream itself */
     struct js_goal *updating; /* those whose update is not durable yet */
 

@@ -1,17 +1,17 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
 
-static void end(struct stream_goal *g, enum stream_goal_result result)
+static void end(struct js_goal *g, enum js_goal_result result)
 {
-    js_preload_end(&g->group);
-    if (result == STREAM_GOAL_FAILED)
+    js_preload_end(&g->preload);
+    if (result == JS_GOAL_NOT_OPENED)
         hosted_stream_close(g->stream, false);
-    if (result != STREAM_GOAL_STOPPED)
+    if (result != JS_GOAL_INTERRUPTED)
         g->stream->restored = NULL;
-    g->done(g, result);
+    g->opened(g, result);
 }
 
-static bool subscribe(struct stream_goal *g)
+static bool subscribe(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
@@ -30,7 +30,7 @@ static bool subscribe(struct stream_goal *g)
     return true;
 }
 
-void stream_goal_subscribe(struct stream_goal *g)
+void stream_goal_subscribe(struct js_goal *g)
 {
     JS_ASSERT_OWNER(g->shard);
     if (!subscribe(g))
@@ -45,14 +45,14 @@ static void on_store(void *goal)
 static void on_group(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    stream_goal_reach(CONTAINER_OF(task, struct stream_goal, resume));
+    stream_goal_reach(CONTAINER_OF(task, struct js_goal, resume));
 }
 
-static bool open_all(struct stream_goal *g)
+static bool open_all(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_OPEN && h->state == HOSTED_STREAM_PREPARED);
-    js_preload_offer(g->group);
+    js_preload_offer(g->preload);
     if (!hosted_stream_open(h, g->config, g->created, &g->failure))
         return false;
     if (g->replica != NULL && !replica_open(h))
@@ -63,20 +63,20 @@ static bool open_all(struct stream_goal *g)
     return true;
 }
 
-bool stream_goal_reach(struct stream_goal *g)
+bool stream_goal_reach(struct js_goal *g)
 {
     JS_ASSERT_OWNER(g->shard);
     struct hosted_stream *h = g->stream;
     if (g->shard->stopped) {
-        end(g, STREAM_GOAL_STOPPED);
+        end(g, JS_GOAL_INTERRUPTED);
         return false;
     }
     bool ok = g->step != STREAM_GOAL_SUBSCRIBE || subscribe(g);
     if (ok && g->step == STREAM_GOAL_GROUP) {
         g->step = STREAM_GOAL_STORE;
-        g->group = g->replica != NULL ? js_preload_group(h, g->replica) : NULL;
+        g->preload = g->replica != NULL ? js_preload_group(h, g->replica) : NULL;
         g->resume.fn = on_group;
-        if (js_preload_await(g->group, &g->resume))
+        if (js_preload_await(g->preload, &g->resume))
             return true;
     }
     if (ok && g->step == STREAM_GOAL_STORE) {
@@ -87,6 +87,6 @@ bool stream_goal_reach(struct stream_goal *g)
             return true;
         ok = !refills; /* Any other store that needs no job is opened by the next step. */
     }
-    end(g, ok && open_all(g) ? STREAM_GOAL_REACHED : STREAM_GOAL_FAILED);
+    end(g, ok && open_all(g) ? JS_GOAL_OPENED : JS_GOAL_NOT_OPENED);
     return false;
 }

@@ -30,7 +30,7 @@ static void add(struct js_account *a, slice name)
         return;
     }
     (void)names_put(&a->early, e->start.config.name, e); /* The room is reserved. */
-    e->start.goal = (struct stream_goal){
+    e->start.goal = (struct js_goal){
         .stream = h, .created = created, .consumers = stored_read_consumers(js_stored(a), name)};
     js_start_subscribe(&e->start);
 }

@@ -173,15 +173,15 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-static void stream_opened(struct stream_goal *g, enum stream_goal_result result)
+static void stream_opened(struct js_goal *g, enum js_goal_result result)
 {
     struct recovery *t = CONTAINER_OF(g, struct recovery, start.goal);
-    t->failed = result == STREAM_GOAL_FAILED;
+    t->failed = result == JS_GOAL_NOT_OPENED;
     if (t->failed)
         warn(g->stream, SLICE_EMPTY, g->failure.text);
-    if (result == STREAM_GOAL_REACHED)
+    if (result == JS_GOAL_OPENED)
         log_restored(t);
-    if (result == STREAM_GOAL_REACHED && t->complete) /* An unreadable consumer may need any message. */
+    if (result == JS_GOAL_OPENED && t->complete) /* An unreadable consumer may need any message. */
         stream_check_interest(g->stream->engine);
     stream_config_free(&t->start.config);
     stored_free_consumers(g->consumers);
@@ -308,8 +308,8 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     t->start.open = run_open;
     t->node = l->node;
     t->account = l->account;
-    t->start.goal = (struct stream_goal){
-        .stream = h, .created = m->created, .consumers = consumers, .done = stream_opened};
+    t->start.goal =
+        (struct js_goal){.stream = h, .created = m->created, .consumers = consumers, .opened = stream_opened};
     snprintf(t->name, sizeof t->name, "%s", h->name);
     t->complete = !l->incomplete;
     l->node->opening++;

@@ -46,8 +46,8 @@ void js_store_dir_log_fsync(const struct js_node *);
 
 /* A stored stream that subscribes before it is opened. */
 struct js_startup {
-    struct net_task post;    /* must be first */
-    struct stream_goal goal; /* it owns the consumers, and points to `config` */
+    struct net_task post; /* must be first */
+    struct js_goal goal;  /* it owns the consumers, and points to `config` */
     struct stream_config config;
     bool large; /* see hosted_stream_is_large_recovery */
     void (*open)(struct net_task *,

@@ -47,31 +47,18 @@ void group_advise(const struct group_member *m, const char *consumer, enum group
     }
 }
 
+static void put_stream(struct codec_json_writer *w, const void *name)
+{
+    codec_json_put_string(w, "stream", slice_str(name));
+}
+
 void group_advise_full(const struct hosted_stream *h)
 {
-    const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE");
     const struct js_node *n = h->shard->node;
-    const struct js_node_options *o = &n->options;
-    const struct js_peer *self = js_node_peer(n, js_cluster_self(n->cluster));
-    struct account *system = accounts_system(accounts_now(o->accounts));
-    struct delivery *d = h->shard->delivery;
     uint64_t left = 0, all = 0;
-    if (disk_space(o->env->disk, n->dir, &left, &all) != 0 || left >= FULL)
+    if (disk_space(n->options.env->disk, n->dir, &left, &all) != 0 || left >= FULL)
         return;
-    log_err(o->log, "JetStream has no room left in %s", n->dir);
-    if (system == NULL || !event_is_wanted(d, system, subject))
-        return;
-    struct codec_out out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    codec_json_object(&w);
-    event_put_head(d, &w, TYPE "server_out_of_space");
-    codec_json_put_string(&w, "server", o->server);
-    codec_json_put_string(&w, "server_id", self == NULL ? SLICE_EMPTY : self->server_id);
-    codec_json_put_string(&w, "stream", slice_str(h->name));
-    codec_json_put_string(&w, "cluster", o->clustering.name);
-    if (o->domain.len > 0)
-        codec_json_put_string(&w, "domain", o->domain);
-    codec_json_object_end(&w);
-    event_send(d, system, subject, &out);
-    free(out.ptr);
+    log_err(n->options.log, "JetStream has no room left in %s", n->dir);
+    js_clustered_advise(h->shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.OUT_OF_STORAGE"),
+                        TYPE "server_out_of_space", put_stream, h->name);
 }
