@@ -1,6 +1,7 @@
 /* The start of a server whose streams were written until it was killed. Jobs recover them, and here no job
  * ends until the test allows it. Clients are admitted meanwhile only if a store is large. What they send to a
  * stream or consumer then waits for it, and the loops sleep. */
+#include "jetstream/directory/stored.h"
 #include "net/mailbox.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"
@@ -31,10 +32,10 @@ static unsigned read_before_ready;     /* streams that it has read before it ope
 
 void __real_mailbox_again(struct mailbox *m);
 void __wrap_mailbox_again(struct mailbox *m);
-bool __real_load_config(const void *account, const char *dir, const char *name, int64_t *created,
-                        void *config, char *offline);
-bool __wrap_load_config(const void *account, const char *dir, const char *name, int64_t *created,
-                        void *config, char *offline);
+bool __real_stored_read_config(struct stored_account account, const char *dir, const char *name,
+                               int64_t *created, struct stream_config *config, char *offline);
+bool __wrap_stored_read_config(struct stored_account account, const char *dir, const char *name,
+                               int64_t *created, struct stream_config *config, char *offline);
 
 void __wrap_mailbox_again(struct mailbox *m)
 {
@@ -47,15 +48,15 @@ static void thaw(void *server)
     sim_env_freeze(sim_server_env(server), false);
 }
 
-bool __wrap_load_config(const void *account, const char *dir, const char *name, int64_t *created,
-                        void *config, char *offline)
+bool __wrap_stored_read_config(struct stored_account account, const char *dir, const char *name,
+                               int64_t *created, struct stream_config *config, char *offline)
 {
     if (slow_server != NULL && server_port(sim_server_core(slow_server)) == 0 &&
         ++read_before_ready % 16 == 0) {
         sim_env_freeze(sim_server_env(slow_server), true);
         sched_after(sim_server_sched(slow_server), 160 * MS, thaw, slow_server);
     }
-    return __real_load_config(account, dir, name, created, config, offline);
+    return __real_stored_read_config(account, dir, name, created, config, offline);
 }
 
 static const char *config(struct world *w, unsigned number, bool cluster)

@@ -9,6 +9,8 @@
 #define REQUESTS_MAX       100000
 #define REQUESTS_MAX_BYTES ((size_t)256 << 20)
 
+static void apply_config(struct js_account *);
+
 /* ---- a request ---- */
 
 /* Streams and consumers answer these themselves: a request that nobody waits for must find nobody. */
@@ -142,7 +144,7 @@ void js_account_loaded(struct js_account *a)
     JS_ASSERT_API_LOOP(a->node);
     a->state = JS_ACCOUNT_ON;
     internal_sub_resume(&a->box);
-    js_account_apply_config(a); /* the configuration may have changed meanwhile */
+    apply_config(a); /* the configuration may have changed meanwhile */
     js_start_check_ready(a->node);
 }
 
@@ -181,7 +183,7 @@ static void one_closed(struct js_account *a, enum store_rc rc)
     internal_sub_resume(&a->box);
     if (purge != NULL)
         answer_purge(n, purge, a->closing_rc);
-    js_account_apply_config(a);
+    apply_config(a);
 }
 
 static void run_closed(struct net_task *t, struct net_loop *l)
@@ -228,7 +230,8 @@ static void close_all(struct js_account *a, bool destroy)
     one_closed(a, STORE_OK);
 }
 
-void js_account_disable(struct js_account *a)
+/* Begins to close the account's streams, each on its own loop. Their files stay. */
+static void disable(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     a->state = JS_ACCOUNT_ENDING;
@@ -252,8 +255,7 @@ void js_account_purge(struct js_node *n, struct js_task *task)
 
 /* ---- the configuration ---- */
 
-/* `account` NULL: it has gone from the configuration. What takes longer ends in js_account_apply_config.
- */
+/* `account` is NULL if it has left the configuration. Loading and closing end in apply_config. */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
     bool wanted = account != NULL && js->enabled && !atomic_load(&account->system);
@@ -262,7 +264,7 @@ static bool follow(struct js_account *a, struct account *account, const struct a
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
     if (a->state == JS_ACCOUNT_ON && (!wanted || account != a->account)) {
-        js_account_disable(a);
+        disable(a);
         return true;
     }
     if (account == NULL)
@@ -320,7 +322,8 @@ struct js_account *js_account_find(const struct js_node *n, slice name)
     return names_get(&n->accounts_by_name, name);
 }
 
-void js_account_apply_config(struct js_account *a)
+/* Applies the configuration to one account, after it has finished loading or closing. */
+static void apply_config(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     const struct js_node *n = a->node;

@@ -56,15 +56,11 @@ struct js_account {
 /* Enables, limits or disables JetStream for every account, as the current table of accounts says. Loading
  * and closing continue in later turns. An allocation failure is logged. */
 void js_accounts_apply_config(struct js_node *);
-/* Does the same for one account. Call it after the account has finished loading or closing. */
-void js_account_apply_config(struct js_account *);
 /* Switches the account on after its stored streams were read. */
 void js_account_loaded(struct js_account *);
 /* Returns the record of an account, or NULL if this server has never had one of that name. */
 struct js_account *js_account_find(const struct js_node *, slice name);
 
-/* Begins to close the account's streams, each on its own loop. Their files stay. */
-void js_account_disable(struct js_account *);
 /* Runs a JS_ACCOUNT_PURGE: deletes the account's streams and its directory, and then completes the task. */
 void js_account_purge(struct js_node *, struct js_task *);
 

@@ -166,7 +166,7 @@ static bool make_shards(struct js_node *n)
     return n->shards != NULL;
 }
 
-/* The texts of the options go with the settings that they come from. */
+/* Copies the strings of the options, because a reload frees the settings that they come from. */
 static bool keep_options(struct js_node *n, const struct js_node_options *o)
 {
     struct arena *arena = n->arena = arena_new(0);
@@ -240,7 +240,7 @@ static void begin_shard(struct net_loop *l, void *ctx)
         js_cluster_begin(n->cluster, l->index);
 }
 
-/* All loops run: streams can be given to them. */
+/* Starts JetStream after all loops are ready for streams. */
 static void all_begun(void *ctx)
 {
     struct js_node *n = ctx;
@@ -284,7 +284,7 @@ static void end_consumers(struct net_loop *l, void *ctx)
     }
 }
 
-/* What the shards send has to lie in the outboxes before the connections close. */
+/* The shards' last messages must be in the outboxes before the connections close. */
 void js_node_end(struct js_node *n)
 {
     net_loops_stop_after(n->options.loops->config.served, end_consumers, n);
@@ -342,7 +342,7 @@ void js_node_loop_stop(struct js_node *n, struct net_loop *l)
     if (l != n->api_loop)
         return;
     js_restores_stop(n);
-    js_start_end(n);
+    net_disarm(l, &n->progress);
     js_set_aside_stop(n);
     for (struct js_account *a = n->accounts; a != NULL; a = a->next)
         js_account_close(a, l);

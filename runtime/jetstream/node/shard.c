@@ -25,7 +25,7 @@ static void run_bulk(struct net_task *task, struct net_loop *l)
         ;
 }
 
-/* For who must wait for a write, where there is but one thread. */
+/* Runs the writes for a caller that must wait for one, if the server has only one thread. */
 static void write_now(void *ctx)
 {
     storage_run(((struct js_writer *)ctx)->storage);
@@ -201,27 +201,20 @@ void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
         net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
-static void queue_backlogs(struct js_shard *s)
+/* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. Queues
+ * the stores that have a backlog. */
+static void visit_stores(struct js_shard *s, int64_t now)
 {
+    unsigned probes = 0;
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
+        if (status_of(h).failure != STORE_OK && probes++ < MAINTAINED_MAX)
+            hosted_stream_maintain(h, now);
         if (status_of(h).backlog)
             js_shard_queue_upkeep(s, h);
     }
 }
 
-/* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. */
-static void retry_failed(struct js_shard *s, int64_t now)
-{
-    unsigned n = 0;
-    for (struct hosted_stream *h = s->streams; h != NULL && n < MAINTAINED_MAX; h = h->next) {
-        if (status_of(h).failure != STORE_OK) {
-            hosted_stream_maintain(h, now);
-            n++;
-        }
-    }
-}
-
-/* Compress, compact, write index.db ...: of some streams, then of the next ones. */
+/* Maintains the next streams in rotation: compression, compaction and index.db. */
 static void on_tick(void *ctx)
 {
     struct js_shard *s = ctx;
@@ -233,8 +226,7 @@ static void on_tick(void *ctx)
         h = h->next;
     }
     s->next_maintained = h;
-    retry_failed(s, now);
-    queue_backlogs(s);
+    visit_stores(s, now);
     store_cache_rest(s->host.cache);
     js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }

@@ -22,7 +22,7 @@ struct work {
     struct found_consumer *consumers;
     struct js_saved_consumer *saved; /* for a backup */
     uint64_t known; /* consumers of the stream on all servers; 0: it is asked how many it has */
-    /* In the list of the stream's while it is carried out there: it ends with the stream at the latest. */
+    /* It is in hosted_stream.works while it runs, so that it ends with the stream at the latest. */
     struct work *next, **link;
 };
 
@@ -40,7 +40,7 @@ static void free_work(struct work *w)
     free(w);
 }
 
-/* Nobody has asked the API for what the cluster wants. */
+/* A task without a call comes from an assignment, and not from the API. */
 static void complete_task(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     if (t->call == NULL)
@@ -199,7 +199,7 @@ static void purged(void *ctx, const struct js_failure *failure, uint64_t count)
     when_done(w, failure, count);
 }
 
-/* It is in the log of the stream's replicas: whoever leads them then answers. */
+/* Ends a task that was proposed. The server that leads when the entry is applied replies. */
 static void finish_in_log(struct work *w, bool proposed)
 {
     w->elsewhere = proposed;
@@ -221,7 +221,7 @@ static void purge_stream(struct work *w)
 
 static void get_message(struct work *w);
 
-/* What the store had to fetch is there. */
+/* Repeats the get after the store has read from the disk. */
 static void get_again(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct work *w = ctx;
@@ -507,7 +507,7 @@ bool js_task_look_ahead(struct net_task *t)
     return t->fn == run_work && only_reads((struct work *)t);
 }
 
-/* In a cluster some may run on other servers alone. */
+/* Returns the stream's consumers in the whole cluster, or 0 on a standalone server. */
 static uint64_t count_consumers(const struct js_node *n, const struct js_task *t)
 {
     const struct meta_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);

@@ -1,5 +1,6 @@
-/* Decides what becomes of an asset that its server could not run. */
+/* Writes a server's report that it could not run an assignment, and decides what becomes of that asset. */
 #include "base/duration.h"
+#include "jetstream/api/api.h"
 #include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
@@ -78,4 +79,31 @@ void meta_lead_assignment_failed(struct meta_lead *l, slice body, int64_t now, m
     else if (s != NULL)
         stream_failed(l, s, &r, now, reply, ctx);
     js_document_free(&table, &r);
+}
+
+void meta_failure_write(struct codec_out *out, const struct js_task *t, const struct js_failure *why)
+{
+    bool consumer = t->consumer.len > 0;
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "account", t->account);
+    codec_json_put_string(&w, "stream", t->stream);
+    if (consumer)
+        codec_json_put_string(&w, "consumer", t->consumer);
+    js_time_put(&w, "created", t->created);
+    bool restore = t->kind == JS_STREAM_RESTORE;
+    codec_json_key(&w, consumer  ? SLICE_LIT("response")
+                       : restore ? SLICE_LIT("restore_response")
+                                 : SLICE_LIT("create_response"));
+    codec_json_object(&w);
+    codec_json_put_string(&w, "type",
+                          consumer  ? SLICE_LIT("io.nats.jetstream.api.v1.consumer_create_response")
+                          : restore ? SLICE_LIT("io.nats.jetstream.api.v1.stream_restore_response")
+                                    : SLICE_LIT("io.nats.jetstream.api.v1.stream_create_response"));
+    codec_json_key(&w, SLICE_LIT("error"));
+    js_failure_write(&w, why);
+    codec_json_object_end(&w);
+    if (t->kind == JS_STREAM_UPDATE)
+        codec_json_put_bool(&w, "is_update", true);
+    codec_json_object_end(&w);
 }

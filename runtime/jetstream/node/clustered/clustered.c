@@ -130,8 +130,6 @@ void js_clustered_free(struct js_node *n)
     js_stored_free(c);
     js_adopt_free(c);
     js_deleted_free(c);
-    free(c->members);
-    free(c->shown);
     free(c);
 }
 

@@ -75,9 +75,8 @@ struct js_clustered {
     int64_t led_since;            /* since when (monotonic) this server leads it */
     uint64_t proposed, committed; /* counts of the entries that this server has proposed as the leader */
     uint64_t entries;             /* applied since the last snapshot */
-    struct placement_member *members; /* the input of placement; `room` entries, like `shown` */
-    struct js_peer *shown;
-    size_t room;
+    struct placement_member members[RAFT_PEERS_MAX]; /* the input of placement */
+    struct js_peer shown[RAFT_PEERS_MAX];            /* what `members` point to */
     raft_id met[PEER_SET_MAX]; /* the servers that the leader last found available for placement */
     size_t met_count;
     /* [any loop] All changes through this index were posted to their streams. */

@@ -72,11 +72,10 @@ static void offer_stream(struct js_clustered *c, const struct asset_name *name, 
                             .created = js_time_at(created),
                             .config = codec_out_slice(&json)};
     w = codec_json_writer_on(&out);
-    if (codec_out_ok(&json))
+    if (codec_out_ok(&json)) {
         codec_json_write(&w, &table, &o);
-    if (codec_out_ok(&json) && codec_out_ok(&out))
-        js_clustered_publish(c, SLICE_LIT(PREFIX OFFER), SLICE_EMPTY, codec_out_slice(&out));
-    free(out.ptr);
+        js_clustered_send(c, SLICE_LIT(PREFIX OFFER), &out);
+    }
     free(json.ptr);
 }
 

@@ -43,7 +43,7 @@ static void run(void *ctx)
     js_task_start(n, js_clustered_query_free(b), &with);
 }
 
-/* Only what lives here alone is sure to be led here. */
+/* Queries the consumer's leader, unless its only replica is on this server. */
 static bool ask(struct clustered_query *b, const struct asset_stream *s, const struct asset_consumer *k)
 {
     struct js_clustered *c = b->clustered;

@@ -31,7 +31,7 @@ static void save_now(struct js_clustered *c, bool force)
     net_arm(l, &c->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
 }
 
-/* Is the log so long that the operator wants it to be replaced? */
+/* Returns whether the log has passed the configured size for a snapshot. */
 static bool is_long(const struct js_clustered *c)
 {
     int64_t entries = atomic_load(&c->node->meta_entries), bytes = atomic_load(&c->node->meta_bytes);
@@ -85,17 +85,7 @@ static void look(void *ctx, struct placement_state *out)
                                     .unique_tag = c->node->options.clustering.unique_tag,
                                     .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
     const struct raft_status s = js_group_state(g);
-    if (s.peers.count > c->room) {
-        void *members = reallocarray(c->members, s.peers.count, sizeof(*c->members));
-        if (members != NULL)
-            c->members = members;
-        void *shown = reallocarray(c->shown, s.peers.count, sizeof(*c->shown));
-        if (shown != NULL)
-            c->shown = shown;
-        if (members != NULL && shown != NULL)
-            c->room = s.peers.count;
-    }
-    for (uint32_t i = 0; i < s.peers.count && out->count < c->room; i++) {
+    for (uint32_t i = 0; i < s.peers.count && out->count < RAFT_PEERS_MAX; i++) {
         const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
         struct placement_member *m = &c->members[out->count];
         struct raft_peer_status at;
@@ -109,7 +99,6 @@ static void look(void *ctx, struct placement_state *out)
         }
         out->count++;
     }
-    out->members = c->members;
     env_random(c->node->options.env, &out->seed, sizeof(out->seed));
 }
 
@@ -182,7 +171,7 @@ static void lead(struct js_clustered *c)
         js_clustered_serve_as_leader(c);
 }
 
-/* What was proposed and not committed never was. */
+/* Drops the leader's state, and takes its uncommitted proposals out of the view. */
 static void follow(struct js_clustered *c)
 {
     if (c->lead == NULL)
@@ -195,7 +184,7 @@ static void follow(struct js_clustered *c)
 
 /* ---- the group ---- */
 
-/* A later turn: from inside of the group's calls it may not be called. */
+/* A note that is handled in a later turn, because the group's callbacks must not call the group. */
 struct queued_note {
     struct net_task post; /* first */
     struct js_clustered *clustered;

@@ -52,7 +52,7 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
     free(subject.ptr);
 }
 
-/* ---- what nobody can tell, because all its servers are gone ---- */
+/* ---- assets whose servers are all offline ---- */
 
 static void put_gone(const struct js_clustered *c, const struct asset_group *g, struct codec_out *out)
 {
@@ -78,7 +78,7 @@ static void put_gone(const struct js_clustered *c, const struct asset_group *g, 
     codec_json_object_end(&w);
 }
 
-/* The list has what the table knows. false: somebody can be asked. */
+/* Completes the task with what the table knows. Returns false if a server of the asset is online. */
 static bool answer_gone(struct js_clustered *c, struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);

@@ -168,7 +168,7 @@ static bool describe_replica(struct order *o, const struct asset_group *g, slice
     return !arena_failed(o->arena);
 }
 
-/* A move that is called back has an answer of its own; a step on its way was asked for by nobody. */
+/* A cancelled move has a reply of its own. No client waits for a later step of a migration. */
 static struct js_waiter *stream_asker(struct js_account *a, const struct stream_assignment *s,
                                       const struct stream_assignment *old)
 {

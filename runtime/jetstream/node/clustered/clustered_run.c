@@ -19,7 +19,7 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
     }
 }
 
-/* ---- tasks of our own ---- */
+/* ---- tasks for R1 assignments ---- */
 
 /* Returns whether a client waits for this server to carry out the change. */
 static bool is_requested(const struct meta_change *m)
@@ -57,35 +57,14 @@ static struct js_task *task_new(enum js_task_kind kind, const struct meta_change
     return t;
 }
 
-/* ---- what came of them ---- */
+/* ---- their results ---- */
 
 void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const struct js_failure *why)
 {
     JS_ASSERT_API_LOOP(c->node);
     bool consumer = t->consumer.len > 0;
     struct codec_out out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    codec_json_object(&w);
-    codec_json_put_string(&w, "account", t->account);
-    codec_json_put_string(&w, "stream", t->stream);
-    if (consumer)
-        codec_json_put_string(&w, "consumer", t->consumer);
-    js_time_put(&w, "created", t->created);
-    bool restore = t->kind == JS_STREAM_RESTORE;
-    codec_json_key(&w, consumer  ? SLICE_LIT("response")
-                       : restore ? SLICE_LIT("restore_response")
-                                 : SLICE_LIT("create_response"));
-    codec_json_object(&w);
-    codec_json_put_string(&w, "type",
-                          consumer  ? SLICE_LIT("io.nats.jetstream.api.v1.consumer_create_response")
-                          : restore ? SLICE_LIT("io.nats.jetstream.api.v1.stream_restore_response")
-                                    : SLICE_LIT("io.nats.jetstream.api.v1.stream_create_response"));
-    codec_json_key(&w, SLICE_LIT("error"));
-    js_failure_write(&w, why);
-    codec_json_object_end(&w);
-    if (t->kind == JS_STREAM_UPDATE)
-        codec_json_put_bool(&w, "is_update", true);
-    codec_json_object_end(&w);
+    meta_failure_write(&out, t, why);
     js_clustered_send(c,
                       consumer ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT")
                                : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RESULT"),
@@ -105,7 +84,7 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
     told.known = t->kind == JS_STREAM_UPDATE;
     told.cluster = slice_make(n->clustered->r1_info, n->clustered->r1_info_len);
     if (answer->failure != NULL && answer->elsewhere) {
-        /* the server ends, and nothing is wrong */
+        /* The server is stopping, which is no failure of the assignment. */
     } else if (answer->failure != NULL && !removal) {
         log_wrn(n->options.log, "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(t->account),
                 LOG_SLICE(t->stream), t->consumer.len > 0 ? " > " : "", (int)t->consumer.len,
@@ -230,7 +209,7 @@ static void run_consumer(struct js_clustered *c, const struct meta_change *m)
     run_task(c, o, o != NULL && (!runs || consumer_config_copy(&o->consumer_config, &a->config)));
 }
 
-/* What had no log has nothing that the others could get from it. */
+/* An asset without a Raft log cannot hand its data over, so it does not linger. */
 bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change *m)
 {
     slice self = slice_str(c->self);
@@ -242,7 +221,7 @@ bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change
            (old == NULL || !asset_group_has(old, self) || group_has_log(old));
 }
 
-/* What lingers has to come up again after a start: it may be what the others need. */
+/* A lingering asset must run again after a restart, because the new peers may need its data. */
 static bool comes_back(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);

@@ -14,8 +14,8 @@
 
 struct replica_config;
 
-/* ==== stream_goal.c: the one place that opens a stream. A goal (goal.h) and the start of a standalone server
- * use these steps to take a NEW or CLOSED stream there:
+/* ==== stream_goal.c: the one place that opens a stream. A goal and the start of a server use
+ * these steps to open a NEW or CLOSED stream:
  *
  *     step        does                                               may wait for
  *     SUBSCRIBE   makes the engine, the replica and subscriptions    nothing

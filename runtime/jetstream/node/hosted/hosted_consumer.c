@@ -103,15 +103,12 @@ static void advise(void *ctx, slice subject, slice json)
 /* The replies to dead letters come to _INBOX.<random>.<sequence>. Only consumers that send one subscribe. */
 static bool open_inbox(struct hosted_consumer *c, enum tag tag)
 {
-    char subject[64];
     uint64_t id[2];
     if (c->subs[tag] != NULL)
         return true;
     env_random(c->stream->shard->loop->env, id, sizeof id);
-    snprintf(subject, sizeof subject, "%s%016" PRIx64 "%016" PRIx64 ".*",
-             tag == TAG_OVERDRAFT ? STREAM_OVERDRAFT_REPLY : "_INBOX.", id[0], id[1]);
-    c->subs[tag] = internal_sub_subscribe(&c->box, c->stream->account, slice_str(subject), SLICE_EMPTY, tag);
-    return c->subs[tag] != NULL;
+    return js_subscribe(&c->box, c->stream->account, &c->subs[tag], tag, "%s%016" PRIx64 "%016" PRIx64 ".*",
+                        tag == TAG_OVERDRAFT ? STREAM_OVERDRAFT_REPLY : "_INBOX.", id[0], id[1]);
 }
 
 static uint64_t sequence_in(slice inbox)
@@ -139,7 +136,7 @@ static void settled(void *ctx, uint64_t seq)
     hosted_stream_wake(c->stream);
 }
 
-/* NULL: the consumer goes, and nobody waits for anything more. */
+/* Calls the waiters whose wait has ended, or all of them if `counted` is NULL because the consumer closes. */
 static void call_waiters(struct hosted_consumer *c, struct hosted_consumer *counted)
 {
     struct consumer_waiter **at = &c->waiters;
@@ -299,7 +296,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     return ok && codec_out_ok(info);
 }
 
-/* An answer that waits until others know, too, what it tells. */
+/* A reply that waits until the change that it reports is committed. */
 struct reply {
     struct hosted_consumer *consumer;
     struct codec_out text;
@@ -359,7 +356,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     if (c->state == HOSTED_CONSUMER_CLOSED)
         return true;
     if (c->state == HOSTED_CONSUMER_STARTING || !stream_ready(c->stream->engine))
-        return false; /* begin or the stream resumes the queue. */
+        return false; /* hosted_consumer_start or the stream resumes the queue. */
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
     int64_t now = now_of(c);

@@ -21,7 +21,7 @@ struct hosted_source {
     struct sub **subs; /* of the engine */
     size_t sub_count, sub_cap;
     struct sub *direct[2]; /* of the origin's direct gets */
-    char origin[JS_NAME_MAX + 1];
+    size_t origin_len; /* of the name in them, which queued gets need after an update has ended the mirror */
     int64_t saved;
     uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
     size_t identity_len;
@@ -121,7 +121,7 @@ static void log_line(void *ctx, int level, const char *line)
 /* Serves a direct get that is addressed to the origin. A subject may follow the origin's name. */
 static void direct_get(struct hosted_source *s, const struct internal_msg *l, int64_t now)
 {
-    size_t skip = sizeof "$JS.API.DIRECT.GET." + strlen(s->origin);
+    size_t skip = sizeof "$JS.API.DIRECT.GET." + s->origin_len;
     slice subject = l->subject.len > skip ? slice_from(l->subject, skip) : SLICE_EMPTY;
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
@@ -154,26 +154,6 @@ void hosted_source_resume(struct hosted_stream *h)
 {
     if (h->source != NULL)
         internal_sub_resume(&h->source->box);
-}
-
-/* ---- a mirror that answers for its origin ---- */
-
-static void stand_back(struct hosted_source *s)
-{
-    js_unsubscribe(&s->box, s->stream->account, s->direct, 2);
-}
-
-/* Joins the queue group of the origin's direct gets. */
-static void stand_in(struct hosted_source *s, const struct stream_config *c)
-{
-    char subject[JS_NAME_MAX + 32];
-    snprintf(s->origin, sizeof s->origin, "%.*s", LOG_SLICE(c->mirror.name));
-    for (int i = 0; i < 2; i++) {
-        int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", s->origin, i == 0 ? "" : ".>");
-        if (s->direct[i] == NULL)
-            s->direct[i] = internal_sub_subscribe(&s->box, s->stream->account, slice_make(subject, (size_t)n),
-                                                  SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
-    }
 }
 
 /* ---- positions ---- */
@@ -243,6 +223,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     if (s == NULL)
         return NULL;
     s->stream = h;
+    s->origin_len = stream_config(h->engine)->mirror.name.len;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
     read_identity(s);
     const struct sourcing_options o = {
@@ -329,9 +310,9 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     if (now - s->saved > SAVED_EVERY)
         hosted_source_save(h);
     if (!c->mirror_direct || !c->has_mirror || !sourcing_caught_up(s->engine))
-        stand_back(s);
-    else if (s->direct[0] == NULL)
-        stand_in(s, c);
+        js_unsubscribe(&s->box, h->account, s->direct, 2);
+    else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
+        (void)hosted_direct_subscribe(h, &s->box, s->direct, c->mirror.name, TAG_DIRECT);
 }
 
 bool hosted_source_update(struct hosted_stream *h, int64_t now)
@@ -342,7 +323,7 @@ bool hosted_source_update(struct hosted_stream *h, int64_t now)
     if (s == NULL || s->engine == NULL)
         return true;
     if (!c->has_mirror || !c->mirror_direct)
-        stand_back(s);
+        js_unsubscribe(&s->box, h->account, s->direct, 2);
     s->configured = h->shard->loop->now;
     return sourcing_update(s->engine, now);
 }
@@ -374,7 +355,7 @@ void hosted_source_close(struct hosted_stream *h)
     if (s->engine != NULL)
         hosted_source_save(h);
     h->source = NULL;
-    stand_back(s);
+    js_unsubscribe(&s->box, h->account, s->direct, 2);
     sourcing_free(s->engine);
     s->engine = NULL;
     free(s->subs);

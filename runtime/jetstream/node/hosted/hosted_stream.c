@@ -277,23 +277,17 @@ static struct sub *take_known(struct known_sub *known, size_t count, slice subje
     return sub;
 }
 
-static bool subscribe_direct(struct hosted_stream *h, const struct stream_config *c)
+/* The replicas of a stream and its mirrors share the requests in one queue group. */
+bool hosted_direct_subscribe(struct hosted_stream *h, struct internal_sub *box, struct sub *subs[2],
+                             slice name, uint32_t tag)
 {
     char subject[JS_NAME_MAX + 32];
-    if (!c->allow_direct || replica_is_behind(h->replica) ||
-        (h->replica != NULL && !hosted_stream_is_open(h))) {
-        js_unsubscribe(&h->box, h->account, h->direct, 2);
-        return true;
-    }
     for (int i = 0; i < 2; i++) {
-        int n = snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s%s", h->name, i == 0 ? "" : ".>");
-        if (h->direct[i] == NULL)
-            h->direct[i] = internal_sub_subscribe(&h->box, h->account, slice_make(subject, (size_t)n),
-                                                  SLICE_LIT(HOSTED_DIRECT_GROUP), TAG_DIRECT);
-        if (h->direct[i] == NULL)
-            return false;
+        snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%.*s%s", LOG_SLICE(name), i == 0 ? "" : ".>");
+        if (subs[i] == NULL)
+            subs[i] = internal_sub_subscribe(box, h->account, slice_str(subject), SLICE_LIT("_sys_"), tag);
     }
-    return true;
+    return subs[0] != NULL && subs[1] != NULL;
 }
 
 bool hosted_stream_subscribe(struct hosted_stream *h)
@@ -325,7 +319,10 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     h->sub_count = count;
     atomic_store(&h->accepts_publishes, leads);
     ok = hosted_redrive_listen(h, leads, TAG_REDRIVE) && ok;
-    return subscribe_direct(h, c) && ok;
+    if (c->allow_direct && !replica_is_behind(h->replica) && (h->replica == NULL || hosted_stream_is_open(h)))
+        return hosted_direct_subscribe(h, &h->box, h->direct, slice_str(h->name), TAG_DIRECT) && ok;
+    js_unsubscribe(&h->box, h->account, h->direct, 2);
+    return ok;
 }
 
 void hosted_stream_resubscribe(struct hosted_stream *h)

@@ -20,9 +20,6 @@
 
 struct ids_save;
 
-/* The queue group of direct gets. The replicas of a stream and its mirrors share the requests. */
-#define HOSTED_DIRECT_GROUP "_sys_"
-
 /* The Raft group name that a cluster assigns to an R1 stream or consumer, although no such group runs.
  * Monitoring shows it. It is empty on a standalone server. */
 struct hosted_group {
@@ -195,6 +192,11 @@ void hosted_stream_get(struct hosted_stream *, const struct stream_message *, in
 /* Does the same, but can mark the reply as stale or refuse the get. */
 void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *, enum get_freshness,
                           int64_t now);
+
+/* Subscribes a queue to the direct gets of the stream `name`, unless it is. Returns false on allocation
+ * failure. */
+bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, struct sub *subs[2], slice name,
+                             uint32_t tag);
 
 /* ---- a stream in any state ---- */
 

@@ -204,7 +204,7 @@ static void run_open(struct net_task *task, struct net_loop *l)
 
 /* ---- metadata, on the API loop ---- */
 
-/* It lies in our own directory: it is taken as it is. */
+/* Adds a consumer from this server's own store to the catalog, without validation. */
 static void take_known(struct meta_stream *m, const struct found_consumer *c)
 {
     struct consumer_config known;
@@ -213,7 +213,7 @@ static void take_known(struct meta_stream *m, const struct found_consumer *c)
         consumer_config_free(&known);
 }
 
-/* It comes from a backup, which anybody may have written: it has to pass as a new one would. */
+/* A backup is untrusted, so its consumer is validated like a new one. */
 static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
     struct consumer_config known;
@@ -395,7 +395,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
     js_account_loaded(a);
 }
 
-/* Of restores that the last end cut short, also of those of the Go server. */
+/* Deletes the files of restores that a stop has interrupted, also those of the Go server. */
 static void remove_leftovers(const struct js_account *a)
 {
     char dir[DISK_PATH_MAX];

@@ -63,8 +63,6 @@ void js_start_begin(struct js_node *);
 void js_start_check_ready(struct js_node *);
 /* Calls `ready` with the failure of a step of the start. */
 void js_start_fail(struct js_node *, const char *why);
-/* Disarms the timer when the API loop stops. */
-void js_start_end(struct js_node *);
 
 /* ==== load.c: finds the streams and consumers of an account in the store directory.
  *

@@ -47,7 +47,7 @@ static void work(void *ctx)
         f->store = NULL;
 }
 
-/* When the shard has stopped, its streams are gone. */
+/* Hands the store to the stream, unless the shard has stopped and released that. */
 static void finish(void *ctx)
 {
     struct js_store_opening *f = ctx;

@@ -108,12 +108,6 @@ void js_start_check_ready(struct js_node *n)
 
 void js_start_fail(struct js_node *n, const char *why)
 {
-    js_start_end(n);
-    report(n, why);
-}
-
-void js_start_end(struct js_node *n)
-{
-    JS_ASSERT_API_LOOP(n);
     net_disarm(n->api_loop, &n->progress);
+    report(n, why);
 }
