@@ -103,8 +103,8 @@ static void finish_as(struct work *w, bool ok)
 void js_task_abandon(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    while (h->works != NULL) {
-        struct work *w = h->works;
+    for (struct work *w = h->works, *next; w != NULL; w = next) {
+        next = w->next;
         if (!h->shard->stopped) {
             finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
             continue;

@@ -143,8 +143,10 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
 void js_clustered_drop_queries(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    while (c->queries != NULL)
-        (void)js_clustered_query_free(c->queries); /* The API frees the tasks when it ends. */
+    for (struct clustered_query *q = c->queries, *next; q != NULL; q = next) {
+        next = q->next;
+        (void)js_clustered_query_free(q); /* The API frees the tasks when it ends. */
+    }
 }
 
 /* ---- the other side ---- */
