@@ -167,6 +167,27 @@ static void test_an_ack_costs_the_same_among_any_number_of_pending_messages(void
     CU_ASSERT(bytes_of_100_acks(200000) < bytes_of_100_acks(200) * 5 / 4);
 }
 
+static void test_an_ack_does_not_pay_for_the_changes_before_it(void)
+{
+    struct rig r;
+    int64_t due = NOW;
+    begin(&r, 1, false);
+    struct consumer_store *c = open_one(&r, 0, 0);
+    deliver(c);
+    CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+    for (int i = 0; i < 50000; i++)
+        deliver(c);
+    while (due != STORE_TIME_NONE) {
+        CU_ASSERT_EQUAL_FATAL(consumer_store_flush(c, due, &due), STORE_OK);
+        let_run(&r);
+    }
+    uint64_t before = sim_disk_counts(r.sim)->bytes_written;
+    CU_ASSERT(consumer_store_acked(c, 2, 2) == STORE_OK && confirm(&r, c) == STORE_OK);
+    CU_ASSERT(sim_disk_counts(r.sim)->bytes_written - before < 3 * DISK_PAGE);
+    consumer_store_close(c, NOW);
+    stop(&r);
+}
+
 static void test_the_log_stays_small(void)
 {
     struct rig r;
@@ -599,6 +620,7 @@ static void test_beside_a_thread(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_many_consumers_and_a_message_share_one_fsync),
     UNIT_TEST(test_an_ack_costs_the_same_among_any_number_of_pending_messages),
+    UNIT_TEST(test_an_ack_does_not_pay_for_the_changes_before_it),
     UNIT_TEST(test_the_log_stays_small),
     UNIT_TEST(test_any_changes_come_back),
     UNIT_TEST(test_the_power_goes_in_each_call),

@@ -134,11 +134,15 @@ static int64_t checkpoint_time(const struct consumer_store *c)
     return c->log_since + (c->sync_interval > 0 ? c->sync_interval : STORE_SYNC_INTERVAL_NS);
 }
 
+static bool is_outgrown(const struct state_log *log)
+{
+    return log->size > LOG_SMALL && log->size > LOG_FACTOR * log->checkpoint_size;
+}
+
 static bool needs_checkpoint(const struct consumer_store *c)
 {
     bool is_old = c->log_since != STORE_TIME_NONE && (c->now >= checkpoint_time(c) || c->now < c->log_since);
-    return c->log.size == 0 || c->host.port == NULL || is_old ||
-           (c->log.size > LOG_SMALL && c->log.size > LOG_FACTOR * c->log.checkpoint_size);
+    return c->log.size == 0 || c->host.port == NULL || is_old || is_outgrown(&c->log);
 }
 
 static void add_state(struct consumer_store *c, struct storage_edits *edits, bool checkpoint)
@@ -667,8 +671,10 @@ enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_
     enum store_rc rc = take_failure(c);
     bool syncs_later = c->sync_interval > 0;
     c->now = now;
-    if (c->out == NULL)
-        start_write(c, syncs_later && c->log_since != STORE_TIME_NONE && needs_checkpoint(c));
+    if (c->out ==
+        NULL) /* The changes that have filled the log pay for its checkpoint, and not the next ack. */
+        start_write(c, is_outgrown(&c->log) ||
+                           (syncs_later && c->log_since != STORE_TIME_NONE && needs_checkpoint(c)));
     if (rc == STORE_OK)
         rc = take_failure(c);
     if (due != NULL && !consumer_store_is_saved(c)) /* The write may fail. */
