@@ -151,7 +151,46 @@ static void test_a_failed_write_is_repeated_at_shutdown(void)
     sim_server_free(w.server);
 }
 
+static uint64_t bytes_of_a_start(struct world *w, bool with_file)
+{
+    struct sim_disk *disk = sim_server_disk(w->server);
+    sim_server_end(w->server, SIM_END_STOP);
+    if (!with_file)
+        CU_ASSERT_EQUAL(disk_unlink(sim_disk_base(disk), IDS), 0);
+    uint64_t before = sim_disk_counts(disk)->bytes_read;
+    sim_server_again(w->server, CONFIG);
+    connect_client(w);
+    CU_ASSERT_FATAL(says(w, "S", "x", "\"seq\""));
+    sim_client_sync(w->client);
+    return sim_disk_counts(disk)->bytes_read - before;
+}
+
+static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void)
+{
+    enum { MESSAGES = 1000, SIZE = 10000 };
+    struct world w = {.server = sim_server_with_disk(1, 2, CONFIG)};
+    connect_client(&w);
+    CU_ASSERT_FATAL(says(&w, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "\"created\""));
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        sim_client_send(w.client, "PUB S %u\r\n", SIZE);
+        for (unsigned k = 0; k < SIZE / 100; k++)
+            sim_client_send(w.client, "%0100u", k);
+        sim_client_send(w.client, "\r\n");
+        sim_client_sync(w.client);
+    }
+    CU_ASSERT_FATAL(says(&w, "$JS.API.STREAM.INFO.S", "", "\"messages\":1000"));
+    sim_client_sync(w.client);
+    uint64_t with_file = bytes_of_a_start(&w, true), without = bytes_of_a_start(&w, false);
+    CU_ASSERT(with_file + MESSAGES * SIZE / 2 < without);
+    restart(&w, SIM_END_STOP);
+    CU_ASSERT_FALSE(is_duplicate(&w, 1));
+    restart(&w, SIM_END_KILL);
+    CU_ASSERT_TRUE(is_duplicate(&w, 1));
+    sim_server_free(w.server);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_clean_stop_spares_the_start_reading_messages_without_ids),
     UNIT_TEST(test_a_kill_after_the_save),
     UNIT_TEST(test_a_kill_during_the_save_leaves_the_old_file),
     UNIT_TEST(test_a_failed_write_is_repeated),

@@ -197,7 +197,8 @@ void hosted_ids_load(struct hosted_stream *);
  * lost messages. A replica saves only a window that is too large for its Raft snapshot. The
  * periodic save of more than HOSTED_IDS_STEP IDs takes several turns. */
 void hosted_ids_turn(struct hosted_stream *, int64_t now);
-/* Replaces the file now if the IDs have changed, or deletes it if none is left. */
+/* Before the stream closes: replaces the file if the IDs have changed, or if a start would read many
+ * messages. */
 void hosted_ids_save(struct hosted_stream *);
 /* Abandons a save in steps, if there is one. Call it before the engine is freed. */
 void hosted_ids_cancel(struct hosted_stream *);

@@ -4,11 +4,12 @@
 
 #include <errno.h>
 
-#define IDS        "ids.db"
-#define IDS_MAX    (UINT64_C(64) * STREAM_IDS_MAX)
-#define SAVED_NS   (10 * NS_PER_SECOND) /* at the soonest, and a second later for each so many ids */
-#define IDS_A_SEC  10000
-#define WRITE_STEP ((size_t)128 << 10)
+#define IDS          "ids.db"
+#define IDS_MAX      (UINT64_C(64) * STREAM_IDS_MAX)
+#define SAVED_NS     (10 * NS_PER_SECOND) /* at the soonest, and a second later for each so many ids */
+#define IDS_A_SEC    10000
+#define WORTH_A_FILE (UINT64_C(1) << 20) /* bytes of messages that a start would otherwise read */
+#define WRITE_STEP   ((size_t)128 << 10)
 
 static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
 {
@@ -17,11 +18,15 @@ static bool path_of(const struct hosted_stream *h, char path[DISK_PATH_MAX])
 
 void hosted_ids_load(struct hosted_stream *h)
 {
+    char path[DISK_PATH_MAX];
     struct byte_buf bytes = {0};
     hosted_file_read(h, h->dir, IDS, IDS_MAX, &bytes);
     if (bytes.len > 0)
         stream_ids_read(h->engine, buf_view(&bytes));
-    stream_ids_count(h->engine, &h->ids_newest);
+    /* No later save would remove a file without IDs, and after a crash it could speak of other messages. */
+    if (stream_ids_count(h->engine, &h->ids_newest) == 0 && bytes.len > 0 &&
+        (!path_of(h, path) || disk_unlink(h->shard->node->options.env->disk, path) < 0))
+        h->ids_newest = UINT64_MAX;
     buf_free(&bytes);
 }
 
@@ -58,21 +63,34 @@ static uint64_t newest_saved(const struct hosted_stream *h, uint64_t newest)
 }
 
 /* Where no id is left the file goes, so that it cannot speak of other messages under the same numbers. */
-void hosted_ids_save(struct hosted_stream *h)
+static void save(struct hosted_stream *h, bool even_without_news)
 {
     char path[DISK_PATH_MAX];
     struct byte_buf bytes = {0};
     uint64_t newest;
     hosted_ids_cancel(h);
-    stream_ids_count(h->engine, &newest);
-    if (!needs_saving(h, newest) || !path_of(h, path))
+    size_t count = stream_ids_count(h->engine, &newest);
+    if (!(even_without_news || needs_saving(h, newest)) || !path_of(h, path))
         return;
-    stream_ids_write(h->engine, &bytes);
+    if (count == 0 && even_without_news)
+        msg_ids_write(stream_ids(h->engine), stream_visible(h->engine), &bytes);
+    else
+        stream_ids_write(h->engine, &bytes);
     enum store_rc rc = bytes.failed    ? STORE_NO_MEMORY
                        : bytes.len > 0 ? files_replace(disk_of(h), path, buf_view(&bytes))
                                        : files_rc(disk_unlink(disk_of(h), path));
     buf_free(&bytes);
     note_saved(h, rc, newest_saved(h, newest));
+}
+
+/* The file also records that the later messages have no IDs, which spares the next start reading them. */
+void hosted_ids_save(struct hosted_stream *h)
+{
+    struct store_state st;
+    store_state(stream_store(h->engine), &st);
+    int64_t window = stream_config(h->engine)->duplicate_window;
+    save(h, stream_ready(h->engine) && st.bytes >= WORTH_A_FILE && window > 0 &&
+                st.last_ts > js_shard_wall(h->shard) - window);
 }
 
 /* ---- in steps ---- */
@@ -173,7 +191,7 @@ void hosted_ids_turn(struct hosted_stream *h, int64_t now)
             (now < h->ids_due || stream_ids_count(h->engine, &newest) <= STREAM_HISTORY_IDS_MAX))
             return; /* its snapshot and log have them */
         if (lost || (now >= h->ids_due && !begin_steps(h)))
-            hosted_ids_save(h);
+            save(h, false);
     }
     if (h->ids_save != NULL)
         step(h);
