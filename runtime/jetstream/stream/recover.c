@@ -24,7 +24,7 @@ static void find_window(struct stream *s, int64_t now)
     struct store_state st;
     store_state(s->store, &st);
     s->recover_from = st.last + 1;
-    if (s->config.duplicate_window > 0 && st.msgs > 0 &&
+    if (s->config.duplicate_window > 0 && st.msgs > 0 && s->ids_through < st.last &&
         store_seq_from_time(s->store, stream_wall(s, now) - s->config.duplicate_window, &s->recover_from) !=
             STORE_OK)
         s->recover_from = st.first;
