@@ -213,6 +213,46 @@ static void test_a_power_cut_in_each_call_of_the_replacement(void)
     }
 }
 
+/* Returns after the job has compacted the first block of a store whose journal has nothing of that. */
+static void stage_a_block(uint64_t seed)
+{
+    start(seed, LARGE, false, false);
+    append(3 * PER_BLOCK);
+    reopen(&rig);
+    remove_range(2, PER_BLOCK, 10, STORE_REMOVE);
+    maintain(rig.s);
+    run_jobs(&rig);
+}
+
+static void test_the_job_syncs_the_new_block(void)
+{
+    stage_a_block(1);
+    uint64_t bytes = file_bytes(rig.s), syncs = sim_disk_counts(rig.disk)->calls[SIM_SYNC];
+    uint64_t written = sim_disk_counts(rig.disk)->bytes_written;
+    maintain(rig.s);
+    CU_ASSERT(file_bytes(rig.s) < bytes - BLOCK / 2);
+    CU_ASSERT_EQUAL(sim_disk_counts(rig.disk)->calls[SIM_SYNC], syncs);
+    CU_ASSERT_EQUAL(sim_disk_counts(rig.disk)->bytes_written, written);
+    check_and_stop();
+}
+
+static void test_a_power_cut_in_each_call_of_a_swap(void)
+{
+    bool cut = true;
+    for (uint64_t n = 0; cut || n % 8 != 0; n++) {
+        stage_a_block(n);
+        uint64_t last = last_seq();
+        sim_disk_cut_at(rig.disk, 1 + n / 8);
+        (void)store_maintain(rig.s, FIXTURE_NOW);
+        cut = sim_disk_is_off(rig.disk);
+        if (!cut)
+            sim_disk_crash(rig.disk);
+        recover(&rig);
+        check_messages(last);
+        stop(&rig);
+    }
+}
+
 /* ---- seeded histories ---- */
 
 static uint64_t below(uint64_t n)
@@ -306,6 +346,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_block_of_tombstones),
     UNIT_TEST(test_a_damaged_block_stays_as_it_is),
     UNIT_TEST(test_a_power_cut_in_each_call_of_the_replacement),
+    UNIT_TEST(test_the_job_syncs_the_new_block),
+    UNIT_TEST(test_a_power_cut_in_each_call_of_a_swap),
     UNIT_TEST(test_seeds),
     UNIT_TEST(test_union_of_a_part),
 };

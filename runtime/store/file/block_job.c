@@ -22,6 +22,12 @@ enum store_rc block_job_read(struct block_job *j, struct byte_buf *plain)
     return rc == STORE_OK && !is_intact(plain, &j->learned.hash) ? STORE_CORRUPT : rc;
 }
 
+void block_job_stage(struct block_job *j, slice content)
+{
+    j->is_staged = j->staged != NULL && disk_pwrite(j->staged, content.ptr, content.len, 0) >= 0 &&
+                   disk_sync(j->staged) == 0;
+}
+
 static void work(void *ctx)
 {
     struct block_job *j = ctx;
@@ -33,6 +39,8 @@ static void work(void *ctx)
 static void job_free(struct block_job *j)
 {
     j->ops->free(j);
+    if (j->staged != NULL)
+        disk_close(j->staged);
     free(j->file.piece);
     places_forget(&j->learned);
     seqset_free(&j->learned.deleted);
@@ -117,12 +125,38 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
                                   .path = j->path,
                                   .limit = UINT64_MAX,
                                   .key = fs->encrypted && !b->plain_file ? &j->key : NULL};
+    if (ops->kind == BLOCK_JOB_COMPRESS)
+        block_job_open_staged(j);
     struct block_job **end = queue_of(j);
     while (*end != NULL)
         end = &(*end)->next;
     *end = fs->jobs[ops->kind] = j;
     run_first(queue_of(j));
     return STORE_OK;
+}
+
+/* An encrypted block needs a new key, whose file has to be synced between the steps. */
+void block_job_open_staged(struct block_job *j)
+{
+    struct file_store *fs = j->fs;
+    struct disk_file *file;
+    char path[DISK_PATH_MAX];
+    if (fs->encrypted)
+        return;
+    block_path(j->block, ".new", path);
+    if (disk_open(fs->host.disk, path, DISK_WRITE | DISK_CREATE | DISK_EXCL, &file) < 0)
+        return;
+    j->staged = file;
+    memcpy(j->staged_path, path, sizeof path);
+}
+
+bool block_job_can_swap(const struct block_job *j)
+{
+    const struct file_store *fs = j->fs;
+    const struct block *b = j->block;
+    return j->is_staged && fs->unlink_count + fs->commit.unlink_count == 0 && fs->failed == STORE_OK &&
+           fs->durable >= j->mark && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
+           !b->needs_sync && !b->new_name && !(fs->commit.out && fs->commit.block == b);
 }
 
 bool block_job_is_pending(const struct file_store *fs, enum block_job_kind kind)
@@ -133,6 +167,8 @@ bool block_job_is_pending(const struct file_store *fs, enum block_job_kind kind)
 static void job_end(struct block_job *j)
 {
     j->fs->jobs[j->ops->kind] = NULL;
+    if (j->staged_path[0] != '\0') /* The next start removes a file that stays. */
+        (void)disk_unlink(j->fs->host.disk, j->staged_path);
     if (j->state != BLOCK_JOB_FINISHED)
         dequeue(j);
     j->fs = NULL;

@@ -1,9 +1,10 @@
 /* block_job.h: work on the whole content of a large block, done by a job so that the store's owner keeps
  * serving its other streams.
  *
- * The job reads the block's file, verifies every record and computes the new content in memory. It writes
- * nothing, so it cannot disturb recovery or a store that was deleted meanwhile. The owner applies the result
- * during maintenance, or discards it if the block's file has changed meanwhile (block_jobs_forget).
+ * The job reads the block's file, verifies every record and computes the new content in memory. It may write
+ * and sync that in a *staged* file N.new, which the owner has opened for it. It changes no name, so it cannot
+ * disturb recovery or a store that was deleted meanwhile. The owner applies the result during maintenance, or
+ * discards it if the block's file has changed meanwhile (block_jobs_forget).
  *
  * A store has at most one job of each kind. The stores that share a cache queue theirs there, and one of each
  * kind runs at a time, which bounds the threads and the memory. All functions run on the owner's thread
@@ -37,12 +38,16 @@ struct block_job {
     struct file_store *fs;  /* NULL: the store is closed */
     struct block *block;    /* NULL: the block has changed or is gone */
     enum block_job_state state;
+    char staged_path[DISK_PATH_MAX]; /* empty: the job has no staged file */
+    uint64_t mark;                   /* the store's changes that the new content relies on */
 
     /* The job owns the rest while it runs. */
     char path[DISK_PATH_MAX];
     struct crypt_key key;
     struct block_file file;
     enum store_rc rc;
+    struct disk_file *staged;
+    bool is_staged;       /* the new content is durable in that file */
     struct block learned; /* belongs to no store; has the hash key, and what the job has found out */
 };
 
@@ -53,6 +58,12 @@ bool block_jobs_possible(const struct file_store *);
 enum store_rc block_job_start(struct block *, const struct block_job_ops *);
 /* [job] Reads the plain content and sets learned.raw. Returns STORE_CORRUPT unless all records are intact. */
 enum store_rc block_job_read(struct block_job *, struct byte_buf *plain);
+/* Opens the staged file, if the block can be replaced by one. Without it the owner writes the content. */
+void block_job_open_staged(struct block_job *);
+/* [job] Writes and syncs the staged file, if there is one. */
+void block_job_stage(struct block_job *, slice content);
+/* Returns true if the staged file can replace the block without a wait for the disk. */
+bool block_job_can_swap(const struct block_job *);
 /* Returns true if the store's job of this kind is queued or running. */
 bool block_job_is_pending(const struct file_store *, enum block_job_kind);
 /* Applies and frees the store's job of this kind if it has finished. */

@@ -124,10 +124,12 @@ static bool take_result(struct file_store *fs, int rc)
     if (wrote) /* else its file took no part in the sync */
         b->needs_sync = journaled || (!synced && (b->needs_sync || end > 0));
     fs->journaled |= journaled;
+    b->in_journal |= journaled;
     b->new_name &= !has_edits;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i]->index <= named; i++)
         fs->blocks[i]->new_name = false;
-    if (grew && b->msgs == 0 && !is_last(b) && b->durable == b->raw && fs->hooks.ready != NULL && !fs->quiet) {
+    if (grew && b->msgs == 0 && !is_last(b) && b->durable == b->raw && fs->hooks.ready != NULL &&
+        !fs->quiet) {
         fs->maintain_at = 0; /* The block was emptied before it was written, and can go now. */
         fs->maintain_left = fs->block_count;
         fs->hooks.ready(fs->hooks.ctx);
@@ -560,6 +562,8 @@ static enum store_rc void_journal(struct file_store *fs)
     storage_submit(fs->host.port, &c->job);
     enum store_rc rc = fs_wait_idle(fs);
     fs->journaled = fs->journaled && rc != STORE_OK;
+    for (size_t i = 0; rc == STORE_OK && i < fs->block_count; i++)
+        fs->blocks[i]->in_journal = false;
     return rc;
 }
 

@@ -50,13 +50,19 @@ static enum store_rc keep_records(const struct block *b, slice plain, const stru
     return k->bytes.failed ? STORE_NO_MEMORY : STORE_OK;
 }
 
-static bool may_compact(const struct block *b)
+static bool is_compactable(const struct block *b)
 {
-    return !is_last(b) && b->msgs > 0 && !b->damaged && b->last != b->fs->last && block_is_settled(b);
+    return !is_last(b) && b->msgs > 0 && !b->damaged && b->last != b->fs->last;
 }
 
-/* Replaces the block's file by the kept records if they are less than half of it. */
-static enum store_rc take_kept(struct block *b, struct kept *k)
+static bool may_compact(const struct block *b)
+{
+    return is_compactable(b) && block_is_settled(b);
+}
+
+/* Replaces the block's file by the kept records if they are less than half of it. `staged` is NULL, or a
+ * synced file that has them. */
+static enum store_rc take_kept(struct block *b, struct kept *k, const char *staged)
 {
     struct file_store *fs = b->fs;
     b->tomb_bytes = k->tomb_bytes;
@@ -64,7 +70,9 @@ static enum store_rc take_kept(struct block *b, struct kept *k)
         return STORE_OK;
     /* An index.db that fits may count what limits have removed since. */
     enum store_rc rc = fs->index_on_disk ? fs_drop_index_now(fs) : STORE_OK;
-    if (rc == STORE_OK)
+    if (rc == STORE_OK && staged != NULL)
+        rc = block_swap(b, staged, buf_view(&k->bytes));
+    else if (rc == STORE_OK)
         rc = fs->compress ? block_rewrite_compressible(b, buf_view(&k->bytes))
                           : block_rewrite(b, buf_view(&k->bytes), false);
     if (rc != STORE_OK)
@@ -99,7 +107,7 @@ enum store_rc block_compact(struct block *b)
     if (rc == STORE_OK)
         rc = keep_records(b, plain, &needed, &kept);
     if (rc == STORE_OK)
-        rc = take_kept(b, &kept);
+        rc = take_kept(b, &kept, NULL);
     seqset_free(&needed.seqs);
     kept_free(&kept);
     return rc;
@@ -139,7 +147,11 @@ static enum store_rc work(struct block_job *j)
     if (c->second_run) {
         enum store_rc rc = keep_records(&j->learned, buf_view(&c->plain), &c->needed, &c->kept);
         buf_free(&c->plain);
-        return rc == STORE_OK && c->kept.seqs.count != j->learned.msgs ? STORE_CORRUPT : rc;
+        if (rc == STORE_OK && c->kept.seqs.count != j->learned.msgs)
+            rc = STORE_CORRUPT;
+        if (rc == STORE_OK && c->kept.bytes.len * 2 < j->learned.raw)
+            block_job_stage(j, buf_view(&c->kept.bytes));
+        return rc;
     }
     enum store_rc rc = block_job_read(j, &c->plain);
     if (rc != STORE_OK)
@@ -164,6 +176,10 @@ static bool prepare_second_run(struct block_job *j)
         j->rc = STORE_NO_MEMORY;
     else
         j->rc = fs_find_needed(b, &c->tombstones, &c->needed);
+    /* With a sync interval, and for removals without a record, only fs_prepare_rewrite makes them durable. */
+    j->mark = j->fs->sync == STORE_SYNC_ALWAYS && !fs_has_unrecorded(j->fs) ? j->fs->written : UINT64_MAX;
+    if (j->rc == STORE_OK && b->msgs > 0)
+        block_job_open_staged(j);
     return j->rc == STORE_OK;
 }
 
@@ -187,16 +203,17 @@ static enum store_rc apply_to_empty(struct compaction *c, struct block *b)
 static enum store_rc apply(struct block_job *j)
 {
     struct block *b = j->block;
-    enum store_rc rc = b->msgs > 0 ? fs_prepare_rewrite(j->fs) : STORE_OK;
+    enum store_rc rc = b->msgs > 0 && !block_job_can_swap(j) ? fs_prepare_rewrite(j->fs) : STORE_OK;
     if (rc != STORE_OK || j->block != b) /* a reload after a failure has freed the block */
         return rc;
+    bool swaps = block_job_can_swap(j) || (j->is_staged && block_is_settled(b));
     j->block = NULL; /* this change is no reason for another round */
     if (b->msgs == 0)
         return is_last(b) || b->damaged ? STORE_OK : apply_to_empty(compaction_of(j), b);
     if (j->rc != STORE_OK)
         rc = block_compact(b);
-    else if (may_compact(b))
-        rc = take_kept(b, &compaction_of(j)->kept);
+    else if (swaps ? is_compactable(b) : may_compact(b))
+        rc = take_kept(b, &compaction_of(j)->kept, swaps ? j->staged_path : NULL);
     if (j->fs->compress) /* the round has passed the block, which may still need compression */
         j->fs->maintain_left = j->fs->block_count;
     return rc;

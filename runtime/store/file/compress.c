@@ -22,6 +22,7 @@ static enum store_rc work(struct block_job *j)
         struct places *p = &j->learned.places;
         places_learn(&j->learned, buf_view(&plain));
         p->piece = envelope_pieces(buf_view(&c->sealed), &p->piece_count);
+        block_job_stage(j, buf_view(&c->sealed));
     }
     buf_free(&plain);
     return rc;
@@ -33,13 +34,16 @@ static enum store_rc apply(struct block_job *j)
         block_found_compressed(j->block, j->learned.raw, j->file.size);
         return STORE_OK;
     }
-    enum store_rc rc = fs_prepare_rewrite(j->fs);
+    enum store_rc rc = block_job_can_swap(j) ? STORE_OK : fs_prepare_rewrite(j->fs);
     struct block *b = j->block; /* a reload after a failure has freed it */
     if (rc != STORE_OK || b == NULL)
         return rc;
     if (j->rc != STORE_OK || j->learned.raw != b->raw)
         return block_compress(b); /* reads the block again, and repairs or reports the damage */
-    j->block = NULL;              /* this rewrite is no reason for another round */
+    bool swaps = block_job_can_swap(j);
+    j->block = NULL; /* this rewrite is no reason for another round */
+    if (swaps)
+        return block_swap_compressed(b, j->staged_path, compression_of(j)->sealed.len, &j->learned.places);
     return block_take_compressed(b, &compression_of(j)->sealed, &j->learned.places);
 }
 

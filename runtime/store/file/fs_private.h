@@ -219,6 +219,7 @@ struct block {
     bool tombs_known; /* tomb_max and top are right (false: opened from index.db and never read) */
     bool compressed;  /* on disk */
     bool needs_sync;  /* bytes were written that are not synced */
+    bool in_journal;  /* the journal may hold bytes of it */
     bool new_name;    /* its folder entry is not synced */
     bool unrecorded;  /* no record tells of some of its removals, so only the unlink does */
     bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
@@ -758,6 +759,9 @@ static inline bool fs_defers_unlinks(const struct file_store *fs)
 {
     return fs->sync == STORE_SYNC_INTERVAL && !fs->quiet && !fs->unlinks_lead;
 }
+/* Syncs the directory after the rename of that block. No unlink or rewrite follows before that has ended. The
+ * job must not be out. */
+void upkeep_sync_name(struct block *);
 /* Submits the job if there is work for it, and none is out. */
 enum store_rc upkeep_start(struct file_store *);
 /* Encodes index.db and thw.db, which the job writes when what they describe is durable. */
@@ -800,6 +804,10 @@ enum store_rc block_compress(struct block *);
 /* Replaces the file by `sealed`, the compressed form of its content, which this encrypts in place. Takes over
  * the places on success. Does nothing if block_compress would do nothing. */
 enum store_rc block_take_compressed(struct block *, struct byte_buf *sealed, struct places *);
+/* The same for content that a job has synced in the file `staged`. The caller has checked block_job_can_swap.
+ * These make no fsync. */
+enum store_rc block_swap_compressed(struct block *, const char *staged, uint64_t size, struct places *);
+enum store_rc block_swap(struct block *, const char *staged, slice plain);
 /* Records the sizes of a block whose file has turned out to be compressed; index.db does not say so. */
 void block_found_compressed(struct block *, uint64_t plain_size, uint64_t file_size);
 

@@ -55,6 +55,30 @@ static enum store_rc settle_names(struct block *b)
     return files_rc(rc);
 }
 
+static void note_new_file(struct block *b, uint64_t size, bool compressed)
+{
+    b->disk = size;
+    b->compressed = compressed;
+    b->needs_sync = false;
+    b->new_name = true;
+    b->reserved = 0;
+    if (b->file != NULL)
+        storage_file_release(b->file);
+    b->file = NULL;
+}
+
+static enum store_rc swap_file(struct block *b, const char *staged, uint64_t size, bool compressed)
+{
+    char path[DISK_PATH_MAX];
+    block_path(b, ".blk", path);
+    int rc = disk_rename(b->fs->host.disk, staged, path);
+    if (rc < 0)
+        return files_rc(rc);
+    note_new_file(b, size, compressed);
+    upkeep_sync_name(b);
+    return STORE_OK;
+}
+
 /* Encrypts `content` in place if the store is encrypted, and makes it the block's file. After STORE_OK the
  * file is the new one, whatever becomes of its name; the caller updates the rest and calls settle_names. */
 static enum store_rc replace_file(struct block *b, struct byte_buf *content, bool compressed)
@@ -78,14 +102,7 @@ static enum store_rc replace_file(struct block *b, struct byte_buf *content, boo
         b->key_loaded = b->key_waits = true;
         b->plain_file = b->rekey = false;
     }
-    b->disk = content->len;
-    b->compressed = compressed;
-    b->needs_sync = false;
-    b->new_name = true;
-    b->reserved = 0;
-    if (b->file != NULL)
-        storage_file_release(b->file);
-    b->file = NULL;
+    note_new_file(b, content->len, compressed);
     return STORE_OK;
 }
 
@@ -114,6 +131,16 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
     }
     free(form.piece);
     buf_free(&out);
+    return rc;
+}
+
+enum store_rc block_swap(struct block *b, const char *staged, slice plain)
+{
+    enum store_rc rc = swap_file(b, staged, plain.len, false);
+    if (rc == STORE_OK) {
+        adopt_content(b, plain);
+        places_take_pieces(b, NULL, 0);
+    }
     return rc;
 }
 
@@ -169,6 +196,15 @@ enum store_rc block_compress(struct block *b)
     return STORE_OK;
 }
 
+static void adopt_places(struct block *b, struct places *places)
+{
+    if (b->image != NULL && b->image->base > 0)
+        image_free(b->fs->host.cache, b->image);
+    places_forget(b);
+    b->places = *places;
+    *places = (struct places){0};
+}
+
 enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, struct places *places)
 {
     if (!may_compress(b))
@@ -176,12 +212,18 @@ enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, st
     enum store_rc rc = replace_file(b, sealed, true);
     if (rc != STORE_OK)
         return rc;
-    if (b->image != NULL && b->image->base > 0)
-        image_free(b->fs->host.cache, b->image);
-    places_forget(b);
-    b->places = *places;
-    *places = (struct places){0};
+    adopt_places(b, places);
     return settle_names(b);
+}
+
+enum store_rc block_swap_compressed(struct block *b, const char *staged, uint64_t size, struct places *places)
+{
+    if (is_last(b) || b->compressed || b->damaged)
+        return STORE_OK;
+    enum store_rc rc = swap_file(b, staged, size, true);
+    if (rc == STORE_OK)
+        adopt_places(b, places);
+    return rc;
 }
 
 enum store_rc block_convert(struct block *b)

@@ -9,6 +9,7 @@
 #include "base/container_of.h"
 #include "store/file/doubt.h"
 
+#include <assert.h>
 #include <errno.h>
 
 struct synced_block {
@@ -170,6 +171,16 @@ static enum store_rc add_unlinks(struct file_store *fs)
     u->job.unlink_count = u->unlink_count;
     u->job.unlink_dir = fs->msgs;
     return STORE_OK;
+}
+
+void upkeep_sync_name(struct block *b)
+{
+    struct upkeep *u = &b->fs->upkeep;
+    assert(!u->out);
+    u->job = (struct storage_job){.sync = true, .direct = true, .new_names = b->fs->msgs, .done = on_done};
+    u->named = b->index;
+    u->out = true;
+    storage_submit(b->fs->host.port, &u->job);
 }
 
 enum store_rc upkeep_start(struct file_store *fs)
