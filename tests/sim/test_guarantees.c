@@ -307,8 +307,43 @@ static void job_fsyncs(void)
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
 }
 
+/* ---- who waits ---- */
+
+/* Fills some blocks of a stream with one message for each millisecond. Returns the fsyncs on its loop. */
+static unsigned loop_fsyncs_under_load(unsigned servers, const char *jetstream, const char *config)
+{
+    enum { MESSAGES = 1500, SIZE = 8000 };
+    static struct run r;
+    const struct step create = {.subject = API "STREAM.CREATE.S", .body = config, .confirmed = "did_create"};
+    begin_counting(&r, servers, jetstream);
+    CU_ASSERT_FATAL(take_step(&r, &create) && ask(&r, "s.a", "1", "\"seq\""));
+    struct sim_client *c = rig_client(&r.rig, 0, false);
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        sim_client_send(c, "PUB s.a %u\r\n", SIZE);
+        for (unsigned k = 0; k < SIZE / 100; k++)
+            sim_client_send(c, "%0100u", k);
+        sim_client_send(c, "\r\n");
+        sim_client_sync(c);
+        rig_run(&r.rig, RIG_MS);
+    }
+    rig_run(&r.rig, 3 * RIG_SECOND);
+    unsigned made = busiest(&r).on_a_loop;
+    CU_ASSERT(rig_await(&r.rig, 0, STREAM_INFO, "", "\"last_seq\":1501"));
+    rig_close(&r.rig);
+    return made;
+}
+
+static void new_and_dropped_blocks_hold_up_no_loop(void)
+{
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "key: \"secret\"", STREAM("")), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", STREAM(",\"max_bytes\":100000")), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "key: \"secret\"", STREAM("")), 0);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(r1_kill),   UNIT_TEST(r1_power_cut), UNIT_TEST(r3_kill),    UNIT_TEST(r3_power_cut),
-    UNIT_TEST(r1_fsyncs), UNIT_TEST(r3_fsyncs),    UNIT_TEST(job_fsyncs),
+    UNIT_TEST(r1_kill),    UNIT_TEST(r1_power_cut),
+    UNIT_TEST(r3_kill),    UNIT_TEST(r3_power_cut),
+    UNIT_TEST(r1_fsyncs),  UNIT_TEST(r3_fsyncs),
+    UNIT_TEST(job_fsyncs), UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
 };
 UNIT_MAIN("the guarantees of durability", tests)

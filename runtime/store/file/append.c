@@ -76,7 +76,7 @@ enum store_rc fs_new_block(struct file_store *fs)
     b->last = fs->last;
     b->last_ts = fs->last_ts;
     b->tombs_known = b->new_name = b->places.known = true;
-    enum store_rc rc = fs->encrypted ? write_new_key(b) : STORE_OK;
+    enum store_rc rc = fs->encrypted && !upkeep_take_key(b) ? write_new_key(b) : STORE_OK;
     if (rc == STORE_OK)
         rc = open_for_writing(b);
     if (rc == STORE_OK && !block_append_to_list(fs, b))
@@ -106,6 +106,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
             return rc;
         b = last_block(fs);
     }
+    if (fs->encrypted && b->raw > fs->block_size / 2)
+        upkeep_prepare_key(fs);
     enum store_rc rc = open_for_writing(b);
     if (rc == STORE_OK)
         rc = reserve(b, b->raw + n);

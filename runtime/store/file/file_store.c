@@ -56,7 +56,7 @@ enum store_rc fs_write_meta(struct file_store *fs, slice meta)
         rc = fs_edit(fs, &edits);
     }
     fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
-    (void)fs_settle_meta(fs); /* Maintenance tries again. */
+    (void)fs_settle_meta(fs);           /* Maintenance tries again. */
     return rc;
 }
 
@@ -132,6 +132,8 @@ void fs_free(struct file_store *fs)
     work_end_all(&fs->works);
     fetch_forget_all(fs);
     block_jobs_end(fs);
+    if (fs->upkeep.spare.number != 0)
+        upkeep_drop_key(fs);
     fs_scrub_forget(fs);
     fs_forget_all(fs); /* also without a block: files may wait to be unlinked */
     free(fs->blocks);

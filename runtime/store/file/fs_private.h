@@ -264,6 +264,14 @@ struct commit {
     bool out;
 };
 
+/* The key of the next block, which the upkeep syncs ahead of time as N.new. */
+struct spare_key {
+    uint32_t number; /* of that block; 0: there is no spare */
+    bool is_durable;
+    struct crypt_key key;
+    uint8_t file[CRYPT_KEY_FILE_MAX];
+};
+
 /* The store's second job (upkeep.c). */
 struct upkeep {
     struct storage_job job;
@@ -275,6 +283,7 @@ struct upkeep {
     struct byte_buf index, ttls; /* index.db and thw.db; empty: none is due */
     uint64_t index_mark;         /* the changes that they describe */
     enum store_rc index_rc;
+    struct spare_key spare;
     bool has_index; /* the job that is out writes them */
     bool sync_wanted;
     bool out;
@@ -762,6 +771,13 @@ static inline bool fs_defers_unlinks(const struct file_store *fs)
 /* Syncs the directory after the rename of that block. No unlink or rewrite follows before that has ended. The
  * job must not be out. */
 void upkeep_sync_name(struct block *);
+/* Makes the key of the block after the last one, unless the job is out. Without it fs_new_block syncs a key
+ * itself. */
+void upkeep_prepare_key(struct file_store *);
+/* Gives a new block the spare key and its file. Returns false if there is none for it. */
+bool upkeep_take_key(struct block *);
+/* Forgets the spare key, and removes its file. The job must not be out. */
+void upkeep_drop_key(struct file_store *);
 /* Submits the job if there is work for it, and none is out. */
 enum store_rc upkeep_start(struct file_store *);
 /* Encodes index.db and thw.db, which the job writes when what they describe is durable. */

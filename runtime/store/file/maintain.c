@@ -48,6 +48,13 @@ static bool awaits_purge(const struct block *b)
     return w != NULL;
 }
 
+/* Returns true if the limits are about to remove the rest of the block, because the stream is being written. */
+static bool is_being_evicted(const struct block *b, int64_t now)
+{
+    const struct file_store *fs = b->fs;
+    return b->first == fs->first && b->deleted.count == 0 && (fs->limits.max_msgs > 0 || fs->limits.max_bytes > 0) && (fs->written != fs->idle_mark || now - fs->idle_since < MINOR_APART);
+}
+
 /* Returns true if the block is to be compacted now. Minor compactions are done once a second. */
 static bool compaction_is_due(struct file_store *fs, const struct block *b, int64_t now)
 {
@@ -55,6 +62,8 @@ static bool compaction_is_due(struct file_store *fs, const struct block *b, int6
         return false;
     if (b->msgs == 0 || !is_minor(b))
         return true;
+    if (is_being_evicted(b, now))
+        return false;
     if (fs->minor_at != 0 && now > fs->minor_at && now - fs->minor_at < MINOR_APART)
         return false;
     fs->minor_at = now;

@@ -11,6 +11,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdio.h>
 
 struct synced_block {
     uint32_t number;
@@ -182,6 +183,79 @@ void upkeep_sync_name(struct block *b)
     u->out = true;
     storage_submit(b->fs->host.port, &u->job);
 }
+
+/* ---- the next block's key ---- */
+
+static void spare_path(const struct file_store *fs, char path[DISK_PATH_MAX])
+{
+    snprintf(path, DISK_PATH_MAX, "%s/%u.new", fs->msgs, fs->upkeep.spare.number);
+}
+
+/* [storage thread] */
+static int write_spare(struct storage_job *job)
+{
+    char path[DISK_PATH_MAX];
+    const struct file_store *fs = store_of(job);
+    const struct spare_key *k = &fs->upkeep.spare;
+    spare_path(fs, path);
+    return files_errno(
+        files_write_plain(fs->host.disk, path, slice_make(k->file, crypt_key_file_size(k->key.cipher))));
+}
+
+static void on_spare_written(struct storage_job *job, int rc)
+{
+    struct file_store *fs = store_of(job);
+    fs->upkeep.out = false;
+    fs->upkeep.spare.is_durable = rc == 0;
+    if (fs->upkeep.spare.number <= last_block(fs)->index) /* The block could not wait for it. */
+        upkeep_drop_key(fs);
+    fs_resume(fs);
+}
+
+void upkeep_drop_key(struct file_store *fs)
+{
+    char path[DISK_PATH_MAX];
+    struct spare_key *k = &fs->upkeep.spare;
+    spare_path(fs, path);
+    if (k->number != 0) /* The next start removes a file that stays. */
+        (void)disk_unlink(fs->host.disk, path);
+    crypt_forget(&k->key);
+    k->number = 0;
+    k->is_durable = false;
+}
+
+void upkeep_prepare_key(struct file_store *fs)
+{
+    char context[512];
+    struct upkeep *u = &fs->upkeep;
+    const struct block next = {.fs = fs, .index = last_block(fs)->index + 1};
+    if (u->out || u->spare.number == next.index || fs->quiet || storage_is_inline(fs->host.port))
+        return;
+    upkeep_drop_key(fs);
+    slice ctx = slice_make(context, block_key_context(&next, context, sizeof context));
+    if (!keyring_make(&fs->keys, ctx, fs->host.random, fs->host.random_ctx, &u->spare.key, u->spare.file))
+        return;
+    u->spare.number = next.index;
+    u->job = (struct storage_job){.direct = true, .then = write_spare, .done = on_spare_written};
+    u->out = true;
+    storage_submit(fs->host.port, &u->job);
+}
+
+bool upkeep_take_key(struct block *b)
+{
+    char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
+    struct spare_key *k = &b->fs->upkeep.spare;
+    if (!k->is_durable || k->number != b->index)
+        return false;
+    spare_path(b->fs, from);
+    block_path(b, ".key", to);
+    b->key_loaded = disk_rename(b->fs->host.disk, from, to) == 0;
+    b->key = k->key;
+    upkeep_drop_key(b->fs);
+    return b->key_loaded;
+}
+
+/* ---- starting ---- */
 
 enum store_rc upkeep_start(struct file_store *fs)
 {
