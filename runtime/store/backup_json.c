@@ -135,7 +135,8 @@ void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *c, 
     put_text(out, "}");
     if (c->state->lasts_through > floor.stream) {
         put_text(out, ",");
-        put_number(out, "midge_lasts_through", c->state->lasts_through < last ? c->state->lasts_through : last);
+        put_number(out, "midge_lasts_through",
+                   c->state->lasts_through < last ? c->state->lasts_through : last);
     }
     put_text(out, "}");
 }
@@ -269,7 +270,8 @@ static bool take_state(void *ctx, const struct codec_json_token *key, enum codec
 bool backup_get_state(slice json, struct store_state *s, struct byte_buf *sources)
 {
     *s = (struct store_state){0};
-    return each_member(json, take_state, &(struct stream_parts){s, sources}) && s->last < UINT64_MAX / 2 && s->first <= s->last + 1;
+    return each_member(json, take_state, &(struct stream_parts){s, sources}) && s->last < UINT64_MAX / 2 &&
+           s->first <= s->last + 1;
 }
 
 static bool take_position(void *ctx, const struct codec_json_token *key, enum codec_json_event first,

@@ -14,7 +14,7 @@
 #include "store/format/side_files.h"
 #include "store/store.h"
 
-#define SOURCE_MAX 65536u
+#define SOURCE_MAX        65536u
 #define SOURCE_TABLE_FILE "sources.db"
 
 struct source_table;

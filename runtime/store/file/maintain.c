@@ -48,11 +48,13 @@ static bool awaits_purge(const struct block *b)
     return w != NULL;
 }
 
-/* Returns true if the limits are about to remove the rest of the block, because the stream is being written. */
+/* Returns true if the stream is being written and its limits are about to remove the rest of the block. */
 static bool is_being_evicted(const struct block *b, int64_t now)
 {
     const struct file_store *fs = b->fs;
-    return b->first == fs->first && b->deleted.count == 0 && (fs->limits.max_msgs > 0 || fs->limits.max_bytes > 0) && (fs->written != fs->idle_mark || now - fs->idle_since < MINOR_APART);
+    return b->first == fs->first && b->deleted.count == 0 &&
+           (fs->limits.max_msgs > 0 || fs->limits.max_bytes > 0) &&
+           (fs->written != fs->idle_mark || now - fs->idle_since < MINOR_APART);
 }
 
 /* Returns true if the block is to be compacted now. Minor compactions are done once a second. */

@@ -152,12 +152,13 @@ static bool last_is_told_elsewhere(const struct file_store *fs, const struct blo
     return false;
 }
 
-/* Returns true if dropping the block now would make the owner wait for a group commit. Maintenance drops it after
- * that commit instead. */
+/* Returns true if dropping the block now would make the owner wait for a group commit. Maintenance drops it
+ * after that commit instead. */
 static bool is_dropped_later(const struct block *b)
 {
     const struct file_store *fs = b->fs;
-    return b->durable < b->raw && !b->unrecorded && fs->sync == STORE_SYNC_ALWAYS && !fs->quiet && fs->hooks.ready != NULL && !storage_is_inline(fs->host.port);
+    return b->durable < b->raw && !b->unrecorded && fs->sync == STORE_SYNC_ALWAYS && !fs->quiet &&
+           fs->hooks.ready != NULL && !storage_is_inline(fs->host.port);
 }
 
 enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
@@ -263,7 +264,9 @@ static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int6
 static enum store_rc record_requested(struct file_store *fs, struct block *b, uint64_t seq, int64_t ts)
 {
     bool needed = true;
-    enum store_rc rc = b->msgs == 1 && !fs_defers_unlinks(fs) && !is_dropped_later(b) ? fs_tombstones_needed(b, &needed) : STORE_OK;
+    enum store_rc rc = b->msgs == 1 && !fs_defers_unlinks(fs) && !is_dropped_later(b)
+                           ? fs_tombstones_needed(b, &needed)
+                           : STORE_OK;
     b->unrecorded |= !needed;
     if (rc == STORE_OK && needed)
         return fs_tombstone(fs, seq, ts);
