@@ -179,7 +179,28 @@ static void take_command(struct gateway *g, const struct codec_info *info)
         gateway_on_all(g, info->gateway_cmd_payload, ended);
 }
 
-/* What the called side says. */
+/* Announces a discovered cluster to the clusters that have connected to this server. Two clusters that
+ * connect at the same time are missing from each other's greeting, and would otherwise never meet. It is
+ * called after the cluster has answered, so the name of a dead cluster cannot circulate. */
+static void announce_discovered(struct gateway *g, const struct codec_info *info)
+{
+    struct gateways *gs = gateways_of(g);
+    const struct gateway_set *set = gateways_now(gs);
+    const struct codec_info gossip = {.server_id = gs->options.info.server_id,
+                                      .gateway = info->gateway,
+                                      .gateway_urls = info->gateway_urls,
+                                      .gateway_cmd = GATEWAY_GOSSIP};
+    struct codec_out out = {.grow = delivery_text_grow};
+    codec_info_write(&out, &gossip, CODEC_INFO_NO_SPACE);
+    for (size_t i = 0; codec_out_ok(&out) && set != NULL && i < set->count; i++) {
+        struct gateway *peer = set->gateways[i];
+        if (!gateway_outbound(peer) && strcmp(peer->name, g->name) != 0)
+            outbox_append(&peer->link.conn.out, codec_out_slice(&out), &g->link.conn.loop->touched);
+    }
+    free(out.ptr);
+}
+
+/* Handles an INFO on an outbound connection. */
 static void hear(struct gateway *g, const struct codec_info *info)
 {
     struct gateways *gs = gateways_of(g);
@@ -208,10 +229,14 @@ static void hear(struct gateway *g, const struct codec_info *info)
         return;
     if (info->gateway_urls.count > 0)
         clusters_set_urls(cluster_of(l->dial), &info->gateway_urls);
-    if (!g->received_info)
+    bool is_first = !g->received_info;
+    if (is_first)
         answer(g, info);
-    if (!l->conn.closing)
-        gateways_gossip(gs, info, &l->conn.loop->touched);
+    if (l->conn.closing)
+        return;
+    gateways_gossip(gs, info, &l->conn.loop->touched);
+    if (is_first && !cluster_of(l->dial)->explicit)
+        announce_discovered(g, info);
 }
 
 void gateway_on_info(struct link *l, slice json)
