@@ -1,11 +1,12 @@
 # What shortens a release build without slowing the path of a message.
 
 # Regular expressions for the source files that run for no message: start-up, configuration, handshakes, administration,
-# reports and tools. They are compiled with -O1, which takes a fifth less time. Any other file gets the build's own level.
+# reports and tools. They are compiled with -O1, which takes a fifth less time, or with -Os for the static binaries.
+# Any other file gets the build's own level.
 set(MIDGE_COLD_SOURCES
     "gen/(config|http)\\.c"
     "server/[a-z_]+\\.c"
-    "server/(config|creds|decode|http|monitor|ocsp|operator|process|store|system|wiring)/"
+    "server/(cli|config|creds|decode|http|monitor|ocsp|operator|process|store|system|wiring)/"
     "runtime/account/(auth|callout|certmap|claimed|dn|login|proxies|share_build)\\.c"
     "runtime/base/(config_|zone)"
     "runtime/client/client_(info|view)\\.c"
@@ -22,17 +23,21 @@ set(MIDGE_COLD_SOURCES
     "runtime/store/backup_"
     "runtime/store/file/repair")
 
-# midge_lower_optimization(SOURCE...): adds -O1 to the options of those sources that are cold.
+# midge_lower_optimization(SOURCE...): adds the lower level to the options of those sources that are cold.
 function(midge_lower_optimization)
     if(NOT CMAKE_BUILD_TYPE STREQUAL "Release")
         return()
+    endif()
+    set(level -O1)
+    if(CMAKE_CROSSCOMPILING)
+        set(level -Os)
     endif()
     foreach(source ${ARGN})
         cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
         cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
         foreach(pattern ${MIDGE_COLD_SOURCES})
             if(path MATCHES "^${pattern}")
-                set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O1)
+                set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS ${level})
                 break()
             endif()
         endforeach()
