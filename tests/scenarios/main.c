@@ -279,6 +279,8 @@ static void run_one(struct runner *r, struct cell cell)
     char reason[300];
     const struct scenario *s = cell.scenario;
     slice excluded = s->not_in[cell.topology];
+    if (excluded.len == 0 && r->options.peer == PEER_GO)
+        excluded = s->go_not_in[cell.topology];
     if (r->list) {
         printf("%s:%u\t%.*s\t%.*s\n", s->file, s->line, (int)s->title.len, (const char *)s->title.ptr,
                (int)s->covers.len, (const char *)s->covers.ptr);

@@ -228,18 +228,20 @@ enum topology topology_named(slice name)
     return (enum topology)i;
 }
 
-/* not: TOPOLOGY... : REASON */
+/* not: [go] TOPOLOGY... : REASON */
 static bool take_exclusion(struct reader *r, struct scenario *scenario, const struct step *step)
 {
     slice reason = step->op == OP_TEXT ? trim(step->text) : SLICE_EMPTY;
-    bool ok = step->word_count > 1 && reason.len > 0;
-    for (size_t i = 1; ok && i < step->word_count; i++) {
+    bool is_for_go = is_word(step, 1, "go");
+    size_t first = is_for_go ? 2 : 1;
+    bool ok = step->word_count > first && reason.len > 0;
+    for (size_t i = first; ok && i < step->word_count; i++) {
         enum topology topology = topology_named(step->words[i]);
         ok = topology != TOPOLOGY_COUNT && topology != TOPOLOGY_SINGLE;
         if (ok)
-            scenario->not_in[topology] = reason;
+            (is_for_go ? scenario->go_not_in : scenario->not_in)[topology] = reason;
     }
-    return ok || fail(r, step->line, "write: not: cluster|operator|leaf|gateway... : REASON");
+    return ok || fail(r, step->line, "write: not: [go] cluster|operator|leaf|gateway... : REASON");
 }
 
 /* Attribute lines stand between the title and the first step. True when the step was one. */

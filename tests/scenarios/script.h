@@ -70,11 +70,12 @@ struct scenario {
     enum peer_kind only;   /* PEER_ANY, or the kind of server it is for, with the reason */
     enum peer_kind beside; /* likewise of the servers called `other` */
     slice reason;
-    bool in_matrix;               /* its file begins with the line `matrix` */
-    slice not_in[TOPOLOGY_COUNT]; /* why a topology does not apply; empty if it does */
-    slice retry;                  /* why it may be played a second time; empty if it may not */
-    unsigned timeout_ms;          /* 0: the default */
-    bool serial;                  /* must not share the machine with other scenarios */
+    bool in_matrix;                  /* its file begins with the line `matrix` */
+    slice not_in[TOPOLOGY_COUNT];    /* why a topology does not apply; empty if it does */
+    slice go_not_in[TOPOLOGY_COUNT]; /* the same for the Go server alone */
+    slice retry;                     /* why it may be played a second time; empty if it may not */
+    unsigned timeout_ms;             /* 0: the default */
+    bool serial;                     /* must not share the machine with other scenarios */
     struct step *steps;
     size_t step_count;
 };

@@ -57,14 +57,17 @@ static struct verdict judge_listed(const struct js_clustered *c, const struct st
     if (s->config.num_replicas > 1 ||
         js_deleted_has(c, s->name->account, s->name->stream, s->created, SLICE_EMPTY))
         return removed(JS_REMOVAL_FORMER_REPLICA);
+    if (s->assigned == NULL && has_rival_subjects(c, s))
+        return removed(JS_REMOVAL_SUBJECTS_TAKEN);
     if (s->assigned == NULL)
-        return has_rival_subjects(c, s) ? removed(JS_REMOVAL_SUBJECTS_TAKEN)
-                                        : (struct verdict){.state = JS_STORED_WAITS};
+        return (struct verdict){.state = JS_STORED_WAITS};
     if (!is_stream(s->assigned, s))
         return removed(JS_REMOVAL_NAME_TAKEN);
     const struct asset_group *g = &s->assigned->group;
     bool alone = group_has_log(g) ? group_founder(g, self) : asset_group_has(g, self);
-    return alone ? (struct verdict){.state = JS_STORED_RUNS} : removed(JS_REMOVAL_ELSEWHERE);
+    if (!alone)
+        return removed(JS_REMOVAL_ELSEWHERE);
+    return (struct verdict){.state = JS_STORED_RUNS};
 }
 
 /* Returns whether the assignment before made this copy one of a Raft group, which has the messages. */
