@@ -11,6 +11,25 @@
 
 /* ---- lists ---- */
 
+static bool replaces(const struct journal_entry *e)
+{
+    return e->kind == JOURNAL_PUT || (e->kind == JOURNAL_WRITE && e->offset == 0 && e->bytes.len > 0);
+}
+
+/* All replacements of a job are staged before the first is renamed, and a file has one staging name. So the
+ * list keeps only the last replacement of each file. */
+static void drop_superseded(struct storage_edits *l)
+{
+    const struct journal_entry *last = &l->items[l->count - 1];
+    for (size_t i = 0; replaces(last) && i + 1 < l->count; i++) {
+        if (replaces(&l->items[i]) && slice_eq(l->items[i].path, last->path)) {
+            free((void *)(uintptr_t)l->items[i].path.ptr);
+            memmove(&l->items[i], &l->items[i + 1], (--l->count - i) * sizeof *l->items);
+            return;
+        }
+    }
+}
+
 void storage_edits_add(struct storage_edits *l, enum journal_kind kind, const char *dir, const char *name,
                        uint64_t offset, slice bytes)
 {
@@ -35,6 +54,7 @@ void storage_edits_add(struct storage_edits *l, enum journal_kind kind, const ch
                                                   .path = slice_make(copy, len),
                                                   .offset = offset,
                                                   .bytes = slice_make(copy + len + 1, bytes.len)};
+    drop_superseded(l);
 }
 
 void storage_edits_free(struct storage_edits *l)
@@ -200,11 +220,6 @@ int storage_edits_list(struct storage *st, const struct storage_edits *l)
     for (size_t i = 0; rc == 0 && i < l->count; i++)
         rc = list_with_parents(st, &l->items[i], 0);
     return rc;
-}
-
-static bool replaces(const struct journal_entry *e)
-{
-    return e->kind == JOURNAL_PUT || (e->kind == JOURNAL_WRITE && e->offset == 0 && e->bytes.len > 0);
 }
 
 /* A store reloads after such an edit has failed, and may use the file again. */

@@ -31,7 +31,8 @@ struct storage_edits {
     int error; /* of the first edit that could not be added */
 };
 
-/* Adds an edit of dir/name, or of `dir` itself if `name` is NULL. Copies the arguments. */
+/* Adds an edit of dir/name, or of `dir` itself if `name` is NULL. Copies the arguments. A replacement
+ * takes an earlier replacement of the same file off the list. */
 void storage_edits_add(struct storage_edits *, enum journal_kind, const char *dir, const char *name,
                        uint64_t offset, slice bytes);
 void storage_edits_free(struct storage_edits *);

@@ -360,10 +360,30 @@ static void the_blocks_of_a_busy_log_never_reach_the_disk(void)
     server_free(&s);
 }
 
+/* A new member saves its peers at its start, and again when the leader's snapshot arrives. */
+static void peers_that_change_twice_before_a_sync(void)
+{
+    static raft_id found_ids[RAFT_PEERS_MAX];
+    const raft_id ids[] = {1, 2, 3};
+    struct raft_peers peers;
+    struct server s;
+    struct group g;
+    bool found;
+    server_new(&s, 1, 0);
+    group_open(&g, &s, 0, 0, false);
+    for (uint32_t n = 1; n <= 3; n++)
+        CU_ASSERT_EQUAL(
+            raft_files_save_peers(&g.files, &(struct raft_peers){.size = n, .count = n, .ids = ids}), 0);
+    CU_ASSERT_EQUAL(group_sync(&g), 0);
+    CU_ASSERT_EQUAL(raft_files_load_peers(&g.files, &peers, found_ids, &found), 0);
+    CU_ASSERT(found && peers.count == 3);
+    group_close(&g);
+    server_free(&s);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(many_new_groups_take_one_sync),
-    UNIT_TEST(a_synced_entry_survives_in_the_journal),
-    UNIT_TEST(no_promise_is_alone),
+    UNIT_TEST(peers_that_change_twice_before_a_sync),         UNIT_TEST(many_new_groups_take_one_sync),
+    UNIT_TEST(a_synced_entry_survives_in_the_journal),        UNIT_TEST(no_promise_is_alone),
     UNIT_TEST(the_blocks_of_a_busy_log_never_reach_the_disk),
 };
 
