@@ -315,6 +315,18 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
     return RAFT_OK;
 }
 
+/* A closed member does nothing, but the node that replaces it starts from its status. So it records the
+ * settings that the upper layer announces only once. */
+static void record_setting(struct raft *r, const struct raft_event *e)
+{
+    if (e->type == RAFT_EV_PAUSE || e->type == RAFT_EV_RESUME)
+        r->paused = e->type == RAFT_EV_PAUSE;
+    else if (e->type == RAFT_EV_OBSERVER)
+        r->observer = e->on;
+    else if (e->type == RAFT_EV_LEARNER)
+        r->learner = e->on;
+}
+
 enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_update *u)
 {
     *u = (struct raft_update){.deadline = raft_deadline(r)};
@@ -323,11 +335,11 @@ enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_u
     if (e->now > r->now)
         r->now = e->now;
     raft_out_begin(r);
-    enum raft_rc rc = RAFT_IS_CLOSED;
+    enum raft_rc rc = r->write_error ? RAFT_WRITE_ERROR : RAFT_IS_CLOSED;
     if (r->role != RAFT_CLOSED)
         rc = dispatch(r, e, u);
-    else if (r->write_error)
-        rc = RAFT_WRITE_ERROR;
+    else
+        record_setting(r, e);
     raft_out_end(r, u);
     return rc;
 }

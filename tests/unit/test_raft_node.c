@@ -553,7 +553,36 @@ static void a_power_cut_leaves_the_draft_or_the_log(void)
     }
 }
 
+static void tell(struct host *h, enum raft_event_type type, bool on)
+{
+    raft_node_event(h->node, &(struct raft_event){.type = type, .now = h->now, .on = on}, NULL);
+}
+
+/* A stream's catch-up can end while its group waits to be reopened. The replica would stay paused for ever.
+ */
+static void a_reopened_node_has_the_settings_that_came_while_it_was_closed(void)
+{
+    for (int on = 0; on <= 1; on++) {
+        struct host *h = host_new();
+        host_start(h, false, false);
+        tell(h, on ? RAFT_EV_RESUME : RAFT_EV_PAUSE, false);
+        tell(h, RAFT_EV_OBSERVER, !on);
+        tell(h, RAFT_EV_LEARNER, !on);
+        settle(h);
+        tell(h, RAFT_EV_DISK_FAILED, false);
+        tell(h, on ? RAFT_EV_PAUSE : RAFT_EV_RESUME, false);
+        tell(h, RAFT_EV_OBSERVER, on);
+        tell(h, RAFT_EV_LEARNER, on);
+        CU_ASSERT_EQUAL_FATAL(raft_node_reopen(&h->node, h->now, SIM_EPOCH_NS, 2), 0);
+        CU_ASSERT_EQUAL(status(h).paused, on);
+        CU_ASSERT_EQUAL(status(h).observer, on);
+        CU_ASSERT_EQUAL(status(h).learner, on);
+        host_free(h);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_reopened_node_has_the_settings_that_came_while_it_was_closed),
     UNIT_TEST(a_forwarded_proposal_is_answered_when_it_is_in_the_log),
     UNIT_TEST(a_group_in_memory_begins_without_a_snapshot),
     UNIT_TEST(a_damaged_snapshot_stays_away),
