@@ -1,6 +1,9 @@
 #include "jetstream/cluster/metagroup/meta_view.h"
 
+#include "base/log.h"
 #include "delivery/client_info.h"
+
+#include <stdio.h>
 
 static void show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
 {
@@ -143,4 +146,61 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
         }
     }
     codec_json_array_end(w);
+}
+
+/* ---- a migration ---- */
+
+static void put_server(const struct js_peers *peers, struct codec_json_writer *w, slice id)
+{
+    const struct js_peer *p = id.len == 8 ? js_peers_find(peers, raft_id_of((const char *)id.ptr)) : NULL;
+    char unknown[64];
+    int n =
+        snprintf(unknown, sizeof unknown, "Server name unknown at this time (peerID: %.*s)", LOG_SLICE(id));
+    codec_json_object(w);
+    codec_json_put_string(w, "name", p != NULL ? p->name : slice_make(unknown, (size_t)n));
+    if (p == NULL || !p->online)
+        codec_json_put_bool(w, "offline", true);
+    codec_json_put_string(w, "peer", id);
+    codec_json_object_end(w);
+}
+
+static void put_origin(struct codec_json_writer *w, const struct group_origin *o)
+{
+    static const char *const retention[] = {"limits", "interest", "workqueue"};
+    codec_json_key(w, SLICE_LIT("origin"));
+    codec_json_object(w);
+    codec_json_put_int(w, "replicas", o->replicas);
+    if (o->has_placement) {
+        codec_json_key(w, SLICE_LIT("placement"));
+        codec_json_write(w, &stream_placement_table, &o->placement);
+    }
+    if (o->has_retention)
+        codec_json_put_string(w, "retention", slice_str(retention[o->retention]));
+    codec_json_object_end(w);
+}
+
+void meta_view_put_desired(const struct js_peers *peers, struct codec_json_writer *w,
+                           const struct group_desired *d, const char *doing, const char *type)
+{
+    codec_json_object(w);
+    js_time_put(w, "created", js_time_ns(d->created));
+    if (d->cluster.len > 0)
+        codec_json_put_string(w, "name", d->cluster);
+    if (!d->scale_down) {
+        codec_json_key(w, SLICE_LIT("replicas"));
+        codec_json_array(w);
+        for (size_t i = 0; i < d->peers.count; i++)
+            put_server(peers, w, d->peers.items[i]);
+        codec_json_array_end(w);
+    }
+    if (d->has_origin)
+        put_origin(w, &d->origin);
+    if (doing != NULL) {
+        codec_json_key(w, SLICE_LIT("status"));
+        codec_json_object(w);
+        codec_json_put_string(w, "description", slice_str(doing));
+        codec_json_put_string(w, "type", slice_str(type));
+        codec_json_object_end(w);
+    }
+    codec_json_object_end(w);
 }

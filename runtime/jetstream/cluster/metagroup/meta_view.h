@@ -6,6 +6,7 @@
 #ifndef JETSTREAM_META_VIEW_H
 #define JETSTREAM_META_VIEW_H
 
+#include "jetstream/cluster/groups/peers.h"
 #include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/meta/meta.h"
 
@@ -18,5 +19,8 @@ void meta_view_rebuild(struct meta_account *, const struct meta_engine *);
  * cluster come first. */
 void meta_view_put_alternates(const struct names *streams, slice domain, slice stream, slice asker,
                               struct codec_json_writer *);
+/* Writes the object `desired` of a migrating group's info. `doing` and `type` are its status, or NULL. */
+void meta_view_put_desired(const struct js_peers *, struct codec_json_writer *, const struct group_desired *,
+                           const char *doing, const char *type);
 
 #endif

@@ -3,61 +3,6 @@
 
 /* ---- what clients see ---- */
 
-static void put_server(const struct js_clustered *c, struct codec_json_writer *w, slice id)
-{
-    const struct js_peer *p = id.len == 8 ? js_node_peer(c->node, raft_id_of((const char *)id.ptr)) : NULL;
-    char unknown[64];
-    int n =
-        snprintf(unknown, sizeof unknown, "Server name unknown at this time (peerID: %.*s)", LOG_SLICE(id));
-    codec_json_object(w);
-    codec_json_put_string(w, "name", p != NULL ? p->name : slice_make(unknown, (size_t)n));
-    if (p == NULL || !p->online)
-        codec_json_put_bool(w, "offline", true);
-    codec_json_put_string(w, "peer", id);
-    codec_json_object_end(w);
-}
-
-static void put_origin(struct codec_json_writer *w, const struct group_origin *o)
-{
-    static const char *const retention[] = {"limits", "interest", "workqueue"};
-    codec_json_key(w, SLICE_LIT("origin"));
-    codec_json_object(w);
-    codec_json_put_int(w, "replicas", o->replicas);
-    if (o->has_placement) {
-        codec_json_key(w, SLICE_LIT("placement"));
-        codec_json_write(w, &stream_placement_table, &o->placement);
-    }
-    if (o->has_retention)
-        codec_json_put_string(w, "retention", slice_str(retention[o->retention]));
-    codec_json_object_end(w);
-}
-
-static void put_desired(const struct js_clustered *c, struct codec_json_writer *w,
-                        const struct group_desired *d, const char *doing, const char *type)
-{
-    codec_json_object(w);
-    js_time_put(w, "created", js_time_ns(d->created));
-    if (d->cluster.len > 0)
-        codec_json_put_string(w, "name", d->cluster);
-    if (!d->scale_down) {
-        codec_json_key(w, SLICE_LIT("replicas"));
-        codec_json_array(w);
-        for (size_t i = 0; i < d->peers.count; i++)
-            put_server(c, w, d->peers.items[i]);
-        codec_json_array_end(w);
-    }
-    if (d->has_origin)
-        put_origin(w, &d->origin);
-    if (doing != NULL) {
-        codec_json_key(w, SLICE_LIT("status"));
-        codec_json_object(w);
-        codec_json_put_string(w, "description", slice_str(doing));
-        codec_json_put_string(w, "type", slice_str(type));
-        codec_json_object_end(w);
-    }
-    codec_json_object_end(w);
-}
-
 void js_converge_add_info(struct js_clustered *c, slice account, slice stream, struct codec_out *cluster)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
@@ -66,7 +11,7 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
     struct codec_json_writer w = codec_json_writer_on(&desired);
     if (s == NULL || s->now == NULL || !s->now->group.has_desired || cluster->len < 2)
         return;
-    put_desired(c, &w, &s->now->group.desired, doing, type);
+    meta_view_put_desired(js_cluster_peers(c->node->cluster), &w, &s->now->group.desired, doing, type);
     if (codec_out_ok(&desired)) {
         cluster->len--; /* its brace */
         codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
