@@ -115,6 +115,24 @@ void rig_isolate(struct cluster_rig *r, unsigned server, bool cut)
     }
 }
 
+void rig_narrow(struct cluster_rig *r, unsigned server, int64_t rate)
+{
+    for (unsigned i = 0; i < r->count; i++) {
+        if (i != server)
+            sim_narrow(sim_server_host(r->servers[i]), sim_server_host(r->servers[server]), rate);
+    }
+}
+
+uint64_t rig_carried(struct cluster_rig *r, unsigned server)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < r->count; i++)
+        bytes += i == server
+                     ? 0
+                     : sim_carried(sim_server_host(r->servers[i]), sim_server_host(r->servers[server]));
+    return bytes;
+}
+
 /* ---- requests ---- */
 
 struct sim_client *rig_client(struct cluster_rig *r, unsigned server, bool system)
@@ -250,6 +268,8 @@ bool rig_publish(struct cluster_rig *r, unsigned server, uint64_t first, uint64_
         abort();
     memset(body, 'p', size + 32);
     for (uint64_t n = first; n <= last; n++) {
+        for (size_t i = 32; r->noise && i < size; i++)
+            body[i] = (char)('0' + sched_below(sim_server_sched(r->servers[0]), 64));
         body[snprintf(body, 32, "message-%" PRIu64 "-", n)] = 'p';
         sim_client_send(c, "PUB s.%" PRIu64 " _A.1 %zu\r\n%.*s\r\n", n % subjects, size, (int)size, body);
         snprintf(ack, sizeof ack, "\"seq\":%" PRIu64 "}", n);

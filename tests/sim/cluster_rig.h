@@ -23,6 +23,7 @@ struct cluster_rig {
     const char *jetstream; /* more keys for the jetstream block */
     const char *cluster;   /* more keys for the cluster block */
     const char *limits;    /* the jetstream block of account A, from the next reload or start on; or NULL */
+    bool noise;            /* rig_publish makes bodies that do not compress */
     char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
 };
 
@@ -51,6 +52,10 @@ bool rig_reload(struct cluster_rig *, unsigned server);
 void rig_isolate(struct cluster_rig *, unsigned server, bool cut);
 /* Holds back what one server sends to another, or lets it pass again. */
 void rig_stall(struct cluster_rig *, unsigned from, unsigned to, bool on);
+/* Limits what each other server sends to this one to so many bytes a second; 0 lifts the limit. */
+void rig_narrow(struct cluster_rig *, unsigned server, int64_t rate);
+/* Returns the bytes that the other servers have sent to this one. */
+uint64_t rig_carried(struct cluster_rig *, unsigned server);
 /* Makes the server the meta leader. */
 bool rig_lead_meta(struct cluster_rig *, unsigned server);
 

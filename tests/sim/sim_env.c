@@ -428,7 +428,7 @@ static void on_turn(void *ctx)
     struct sim_world *w = l->world;
     l->events--;
     l->turn_scheduled = false;
-    if (l->ended || l->env->frozen) {
+    if (l->ended || l->frozen || l->env->frozen) {
         loop_release(l);
         return;
     }
@@ -450,7 +450,7 @@ void sim_loop_due(struct sim_loop *l)
 {
     struct sim_world *w = l->world;
     struct rng *scheduling = sched_rng(w->sched, RNG_SCHEDULING);
-    if (l->turn_scheduled || l->ended || l->in_turn || l->env->frozen)
+    if (l->turn_scheduled || l->ended || l->in_turn || l->frozen || l->env->frozen)
         return;
     l->turn_scheduled = true;
     int64_t delay = rng_between(scheduling, 0, w->o.turn_delay);
@@ -568,6 +568,14 @@ void sim_env_freeze(struct sim_env *e, bool frozen)
         if (l->env == e && !l->ended && (!l->started || more_to_do(l)))
             sim_loop_due(l);
     }
+}
+
+void sim_loop_freeze(struct env_loop *base, bool frozen)
+{
+    struct sim_loop *l = loop_of(base);
+    l->frozen = frozen;
+    if (!l->started || more_to_do(l))
+        sim_loop_due(l);
 }
 
 /* ---- jobs ---- */

@@ -71,6 +71,11 @@ void sim_name(struct sim_world *w, const char *name, const char *ip);
 void sim_cut(struct sim_host *from, struct sim_host *to, bool cut);
 /* What leaves one for the other takes so much longer from now on. */
 void sim_delay(struct sim_host *from, struct sim_host *to, int64_t ns);
+/* The link from one to the other carries so many bytes a second from now on; 0: any number. All their
+ * connections share its queue, first in, first out. Their windows bound that queue. */
+void sim_narrow(struct sim_host *from, struct sim_host *to, int64_t rate);
+/* Returns the bytes that have entered that link so far. */
+uint64_t sim_carried(const struct sim_host *from, const struct sim_host *to);
 /* Both ways, and between any of a set (bit n is the n-th host created) and all others. */
 void sim_partition(struct sim_world *w, uint64_t side, bool cut);
 /* Reset every pipe between the two (b NULL: and any host). */
@@ -99,6 +104,8 @@ void sim_env_skew(struct sim_env *e, int64_t ns);
 void sim_env_drift(struct sim_env *e, int ppm);
 /* No loop of it runs (a stopped process, a stalled machine). */
 void sim_env_freeze(struct sim_env *e, bool frozen);
+/* The same for one loop, as while it waits in a system call. */
+void sim_loop_freeze(struct env_loop *l, bool frozen);
 /* Descriptors (listeners and pipes) at once; 0: no bound. Beyond: -EMFILE. */
 void sim_env_limit_fds(struct sim_env *e, unsigned max);
 /* The next n accepts fail with this error. */

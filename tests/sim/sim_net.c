@@ -163,6 +163,16 @@ void sim_delay(struct sim_host *from, struct sim_host *to, int64_t ns)
     from->detour[to->id] = ns;
 }
 
+void sim_narrow(struct sim_host *from, struct sim_host *to, int64_t rate)
+{
+    from->link[to->id].rate = rate;
+}
+
+uint64_t sim_carried(const struct sim_host *from, const struct sim_host *to)
+{
+    return from->link[to->id].carried;
+}
+
 void sim_partition(struct sim_world *w, uint64_t side, bool cut)
 {
     for (unsigned i = 0; i < w->host_count; i++) {
@@ -384,7 +394,21 @@ static void pump(struct sim_conn *c, int from)
     }
 }
 
-static void send_segment(struct sim_conn *c, int from, bool fin)
+/* Puts so many bytes into the link's queue, and returns how long they stay there. */
+static int64_t enqueue(struct sim_conn *c, int from, size_t bytes)
+{
+    if (c->host[1 - from] == NULL)
+        return 0;
+    struct sim_link *l = &c->host[from]->link[c->host[1 - from]->id];
+    int64_t now = sched_now(c->world->sched);
+    l->carried += bytes;
+    if (l->rate == 0)
+        return 0;
+    l->free_at = (l->free_at > now ? l->free_at : now) + (int64_t)bytes * SECOND / l->rate;
+    return l->free_at - now;
+}
+
+static void send_segment(struct sim_conn *c, int from, size_t bytes, bool fin)
 {
     struct flow *f = &c->flow[from];
     if (f->seg_head + f->seg_count == f->seg_cap) {
@@ -397,7 +421,7 @@ static void send_segment(struct sim_conn *c, int from, bool fin)
             sim_must(f->seg != NULL, "out of memory");
         }
     }
-    int64_t delay = latency(c, from);
+    int64_t delay = enqueue(c, from, bytes) + latency(c, from);
     f->seg[f->seg_head + f->seg_count++] =
         (struct segment){.end = f->sent, .due = sched_now(c->world->sched) + delay, .fin = fin};
     if (!f->pumping)
@@ -887,7 +911,7 @@ ssize_t sim_pipe_writev(struct env_pipe *base, const struct iovec *iov, int coun
         left -= part;
     }
     f->sent += n;
-    send_segment(p->conn, p->side, false);
+    send_segment(p->conn, p->side, n, false);
     sim_note(p->conn->world, 0x600, n);
     return (ssize_t)n;
 }
@@ -921,7 +945,7 @@ static void say_goodbye(struct sim_conn *c, int side, bool reset)
         send_reset(c, 1 - side);
     } else if (!out->fin_sent) {
         out->fin_sent = true;
-        send_segment(c, side, true);
+        send_segment(c, side, 0, true);
     }
 }
 

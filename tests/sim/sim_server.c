@@ -2,10 +2,13 @@
 
 #include "base/arena.h"
 #include "base/config_tree.h"
+#include "net/loop.h"
 #include "server/config/flags.h"
 #include "server/config/options_report.h"
 #include "server/wiring/settings.h"
 #include "sim/sim_server_private.h"
+#include "sim/sim_world.h"
+#include "store/files.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -132,6 +135,8 @@ static void start(struct sim_server *s, const char *config)
 
 static void end(struct sim_server *s)
 {
+    if (s->stalled)
+        sim_server_stall(s, SIM_STALL_NONE);
     if (s->server != NULL)
         server_free(s->server);
     log_free(s->log);
@@ -175,6 +180,30 @@ void sim_server_end_at(struct sim_server *s, enum sim_end how, uint64_t n)
 bool sim_server_is_cut_off(const struct sim_server *s)
 {
     return s->server != NULL && s->disk != NULL && sim_disk_is_off(s->disk);
+}
+
+void sim_server_wipe(struct sim_server *s)
+{
+    if (sim_disk_is_off(s->disk))
+        sim_disk_start(s->disk);
+    struct disk *d = sim_disk_base(s->disk);
+    if (files_remove_tree(d, "/data/jetstream") != STORE_OK || disk_sync_dir(d, "/data") != 0)
+        sim_die("the disk of server %u could not be wiped", s->number + 1);
+}
+
+void sim_server_stall(struct sim_server *s, enum sim_stall how)
+{
+    sim_hold_jobs(s->host, how != SIM_STALL_NONE);
+    s->stalled = how != SIM_STALL_NONE;
+    for (struct sim_loop *at = s->deployment->world->loops; at != NULL; at = at->next) {
+        struct net_loop *l = at->ctx;
+        if (at->env != s->env || at->ended || net_workers(l->group) != NULL)
+            continue;
+        bool worker = l->group->config.served != NULL;
+        bool hangs = how == SIM_STALL_ALL || (how == SIM_STALL_JOBS && !worker);
+        sim_loop_freeze(&at->base, hangs);
+        atomic_store(&l->busy_since, hangs && worker ? sim_mono(s->env) : 0);
+    }
 }
 
 void sim_server_end(struct sim_server *s, enum sim_end how)

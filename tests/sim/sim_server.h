@@ -59,8 +59,18 @@ void sim_server_again(struct sim_server *s, const char *config);
  */
 enum { SIM_REFUSAL_MAX = 2048 };
 bool sim_server_try(struct sim_server *s, const char *config, char refusal[SIM_REFUSAL_MAX]);
+/* Removes the JetStream directory of a server that is down, as when its disk is replaced. */
+void sim_server_wipe(struct sim_server *s);
 /* Exchanges the disks of two servers that are down. */
 void sim_server_swap_disks(struct sim_server *a, struct sim_server *b);
+
+enum sim_stall {
+    SIM_STALL_NONE,
+    SIM_STALL_JOBS, /* the storage thread and the disk pool hang, as in an fsync */
+    SIM_STALL_ALL,  /* JetStream's loops hang too, as on a frozen file system */
+};
+/* Makes the disk of a running server hang, or work again. A stall ends with the server. */
+void sim_server_stall(struct sim_server *s, enum sim_stall how);
 
 /* Has that end come? */
 bool sim_server_is_cut_off(const struct sim_server *s);

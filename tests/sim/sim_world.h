@@ -25,6 +25,11 @@ struct sim_host {
     unsigned life;                 /* counts powers-on */
     uint64_t blocked;              /* ids of hosts that nothing reaches from here */
     int64_t detour[SIM_HOSTS_MAX]; /* what the way to each takes longer */
+    struct sim_link {
+        int64_t rate;    /* bytes a second; 0: no limit */
+        int64_t free_at; /* when its queue is empty */
+        uint64_t carried;
+    } link[SIM_HOSTS_MAX];
     struct sim_ip addr[SIM_ADDRS_MAX];
     int addr_count;
     uint16_t next_port;
@@ -81,7 +86,7 @@ struct sim_loop {
     struct sim_loop *next, *prev;
     unsigned events;
     bool started, stopping, stopped, ended, joined, freed;
-    bool in_turn, turn_scheduled, woken;
+    bool in_turn, turn_scheduled, woken, frozen;
     int64_t timer;    /* monotonic time, 0: none */
     int64_t timer_at; /* schedule time of the event that looks at it; INT64_MAX: none */
     unsigned jobs;    /* not done yet */
