@@ -138,7 +138,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
         a->latency = NULL;
     }
     bool last = message_size(m) == 0;
-    uint32_t n = pass_on(d, from, owner, a, m);
+    uint32_t n = a->reply.len == 0 ? 0 : pass_on(d, from, owner, a, m);
     if ((last || n == 0) && answers_remove(&owner->answers, a))
         answer_drop(a, &d->loop->reader);
     answer_drop(a, &d->loop->reader);

@@ -4,12 +4,16 @@
 
 #include "interest/transform.h"
 
+static bool is_jetstream_api(const struct service_import *im)
+{
+    return slice_eq_str(im->subject, "$JS.API.>") && im->exporter->account->system;
+}
+
 /* Consumers' pulls and direct gets reach their streams without the API's import. */
 static bool passes_by(const struct service_import *im, slice subject)
 {
-    return slice_eq_str(im->subject, "$JS.API.>") && im->exporter->account->system &&
-           (slice_starts(subject, SLICE_LIT("$JS.API.DIRECT.GET.")) ||
-            slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")));
+    return is_jetstream_api(im) && (slice_starts(subject, SLICE_LIT("$JS.API.DIRECT.GET.")) ||
+                                    slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")));
 }
 
 static bool takes(const struct delivery *d, const struct origin *from, const struct service_import *im,
@@ -81,11 +85,13 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     if (hdr.len == 0)
         return DELIVERY_NO;
     struct latency *l = latency_begin(d, from, im, m);
-    if (m->reply.len == 0)
-        latency_end(d, l, 400);
-    else if (slice_starts(m->reply, SLICE_LIT("$JS.ACK.")))
-        latency_end(d, l, 0);
-    else if (!expect(d, im, m, l, text, &answer, &reply))
+    bool answered = m->reply.len > 0 && !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
+    /* A new JetStream leader asks whether a request still awaits its response (import_is_pending). So a
+     * request without a reply subject gets one too, and its response ends here. */
+    bool tracked = m->reply.len == 0 && from->from != FROM_INTERNAL && is_jetstream_api(im);
+    if (!answered)
+        latency_end(d, l, m->reply.len == 0 ? 400 : 0);
+    if ((answered || tracked) && !expect(d, im, m, answered ? l : NULL, text, &answer, &reply))
         return DELIVERY_NO;
     struct message there = {.subject = subject_there(im, m->subject, &level->subject),
                             .reply = reply,

@@ -252,7 +252,7 @@ void imports_end(struct imports *im, struct epoch_reader *r)
 static bool is_wanted(void *ctx, const struct answer *a)
 {
     struct delivery *d = ctx;
-    return sublist_has_interest(a->requestor->sublist, a->reply, d->scratch);
+    return a->reply.len > 0 && sublist_has_interest(a->requestor->sublist, a->reply, d->scratch);
 }
 
 /* A new JetStream leader takes a missing entry for a request that was answered (import_is_pending). So the

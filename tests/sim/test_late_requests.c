@@ -120,6 +120,58 @@ static void a_purge_spares_later_messages(void)
     rig_close(&rig);
 }
 
+static void a_purge_without_a_reply_subject_runs_once(void)
+{
+    open_cluster(true);
+    struct sim_client *c = rig_client(&rig, ORIGIN, false);
+    stall(ORIGIN, NEW, true);
+    sim_client_send(c, "PUB " PURGE " 0\r\n\r\n");
+    rig_run(&rig, 100 * RIG_MS);
+    request(OLD, INFO, "", "\"messages\":0");
+    CU_ASSERT_FATAL(rig_publish(&rig, OLD, 4, 5, 1, 20));
+    CU_ASSERT_FATAL(rig_lead(&rig, NEW));
+    deliver_the_copies();
+    request(OLD, INFO, "", "\"messages\":2");
+    rig_close(&rig);
+}
+
+/* In the second round the client's server is the first leader, so NEW has the notice only from the second. */
+static void an_account_purge_spares_a_later_stream(void)
+{
+    for (int twice = 0; twice < 2; twice++) {
+        open_cluster(true);
+        if (twice)
+            lead_meta(ORIGIN);
+        stall(ORIGIN, NEW, true);
+        const char *reply = rig_request(&rig, ORIGIN, true, "$JS.API.ACCOUNT.PURGE.A", "", RIG_SECOND);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(strstr(reply, "\"initiated\":true"));
+        lead_meta(OLD);
+        CU_ASSERT_FATAL(rig_create(&rig, OLD, "\"num_replicas\":3"));
+        lead_meta(NEW);
+        deliver_the_copies();
+        request(OLD, INFO, "", "\"messages\":0");
+        rig_close(&rig);
+    }
+}
+
+static void an_operator_may_repeat_a_request_under_each_leader(void)
+{
+    open_cluster(false);
+    for (unsigned i = 0; i < 2 * SERVERS; i++) {
+        if (i == SERVERS) {
+            rig_stop(&rig, NEW);
+            rig_start(&rig, NEW);
+            rig_run(&rig, SETTLE);
+        }
+        CU_ASSERT_FATAL(rig_create(&rig, OLD, "\"num_replicas\":3"));
+        lead_meta(i % SERVERS);
+        sim_client_send(rig_client(&rig, ORIGIN, true), "PUB $JS.API.ACCOUNT.PURGE.A 0\r\n\r\n");
+        rig_run(&rig, RIG_SECOND);
+        request(OLD, INFO, "", "stream not found");
+    }
+    rig_close(&rig);
+}
+
 static void a_delayed_request_without_a_reply_is_served(void)
 {
     open_cluster(true);
@@ -227,6 +279,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_refused_delete_spares_a_later_stream),
     UNIT_TEST(a_deleted_consumer_does_not_return),
     UNIT_TEST(a_purge_spares_later_messages),
+    UNIT_TEST(an_account_purge_spares_a_later_stream),
+    UNIT_TEST(an_operator_may_repeat_a_request_under_each_leader),
+    UNIT_TEST(a_purge_without_a_reply_subject_runs_once),
     UNIT_TEST(a_delayed_request_without_a_reply_is_served),
     UNIT_TEST(a_request_whose_reply_nobody_reads_is_served),
     UNIT_TEST(the_origin_may_be_a_server_without_jetstream),

@@ -31,6 +31,7 @@
 #include "jetstream/cluster/metagroup/api_responder.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
 #include "jetstream/cluster/metagroup/meta_view.h"
+#include "jetstream/cluster/metagroup/served.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -117,6 +118,7 @@ struct js_clustered {
     struct table late_queries; /* held requests, by the token of their query */
     uint64_t late_serial;      /* of the last query; it starts at random */
     struct held_budget late_budget;
+    struct served served;
 
     /* clustered_system.c */
     struct js_task *removal; /* the request that waits until server `removed` has left the meta group */
@@ -216,8 +218,8 @@ void js_clustered_accounts_free(struct js_clustered *);
  * were sent after the election, and do not wait.
  *
  * Limits: a request is dropped if its origin is silent for four seconds, or 64 MiB of requests wait. Requests
- * without a reply subject, of the system account, or from a server that lacks JS_PEER_PENDING are not
- * checked. */
+ * from a server that lacks JS_PEER_PENDING are not checked. metagroup/served.h checks the system account's.
+ */
 
 /* Returns false if the caller is to serve the request now. Otherwise the request was dropped, or a copy is
  * held and may go to js_clustered_request later. `origin` is a server's name. */

@@ -141,6 +141,21 @@ static bool has_leafs(const struct js_clustered *c, slice account)
     return a != NULL && ledger_used(&a->leafnodes) + atomic_load(&a->leafnodes_elsewhere) > 0;
 }
 
+/* Returns whether an earlier meta leader has served this change of the system account. */
+static bool was_served(struct js_clustered *c, const struct internal_msg *m, enum clustered_stage stage)
+{
+    slice stream;
+    if (!is_for_all(m->subject) || !js_api_is_change(m->subject, true, &stream))
+        return false;
+    bool late = stage == CLUSTERED_RECEIVED && served_is_late(&c->served, m, c->node->api_loop->now);
+    if (c->lead != NULL && late)
+        log_wrn(c->node->options.log, "JetStream request \"%.*s\" dropped: an earlier leader has served it",
+                LOG_SLICE(m->subject));
+    else if (c->lead != NULL)
+        served_announce(&c->served, m, c->node->api_loop->now);
+    return late;
+}
+
 void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, enum clustered_stage stage)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -171,6 +186,8 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         js_clustered_rescue(c, l);
         return;
     }
+    if (r.client.len == 0 && was_served(c, l, stage))
+        return;
     c->needs_lead = false;
     if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
         !js_adopt_has_announced(c, info.server))
@@ -196,7 +213,10 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         js_clustered_on_query(c, l, l->tag == TAG_CONSUMER_INFO);
         break;
     case TAG_REPORT:
-        js_clustered_report(c, l->subject, l->data);
+        if (slice_eq_str(l->subject, SERVED_SUBJECT))
+            served_receive(&c->served, l->data, c->node->api_loop->now);
+        else
+            js_clustered_report(c, l->subject, l->data);
         break;
     case TAG_USAGE:
         js_clustered_usage_receive(c, l->subject, l->data);
@@ -241,6 +261,11 @@ void js_clustered_send(struct js_clustered *c, slice subject, struct codec_out *
     free(body->ptr);
 }
 
+static void send_notice(void *ctx, slice notice)
+{
+    js_clustered_publish(ctx, SLICE_LIT(SERVED_SUBJECT), SLICE_EMPTY, notice);
+}
+
 /* ---- lifecycle ---- */
 
 bool js_clustered_listen(struct js_clustered *c)
@@ -256,6 +281,8 @@ bool js_clustered_listen(struct js_clustered *c)
         return false;
     c->system = account_ref(system);
     env_random(c->node->options.env, &c->late_serial, sizeof c->late_serial);
+    c->served = (struct served){
+        .send = send_notice, .ctx = c, .since = c->node->api_loop->now, .last_id = c->late_serial};
     internal_sub_init(&c->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES,
                       on_internal_msg);
     c->box.choose = choose_lane;

@@ -159,6 +159,7 @@ static void lead(struct js_clustered *c)
     meta_lead_free(c->lead);
     c->lead = meta_lead_new(&o);
     c->led_since = c->node->api_loop->now;
+    served_repeat(&c->served, c->led_since);
     c->committed = c->proposed;
     if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
         !meta_lead_repair(c->lead, NULL, js_node_wall(c->node), &why))
