@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "delivery/msg_trace.h"
+#include "net/await.h"
 
 #include <stdlib.h>
 
@@ -39,6 +40,9 @@ static enum delivery_verdict letter_take(struct delivery *d, struct origin *from
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;
     if ((from->self == box && from->no_echo) || sub_closed(sub) || (box->wants != NULL && !box->wants(m)))
+        return DELIVERY_NO;
+    if (sub_queue(sub).len > 0 && atomic_load_explicit(&box->yields, memory_order_relaxed) &&
+        net_loop_stalled(box->mail.owner))
         return DELIVERY_NO;
     if (box->choose != NULL)
         box = box->choose(box, sub->max, m);

@@ -32,6 +32,9 @@ struct internal_sub {
     /* [any loop] Optional. Returns the queue of the same owner that takes the message in place of this one,
      * or this one. It must be pure. Queues are read in turn, so a flood in one does not delay the others. */
     struct internal_sub *(*choose)(struct internal_sub *box, uint32_t tag, const struct message *m);
+    /* While the owner's loop is stalled (net/await.h), the queue leaves the messages of its queue groups to
+     * the other members. The owner may change it at any time. */
+    atomic_bool yields;
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* of subscriptions that follow imported streams */
     const bool *busy;          /* these three serve internal_sub_free */

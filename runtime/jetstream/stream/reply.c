@@ -73,14 +73,25 @@ void reply_to_get(struct stream *s, const struct stream_message *m)
     send_or_queue(s, &(struct reply_item){.kind = REPLY_GET, .mark = reply_mark(s), .message = *m});
 }
 
+/* Returns whether the refusal rests on the stream's contents, which a later leader may have changed. */
+static bool is_conflict(const struct js_failure *f)
+{
+    static const enum store_rc limits[] = {STORE_MAX_MSGS, STORE_MAX_BYTES, STORE_MAX_PER_SUBJECT};
+    for (size_t i = 0; f->error == JS_ERR_STREAM_STORE_FAILED && i < sizeof limits / sizeof limits[0]; i++) {
+        if (strcmp(f->text, store_rc_text(limits[i])) == 0)
+            return true;
+    }
+    return f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE || f->error == JS_ERR_STREAM_WRONG_LAST_MSG_ID ||
+           f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT ||
+           f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
+}
+
 void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    bool conflict =
-        f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE || f->error == JS_ERR_STREAM_WRONG_LAST_MSG_ID;
     write_failure(s->config.name, f, &out);
-    if (!conflict || !is_replicated(s) || s->options.sink.conflict == NULL)
+    if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);
     else if (reply.len > 0 && s->leads && !s->config.no_ack)
         s->options.sink.conflict(s->options.sink.ctx,

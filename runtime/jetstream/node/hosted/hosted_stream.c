@@ -282,6 +282,8 @@ bool hosted_direct_subscribe(struct hosted_stream *h, struct internal_sub *box, 
                              slice name, uint32_t tag)
 {
     char subject[JS_NAME_MAX + 32];
+    /* The only replica of a stream keeps its gets through a stall of its disk. */
+    atomic_store(&box->yields, h->replica != NULL || box != &h->box);
     for (int i = 0; i < 2; i++) {
         snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%.*s%s", LOG_SLICE(name), i == 0 ? "" : ".>");
         if (subs[i] == NULL)
