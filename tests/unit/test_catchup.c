@@ -1,4 +1,5 @@
 /* Catch ups, byte for byte as between Go servers (docs/spec/jetstream-cluster.md 9). */
+#include "base/ack_window.h"
 #include "jetstream/cluster/replication/catchup.h"
 #include "stream_rig.h"
 
@@ -226,7 +227,7 @@ static unsigned open_window(struct wire *w, struct catchup_feed *f, unsigned rou
 
 static void test_the_window_follows_the_acks(void)
 {
-    enum { GAP_SIZE = 28, FIRST = CATCHUP_WINDOW_MIN / GAP_SIZE };
+    enum { GAP_SIZE = 28, FIRST = ACK_WINDOW_MIN / GAP_SIZE };
     static struct wire w = {.counts = true};
     struct stream_rig r;
     struct ledger total;
@@ -280,7 +281,7 @@ static void test_window(void)
     rig_start(&r, "\"subjects\":[\"s.>\"]", "memory");
     CU_ASSERT_EQUAL(stream_apply(r.stream, &gap, r.now, NULL), STREAM_APPLIED);
     struct catchup_feed *f = new_feed(&link, &r, gap.count, &total);
-    CU_ASSERT_EQUAL(open_window(&w, f, 7, 28, r.now), CATCHUP_WINDOW_MSGS);
+    CU_ASSERT_EQUAL(open_window(&w, f, 10, 28, r.now), CATCHUP_WINDOW_MSGS);
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 0);
     CU_ASSERT(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.28"), SLICE_EMPTY, r.now));
     CU_ASSERT_EQUAL(flood(&w, f, r.now), 1);

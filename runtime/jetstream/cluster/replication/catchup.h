@@ -19,9 +19,7 @@
 
 #define CATCHUP_SUBJECT_MAX 64
 #define CATCHUP_NAME        8 /* length of a peer id, and of the random part of a subject */
-/* The window, the unacknowledged bytes for one replica, is what the replica has acknowledged in one second,
- * within these bounds. A narrow link therefore never queues more than it carries in a second. */
-#define CATCHUP_WINDOW_MIN  (INT64_C(128) << 10)
+/* The unacknowledged bytes for one replica follow its acks (base/ack_window.h), up to these bounds. */
 #define CATCHUP_WINDOW      (INT64_C(64) << 20)
 #define CATCHUP_WINDOW_MSGS 262144u
 #define CATCHUP_STEP_BYTES  (INT64_C(256) << 10) /* a turn of a feed ends with the message that reaches it */
@@ -111,6 +109,8 @@ bool catchup_feed_turn(struct catchup_feed *, uint64_t index, int64_t now, bool 
 int64_t catchup_feed_deadline(const struct catchup_feed *);
 /* Handles an ack or an error from the replica. Returns false if the subject is not this feed's. */
 bool catchup_feed_on_ack(struct catchup_feed *, slice subject, slice body, int64_t now);
+/* Returns whether a request only repeats the feed's own, whose messages are in flight. */
+bool catchup_feed_serves(const struct catchup_feed *, const struct catchup_request *, slice inbox);
 /* Returns the id of the replica that is being fed. */
 slice catchup_feed_peer(const struct catchup_feed *);
 /* Returns the number of sequences that are not sent yet or not acknowledged. */

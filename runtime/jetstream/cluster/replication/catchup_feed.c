@@ -1,6 +1,8 @@
 /* The sending side of a catch-up. The receiver's acks provide flow control. */
 #include "jetstream/cluster/replication/catchup_private.h"
 
+#include "base/ack_window.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,8 +27,7 @@ struct catchup_feed {
     bool failed;
     int64_t bytes; /* on their way */
     uint64_t msgs;
-    int64_t second;                 /* the start of the current second of measurement */
-    int64_t acked, acked_before;    /* the bytes acknowledged in it, and in the second before it */
+    struct ack_window window;
     int64_t turned;                 /* the last turn */
     int64_t heard;                  /* its last answer */
     char acks[CATCHUP_SUBJECT_MAX]; /* $JSC.ACK.<8>.* */
@@ -48,7 +49,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->next = r->first;
     f->last = r->last;
     f->ranges = r->ranges;
-    f->heard = f->turned = f->second = now;
+    f->heard = f->turned = now;
     f->deletes = r->deletes;
     f->inbox_len = inbox.len;
     memcpy(f->inbox, slice_ptr(inbox), inbox.len);
@@ -81,10 +82,10 @@ int64_t catchup_feed_deadline(const struct catchup_feed *f)
     return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;
 }
 
-static int64_t window(const struct catchup_feed *f)
+bool catchup_feed_serves(const struct catchup_feed *f, const struct catchup_request *r, slice inbox)
 {
-    int64_t rate = f->acked > f->acked_before ? f->acked : f->acked_before;
-    return rate < CATCHUP_WINDOW_MIN ? CATCHUP_WINDOW_MIN : rate > CATCHUP_WINDOW ? CATCHUP_WINDOW : rate;
+    return f->msgs > 0 && r->last == f->last && r->first <= f->next &&
+           slice_eq(inbox, slice_make(f->inbox, f->inbox_len));
 }
 
 /* Sends `body`. With `counted`, the message takes room in the window until its ack. Returns false if the
@@ -95,7 +96,8 @@ static bool send(struct catchup_feed *f, bool counted)
     int64_t size = (int64_t)f->body.len;
     if (counted) {
         /* One message may always go, however large. */
-        bool full = f->msgs > 0 && (f->bytes + size > window(f) || f->msgs >= CATCHUP_WINDOW_MSGS);
+        int64_t window = ack_window_size(&f->window, CATCHUP_WINDOW, f->turned);
+        bool full = f->msgs > 0 && (f->bytes + size > window || f->msgs >= CATCHUP_WINDOW_MSGS);
         if (full ||
             !(ledger_reserve(f->total, size) || (f->msgs == 0 && (ledger_take(f->total, size), true))))
             return false;
@@ -196,12 +198,7 @@ bool catchup_feed_on_ack(struct catchup_feed *f, slice subject, slice body, int6
     ledger_release(f->total, size);
     f->bytes -= size;
     f->msgs -= f->msgs > 0;
-    if (now - f->second >= S) {
-        f->acked_before = now - f->second < 2 * S ? f->acked : 0;
-        f->acked = 0;
-        f->second = now;
-    }
-    f->acked += size;
+    ack_window_add(&f->window, size, now);
     f->heard = now;
     f->failed |= body.len > 0; /* it has told its own log why */
     return true;

@@ -56,13 +56,15 @@ static void stop_round(struct repair *r)
 {
     repair_pass_end(r);
     r->round.runs = false;
-    if (r->inbox_open)
-        r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), false);
+    if (!r->inbox_open || r->overdue_since != 0)
+        return;
+    r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), false);
     r->inbox_open = false;
 }
 
 void repair_free(struct repair *r)
 {
+    r->overdue_since = 0;
     stop_round(r);
     r->sink.subscribe(r->sink.ctx, slice_str(r->requests), false);
     entry_scratch_free(&r->room);
@@ -202,7 +204,8 @@ static void begin_round(struct repair *r, const struct repair_view *v, bool dama
     }
     if (damaged && r->asking_since == 0)
         r->asking_since = v->now;
-    r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
+    if (!r->inbox_open)
+        r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
     r->inbox_open = true;
     start_next_pass(r, v);
 }
@@ -286,6 +289,7 @@ void repair_recheck(struct repair *r)
 
 void repair_message(struct repair *r, const struct repair_view *v, slice subject, slice reply, slice body)
 {
+    repair_pass_late(r, subject, v->now);
     if (slice_eq_str(subject, r->requests))
         repair_serve(r, v, reply, body);
     else if (r->round.runs && v->current)

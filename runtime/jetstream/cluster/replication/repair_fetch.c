@@ -7,15 +7,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHECK_TIMEOUT (500 * RAFT_MS) /* for a peer's progress, while nothing is known to be missing */
-#define FETCH_TIMEOUT (3 * RAFT_S)
-#define ASK_AGAIN     (20 * RAFT_MS) /* a peer that is behind, or reads from its disk */
-#define STORE_BYTES   (4u << 20)     /* fetched bytes that are worth rewriting a block */
-#define JOIN_WITHIN   512u           /* sequences between two ranges that one catch-up request covers */
+#define CHECK_TIMEOUT     (500 * RAFT_MS) /* for a peer's progress, while nothing is known to be missing */
+#define FETCH_TIMEOUT     (3 * RAFT_S)
+#define FETCH_TIMEOUT_MAX (120 * RAFT_S) /* after late replies */
+#define ASK_AGAIN         (20 * RAFT_MS) /* a peer that is behind, or reads from its disk */
+#define STORE_BYTES       (4u << 20)     /* fetched bytes that are worth rewriting a block */
+#define JOIN_WITHIN       512u           /* sequences between two ranges that one catch-up request covers */
 
 static int64_t timeout_of(const struct repair *r)
 {
-    return r->round.stores ? FETCH_TIMEOUT : CHECK_TIMEOUT;
+    int64_t fetch = FETCH_TIMEOUT + 2 * r->slow_reply;
+    return !r->round.stores ? CHECK_TIMEOUT : fetch < FETCH_TIMEOUT_MAX ? fetch : FETCH_TIMEOUT_MAX;
 }
 
 /* ---- storing ---- */
@@ -104,18 +106,22 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
 
 /* ---- requests ---- */
 
-static void inbox_of_request(const struct repair *r, char out[CATCHUP_SUBJECT_MAX])
+static void inbox_of_request(const struct repair *r, uint32_t number, char out[CATCHUP_SUBJECT_MAX])
 {
-    snprintf(out, CATCHUP_SUBJECT_MAX, "%.*s%" PRIu32, (int)strlen(r->inbox) - 1, r->inbox, r->number);
+    snprintf(out, CATCHUP_SUBJECT_MAX, "%.*s%" PRIu32, (int)strlen(r->inbox) - 1, r->inbox, number);
 }
 
 static void put_request(struct repair *r, const struct repair_view *v, const struct store_range *ranges,
                         size_t count, struct byte_buf *body)
 {
+    unsigned halvings = 0;
+    while ((REPAIR_REPLY_BYTES >> halvings) > ack_window_size(&r->window, REPAIR_REPLY_BYTES, v->now))
+        halvings++;
     r->pass.asked = (struct store_range){ranges[0].first, ranges[count - 1].last};
     buf_u8(body, REPAIR_VERSION);
-    buf_u8(body, (uint8_t)((r->round.stores ? REQUEST_DAMAGED : 0) |
-                           (r->pass.for_deletions ? REQUEST_DELETIONS : 0)));
+    buf_u8(body,
+           (uint8_t)((r->round.stores ? REQUEST_DAMAGED : 0) |
+                     (r->pass.for_deletions ? REQUEST_DELETIONS : 0) | halvings << REQUEST_HALVINGS_AT));
     buf_bytes(body, &r->self, sizeof r->self);
     buf_u64(body, v->begun);
     for (size_t i = 0; i < count; i++) {
@@ -179,11 +185,12 @@ static void send_request(struct repair *r, const struct repair_view *v)
         return;
     }
     r->number++;
-    inbox_of_request(r, inbox);
+    inbox_of_request(r, r->number, inbox);
     repair_subject(r, p->peer, subject);
     (p->by_catchup ? put_catchup_request : put_request)(r, v, ranges, count, &body);
     p->state = PASS_WAITING;
     p->at = v->now + timeout_of(r);
+    r->sent_at = v->now;
     if (body.failed || !r->sink.send(r->sink.ctx, slice_str(p->by_catchup ? r->sync : subject),
                                      slice_str(inbox), buf_view(&body)))
         fall_back(r, v);
@@ -213,8 +220,14 @@ void repair_pass_begin(struct repair *r, const struct repair_view *v, raft_id pe
 void repair_pass_turn(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
-    if (p->state == PASS_WAITING && v->now >= p->at)
+    if (p->state == PASS_WAITING && v->now >= p->at) {
+        bool awaited = r->overdue_since != 0 && v->now - r->overdue_since < FETCH_TIMEOUT_MAX;
+        if (r->round.stores && !p->by_catchup && !awaited) {
+            r->overdue = r->number;
+            r->overdue_since = r->sent_at;
+        }
         fall_back(r, v);
+    }
     while (p->state == PASS_PAUSED && v->now >= p->at)
         send_request(r, v);
 }
@@ -267,6 +280,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
         return;
     }
     p->heard = true;
+    ack_window_add(&r->window, (int64_t)body.len, v->now);
     if (p->for_deletions && through > 0) {
         take_deletions(r, v, take_bytes(&in, reader_left(&in)));
         return;
@@ -297,11 +311,21 @@ static void take_catchup(struct repair *r, const struct repair_view *v, slice re
         advance_to(r, v, p->asked.last);
 }
 
+void repair_pass_late(struct repair *r, slice subject, int64_t now)
+{
+    char inbox[CATCHUP_SUBJECT_MAX];
+    inbox_of_request(r, r->overdue, inbox);
+    if (r->overdue_since == 0 || !slice_eq_str(subject, inbox))
+        return;
+    r->slow_reply = now - r->overdue_since;
+    r->overdue_since = 0;
+}
+
 void repair_pass_message(struct repair *r, const struct repair_view *v, slice subject, slice reply,
                          slice body)
 {
     char inbox[CATCHUP_SUBJECT_MAX];
-    inbox_of_request(r, inbox);
+    inbox_of_request(r, r->number, inbox);
     if (r->pass.state != PASS_WAITING || !slice_eq_str(subject, inbox))
         return;
     if (r->pass.by_catchup)

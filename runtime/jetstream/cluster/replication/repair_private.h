@@ -9,11 +9,16 @@
 #ifndef JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
 #define JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
 
+#include "base/ack_window.h"
 #include "jetstream/cluster/replication/repair.h"
 #include "store/repair.h"
 
 #define REPAIR_VERSION    1
 #define REPAIR_RANGES_MAX 1024 /* of one request */
+/* A reply ends with the message that passes this size, halved as often as the request's flags say from bit
+ * REQUEST_HALVINGS_AT on. */
+#define REPAIR_REPLY_BYTES  (1u << 20)
+#define REQUEST_HALVINGS_AT 4
 
 enum {
     REQUEST_DAMAGED = 1,
@@ -70,6 +75,13 @@ struct repair {
     char inbox[CATCHUP_SUBJECT_MAX];    /* $JSC.R.<8>.*; the last token is the request's number */
     bool inbox_open;
     uint32_t number;
+    struct ack_window window; /* sizes the replies */
+    int64_t sent_at;          /* the last request */
+    /* A request for missing messages that has timed out, and when it was sent; 0: none. The inbox stays
+     * subscribed for its reply, from which the timeout learns how slow the link is. */
+    uint32_t overdue;
+    int64_t overdue_since;
+    int64_t slow_reply; /* how long the last late reply took */
     struct entry_scratch room;
 
     struct repair_round round;
@@ -100,6 +112,8 @@ void repair_subject(const struct repair *, raft_id member, char out[CATCHUP_SUBJ
 void repair_pass_begin(struct repair *, const struct repair_view *, raft_id peer);
 void repair_pass_turn(struct repair *, const struct repair_view *);
 void repair_pass_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);
+/* Lengthens the timeout if the subject is that of the overdue request. */
+void repair_pass_late(struct repair *, slice subject, int64_t now);
 /* Drops what was fetched and not stored. */
 void repair_pass_end(struct repair *);
 

@@ -3,8 +3,7 @@
 
 #include <stdlib.h>
 
-#define REPLY_BYTES (1u << 20) /* a reply ends with the message that passes this size */
-#define REPLY_HEAD  10u
+#define REPLY_HEAD 10u
 
 struct request {
     uint8_t flags;
@@ -64,12 +63,12 @@ static void put_message(struct byte_buf *out, const struct store_msg *m)
  * last sequence that was examined. */
 static uint64_t put_messages(struct repair *r, const struct request *q, struct byte_buf *out)
 {
-    size_t bytes = 0;
+    size_t bytes = 0, most = REPAIR_REPLY_BYTES >> (q->flags >> REQUEST_HALVINGS_AT);
     for (size_t i = 0; i < q->count; i++) {
         struct store_range left = q->ranges[i];
         struct store_msg m;
         enum store_rc rc = STORE_OK;
-        while (bytes < REPLY_BYTES && (rc = store_repair_read(r->store, left, &m)) == STORE_OK) {
+        while (bytes < most && (rc = store_repair_read(r->store, left, &m)) == STORE_OK) {
             put_message(out, &m);
             bytes += m.subject.len + m.hdr.len + m.data.len + ENTRY_MESSAGE_BYTES;
             r->supplied += (q->flags & REQUEST_DAMAGED) != 0;

@@ -70,6 +70,10 @@ static void take_request(struct stream_group *g, slice inbox, slice body, int64_
         return;
     }
     for (struct feed **at = &g->feeds; *at != NULL;) {
+        if (catchup_feed_serves((*at)->engine, &r, inbox)) {
+            entry_scratch_free(&room);
+            return;
+        }
         if (slice_eq(catchup_feed_peer((*at)->engine), r.peer)) {
             drop_feed(at);
         } else {
