@@ -63,8 +63,7 @@ void raft_election_due(struct raft *r)
     } else if (r->role == RAFT_FOLLOWER && (r->observer || r->learner)) {
         raft_election_in(r, RAFT_OBSERVER_INTERVAL);
     } else if (r->role == RAFT_FOLLOWER && r->catchup.active) {
-        if (raft_catchup_stalled(r))
-            raft_catchup_cancel(r);
+        raft_catchup_time_out(r);
         raft_reset_election(r);
     } else {
         campaign(r);

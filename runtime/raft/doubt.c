@@ -18,8 +18,16 @@
  *    never had a vote that counted, and a server that is not a member yet may acknowledge, because the leader
  *    does not count it. So a group can grow while one of its members is dead.
  *
+ * A dead member reports no term, so a leader can also clear the forgotten vote. It does so when a quorum
+ * without the member has committed an entry that was appended after the member's start. Every candidate that
+ * got one of the forgotten votes had asked for it with a log that lacks this entry, and so can no longer win.
+ *
  * The flags are kept on the disk until they are resolved. */
 #include "raft/raft_private.h"
+
+/* RAFT_NOTE_WAITING comes with this query, later than a leader would have cleared the vote, and then once in
+ * so many. */
+enum { WAITING_FIRST = 5, WAITING_EVERY = 60 };
 
 bool raft_forgot(const struct raft *r)
 {
@@ -51,7 +59,7 @@ void raft_doubt_begin(struct raft *r)
         r->new_after = r->log.last;
 }
 
-/* All others have told their terms: whoever we may have voted for is at most in ours. That vote is spent. */
+/* No candidate that we may have voted for can win a later term than ours. The vote of this term is spent. */
 static void vote_known(struct raft *r)
 {
     r->forgot_vote = false;
@@ -89,6 +97,47 @@ void raft_doubt_heard(struct raft *r, raft_id id)
     weigh(r);
 }
 
+/* Returns whether a commit proves what a quorum of the members has: not during a boot or a rescue. */
+static bool commits_by_quorum(const struct raft *r)
+{
+    return r->role == RAFT_LEADER && raft_boot(r) == 0 && r->rescue_until == RAFT_NEVER &&
+           r->commit >= r->noop;
+}
+
+/* A request to clear a vote names a log term above its own term of 0, which no candidate does. It must differ
+ * from a query for the term, because linearizable reads send those too, and count one reply for each. */
+bool raft_is_clear_request(const struct raft_vote_request *q)
+{
+    return q->term == 0 && q->last_term == 1 && q->last_index == 0;
+}
+
+/* Handles a member's request to clear its vote. The inbox identifies its process, which acknowledges nothing
+ * while it repeats the request. An idle leader appends an entry only for the second request, because none is
+ * needed when all members are up. */
+void raft_doubt_queried(struct raft *r, raft_id id, struct raft_addr reply)
+{
+    struct raft_peer *p = raft_peer_of(r, id);
+    if (!commits_by_quorum(r) || p == NULL || !raft_is_member(r, id) || reply.place != RAFT_TO_REPLY)
+        return;
+    if (p->query_index == 0 || !raft_addr_eq(p->query_inbox, reply)) {
+        p->query_inbox = reply;
+        p->query_index = r->log.last + 1;
+    } else if (r->commit >= p->query_index) {
+        struct raft_msg msg = {.type = RAFT_MSG_VOTE_RESPONSE,
+                               .vote_response = {.term = r->term, .peer = r->cfg.id, .cleared = true}};
+        raft_send(r, reply, RAFT_NOWHERE, &msg);
+    } else if (r->log.last < p->query_index && !raft_change_in_progress(r)) {
+        raft_append_peer_state(r, raft_membership_whole(raft_members_now(&r->members)).size);
+    }
+}
+
+/* Handles the reply by which the leader of `term` clears our forgotten vote. */
+void raft_doubt_cleared(struct raft *r, uint64_t term)
+{
+    if (r->forgot_vote && term == r->term)
+        vote_known(r);
+}
+
 /* Our log is that of the leader of our term, at least as far as it went when we came back; or we are that
  * leader, elected without our own vote. */
 void raft_doubt_matched(struct raft *r)
@@ -116,9 +165,12 @@ bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index)
 }
 
 /* Entries are applied in order, so all that follow a new one are new too. Recording that keeps them new when
- * another leader commits them, whose first_live says nothing about earlier terms. */
+ * another leader commits them, whose first_live says nothing about earlier terms. A leader that has forgotten
+ * its vote does not count itself, so its first commit clears that vote. */
 void raft_doubt_committed(struct raft *r)
 {
+    if (r->forgot_vote && commits_by_quorum(r))
+        vote_known(r);
     if (r->new_after == 0 && raft_entry_is_new(r, raft_map_term(&r->log, r->commit), r->commit))
         r->new_after = r->commit;
 }
@@ -156,5 +208,11 @@ void raft_doubt_probe(struct raft *r)
         return;
     }
     r->probe_at = r->now + RAFT_HEARTBEAT;
+    if (++r->probes % WAITING_EVERY == WAITING_FIRST)
+        raft_note(r, RAFT_NOTE_WAITING);
     raft_ask_all(r);
+    struct raft_msg clear = {.type = RAFT_MSG_VOTE_REQUEST,
+                             .vote_request = {.last_term = 1, .candidate = r->cfg.id}};
+    if (r->role == RAFT_FOLLOWER && r->leader != 0)
+        raft_send(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &clear);
 }

@@ -445,6 +445,8 @@ bool raft_node_message(struct raft_node *n, int64_t now, slice subject, slice re
     enum raft_rc rc = raft_node_event(n, &e, NULL);
     if (m.type == RAFT_MSG_PROPOSAL && rc == RAFT_OK && reply.len > 0)
         n->host.send(n->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
+    if (m.type == RAFT_MSG_APPEND)
+        raft_ahead_after(n, &e, body);
     return true;
 }
 
@@ -684,6 +686,7 @@ void raft_node_close(struct raft_node *n)
     raft_free(n->raft);
     raft_log_close(n->log);
     raft_recent_clear(&n->recent);
+    raft_ahead_clear(&n->ahead);
     if (n->promise != NULL)
         storage_file_release(n->promise);
     raft_files_close(&n->files);

@@ -1,5 +1,6 @@
 /* node_private.h: the inside of a node, shared by node.c (effects, events, opening), node_sync.c (what it
- * does for the disk to be ahead of what it says) and node_snapshot.c (its own snapshots). */
+ * does for the disk to be ahead of what it says), node_snapshot.c (its own snapshots) and node_ahead.c
+ * (entries that arrive during a catch-up). */
 #ifndef RAFT_NODE_PRIVATE_H
 #define RAFT_NODE_PRIVATE_H
 
@@ -52,6 +53,12 @@ struct upper_progress {
     uint64_t skip_through;       /* an earlier node has handed these up; 0: the engine is past them */
 };
 
+/* Live entries that lie beyond the end of the log, in the order of their arrival. */
+struct raft_ahead {
+    struct ahead_entry *first, *last;
+    size_t bytes;
+};
+
 struct raft_node {
     struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
     struct upper_progress upper;
@@ -59,6 +66,7 @@ struct raft_node {
     struct raft *raft;
     struct raft_log *log;
     struct raft_recent recent;
+    struct raft_ahead ahead;
     struct raft_files files;
     struct raft_host host;
     void *ctx;
@@ -95,6 +103,10 @@ struct raft_node {
  * with it, and the caller must detach it from one of the two. */
 int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
                    int64_t wall, struct raft_node **out);
+
+/* node_ahead.c: keeps or replays entries, after the append message `e` with that body was stepped. */
+void raft_ahead_after(struct raft_node *n, const struct raft_event *e, slice body);
+void raft_ahead_clear(struct raft_ahead *a);
 
 /* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
 void raft_node_void_drafts(struct raft_node *n);

@@ -101,7 +101,7 @@ static bool possible(const struct raft_msg *m)
     switch (m->type) {
     case RAFT_MSG_VOTE_REQUEST:
         return m->vote_request.term <= RAFT_NUMBER_MAX && m->vote_request.last_index <= RAFT_NUMBER_MAX &&
-               m->vote_request.last_term <= m->vote_request.term;
+               (m->vote_request.last_term <= m->vote_request.term || raft_is_clear_request(&m->vote_request));
     case RAFT_MSG_VOTE_RESPONSE:
         return m->vote_response.term <= RAFT_NUMBER_MAX;
     case RAFT_MSG_APPEND:
@@ -419,6 +419,7 @@ bool raft_peer_at(const struct raft *r, size_t i, struct raft_peer_status *out)
         .match = leads ? last : 0,
         .lag = leads && r->commit > last ? r->commit - last : 0,
         .last_heard = p->heard,
+        .awaited = r->forgot_vote && raft_is_member(r, p->id) && !p->answered,
         .caught_up = leads && raft_caught_up(r, p),
         .current = leads ? p->match > 0 && p->match >= r->commit && r->now - p->heard < RAFT_QUORUM_CHECK
                          : p->id == r->leader && p->heard > 0 && r->now - p->heard <= 2 * RAFT_HEARTBEAT,
@@ -466,10 +467,10 @@ const char *raft_role_name(enum raft_role role)
 const char *raft_note_name(enum raft_note note)
 {
     static const char *const name[] = {
-        "leader",   "not leader",    "lost quorum", "catchup",      "caught up",
-        "observed", "want snapshot", "need repair", "removed",      "closed",
-        "members",  "overrun",       "two leaders", "higher term",  "bad catchup",
-        "forgot",   "rescue",        "leader lost", "group exists", "reopened",
+        "leader",        "not leader",  "lost quorum", "catchup", "caught up", "observed",
+        "want snapshot", "need repair", "removed",     "closed",  "members",   "overrun",
+        "two leaders",   "higher term", "bad catchup", "forgot",  "rescue",    "leader lost",
+        "group exists",  "waiting",     "reopened",
     };
     return (unsigned)note <= RAFT_NOTE_REOPENED ? name[note] : "?";
 }

@@ -168,6 +168,7 @@ struct raft_vote_response {
     uint64_t term;
     raft_id peer;
     bool granted, empty;
+    bool cleared; /* from a leader: no vote that the requester cast before its start can elect anybody */
 };
 struct raft_append_response {
     uint64_t term, index;
@@ -293,6 +294,7 @@ enum raft_note {
     RAFT_NOTE_RESCUE,        /* index: quorum changed by a rescue (or its end) */
     RAFT_NOTE_LEADER_LOST,   /* nobody leads that we know: who did, perhaps we, does no more or is silent */
     RAFT_NOTE_GROUP_EXISTS,  /* we have no log and peer has one: no first leader is elected */
+    RAFT_NOTE_WAITING,       /* we have lost our vote, and still do not count: see `awaited` */
     RAFT_NOTE_REOPENED,      /* from the node, after RAFT_NOTE_CLOSED: the files can be written again */
 };
 
@@ -392,6 +394,7 @@ struct raft_peer_status {
     bool member; /* false: only observed, or with an uncommitted change */
     bool current;
     bool caught_up;
+    bool awaited; /* we have lost our vote, and this member has not reported its term */
     uint64_t lag, match;
     int64_t last_heard; /* time, 0: never */
 };

@@ -15,6 +15,7 @@
 #ifndef RAFT_RAFT_PRIVATE_H
 #define RAFT_RAFT_PRIVATE_H
 
+#include "base/ack_window.h"
 #include "raft/bug.h"
 #include "raft/log_map.h"
 #include "raft/members.h"
@@ -61,6 +62,11 @@ struct raft_peer {
     bool voted, empty; /* candidate: its vote for us in this term */
     bool answered;     /* doubt.c: has told its term since we started */
     struct raft_stream stream;
+    struct ack_window window; /* leader: of its catch-ups */
+    /* Leader: the inbox of the process that has asked us to clear its vote, and the first index that we
+     * appended after its first request; 0: it has sent none. */
+    struct raft_addr query_inbox;
+    uint64_t query_index;
 };
 
 /* Follower: the catch up that it asked for. */
@@ -146,6 +152,7 @@ struct raft {
     struct raft_pos promise_asked; /* the log end when it was last asked for */
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */
+    uint64_t probes;               /* queries for the members' terms since the start */
     uint64_t matched_term;         /* of the last leader whose log ours has matched */
     uint64_t new_after;            /* no earlier process applied an entry beyond this index; 0: unknown */
     struct raft_pos first_live;    /* the present leader made entries from here on after we started */
@@ -162,6 +169,7 @@ struct raft {
 
     struct raft_addr vote_inbox, append_inbox;
     struct raft_catchup catchup;
+    unsigned catchups_lost; /* catch-ups in a row that the election timer ended before anything had arrived */
 
     /* As leader. */
     uint64_t noop; /* our first entry of the term */
@@ -267,6 +275,9 @@ void raft_rename_end(struct raft *r, const struct raft_append *ae);
 void raft_catchup_begin(struct raft *r, const struct raft_append *ae, struct raft_addr reply);
 void raft_catchup_cancel(struct raft *r);
 void raft_catchup_finish(struct raft *r);
+/* Gives a stalled catch-up up, when the election timer fires. */
+void raft_catchup_time_out(struct raft *r);
+void raft_catchup_moved(struct raft *r);
 bool raft_catchup_stalled(const struct raft *r);
 bool raft_catchup_reached(const struct raft *r);
 
@@ -339,6 +350,9 @@ bool raft_behind_promise(const struct raft *r);
 bool raft_forgot(const struct raft *r);
 void raft_doubt_begin(struct raft *r);
 void raft_doubt_heard(struct raft *r, raft_id peer);
+bool raft_is_clear_request(const struct raft_vote_request *q);
+void raft_doubt_queried(struct raft *r, raft_id peer, struct raft_addr reply);
+void raft_doubt_cleared(struct raft *r, uint64_t term);
 void raft_doubt_committed(struct raft *r);
 void raft_doubt_matched(struct raft *r);
 void raft_doubt_live_append(struct raft *r, const struct raft_append *ae);

@@ -196,10 +196,8 @@ static bool settle_catchup(struct raft *r, const struct raft_append *ae, bool li
         raft_catchup_finish(r);
         return true;
     }
-    if (raft_catchup_stalled(r)) {
-        raft_catchup_cancel(r);
+    if (raft_catchup_stalled(r))
         raft_catchup_begin(r, ae, reply);
-    }
     return false;
 }
 
@@ -261,7 +259,7 @@ static bool settled(const struct raft *r, const struct raft_append *ae)
  */
 static void tell_progress(struct raft *r, struct raft_addr reply, uint64_t index)
 {
-    r->catchup.moved = r->now;
+    raft_catchup_moved(r);
     if (reply.place == RAFT_TO_PROGRESS)
         respond(r, reply, raft_map_last_term(&r->log), index, true);
 }

@@ -35,6 +35,10 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
 {
     if (q->candidate == 0 || q->candidate == r->cfg.id)
         return;
+    if (raft_is_clear_request(q)) {
+        raft_doubt_queried(r, q->candidate, reply);
+        return;
+    }
     if (q->last_index > 0)
         raft_boot_log_seen(r, q->candidate);
     /* Who knows that it acknowledged nothing has lost nothing either. */

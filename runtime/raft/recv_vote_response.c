@@ -5,6 +5,10 @@ void raft_recv_vote_response(struct raft *r, const struct raft_vote_response *a)
 {
     if (a->peer == 0 || a->peer == r->cfg.id)
         return;
+    if (a->cleared) {
+        raft_doubt_cleared(r, a->term);
+        return;
+    }
     if (!a->granted && !a->empty)
         raft_boot_log_seen(r, a->peer);
     if (a->term > r->term) {

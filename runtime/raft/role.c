@@ -27,6 +27,8 @@ void raft_campaign_soon(struct raft *r)
 void raft_peer_gone(struct raft *r, raft_id peer)
 {
     struct raft_peer *p = raft_peer_of(r, peer);
+    if (r->leader == peer)
+        r->catchups_lost = 0; /* nothing is in flight any more */
     if (r->role == RAFT_FOLLOWER && r->leader == peer && !r->paused && !r->observer && !r->learner &&
         !r->transfer_pending) /* The chosen successor campaigns sooner than that. */
         raft_campaign_soon(r);
@@ -122,7 +124,7 @@ void raft_become_leader(struct raft *r)
     r->peer_state_owed = false;
     r->leader_since = r->now;
     for (size_t i = 0; i < r->peer_count; i++) {
-        r->peers[i].match = r->peers[i].reported = 0;
+        r->peers[i].match = r->peers[i].reported = r->peers[i].query_index = 0;
         r->peers[i].mark = r->log.last;
         r->peers[i].told = r->peers[i].waits = false;
     }

@@ -32,7 +32,7 @@ void raft_install(struct raft *r, const struct raft_append *ae)
     raft_members_changed(r);
     r->snapshot_pending = true;
     r->hcommit = ae->pindex;
-    r->catchup.moved = r->now;
+    raft_catchup_moved(r);
     if (first)
         raft_note(r, RAFT_NOTE_CATCHUP);
     if (!raft_holds_commits(r)) {

@@ -1,5 +1,5 @@
 /* A leader gives a follower what it misses: a snapshot when the log does not reach back far enough, then the
- * entries, at most 2 MiB of them unconfirmed. */
+ * entries, within a window that follows the acknowledgements up to 2 MiB. */
 #include "raft/raft_private.h"
 
 #define STREAM_CHECK_EVERY (100 * RAFT_MS)
@@ -26,9 +26,10 @@ static void pump(struct raft *r, struct raft_peer *p)
 {
     struct raft_stream *s = &p->stream;
     uint64_t first = s->next;
+    uint64_t window = (uint64_t)ack_window_size(&p->window, RAFT_CATCHUP_WINDOW, r->now);
     while (s->next <= s->end) {
         uint64_t size = raft_map_size(&r->log, s->next);
-        if (s->outstanding > 0 && s->outstanding + size > RAFT_CATCHUP_WINDOW)
+        if (s->outstanding > 0 && s->outstanding + size > window)
             break;
         s->outstanding += size;
         s->next++;
@@ -116,6 +117,7 @@ void raft_stream_progress(struct raft *r, struct raft_addr to, uint64_t index, r
         uint64_t size = raft_map_size(&r->log, s->acked);
         s->outstanding -= size < s->outstanding ? size : s->outstanding;
         s->moved = r->now;
+        ack_window_add(&p->window, (int64_t)size, r->now);
     }
     pump(r, p);
 }

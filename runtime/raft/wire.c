@@ -5,6 +5,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* A flag of vote responses that only midge sends and reads, in reply to a request to clear a vote. */
+#define VOTE_CLEARED 0x80
+
 static const char *const prefix[] = {
     [RAFT_TO_NOBODY] = "",          [RAFT_TO_VOTE] = "$NRG.V.",      [RAFT_TO_APPEND] = "$NRG.AE.",
     [RAFT_TO_PROPOSE] = "$NRG.P.",  [RAFT_TO_REMOVE] = "$NRG.RP.",   [RAFT_TO_REPLY] = "$NRG.R.",
@@ -101,7 +104,8 @@ static bool decode_response(slice body, struct raft_msg *out)
             (struct raft_vote_response){.term = e.vote_response.term,
                                         .peer = id_of(e.vote_response.peer),
                                         .granted = (e.vote_response.flags & CODEC_RAFT_VOTE_GRANTED) != 0,
-                                        .empty = (e.vote_response.flags & CODEC_RAFT_VOTE_EMPTY) != 0};
+                                        .empty = (e.vote_response.flags & CODEC_RAFT_VOTE_EMPTY) != 0,
+                                        .cleared = (e.vote_response.flags & VOTE_CLEARED) != 0};
         return true;
     }
     if (!codec_raft_decode(CODEC_RAFT_APPEND_RESPONSE, body, &e))
@@ -182,7 +186,8 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
         e.vote_response.term = m->vote_response.term;
         memcpy(e.vote_response.peer, &m->vote_response.peer, CODEC_RAFT_ID_LEN);
         e.vote_response.flags = (uint8_t)((m->vote_response.granted ? CODEC_RAFT_VOTE_GRANTED : 0) |
-                                          (m->vote_response.empty ? CODEC_RAFT_VOTE_EMPTY : 0));
+                                          (m->vote_response.empty ? CODEC_RAFT_VOTE_EMPTY : 0) |
+                                          (m->vote_response.cleared ? VOTE_CLEARED : 0));
         break;
     case RAFT_MSG_APPEND_RESPONSE:
         e.kind = CODEC_RAFT_APPEND_RESPONSE;

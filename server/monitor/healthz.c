@@ -143,9 +143,10 @@ struct search {
     struct net_loop *home;          /* the API loop */
     struct healthz_options options; /* whose texts are the question's */
     enum js_view_missing missing;
-    const char *trouble; /* of the meta group; NULL: none */
-    unsigned looked_at;  /* loops, for what is behind its group */
-    size_t ill;          /* streams and consumers */
+    const char *trouble;       /* of the meta group; NULL: none */
+    unsigned looked_at;        /* loops, for what is behind its group */
+    size_t ill;                /* streams and consumers */
+    char text[JS_HEALTH_TEXT]; /* `trouble` may lie here */
     char first[TROUBLE_MAX];
     struct codec_out list;
 };
@@ -287,7 +288,7 @@ static void search(struct net_task *task, struct net_loop *l)
     struct search *s = CONTAINER_OF(task, struct search, task);
     const struct healthz_options *o = &s->options;
     const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
-    s->trouble = js_view_member_error(s->ask->monitor->jetstream);
+    s->trouble = js_view_member_error(s->ask->monitor->jetstream, s->text);
     if (s->trouble == NULL)
         s->trouble = js_view_adoption(s->ask->monitor->jetstream);
     if (!o->js_meta_only || c == NULL) {

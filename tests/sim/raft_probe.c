@@ -173,8 +173,9 @@ void probe_vote_request(struct probe *p, uint64_t term, uint64_t last_term, uint
 
 void probe_vote(struct probe *p, uint64_t term, char from, bool granted, bool empty)
 {
-    struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
-                         .vote_response = {term, probe_id(from), granted, empty}};
+    struct raft_msg m = {
+        .type = RAFT_MSG_VOTE_RESPONSE,
+        .vote_response = {.term = term, .peer = probe_id(from), .granted = granted, .empty = empty}};
     message(p, p->votes, (struct raft_addr){.place = RAFT_TO_NOBODY}, &m);
 }
 

@@ -86,7 +86,51 @@ static void an_ack_wait_keeps_its_length_under_the_next_leader(void)
     rig_close(&rig);
 }
 
+/* Publishes a message with a fixed id, and returns whether the PubAck calls it a duplicate. */
+static bool is_duplicate(void)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "HPUB s.0 _A.1 28 29\r\nNATS/1.0\r\nNats-Msg-Id: 1\r\n\r\nx\r\n");
+    sim_client_expect(c, "\"seq\":");
+    bool duplicate = strstr(sim_client_expect(c, "}"), "\"duplicate\"") != NULL;
+    sim_client_close(c);
+    return duplicate;
+}
+
+/* The first leader's clock is behind or ahead, or the next leader's was while it followed. */
+static void the_duplicate_window_keeps_its_length_under_the_next_leader(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_stream("\"num_replicas\":3,\"duplicate_window\":30000000000");
+        skew(1 + i / 2, i % 2 == 0 ? DAY : -DAY);
+        rig_run(&rig, 1100 * RIG_MS);
+        CU_ASSERT_FALSE(is_duplicate());
+        rig_run(&rig, 6 * RIG_SECOND);
+        skew(1 + i / 2, 0);
+        rig_run(&rig, 4 * RIG_SECOND);
+        CU_ASSERT_FATAL(rig_lead(&rig, 1));
+        CU_ASSERT(is_duplicate());
+        rig_run(&rig, 21 * RIG_SECOND);
+        CU_ASSERT_FALSE(is_duplicate());
+        rig_close(&rig);
+    }
+}
+
+static void a_catch_up_does_not_lengthen_the_duplicate_window(void)
+{
+    open_stream("\"num_replicas\":3,\"duplicate_window\":30000000000");
+    rig_kill(&rig, 1);
+    CU_ASSERT_FALSE(is_duplicate());
+    rig_run(&rig, 31 * RIG_SECOND);
+    rig_start(&rig, 1);
+    CU_ASSERT_FATAL(rig_await_copy(&rig, 1, 11) && rig_lead(&rig, 1));
+    CU_ASSERT_FALSE(is_duplicate());
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(the_duplicate_window_keeps_its_length_under_the_next_leader),
+    UNIT_TEST(a_catch_up_does_not_lengthen_the_duplicate_window),
     UNIT_TEST(a_wrong_clock_deletes_nothing_and_is_reported),
     UNIT_TEST(messages_expire_on_time_beside_a_wrong_clock),
     UNIT_TEST(expiry_follows_a_step_of_all_clocks),

@@ -329,7 +329,56 @@ static void an_empty_disk_elects_no_replica_that_lags(void)
     rig_close(&rig);
 }
 
+static void replace(unsigned server)
+{
+    rig_kill(&rig, server);
+    sim_server_wipe(rig.servers[server]);
+    rig_start(&rig, server);
+}
+
+/* Of five servers one is dead, and the others get new disks in turn. */
+static void a_new_disk_counts_beside_a_dead_server(void)
+{
+    rig_open(&rig, 1, 5, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":5") && rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    rig_kill(&rig, 4);
+    for (unsigned server = 0; server < 4; server++) {
+        replace(server);
+        CU_ASSERT_FATAL(rig_await_copy(&rig, server, MESSAGES));
+    }
+    rig_stop(&rig, 3);
+    CU_ASSERT(rig_await(&rig, 0, "s.0", "more", "\"seq\""));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+    rig_close(&rig);
+}
+
+/* One server of three is no quorum, so the new disk has to wait for the dead server. */
+static void a_new_disk_says_for_whom_it_waits(void)
+{
+    char *log = NULL;
+    size_t size = 0;
+    FILE *f = open_memstream(&log, &size);
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    CU_ASSERT_FATAL(rig_lead(&rig, 0) && rig_lead_meta(&rig, 0));
+    rig_stop(&rig, 1);
+    sim_server_wipe(rig.servers[1]);
+    sim_server_stall(rig.servers[2], SIM_STALL_ALL);
+    sim_server_log(rig.servers[0], f);
+    rig_start(&rig, 1);
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 1, "HEALTHZ"), "after a reply from s3"));
+    sim_server_stall(rig.servers[2], SIM_STALL_NONE);
+    CU_ASSERT(rig_await_copy(&rig, 1, MESSAGES));
+    rig_close(&rig);
+    fclose(f);
+    CU_ASSERT_PTR_NOT_NULL(strstr(log, "JetStream meta group waits: this server has no record of its votes"));
+    free(log);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_new_disk_counts_beside_a_dead_server),
+    UNIT_TEST(a_new_disk_says_for_whom_it_waits),
     UNIT_TEST(a_dead_server_is_evacuated),
     UNIT_TEST(a_stream_grows_beside_a_dead_replica),
     UNIT_TEST(the_leader_is_replaced_beside_a_dead_replica),

@@ -263,7 +263,63 @@ static void a_cut_off_leader_refuses_no_correct_publish(void)
     rig_close(&rig);
 }
 
+static void a_stalled_disk_leaves_the_gets_to_the_others(void)
+{
+    for (enum sim_stall how = SIM_STALL_JOBS; how <= SIM_STALL_ALL; how++) {
+        open_stream("", 1);
+        sim_server_stall(rig.servers[2], how);
+        CU_ASSERT(rig_publish(&rig, 0, 2, 2, 1, 20));
+        rig_run(&rig, 2 * RIG_SECOND);
+        for (unsigned i = 0; i < 60; i++)
+            CU_ASSERT(rig_expect(&rig, i % 3, GET, "{\"last_by_subj\":\"s.0\"}", "message-2-"));
+        rig_close(&rig);
+    }
+}
+
+static void a_cut_off_leader_does_not_call_the_stream_full(void)
+{
+    static const char *const limits[] = {"\"max_msgs\":2", "\"max_bytes\":120",
+                                         "\"max_msgs_per_subject\":2,\"discard_new_per_subject\":true"};
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        char config[128];
+        snprintf(config, sizeof config, "\"num_replicas\":3,\"discard\":\"new\",%s", limits[i]);
+        rig_open(&rig, 1, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, config) && rig_lead(&rig, 2) &&
+                        rig_publish(&rig, 0, 1, 2, 1, 20));
+        CU_ASSERT(rig_expect(&rig, 2, "s.0", "one too many", "exceeded"));
+        rig_isolate(&rig, 2, true);
+        CU_ASSERT_PTR_NULL(
+            strstr(rig_request(&rig, 2, false, "s.0", "one too many", RIG_SECOND), "exceeded"));
+        rig_close(&rig);
+    }
+}
+
+/* The second server has voted for the third, and has lost that vote with its disk. */
+static void a_new_disk_confirms_no_replaced_leader(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3,\"allow_direct\":true") && rig_lead(&rig, 0) &&
+                    rig_lead_meta(&rig, 0) && rig_publish(&rig, 0, 1, 1, 1, 20));
+    sim_env_freeze(sim_server_env(rig.servers[0]), true);
+    rig_isolate(&rig, 0, true);
+    CU_ASSERT_FATAL(rig_await(&rig, 2, "s.0", "new", "\"seq\""));
+    rig_kill(&rig, 1);
+    sim_server_wipe(rig.servers[1]);
+    rig_isolate(&rig, 0, false);
+    rig_isolate(&rig, 2, true);
+    sim_env_freeze(sim_server_env(rig.servers[0]), false);
+    rig_start(&rig, 1);
+    for (unsigned i = 0; i < 40; i++) {
+        const char *reply = rig_request(&rig, i % 2, false, GET, "{\"last_by_subj\":\"s.0\"}", 300 * RIG_MS);
+        CU_ASSERT(strstr(reply, "message-1-") == NULL || strstr(reply, "Midge-Stale") != NULL);
+    }
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_new_disk_confirms_no_replaced_leader),
+    UNIT_TEST(a_stalled_disk_leaves_the_gets_to_the_others),
+    UNIT_TEST(a_cut_off_leader_does_not_call_the_stream_full),
     UNIT_TEST(a_batch_comes_whole_from_a_quiet_stream),
     UNIT_TEST(a_cut_off_replica_marks_its_replies),
     UNIT_TEST(a_cut_off_replica_can_refuse),

@@ -84,8 +84,8 @@ static void a_gap_starts_a_catch_up(void)
     f = probe_sent(p, RAFT_MSG_APPEND_RESPONSE);
     CU_ASSERT_FATAL(f != NULL);
     CU_ASSERT(!f->msg.append_response.success && f->reply.place == RAFT_TO_CATCHUP);
-    CU_ASSERT(memcmp(f->reply.inbox, first.inbox, RAFT_INBOX_LEN) != 0);
-    CU_ASSERT(probe_find(p, RAFT_DO_UNSUBSCRIBE) != NULL);
+    CU_ASSERT(memcmp(f->reply.inbox, first.inbox, RAFT_INBOX_LEN) == 0);
+    CU_ASSERT(probe_find(p, RAFT_DO_UNSUBSCRIBE) == NULL);
     probe_free(p);
 }
 
@@ -326,7 +326,8 @@ static void a_catch_up_that_begins_too_late_warns_and_is_asked_for_again(void)
     p->now += 2100 * RAFT_MS;
     probe_append(p, 'B', 2, 2, 9, 0, 1);
     CU_ASSERT(!probe_answer(p)->success && probe_answer(p)->index == 3);
-    CU_ASSERT(memcmp(first.inbox, p->catchup.inbox, RAFT_INBOX_LEN) != 0);
+    CU_ASSERT(memcmp(first.inbox, p->catchup.inbox, RAFT_INBOX_LEN) == 0);
+    CU_ASSERT(probe_find(p, RAFT_DO_UNSUBSCRIBE) == NULL);
     struct raft_entry broken[2] = {{RAFT_SNAPSHOT, SLICE_LIT("state")},
                                    {RAFT_PEER_STATE, SLICE_LIT("short")}};
     struct raft_append ae = {.term = 2, .pterm = 2, .pindex = 7, .entries = broken, .count = 2};

@@ -408,7 +408,88 @@ static void a_leader_that_forgot_its_vote_does_not_count_itself(void)
     probe_response(p, 'C', term, 4, true, PROBE_NOBODY);
     CU_ASSERT(probe_status(p).commit == 0);
     probe_response(p, 'D', term, 4, true, PROBE_NOBODY);
-    CU_ASSERT(probe_status(p).commit == 4);
+    CU_ASSERT(probe_status(p).commit == 4 && !probe_status(p).forgot);
+    probe_free(p);
+}
+
+static bool is_cleared_by_a_query(struct probe *p, char from)
+{
+    bool cleared = false;
+    probe_vote_request(p, 0, 1, 0, from);
+    for (size_t i = 0; i < p->count; i++) {
+        const struct raft_effect *f = &p->out[i].f;
+        cleared |=
+            f->type == RAFT_DO_SEND && f->msg.type == RAFT_MSG_VOTE_RESPONSE && f->msg.vote_response.cleared;
+    }
+    return cleared;
+}
+
+/* E has lost its vote and D is dead. What E acknowledged before its start must not count. */
+static void a_leader_clears_a_lost_vote_after_a_commit_without_it(void)
+{
+    struct probe *p = probe_new(&(struct probe_setup){
+        .members = "ABCDE", .config = {.managed = true}, .stored = {.term = 2}, .terms = log_112});
+    probe_elect(p);
+    probe_commit_all(p);
+    const struct raft_status s = probe_status(p);
+    for (int i = 0; i < 4; i++)
+        CU_ASSERT_FALSE(is_cleared_by_a_query(p, 'E'));
+    CU_ASSERT_EQUAL(probe_status(p).pindex, s.pindex + 1);
+    probe_response(p, 'B', s.term, s.pindex + 1, true, PROBE_NOBODY);
+    CU_ASSERT_FALSE(is_cleared_by_a_query(p, 'E'));
+    probe_response(p, 'C', s.term, s.pindex + 1, true, PROBE_NOBODY);
+    CU_ASSERT(is_cleared_by_a_query(p, 'E'));
+
+    probe_vote_request(p, 0, 0, 0, 'E'); /* A read's query for the term gets one reply. */
+    CU_ASSERT_EQUAL(probe_count(p, RAFT_DO_SEND), 1);
+    CU_ASSERT_FALSE(probe_sent(p, RAFT_MSG_VOTE_RESPONSE)->msg.vote_response.cleared);
+
+    const struct raft_msg query = {.type = RAFT_MSG_VOTE_REQUEST,
+                                   .vote_request = {.last_term = 1, .candidate = probe_id('E')}};
+    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE,
+                                      .to = {.place = RAFT_TO_VOTE},
+                                      .reply = {RAFT_TO_REPLY, "restarts"},
+                                      .msg = &query});
+    CU_ASSERT_EQUAL(probe_count(p, RAFT_DO_SEND), 0);
+    probe_free(p);
+}
+
+static void a_member_counts_after_the_leader_of_its_term_has_cleared_its_vote(void)
+{
+    struct probe *p = probe_new(
+        &(struct probe_setup){.members = "ABCDE", .stored = {.vote_lost = true, .promise_lost = true}});
+    probe_append(p, 'B', 4, 0, 0, 0, 1);
+    for (uint64_t term = 3; term <= 4; term++) {
+        const struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
+                                   .vote_response = {.term = term, .peer = probe_id('B'), .cleared = true}};
+        CU_ASSERT(probe_status(p).forgot);
+        probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &m});
+    }
+    CU_ASSERT_FALSE(probe_status(p).forgot);
+    probe_append(p, 'B', 4, 4, 1, 0, 1);
+    CU_ASSERT(probe_answer(p)->success);
+    probe_free(p);
+}
+
+/* Returns how long a catch-up lasts that receives nothing, not even a heartbeat. */
+static int64_t wait_for_a_snapshot(struct probe *p)
+{
+    uint64_t term = probe_status(p).term;
+    int64_t began = p->now;
+    probe_append(p, 'B', term, 2, 900, 0, 0);
+    while (probe_status(p).catching_up)
+        probe_fire(p);
+    return p->now - began;
+}
+
+static void a_snapshot_gets_more_time_with_each_attempt(void)
+{
+    struct probe *p = probe_follower(log_112, 2);
+    CU_ASSERT(wait_for_a_snapshot(p) <= RAFT_ELECTION_MAX);
+    CU_ASSERT(wait_for_a_snapshot(p) > 8 * RAFT_S);
+    CU_ASSERT(wait_for_a_snapshot(p) > 32 * RAFT_S);
+    probe_step(p, (struct raft_event){.type = RAFT_EV_PEER_GONE, .peer = probe_id('B')});
+    CU_ASSERT(wait_for_a_snapshot(p) <= RAFT_ELECTION_MAX);
     probe_free(p);
 }
 
@@ -503,6 +584,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_term_has_a_new_vote),
     UNIT_TEST(a_leader_is_told_so_when_its_first_entry_is_processed),
     UNIT_TEST(a_leader_that_forgot_its_vote_does_not_count_itself),
+    UNIT_TEST(a_leader_clears_a_lost_vote_after_a_commit_without_it),
+    UNIT_TEST(a_member_counts_after_the_leader_of_its_term_has_cleared_its_vote),
+    UNIT_TEST(a_snapshot_gets_more_time_with_each_attempt),
     UNIT_TEST(a_heartbeat_commits_no_more_than_it_matches),
     UNIT_TEST(a_second_leader_of_a_term_is_not_followed),
     UNIT_TEST(a_stream_begins_before_a_conflict),

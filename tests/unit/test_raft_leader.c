@@ -209,18 +209,20 @@ static void a_large_catch_up_is_sent_by_and_by(void)
     probe_response(p, 'B', 3, 4, false, wants);
     const struct raft_effect *f = probe_find(p, RAFT_DO_SEND_LOG);
     CU_ASSERT_FATAL(f != NULL);
-    CU_ASSERT(f->index == 5 && f->upto == 10); /* six times 300 KiB are within 2 MiB, seven are not */
+    CU_ASSERT(f->index == 5 && f->upto == 5); /* the window starts below one entry of 300 KiB */
     struct raft_addr inbox = f->reply;
     progress(p, inbox, 'C', 8); /* not who catches up */
     CU_ASSERT(probe_find(p, RAFT_DO_SEND_LOG) == NULL);
-    progress(p, inbox, 'B', 6);
-    f = probe_find(p, RAFT_DO_SEND_LOG);
-    CU_ASSERT(f != NULL && f->index == 11 && f->upto == 12);
-    progress(p, inbox, 'B', 9);
-    f = probe_find(p, RAFT_DO_SEND_LOG);
-    CU_ASSERT(f != NULL && f->index == 13 && f->upto == 14 && probe_find(p, RAFT_DO_UNSUBSCRIBE) != NULL);
+    static const uint64_t acked[] = {5, 6, 8, 12}, sent[] = {6, 8, 12, 14};
+    for (size_t i = 0; i < 4; i++) {
+        progress(p, inbox, 'B', acked[i]);
+        f = probe_find(p, RAFT_DO_SEND_LOG);
+        CU_ASSERT(f != NULL && f->index == acked[i] + 1 && f->upto == sent[i]);
+    }
+    CU_ASSERT(probe_find(p, RAFT_DO_UNSUBSCRIBE) != NULL);
 
     probe_response(p, 'B', 3, 4, false, wants);
+    CU_ASSERT(probe_find(p, RAFT_DO_SEND_LOG)->upto == 10); /* six entries are within 2 MiB, seven are not */
     inbox = probe_find(p, RAFT_DO_SEND_LOG)->reply;
     struct raft_addr again = {RAFT_TO_CATCHUP, "oncemore"};
     probe_response(p, 'B', 3, 5, false, again); /* takes the place of the one before */

@@ -290,7 +290,8 @@ static void a_full_group_takes_nobody(void)
     for (uint64_t op = 1; op < 10; op++)
         raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
-        struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE, .vote_response = {1, ids[i], true, false}};
+        struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
+                             .vote_response = {1, ids[i], true, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
@@ -398,8 +399,8 @@ static void draw_message(struct drawn *d, struct sched *s, const struct raft *r,
         d->m.vote_request = (struct raft_vote_request){term, number(s, st.pterm), index, anybody(s)};
         break;
     case RAFT_MSG_VOTE_RESPONSE:
-        d->m.vote_response =
-            (struct raft_vote_response){term, anybody(s), sched_below(s, 4) != 0, sched_below(s, 4) == 0};
+        d->m.vote_response = (struct raft_vote_response){term, anybody(s), sched_below(s, 4) != 0,
+                                                         sched_below(s, 4) == 0, false};
         break;
     case RAFT_MSG_APPEND:
         d->m.append = (struct raft_append){.leader = anybody(s),

@@ -88,7 +88,7 @@ void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
                        void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
 {
     JS_ASSERT_OWNER(&n->shards[l->index]);
-    char text[128];
+    char text[JS_HEALTH_TEXT];
     for (const struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         struct js_view_name name = {.account = h->account->name, .stream = slice_str(h->name)};
         const char *why = NULL;
@@ -97,7 +97,7 @@ void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
         if (!hosted_stream_is_open(h) || !stream_ready(h->engine))
             why = n->clustered != NULL ? "stream not found" : NULL;
         else if (h->replica != NULL)
-            why = replica_health_error(h->replica);
+            why = replica_health_error(h->replica, text);
         if (why == NULL && hosted_stream_is_open(h))
             why = stream_trouble(h, text);
         if (why != NULL) {
@@ -106,7 +106,7 @@ void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
         }
         for (const struct consumer_replica *c = h->consumer_replicas; c != NULL; c = c->next) {
             name.consumer = slice_str(c->name);
-            if ((why = consumer_replica_health_error(c)) != NULL)
+            if ((why = consumer_replica_health_error(c, text)) != NULL)
                 fn(ctx, &name, why);
         }
     }

@@ -5,6 +5,7 @@
 #ifndef JETSTREAM_NODE_VIEW_H
 #define JETSTREAM_NODE_VIEW_H
 
+#include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/node.h"
 #include "raft/raft.h"
 
@@ -39,8 +40,8 @@ enum js_view_missing { JS_VIEW_ALL_THERE, JS_VIEW_NO_ACCOUNT, JS_VIEW_NO_STREAM,
 enum js_view_missing js_view_missing(const struct js_node *, slice account, slice stream, slice consumer);
 
 /* [API loop] Returns NULL on a standalone server, and on a member of the meta group that is current and
- * counts toward its quorum. Otherwise returns a static text for the health check. */
-const char *js_view_member_error(const struct js_node *);
+ * counts toward its quorum. Otherwise returns an error for the health check, which may lie in `text`. */
+const char *js_view_member_error(const struct js_node *, char text[JS_HEALTH_TEXT]);
 typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream);
 /* [API loop] Calls `fn` for each stream that is assigned to this server and does not run. On a standalone
  * server those are the stored streams of accounts without JetStream, and the call reads the disk. An account

@@ -6,7 +6,7 @@
 /* A stream that is being created has so long to reach its shard. */
 #define CREATION_NS (5 * NS_PER_SECOND)
 
-const char *js_view_member_error(const struct js_node *n)
+const char *js_view_member_error(const struct js_node *n, char text[JS_HEALTH_TEXT])
 {
     JS_ASSERT_API_LOOP(n);
     const struct js_clustered *c = n->clustered;
@@ -16,7 +16,7 @@ const char *js_view_member_error(const struct js_node *n)
         return "JetStream not enabled (10076)";
     if (c->failed)
         return "JetStream meta layer apply error: an entry could not be applied";
-    const char *error = js_cluster_health_error(n->cluster);
+    const char *error = js_cluster_health_error(n->cluster, text);
     return error != NULL || c->settled ? error : "JetStream is still recovering meta layer";
 }
 

@@ -10,6 +10,8 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
+#define CLOCKS_AGREE_NS INT64_C(1000000000)
+
 uint64_t message_size(enum store_kind kind, slice subject, slice hdr, slice data)
 {
     uint64_t bytes = (uint64_t)subject.len + hdr.len + data.len;
@@ -84,6 +86,15 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
 
 /* ---- storing ---- */
 
+/* Returns when the message's duplicate window begins by this server's clock. That is its timestamp, unless
+ * the leader's clock differs. */
+static int64_t window_start(const struct stream *s, const struct incoming *d)
+{
+    int64_t wall = stream_wall(s, d->now);
+    return d->entry->recent && (d->ts < wall - CLOCKS_AGREE_NS || d->ts > wall + CLOCKS_AGREE_NS) ? wall
+                                                                                                  : d->ts;
+}
+
 /* Records what outlasts the message: its id, and how far its source has been read. */
 static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
 {
@@ -91,7 +102,7 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
     s->last_id_lost = !out_set(&s->last_id, id);
     if (s->last_id_lost)
         stream_log(s, 3, "No memory for a message id");
-    if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, d->ts))
+    if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, window_start(s, d)))
         stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
         source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);

@@ -480,10 +480,7 @@ int64_t stream_wall(const struct stream *s, int64_t now)
 
 void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
-    /* Ids bear their messages' timestamps, which snapshots carry to other servers. A follower has those of
-     * its leader, whose clock may have been right all along. */
-    if (s->leads)
-        msg_ids_shift(&s->ids, offset - s->view.wall_offset, now + offset);
+    msg_ids_shift(&s->ids, offset - s->view.wall_offset, now + offset);
     s->view.wall_offset = offset;
     if (s->store == NULL)
         return;

@@ -358,6 +358,7 @@ struct stream_entry {
     bool mirrored;  /* `seq` and `ts` are those of the mirror's origin */
     bool copied;    /* copied from another replica: stored unchanged and without validation */
     bool admitted;  /* has passed stream_admit */
+    bool recent;    /* the leader has just accepted it, whatever `ts` says */
     bool more;      /* more entries of its atomic batch follow */
     bool erase;     /* for STREAM_REMOVE: overwrite the message's bytes */
     uint64_t seq;

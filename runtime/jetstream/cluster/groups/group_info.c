@@ -41,8 +41,46 @@ bool js_group_has_live_leader(const struct raft_group *g)
     return false;
 }
 
+const char *js_group_explain(const struct js_cluster *c, const struct raft_group *g, const char *error,
+                             char text[JS_HEALTH_TEXT])
+{
+    struct raft_peer_status s;
+    int len = 0;
+    for (size_t i = 0; len < JS_HEALTH_TEXT && raft_peer_at(raft_node_raft(raft_group_node(g)), i, &s); i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.id);
+        slice name = p != NULL ? p->name : slice_make(&s.id, sizeof s.id);
+        if (!s.awaited)
+            continue;
+        if (len == 0)
+            len =
+                snprintf(text, JS_HEALTH_TEXT,
+                         "%s: this server has no record of its votes, and counts after a quorum of the other "
+                         "members has committed an entry or after a reply from %.*s",
+                         error, LOG_SLICE(name));
+        else
+            len += snprintf(text + len, (size_t)(JS_HEALTH_TEXT - len), " and %.*s", LOG_SLICE(name));
+    }
+    return len == 0 ? error : text;
+}
+
+void js_group_log_waiting(const struct js_cluster *c, const struct raft_group *g, slice account, slice stream,
+                          slice consumer)
+{
+    char text[JS_HEALTH_TEXT];
+    struct log *log = c->options.log;
+    if (js_group_explain(c, g, "waits", text) != text)
+        return;
+    if (stream.len == 0)
+        log_wrn(log, "JetStream meta group %s", text);
+    else /* There may be thousands of such groups. */
+        log_limited_key(log, LOG_WRN, slice_str(text), "JetStream cluster %s '%.*s > %.*s%s%.*s' %s",
+                        consumer.len > 0 ? "consumer" : "stream", LOG_SLICE(account), LOG_SLICE(stream),
+                        consumer.len > 0 ? " > " : "", LOG_SLICE(consumer), text);
+}
+
 /* A follower is healthy if it hears its leader, counts toward the quorum and keeps pace with the commits. */
-const char *js_group_health_error(const struct raft_group *g)
+const char *js_group_health_error(const struct js_cluster *c, const struct raft_group *g,
+                                  char text[JS_HEALTH_TEXT])
 {
     struct raft_status s;
     struct raft_peer_status leader;
@@ -54,7 +92,7 @@ const char *js_group_health_error(const struct raft_group *g)
     bool heard = s.leader != 0 && find_status(raft_node_raft(raft_group_node(g)), s.leader, &leader) &&
                  leader.last_heard > 0 && raft_group_now(g) - leader.last_heard <= 2 * RAFT_HEARTBEAT;
     bool follows = s.current || (heard && !s.catching_up && !s.paused && s.commit > 0 && s.keeps_pace);
-    return follows && !s.forgot && !s.learner ? NULL : "group node unhealthy";
+    return follows && !s.forgot && !s.learner ? NULL : js_group_explain(c, g, "group node unhealthy", text);
 }
 
 static void describe(const struct js_cluster *c, const struct raft_group *g, raft_id id, struct replica *out)

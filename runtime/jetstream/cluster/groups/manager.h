@@ -83,8 +83,14 @@ static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
 /* [shard] Returns true if another server leads the group and has sent something recently, so that it can
  * be expected to reply to requests. */
 bool js_group_has_live_leader(const struct raft_group *);
-/* [shard] Returns NULL if the replica is healthy, or a static error text for health checks. */
-const char *js_group_health_error(const struct raft_group *);
+enum { JS_HEALTH_TEXT = 512 };
+/* [shard] Returns NULL if the replica is healthy, or an error for health checks, which may lie in `text`. */
+const char *js_group_health_error(const struct js_cluster *, const struct raft_group *,
+                                  char text[JS_HEALTH_TEXT]);
+/* [shard] Logs for which members the group waits, at RAFT_NOTE_WAITING. `stream` is empty for the meta group,
+ * and `consumer` unless it is a consumer's group. */
+void js_group_log_waiting(const struct js_cluster *, const struct raft_group *, slice account, slice stream,
+                          slice consumer);
 /* [shard] Reports that entries up to `processed` were handled, and that a snapshot would include those up
  * to `applied`. */
 static inline void js_group_applied(struct raft_group *g, uint64_t processed, uint64_t applied)
@@ -155,9 +161,9 @@ struct js_meta_upper {
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */
 struct raft_group *js_cluster_meta(const struct js_cluster *);
-/* [API loop] Returns NULL if this server is current with the meta leader, or else the Go server's error
- * text. */
-const char *js_cluster_health_error(const struct js_cluster *);
+/* [API loop] Returns NULL if this server is current with the meta leader, or else an error that begins with
+ * the Go server's text and may lie in `text`. */
+const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEALTH_TEXT]);
 /* [API loop] Returns true if this server leads the meta group. */
 bool js_cluster_leads(const struct js_cluster *);
 /* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.

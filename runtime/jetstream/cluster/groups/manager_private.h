@@ -49,6 +49,13 @@ void js_wire_join(struct js_wire *, struct raft_group *);
 /* [its loop] Releases the groups that waited for the server to come online. */
 void js_wire_online(struct js_wire *);
 
+/* ---- group_info.c ---- */
+
+/* [shard] Returns `error`, or if this server has lost its vote in the group, `text` with that error and the
+ * members for which it waits. */
+const char *js_group_explain(const struct js_cluster *, const struct raft_group *, const char *error,
+                             char text[JS_HEALTH_TEXT]);
+
 /* ---- traffic_account.c: which account carries a group's traffic ---- */
 
 /* Allocates the record for a group whose stream belongs to the account `owner`. Returns NULL on allocation

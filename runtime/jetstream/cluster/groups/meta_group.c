@@ -159,6 +159,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
                 strerror(-raft_node_error(raft_group_node(m->group))));
     if (note->note == RAFT_NOTE_REOPENED)
         log_inf(c->options.log, "The JetStream meta group is open again");
+    if (note->note == RAFT_NOTE_WAITING)
+        js_group_log_waiting(c, m->group, SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY);
     if (note->note == RAFT_NOTE_GROUP_EXISTS)
         log_inf(c->options.log, "JetStream cluster exists already, waiting for its metadata leader");
     if (upper(c) != NULL)
@@ -304,7 +306,7 @@ struct raft_group *js_cluster_meta(const struct js_cluster *c)
     return c->meta.group;
 }
 
-const char *js_cluster_health_error(const struct js_cluster *c)
+const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEALTH_TEXT])
 {
     struct raft_status s;
     if (c->meta.group == NULL)
@@ -313,11 +315,13 @@ const char *js_cluster_health_error(const struct js_cluster *c)
     if (s.role == RAFT_CLOSED)
         return "JetStream meta layer is not running";
     if (s.leader == 0)
-        return "JetStream has not established contact with a meta leader";
+        return js_group_explain(c, c->meta.group, "JetStream has not established contact with a meta leader",
+                                text);
     if (js_clocks_differ(c))
         return "JetStream found the system clock more than 10s away from those of the other servers";
-    return js_group_health_error(c->meta.group) == NULL ? NULL
-                                                        : "JetStream is not current with the meta leader";
+    if (js_group_health_error(c, c->meta.group, text) == NULL)
+        return NULL;
+    return js_group_explain(c, c->meta.group, "JetStream is not current with the meta leader", text);
 }
 
 /* Requests are not queued here; the log waits for its next snapshot. */

@@ -34,7 +34,7 @@ static bool is_member(const struct read_view *s, raft_id id)
 /* Returns whether a quorum has confirmed that no term after `term` exists. */
 static bool is_alone(const struct read_index *p, const struct read_view *s, uint64_t term)
 {
-    uint32_t count = is_member(s, s->self);
+    uint32_t count = !s->forgot && is_member(s, s->self);
     if (s->term > term)
         return false;
     for (size_t i = 0; i < READ_PEERS_MAX; i++) {
@@ -94,7 +94,8 @@ static void send_request(struct read_index *p, const struct read_link *link, con
     if (!s->leads)
         (s->go_leads ? link->request_sequences : link->request_index)(link->ctx, p->number);
     /* A midge leader's reply has its term, and with this replica it is a quorum of three. */
-    if (!s->leads && !s->go_leads && s->leader != 0 && first && s->quorum <= 2 && is_member(s, s->self))
+    if (!s->leads && !s->go_leads && s->leader != 0 && first && s->quorum <= 2 && !s->forgot &&
+        is_member(s, s->self))
         return;
     if (!first)
         memset(p->responses, 0, sizeof p->responses);

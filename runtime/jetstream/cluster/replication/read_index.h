@@ -37,6 +37,7 @@ struct read_view {
     raft_id self;
     const raft_id *members;
     size_t member_count;
+    bool forgot;        /* this replica may have lost a vote, so its own term proves nothing */
     bool go_leads;      /* the leader is known to be a Go server */
     bool leads;         /* this replica leads, and has applied all entries of earlier terms */
     uint64_t processed; /* the last log index that the stream reflects */
@@ -115,7 +116,7 @@ void read_index_on_leader_reply(struct read_index *, uint32_t number, raft_id le
  * midge leader also replies, before it has applied the entries of earlier terms. */
 void read_index_on_sequence(struct read_index *, uint32_t number, raft_id from, uint64_t last,
                             const struct read_view *);
-/* Records a peer's term. */
+/* Records a peer's term. Pass 0 for a peer that may have lost a vote. */
 void read_index_on_term(struct read_index *, raft_id from, uint64_t term);
 
 #endif

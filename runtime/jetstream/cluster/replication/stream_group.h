@@ -117,6 +117,9 @@ void stream_group_free(struct stream_group *);
 /* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
 void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
+/* Says that the entries up to `index` may be old, because they come from the disk or from a catch-up. The
+ * duplicate window of later ones begins when they are applied. */
+void stream_group_delayed(struct stream_group *, uint64_t index);
 /* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
  */
 void stream_group_new_leader(struct stream_group *);

@@ -117,6 +117,7 @@ static void store_message(struct stream_group *g, const struct entry_message *m,
         .decision = group_decision_of(m),
         .sourced = m->sourced,
         .admitted = true,
+        .recent = g->processed >= g->delayed_through && !group_is_replaying(g),
         .more = following > 0,
         .ts = m->ts,
         .message = {.subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data},
@@ -387,6 +388,11 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
         *budget -= *budget > 0;
     }
     return c->at == c->len && !is_held(g);
+}
+
+void stream_group_delayed(struct stream_group *g, uint64_t index)
+{
+    g->delayed_through = index;
 }
 
 bool group_apply(struct stream_group *g, int64_t now)

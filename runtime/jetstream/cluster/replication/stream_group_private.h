@@ -54,7 +54,8 @@ struct stream_group {
     struct open_batch batch;
     /* The stream's last sequence at this position of the log. Below the store's, entries are replayed. */
     uint64_t cursor;
-    uint64_t ahead_through; /* a catch-up has brought the removals of the log up to this index */
+    uint64_t ahead_through;   /* a catch-up has brought the removals of the log up to this index */
+    uint64_t delayed_through; /* see stream_group_delayed */
     struct group_policy policy;
     uint64_t failed;       /* the number of refused messages (clfs) */
     uint64_t saved_failed; /* `failed` in the last snapshot */

@@ -121,6 +121,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
         js_waiters_free(&r->member.waiters); /* the leader replies */
+    if (note->note == RAFT_NOTE_WAITING)
+        js_group_log_waiting(r->member.node->cluster, r->member.group, r->member.config.account,
+                             slice_str(r->member.stream->name), slice_str(r->name));
     if (note->note != RAFT_NOTE_LOST_QUORUM)
         return;
     log_wrn(r->member.node->options.log,
@@ -374,10 +377,12 @@ void consumer_replica_view(const struct consumer_replica *r, struct codec_json_w
                                  js_shard_wall(r->shard), config);
 }
 
-const char *consumer_replica_health_error(const struct consumer_replica *r)
+const char *consumer_replica_health_error(const struct consumer_replica *r, char text[JS_HEALTH_TEXT])
 {
     bool young = r->shard->loop->now < r->young_until;
-    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : js_group_health_error(r->member.group);
+    return r->state != CONSUMER_REPLICA_JOINED || young
+               ? NULL
+               : js_group_health_error(r->member.node->cluster, r->member.group, text);
 }
 
 void consumer_replica_put(const struct consumer_replica *r, struct codec_json_writer *w)

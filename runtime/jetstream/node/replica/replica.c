@@ -205,8 +205,12 @@ static void on_wake(void *ctx)
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
 {
+    struct replica *r = ctx;
+    const struct raft_status s = js_group_state(r->member.group);
     (void)term;
-    stream_group_committed(((struct replica *)ctx)->engine, index, entries, count);
+    if (s.catching_up || s.leader == 0)
+        stream_group_delayed(r->engine, s.pindex);
+    stream_group_committed(r->engine, index, entries, count);
 }
 
 static void on_state(void *ctx, uint64_t index, slice data)
@@ -245,6 +249,13 @@ static void on_note(void *ctx, const struct raft_effect *note)
                 LOG_SLICE(h->account->name), h->name);
         atomic_store(&h->leaderless, h->shard->loop->now - CLUSTERED_LEADERLESS_NS - 1);
         group_advise(&r->member, NULL, GROUP_QUORUM_LOST);
+        return;
+    case RAFT_NOTE_CAUGHT_UP:
+        stream_group_delayed(r->engine, js_group_state(r->member.group).pindex);
+        return;
+    case RAFT_NOTE_WAITING:
+        js_group_log_waiting(r->member.node->cluster, r->member.group, h->account->name, slice_str(h->name),
+                             SLICE_EMPTY);
         return;
     case RAFT_NOTE_CLOSED:
         log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
@@ -455,7 +466,7 @@ void replica_put(const struct hosted_stream *h, struct codec_json_writer *w)
 
 /* ---- lifecycle ---- */
 
-const char *replica_health_error(const struct replica *r)
+const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TEXT])
 {
     struct stream_group_status s;
     if (r->member.group == NULL)
@@ -465,7 +476,7 @@ const char *replica_health_error(const struct replica *r)
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
-                            : js_group_health_error(r->member.group);
+                            : js_group_health_error(r->member.node->cluster, r->member.group, text);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)

@@ -137,8 +137,8 @@ bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
 
 /* ---- other queries ---- */
 
-/* Returns a static text for the health check, or NULL if the replica is healthy. */
-const char *replica_health_error(const struct replica *);
+/* Returns an error for the health check, which may lie in `text`, or NULL if the replica is healthy. */
+const char *replica_health_error(const struct replica *, char text[JS_HEALTH_TEXT]);
 /* Returns how many messages this server has yet to send to that peer in a catch-up. */
 uint64_t replica_lag(const struct replica *, slice peer);
 /* Returns the callbacks through which the stream's engine proposes entries. */
@@ -216,9 +216,9 @@ void consumer_replica_wake(void *consumer_replica);
 struct consumer_replica *consumer_replica_find(const struct hosted_stream *, slice name);
 /* Returns whether this server does not lead the consumer, and so runs no hosted consumer for it. */
 bool consumer_replica_is_follower(const struct consumer_replica *);
-/* Returns a static text for the health check, or NULL if the replica is healthy. A new consumer has five
- * seconds to elect a leader. */
-const char *consumer_replica_health_error(const struct consumer_replica *);
+/* Returns an error for the health check, which may lie in `text`, or NULL if the replica is healthy. A new
+ * consumer has five seconds to elect a leader. */
+const char *consumer_replica_health_error(const struct consumer_replica *, char text[JS_HEALTH_TEXT]);
 /* Writes the fields of a follower's info, without `cluster`, into an open JSON object. `config` includes the
  * configuration. */
 void consumer_replica_view(const struct consumer_replica *, struct codec_json_writer *, bool config);
@@ -252,8 +252,8 @@ void leader_check_wait(struct group_member *, struct leader_waiter *);
 /* Calls all waiters and frees the member's check, if it has one. */
 void leader_check_close(struct group_member *);
 
-/* ==== leader_check.c: holds the refusal of a publish with a wrong expected sequence or message id until a
- * quorum has confirmed that this server still leads the stream.
+/* ==== leader_check.c: holds the refusal of a publish for a wrong expected sequence or message id, or for a
+ * full stream or account, until a quorum has confirmed that this server still leads the stream.
  *
  * Such a refusal is a read: a leader that was replaced would refuse a correct publish, and name an old
  * sequence. Without the confirmation the publisher gets no reply, as for any publish that finds no quorum.

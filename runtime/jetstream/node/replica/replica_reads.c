@@ -121,6 +121,7 @@ static struct read_view look(const struct replica_reads *r, struct raft_status *
     const struct js_peer *leader = js_node_peer(r->stream->shard->node, s->leader);
     return (struct read_view){.leader = s->leader,
                               .go_leads = leader != NULL && !leader->consumer_settings,
+                              .forgot = s->forgot,
                               .term = s->term,
                               .quorum = s->quorum,
                               .self = js_cluster_self(r->stream->shard->node->cluster),

@@ -47,5 +47,5 @@ void term_probe_receive(const struct term_probe *p, const struct internal_msg *l
     if (slice_eq_str(l->subject, p->inbox) &&
         raft_wire_decode((struct raft_addr){.place = RAFT_TO_REPLY}, l->data, &none, &m) &&
         m.type == RAFT_MSG_VOTE_RESPONSE)
-        read_index_on_term(point, m.vote_response.peer, m.vote_response.term);
+        read_index_on_term(point, m.vote_response.peer, m.vote_response.empty ? 0 : m.vote_response.term);
 }
