@@ -258,6 +258,11 @@ static const struct user *user_by_dn(const struct accounts *t, const struct auth
     return NULL;
 }
 
+static bool is_mqtt(const struct auth_request *req)
+{
+    return req->connection_type == ACCOUNT_CONN_MQTT || req->connection_type == ACCOUNT_CONN_MQTT_WS;
+}
+
 static const struct user *map_certificate(struct auth *a, const struct accounts *t,
                                           const struct auth_request *req)
 {
@@ -280,6 +285,12 @@ static const struct user *map_certificate(struct auth *a, const struct accounts 
         if (req->user.len > 0)
             note(a->warning, "User ", req->user, " found in connect proto, but user required from cert");
         return u;
+    }
+    slice name = is_mqtt(req) ? cert_common_name(req->cert) : SLICE_EMPTY; /* as mosquitto names its users */
+    const struct user *named = name.len > 0 ? accounts_user(t, name, false) : NULL;
+    if (allowed(named, req)) {
+        note(a->debug, "Using common name found in cert for auth [", name, "]");
+        return named;
     }
     note(a->debug, "User in cert [", cert_subject(req->cert), "], not found");
     return NULL;
@@ -433,7 +444,9 @@ static enum auth_verdict by_certificate(struct auth *a, const struct accounts *t
     accept_user(a, u);
     a->certificate = true;
     a->unnamed = u;
-    return check_password(a, u->password, req->password, r);
+    /* Many devices cannot be configured without a password. It counts only if the user has one. */
+    return check_password(a, u->password, is_mqtt(req) && u->password.len == 0 ? SLICE_EMPTY : req->password,
+                          r);
 }
 
 static enum auth_verdict by_user(struct auth *a, const struct auth_request *req, const struct user *u,

@@ -251,6 +251,12 @@ bool cert_candidate(const struct cert_identity *id, size_t i, struct cert_candid
     return true;
 }
 
+slice cert_common_name(const struct cert_identity *id)
+{
+    const struct dn_attr *name = next_of_type(&id->dn, "CN", NULL);
+    return name != NULL && next_of_type(&id->dn, "CN", name) == NULL ? name->value : SLICE_EMPTY;
+}
+
 slice cert_subject(const struct cert_identity *id)
 {
     return slice_make(id->subject, id->subject_len);

@@ -33,6 +33,9 @@ void cert_identity_free(struct cert_identity *id);
 /* The i-th candidate; false behind the last. */
 bool cert_candidate(const struct cert_identity *id, size_t i, struct cert_candidate *out);
 
+/* Returns the subject's common name; empty if it has none, or several. */
+slice cert_common_name(const struct cert_identity *id);
+
 /* The subject string, for the log. */
 slice cert_subject(const struct cert_identity *id);
 

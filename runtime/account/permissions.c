@@ -28,11 +28,26 @@ static bool compile_list(const struct permission_list *list, struct subject_set 
     return true;
 }
 
+static bool compile_named(const struct permission_list *list, struct subject_set **out)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        const struct permission_entry *e = &list->items[i];
+        if (e->subject.ptr[0] != '$')
+            continue;
+        if (*out == NULL && (*out = subject_set_new()) == NULL)
+            return false;
+        if (subject_set_add(*out, e->subject, SLICE_EMPTY) != 0)
+            return false;
+    }
+    return true;
+}
+
 static bool compile_rules(const struct permission_rules *rules, struct compiled_rules *out, slice *bad)
 {
     if ((rules->allow.count > 0 || rules->restricted) && !compile_list(&rules->allow, &out->allow, bad))
         return false;
-    return rules->deny.count == 0 || compile_list(&rules->deny, &out->deny, bad);
+    return compile_named(&rules->allow, &out->named) &&
+           (rules->deny.count == 0 || compile_list(&rules->deny, &out->deny, bad));
 }
 
 /* ---- as text ---- */
@@ -146,6 +161,8 @@ void permissions_unref(struct permissions *p)
 {
     if (p == NULL || atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
         return;
+    subject_set_free(p->publish.named);
+    subject_set_free(p->subscribe.named);
     subject_set_free(p->publish.allow);
     subject_set_free(p->publish.deny);
     subject_set_free(p->subscribe.allow);
@@ -251,6 +268,22 @@ bool permissions_subscribe(const struct permissions *p, slice subject, slice que
             return false;
     }
     return permissions_deliver(p, subject, queue);
+}
+
+bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue)
+{
+    if (permissions_subscribe(p, subject, queue))
+        return true;
+    return queue.len == 0 && p->subscribe.allow != NULL && codec_subject_has_wildcard(subject) &&
+           subject_set_overlaps(p->subscribe.allow, subject, queue) && permissions_deliver(p, subject, queue);
+}
+
+bool permissions_names(const struct permissions *p, bool publish, slice subject)
+{
+    if (p == NULL)
+        return true;
+    const struct subject_set *named = publish ? p->publish.named : p->subscribe.named;
+    return named != NULL && subject_set_ask(named, subject, SLICE_EMPTY).plain;
 }
 
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue)

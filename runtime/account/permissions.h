@@ -118,6 +118,14 @@ bool permissions_could_respond(const struct permissions *p, struct permissions_r
  * caller's to refuse. p may be NULL. */
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
 
+/* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
+ * The caller must then check the subject of each message with permissions_subscribe. */
+bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether the allow list for publishing, or for subscribing, has an entry that begins with "$"
+ * and matches the subject. Returns true if p is NULL, since such a user has no restrictions. */
+bool permissions_names(const struct permissions *p, bool publish, slice subject);
+
 /* [any] Can an accepted subscription receive what deny entries forbid? Then every delivery to the connection
  * must ask permissions_deliver from now on, until its permissions change. */
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue);

@@ -38,12 +38,29 @@ static inline bool client_may_subscribe(const struct client *c, slice subject, s
     return permissions_subscribe(c->principal.perms, subject, queue);
 }
 
-/* [its loop, or any loop under the outbox lock] Returns whether the deny list lets a message on `subject`
- * reach a subscription in that queue group (empty: none). */
-static inline bool client_may_receive(const struct client *c, slice subject, slice queue)
+/* [the same] Returns whether they admit at least a part of it (permissions_subscribe_part). */
+static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
-    return c->principal.perms == NULL || permissions_deliver(c->principal.perms, subject, queue);
+    return permissions_subscribe_part(c->principal.perms, subject, queue);
 }
+
+/* Returns whether the client has no permissions at all, or an allow entry for this "$" subject that does not
+ * begin with a wildcard. */
+static inline bool client_is_granted_by_name(const struct client *c, bool publish, slice subject)
+{
+    return permissions_names(c->principal.perms, publish, subject);
+}
+
+/* Returns a reference to the client's permissions, or NULL if it has none, for work that outlasts the
+ * connection. */
+static inline struct permissions *client_keep_permissions(const struct client *c)
+{
+    return c->principal.perms == NULL ? NULL : permissions_ref(c->principal.perms);
+}
+
+/* Like client_could_publish for a client that has closed, by the account and the permissions that it had. */
+bool client_could_have_published(const struct client *c, const struct account *a, const struct permissions *p,
+                                 slice subject);
 
 /* [any loop, under the outbox lock] Records that a message with this reply subject was delivered, so that
  * allow_responses lets the client respond. `now` is monotonic. */

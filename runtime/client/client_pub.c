@@ -142,10 +142,21 @@ static inline bool is_free(const struct client *c, slice subject)
     return c->principal.perms == NULL && subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
 }
 
+static bool is_reserved_in(const struct client *c, const struct account *a, slice subject)
+{
+    return permissions_reserved_publish(subject, a->system) ||
+           (c->no_callout && slice_eq_str(subject, CALLOUT_SUBJECT));
+}
+
 static bool is_reserved(const struct client *c, slice subject)
 {
-    return permissions_reserved_publish(subject, c->principal.account->system) ||
-           (c->no_callout && slice_eq_str(subject, CALLOUT_SUBJECT));
+    return is_reserved_in(c, c->principal.account, subject);
+}
+
+bool client_could_have_published(const struct client *c, const struct account *a, const struct permissions *p,
+                                 slice subject)
+{
+    return !is_reserved_in(c, a, subject) && permissions_publish(p, NULL, subject);
 }
 
 bool client_may_publish(struct client *c, slice subject)

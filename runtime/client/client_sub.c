@@ -43,6 +43,20 @@ void client_subs_exceeded(struct client *c)
                     c->label);
 }
 
+/* An MQTT filter may be wider than the allow list, and then gets the messages that the list admits. */
+static bool is_admitted(const struct client *c, slice subject, slice queue)
+{
+    return c->speech != NULL ? permissions_subscribe_part(c->principal.perms, subject, queue)
+                             : permissions_subscribe(c->principal.perms, subject, queue);
+}
+
+static bool needs_checks(const struct client *c, slice subject, slice queue)
+{
+    const struct permissions *p = c->principal.perms;
+    return p != NULL && (permissions_needs_filter(p, subject, queue) ||
+                         (c->speech != NULL && !permissions_subscribe(p, subject, queue)));
+}
+
 /* The checks of section 8.1 in their order; each says its own error. */
 static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 {
@@ -50,7 +64,7 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
     if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue) ||
         slice_starts(ev->queue, SLICE_LIT(PEERS_ONCE)))
         return refuse(c, ev);
-    if (!permissions_subscribe(c->principal.perms, ev->subject, ev->queue))
+    if (!is_admitted(c, ev->subject, ev->queue))
         return refuse(c, ev);
     if (s->max_sub_tokens > 0 && codec_subject_scan(ev->subject).tokens > s->max_sub_tokens)
         return refuse_tokens(c, ev);
@@ -72,7 +86,7 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     sub->max = max;
     sub->born = sub_time(c->conn.loop->now);
     delivery_set_kind(sub, kind);
-    if (c->principal.perms != NULL && permissions_needs_filter(c->principal.perms, ev->subject, ev->queue))
+    if (needs_checks(c, ev->subject, ev->queue))
         sub->flags |= CLIENT_SUB_CHECK_DENY;
     if (!sid_map_insert(&c->subs, sub)) {
         sub_free(sub);
@@ -284,10 +298,10 @@ void client_check_subs(struct client *c)
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
         slice subject = sub_subject(sub), queue = sub_queue(sub);
         outbox_lock(&c->conn.out);
-        if (c->principal.perms != NULL && permissions_needs_filter(c->principal.perms, subject, queue))
+        if (needs_checks(c, subject, queue))
             sub->flags |= CLIENT_SUB_CHECK_DENY;
         outbox_unlock(&c->conn.out);
-        if (permissions_subscribe(c->principal.perms, subject, queue))
+        if (is_admitted(c, subject, queue))
             continue;
         client_trace_delsub(c, sub);
         tell_removed(c, sub);

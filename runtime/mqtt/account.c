@@ -204,7 +204,7 @@ static void choose_domain(struct mqtt_account *a)
 
 static struct mqtt_account *new_account(struct mqtt_host *h, struct account *account, struct epoch_reader *r)
 {
-    struct mqtt_account *a = calloc(1, sizeof *a);
+    struct mqtt_account *a = calloc(1, sizeof *a + h->clients->loops->count * sizeof a->lanes[0]);
     if (a == NULL)
         return NULL;
     a->host = h;

@@ -110,6 +110,8 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
                    f->consumer.durable);
         f->state = MQTT_FEED_CREATE;
         f->was_lost = true;
+    } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer.max_pending > 1) {
+        f->consumer.max_pending /= 2; /* until the limit of the account or the server allows it */
     } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;

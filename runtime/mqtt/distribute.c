@@ -55,61 +55,112 @@ static char *under(const char *prefix, slice subject, size_t *len)
     return text;
 }
 
-/* ---- retained messages ---- */
+/* ---- writes of retained messages and wills ---- */
 
-/* What is done when one is stored. Trouble with it is only logged. */
-struct keeping {
+#define WILL_RETRY MQTT_SECOND
+enum { WILL_TRIES = 120 };
+
+struct write {
     struct mqtt_account *account;
     struct net_loop *loop;
-    struct client *client;  /* held; NULL: it has gone */
-    struct mqtt_ack *ack;   /* that waits for it; NULL: none */
-    struct mqtt_node *node; /* in the index; NULL: there was no memory for it */
-    char subject[];
+    struct client *client;        /* held; NULL: it has gone */
+    struct mqtt_ack *ack;         /* that waits for it; NULL: none */
+    struct mqtt_node *node;       /* of a retained message in the index; NULL: none */
+    uint32_t version;             /* of that node */
+    unsigned tries;               /* that are left */
+    struct mqtt_message *request; /* only its subject, unless it can be tried again */
 };
 
-static void end_keeping(struct keeping *k, uint64_t seq)
+static void end_write(struct write *w, uint64_t seq)
 {
-    if (k->node != NULL)
-        mqtt_retained_stored(k->account->retained, k->node, seq);
-    if (k->ack != NULL)
-        mqtt_ack_settle(k->ack);
-    if (k->client != NULL)
-        net_conn_unhold(&k->client->conn);
-    free(k);
+    if (w->node != NULL)
+        mqtt_retained_stored(w->account->retained, w->node, seq);
+    if (w->ack != NULL)
+        mqtt_ack_settle(w->ack);
+    if (w->client != NULL)
+        net_conn_unhold(&w->client->conn);
+    mqtt_message_drop(w->request);
+    free(w);
 }
 
-static void on_kept(void *ctx, const struct mqtt_reply *r)
+static void fail_write(struct write *w, const struct mqtt_js_error *e)
 {
-    struct keeping *k = ctx;
-    struct mqtt_js_response answer;
     char why[MQTT_ERROR_MAX];
-    mqtt_parse_response(r, &answer);
-    if (!mqtt_response_has(&answer, answer.seq > 0)) {
-        log_err(k->account->host->clients->log,
-                "%s%sunable to store retained message for account \"%.*s\", subject \"%s\": %s",
-                k->client != NULL ? k->client->label : "", k->client != NULL ? " - " : "",
-                LOG_SLICE(k->account->account->name), k->subject, mqtt_error_text(&answer.error, why));
-    }
-    free(answer.memory);
-    end_keeping(k, answer.has_error ? 0 : answer.seq);
+    slice subject = w->request->subject;
+    bool retained = slice_starts(subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
+    subject = slice_from(subject, retained ? sizeof MQTT_RETAINED_PREFIX - 1 : sizeof "$MQTT.msgs." - 1);
+    log_err(w->account->host->clients->log,
+            "%s%sunable to store %s for account \"%.*s\", subject \"%.*s\": %s",
+            w->client != NULL ? w->client->label : "", w->client != NULL ? " - " : "",
+            retained ? "retained message" : "will", LOG_SLICE(w->account->account->name), LOG_SLICE(subject),
+            mqtt_error_text(e, why));
+    if (w->ack != NULL)
+        mqtt_ack_fail(w->ack, e);
+    end_write(w, 0);
 }
 
-static void ask_keep(const struct mqtt_publisher *s, const struct mqtt_request *q, struct mqtt_ack *a)
+static void retry_write(void *ctx, const struct mqtt_reply *r);
+
+static void on_written(void *ctx, const struct mqtt_reply *r)
 {
-    slice subject = slice_from(q->subject, sizeof "$MQTT.rmsgs." - 1);
-    struct keeping *k = malloc(sizeof *k + subject.len + 1);
-    if (k == NULL)
+    struct write *w = ctx;
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    if (mqtt_response_has(&answer, answer.seq > 0))
+        end_write(w, answer.seq);
+    else if (--w->tries == 0 || !mqtt_pause(w->account, w->loop, WILL_RETRY, retry_write, w))
+        fail_write(w, &answer.error);
+    free(answer.memory);
+}
+
+static void send_write(struct write *w, const struct mqtt_request *q)
+{
+    if (!mqtt_send_request(w->account, w->loop, q, on_written, w))
+        fail_write(w, &(struct mqtt_js_error){.description = w->loop->stopping ? SLICE_LIT("server shutdown")
+                                                                               : SLICE_LIT("out of memory")});
+}
+
+/* A retained will must not replace what was published after it. */
+static void retry_write(void *ctx, const struct mqtt_reply *r)
+{
+    struct write *w = ctx;
+    const struct mqtt_message *m = w->request;
+    (void)r;
+    if (w->node != NULL && mqtt_retained_has_changed(w->account->retained, w->node, w->version))
+        end_write(w, 0);
+    else
+        send_write(w, &(struct mqtt_request){
+                          .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload});
+}
+
+static void start_write(const struct mqtt_publisher *s, const struct mqtt_request *q, bool is_will,
+                        struct mqtt_ack *a)
+{
+    struct write *w = malloc(sizeof *w);
+    struct mqtt_message *request =
+        mqtt_message_new(q->subject, is_will ? q->hdr : SLICE_EMPTY, is_will ? q->body : SLICE_EMPTY, 0);
+    if (w == NULL || request == NULL) {
+        free(w);
+        mqtt_message_drop(request);
+        if (a != NULL)
+            mqtt_fail(a->client, "out of memory");
         return;
-    *k = (struct keeping){.account = s->account, .loop = s->loop, .client = s->client, .ack = a};
-    k->node = mqtt_retained_publish(s->account->retained, subject, q->hdr, q->body);
-    memcpy(k->subject, subject.ptr, subject.len);
-    k->subject[subject.len] = '\0';
-    if (s->client != NULL)
-        net_conn_hold(&s->client->conn);
+    }
+    *w = (struct write){.account = s->account,
+                        .loop = s->loop,
+                        .client = is_will ? NULL : s->client,
+                        .ack = a,
+                        .tries = is_will ? WILL_TRIES : 1,
+                        .request = request};
+    if (slice_starts(q->subject, SLICE_LIT(MQTT_RETAINED_PREFIX)))
+        w->node = mqtt_retained_publish(s->account->retained,
+                                        slice_from(q->subject, sizeof MQTT_RETAINED_PREFIX - 1), q->hdr,
+                                        q->body, &w->version);
+    if (w->client != NULL)
+        net_conn_hold(&w->client->conn);
     if (a != NULL)
         mqtt_ack_wait(a);
-    if (!mqtt_send_request(s->account, s->loop, q, on_kept, k))
-        end_keeping(k, 0);
+    send_write(w, q);
 }
 
 /* The message that new subscribers will get; an empty payload takes it away. */
@@ -140,7 +191,7 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
         const struct mqtt_request q = {
             .kind = "MS", .subject = slice_make(to, len), .hdr = codec_out_slice(&hdr), .body = p->payload};
-        ask_keep(s, &q, a);
+        start_write(s, &q, p->is_will, a);
     }
     free(to);
     free(topic);
@@ -181,7 +232,7 @@ static void store(const struct mqtt_publisher *s, const struct mqtt_publication 
     if (a != NULL)
         mqtt_ack_store(a, &q);
     else
-        mqtt_publish_internal(s->account, s->loop, q.subject, q.hdr, q.body);
+        start_write(s, &q, true, NULL);
     free(hdr.ptr);
 }
 
@@ -196,6 +247,8 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
             mqtt_fail(s->client, "out of memory");
         return;
     }
+    if (a != NULL)
+        mqtt_ack_wait(a); /* a write that fails at once closes the connection, which must not free `a` yet */
     p.subject = slice_make(to + 11, len - 11);
     p.marks_retain = p.retain && !mqtt_settings_now(s->account->host).no_v5;
     const struct sparkplug kind = sparkplug_of(p.subject);
@@ -205,13 +258,16 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     } else if (p.retain) {
         retain(s, &p, p.subject, a);
     }
-    struct message m = {.subject = p.subject,
-                        .reply = permissions_reserved_reply(p.reply) ? SLICE_EMPTY : p.reply,
-                        .hdr = pub_header(s, &p, false, &hdr),
-                        .data = p.payload};
+    struct message m = {
+        .subject = p.subject,
+        .reply = permissions_reserved_reply(p.reply) || mqtt_is_jetstream(p.reply) ? SLICE_EMPTY : p.reply,
+        .hdr = pub_header(s, &p, false, &hdr),
+        .data = p.payload};
     tell_all(s, &m);
     if (p.qos > 0)
         store(s, &p, slice_make(to, len), a);
     free(to);
     free(hdr.ptr);
+    if (a != NULL)
+        mqtt_ack_settle(a);
 }

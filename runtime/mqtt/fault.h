@@ -22,6 +22,7 @@ enum mqtt_reason {
     MQTT_BAD_USER = 0x86,
     MQTT_NOT_AUTHORIZED = 0x87,
     MQTT_UNAVAILABLE = 0x88,
+    MQTT_BUSY = 0x89,
     MQTT_SHUTTING_DOWN = 0x8b,
     MQTT_BAD_AUTH_METHOD = 0x8c,
     MQTT_KEEP_ALIVE = 0x8d,

@@ -14,7 +14,10 @@
 enum {
     REQUESTS_MAX = 64, /* of one session at a time */
     PULL_MAX = 32,     /* messages of one pull request */
-    FEED_BYTES = 120,  /* of the record, beside the subject */
+    /* Each member keeps to its own window, so the group's limit only has to leave room beside stuck members.
+     */
+    GROUP_PENDING_MAX = 1 << 17,
+    FEED_BYTES = 120, /* of the record, beside the subject */
 };
 
 /* The target of the subscription to a feed's deliveries. Other loops use it until its epoch has passed. */
@@ -56,8 +59,10 @@ static void new_consumer(struct mqtt_feed *f)
     mqtt_token(s->account->host, token);
     snprintf(f->consumer.durable, MQTT_NAME, "%s_%s", s->hash, token);
     snprintf(f->consumer.deliver, MQTT_NAME, "$MQTT.sub.%s", token);
-    if (f->shared)
+    if (f->shared) {
         name_group(f);
+        f->consumer.max_pending = GROUP_PENDING_MAX;
+    }
     if (f->kind == MQTT_FEED_PUBREL) {
         snprintf(f->consumer.durable, MQTT_NAME, "$MQTT_PUBREL_%s", s->hash);
         snprintf(f->consumer.deliver, MQTT_NAME, "$MQTT.deliver.pubrel.%s", s->hash);

@@ -38,7 +38,7 @@ static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_
 {
     struct codec_out sid = {.grow = delivery_text_grow};
     slice subject = key, group = mqtt_take_group(&subject), parent = mqtt_parent_of(subject);
-    if (parent.len == 0 || !client_may_subscribe(c, parent, group))
+    if (parent.len == 0 || !client_may_subscribe_part(c, parent, group))
         return true;
     bool ok = mqtt_parent_id(key, &sid).len > 0 &&
               client_add_sub(c, parent, group, codec_out_slice(&sid), DELIVERY_MQTT, flags, options) != NULL;
@@ -53,6 +53,11 @@ bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options)
                               (mqtt_is_reserved(subject) ? MQTT_SUB_RESERVED : 0));
     if (c->conn.closing)
         return false;
+    if (mqtt_is_jetstream(subject) && !client_is_granted_by_name(c, false, subject)) {
+        client_log(c, LOG_ERR,
+                   "Subscription Violation - an MQTT user needs an allow entry that begins with $JS");
+        return false;
+    }
     const struct sub *before = sid_map_find(&c->subs, key);
     if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
         before->max == options)
@@ -147,8 +152,8 @@ void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))
 static bool is_allowed(const struct mqtt_feed *f)
 {
     const struct client *c = f->session->client;
-    return f->filter == NULL || (client_may_subscribe(c, f->filter->subject, f->filter->group) &&
-                                 client_may_subscribe(c, mqtt_feed_subject(f), f->filter->group));
+    return f->filter == NULL || (client_may_subscribe_part(c, f->filter->subject, f->filter->group) &&
+                                 client_may_subscribe_part(c, mqtt_feed_subject(f), f->filter->group));
 }
 
 static void suspend_if_forbidden(struct mqtt_feed *f)

@@ -34,6 +34,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     env_random(clients->env, &h->seed, sizeof h->seed);
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
+    atomic_init(&h->api_timeout, settings->api_timeout);
     pthread_mutex_init(&h->lock, NULL);
     h->server_reference =
         strndup((const char *)slice_ptr(settings->server_reference), settings->server_reference.len);
@@ -124,6 +125,7 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
 {
     pthread_mutex_lock(&h->lock);
     h->settings = *settings;
+    atomic_store(&h->api_timeout, settings->api_timeout);
     atomic_store(&h->max_ack_pending, settings->max_ack_pending);
     pthread_mutex_unlock(&h->lock);
 }

@@ -81,10 +81,6 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
     }
     if (!take_will(c, p))
         return;
-    if (p->has_user && p->user_name.len == 0) {
-        refuse_now(c, MQTT_BAD_USER, "empty user name not allowed");
-        return;
-    }
     struct codec_connect said;
     codec_connect_defaults(&said);
     said.verbose = said.pedantic = false;
@@ -271,7 +267,7 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 
 static void load_record(struct mqtt_session *s)
 {
-    mqtt_session_load(s, on_record);
+    mqtt_session_load(s, on_record, NULL);
     mqtt_session_then(s, take_record);
 }
 
@@ -318,6 +314,7 @@ void mqtt_begin_session(struct client *c)
     }
     m->session = s;
     s->tries = LOGIN_TRIES;
+    s->has_will = m->will != NULL;
     s->waiter = (struct mqtt_waiter){.fn = on_account, .ctx = s};
     net_conn_park(&c->conn);
     if (!mqtt_account_ready(m->account, l, &s->waiter))

@@ -46,7 +46,7 @@ void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings);
 
 /* [each loop] Call this after a reload has replaced the users. The first loop then removes the retained
- * messages that were published on this server by a user who is gone or may no longer publish them. */
+ * messages that were published on this server by a configured user who may no longer publish them. */
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
 /* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they are saved or two

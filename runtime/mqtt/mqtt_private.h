@@ -35,11 +35,14 @@ enum {
 
 /* Error codes of the JetStream API. */
 enum {
+    MQTT_JS_ACCOUNT_FULL = 10002,
     MQTT_JS_NO_CONSUMER = 10014,
+    MQTT_JS_SERVER_FULL = 10023,
     MQTT_JS_NO_MESSAGE = 10037,
     MQTT_JS_NO_SEQUENCE = 10043,
     MQTT_JS_NO_STREAM = 10059,
     MQTT_JS_WRONG_SEQUENCE = 10071,
+    MQTT_JS_PENDING_LIMIT = 10121,
     MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject in flight */
 };
 
@@ -81,6 +84,20 @@ struct mqtt_reply {
 };
 typedef void mqtt_reply_fn(void *ctx, const struct mqtt_reply *r);
 
+/* Admission control. Each loop has a limited number of an account's requests open; the others wait in their
+ * order. A waiting request times out only if JetStream has replied to none of the lane for js_api_timeout. */
+enum { MQTT_LANE_API, MQTT_LANE_WRITES, MQTT_LANES };
+struct mqtt_lane {
+    struct mqtt_pending_request *first, *last; /* that wait */
+    size_t open;                               /* the sum of the weights of those that were sent */
+    int64_t replied_at;
+};
+
+/* [loop] Returns whether messages wait for admission to the streams. */
+bool mqtt_writes_wait(const struct mqtt_account *a, const struct net_loop *l);
+/* [loop] Calls `fn` like that of a request without a reply, after `delay` ns or when the loop stops. Returns
+ * false like mqtt_send_request. */
+bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx);
 /* [loop] Sends a request. The callback runs exactly once on this loop, never before this function returns,
  * and `ctx` must live until then. Returns false, without sending or calling back, on allocation failure or
  * after the loop has stopped. */
@@ -146,6 +163,11 @@ bool mqtt_response_has(struct mqtt_js_response *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
 bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer);
+/* Returns whether the error says that the server or the account has used up its storage. */
+static inline bool mqtt_store_is_full(const struct mqtt_js_error *e)
+{
+    return e->err_code == MQTT_JS_ACCOUNT_FULL || e->err_code == MQTT_JS_SERVER_FULL;
+}
 /* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
@@ -196,6 +218,7 @@ struct mqtt_account {
     char domain[MQTT_NAME];       /* the JetStream domain of requests; "": the local one */
     bool has_domain;              /* a domain is configured, perhaps as "" */
     char token[MQTT_NAME];        /* in the subjects of sessions: "" or "<domain>." */
+    struct mqtt_lane lanes[][MQTT_LANES]; /* by loop index; each belongs to its loop */
 };
 
 /* [loop of `r`] Returns the account's MQTT state, which the first call creates. Returns NULL on allocation
@@ -248,7 +271,8 @@ struct mqtt_host {
     char node[MQTT_HASH + 1];
     pthread_mutex_t lock;
     struct mqtt_settings settings; /* under the lock */
-    atomic_uint max_ack_pending;   /* a copy of the setting that is read without the lock */
+    atomic_uint max_ack_pending;   /* copies of the settings that are read without the lock */
+    _Atomic int64_t api_timeout;
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
     int64_t start;                                  /* the server's start time, in ns of Unix time */
@@ -274,12 +298,15 @@ void mqtt_token(struct mqtt_host *h, char out[MQTT_TOKEN + 1]);
 
 /* ---- connections: conn.c ---- */
 
-/* A will message, in one allocation. */
+/* A will message. */
 struct mqtt_will {
     uint8_t qos;
     bool retain;
     bool lost;      /* a subject mapping dropped it */
     uint32_t delay; /* the will delay in seconds */
+    /* The rest up to the slices is set when the will outlasts its connection. */
+    bool configured; /* its user is one of the configuration */
+    char *user;
     slice subject, payload, properties;
     uint8_t bytes[];
 };
@@ -293,9 +320,11 @@ struct mqtt_ack {
     uint64_t staged;              /* for PUBCOMP: the staged message to delete last; 0: none */
     uint8_t type;                 /* enum codec_mqtt_type */
     uint16_t id;
-    uint8_t reason; /* for MQTT 5 */
-    uint8_t waits;  /* the number of outstanding replies */
-    bool dropped;   /* the connection has closed, so the last reply frees it */
+    uint8_t reason;  /* for MQTT 5 */
+    uint8_t waits;   /* the number of outstanding replies */
+    bool dropped;    /* the connection has closed, so the last reply frees it */
+    bool authorized; /* for PUBCOMP: the permissions were checked when the message was staged */
+    struct permissions *permissions; /* for a dropped PUBCOMP: a reference to those of the connection */
 };
 
 /* The MQTT state of one connection; the client owns it. */
@@ -389,6 +418,7 @@ struct mqtt_publication {
     slice subject, payload; /* subject: after the account's mappings */
     uint8_t qos;
     bool retain;
+    bool is_will;       /* no client repeats it, so the server retries its writes */
     bool marks_retain;  /* add MQTT_RETAIN_LINE; set by mqtt_distribute */
     const char *msg_id; /* the Nats-Msg-Id of the stored copy; "": none */
     slice lines, reply; /* the MQTT 5 properties as header lines; the reply subject */
@@ -420,22 +450,29 @@ struct mqtt_publisher mqtt_publisher_of(struct client *c);
 /* Sends a request that stores a message, and delays the acknowledgement until its PubAck. An error closes the
  * connection. */
 void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q);
+/* Closes the connection, so that the acknowledgement is never sent. The caller still settles its wait. */
+void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_error *e);
 /* Delays the acknowledgement until a matching call of mqtt_ack_settle. */
 void mqtt_ack_wait(struct mqtt_ack *a);
 /* Ends one wait, and sends the acknowledgements that are due. This may free `a`. */
 void mqtt_ack_settle(struct mqtt_ack *a);
 
 /* will.c */
-/* Copies the will of a CONNECT; the caller frees it. The subject is mapped in the global account, since the
+/* Copies the will of a CONNECT; the caller owns it. The subject is mapped in the global account, since the
  * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
+/* Frees a will. NULL is allowed. */
+void mqtt_will_free(struct mqtt_will *w);
 /* Discards the client's will, if it has one. */
 void mqtt_free_will(struct client *c);
-/* Publishes the will of a closing connection if its user may do so, or hands a delayed one to the reaper. The
+/* Publishes the will of a closing connection if its user may do so, or hands a delayed one to the reaper. If
+ * another server can have taken the session over, the will waits until the record shows that none has. The
  * client must still be bound to its account. */
-void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why);
-/* [the publisher's loop] Publishes a will whose permissions have been checked. The caller keeps `w`. */
-void mqtt_will_publish(const struct mqtt_publisher *s, const struct mqtt_will *w);
+void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why);
+/* [loop] Publishes a will that has outlasted its connection, unless a reload has taken the permission away.
+ * The caller keeps `w`. */
+void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *session,
+                       const struct mqtt_will *w);
 
 /* login.c: handles CONNECT, and starts the authentication. */
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);

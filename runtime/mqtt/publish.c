@@ -12,6 +12,13 @@
 
 /* ---- acknowledgements, in order ---- */
 
+/* While writes wait for admission, each publisher has one of them at most. */
+static bool is_ahead_of_store(const struct client *c)
+{
+    const struct mqtt *m = mqtt_of(c);
+    return m->ack_count > MQTT_ACK_WINDOW || (m->ack_count > 0 && mqtt_writes_wait(m->account, c->conn.loop));
+}
+
 static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uint16_t id)
 {
     struct mqtt *m = mqtt_of(c);
@@ -28,7 +35,8 @@ static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uin
         m->acks_end = &m->acks;
     *m->acks_end = a;
     m->acks_end = &a->next;
-    if (++m->ack_count > MQTT_ACK_WINDOW && !m->held_back) {
+    m->ack_count++;
+    if (is_ahead_of_store(c) && !m->held_back) {
         m->held_back = true;
         net_conn_park(&c->conn);
     }
@@ -46,7 +54,7 @@ static void send_acks(struct client *c)
         mqtt_send_id(c, (enum codec_mqtt_type)a->type, a->id, a->reason);
         free(a);
     }
-    if (m->held_back && m->ack_count <= MQTT_ACK_WINDOW) {
+    if (m->held_back && !is_ahead_of_store(c)) {
         m->held_back = false;
         net_conn_resume(&c->conn);
     }
@@ -61,6 +69,8 @@ void mqtt_drop_acks(struct client *c)
         a->dropped = true;
         if (a->waits == 0)
             free(a);
+        else if (a->type == CODEC_MQTT_PUBCOMP)
+            a->permissions = client_keep_permissions(c);
     }
     m->ack_count = 0;
 }
@@ -84,10 +94,12 @@ void mqtt_ack_settle(struct mqtt_ack *a)
     a->waits--;
     if (a->session != NULL)
         mqtt_session_settle(a->session);
-    if (!a->dropped)
+    if (!a->dropped) {
         send_acks(c);
-    else if (a->waits == 0)
+    } else if (a->waits == 0) {
+        permissions_unref(a->permissions);
         free(a);
+    }
     net_conn_unhold(&c->conn);
 }
 
@@ -105,14 +117,14 @@ static void ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn 
     mqtt_fail(c, "out of memory");
 }
 
-static void failed(struct mqtt_ack *a, const struct mqtt_js_error *e)
+void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_error *e)
 {
     char why[MQTT_ERROR_MAX];
     a->staged = 0;
     if (!a->dropped)
-        mqtt_fail(a->client,
-                  "JetStream failed a pipelined QoS1/2 operation (pi=%u): %s; closing the connection", a->id,
-                  mqtt_error_text(e, why));
+        mqtt_fail_for(a->client, mqtt_store_is_full(e) ? MQTT_QUOTA : MQTT_BUSY,
+                      "JetStream failed a pipelined QoS1/2 operation (pi=%u): %s; closing the connection",
+                      a->id, mqtt_error_text(e, why));
 }
 
 static void on_stored(void *ctx, const struct mqtt_reply *r)
@@ -120,7 +132,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
     if (!mqtt_parse_response(r, &answer) || !mqtt_response_has(&answer, answer.seq > 0))
-        failed(a, &answer.error);
+        mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -145,15 +157,21 @@ struct mqtt_publisher mqtt_publisher_of(struct client *c)
         .client = c};
 }
 
-/* The server's own subjects lead into the streams that all users of the account share. */
-static bool is_internal(slice subject)
+/* The server's own subjects lead into the streams that all users of the account share. So does JetStream's
+ * API, which a user with permissions reaches only if the allow list names it. */
+static bool is_guarded(slice subject, bool granted_by_name)
 {
-    return slice_starts(subject, SLICE_LIT("$MQTT."));
+    return slice_starts(subject, SLICE_LIT("$MQTT.")) || (mqtt_is_jetstream(subject) && !granted_by_name);
+}
+
+static bool is_internal(const struct client *c, slice subject)
+{
+    return subject.ptr[0] == '$' && is_guarded(subject, client_is_granted_by_name(c, true, subject));
 }
 
 bool mqtt_admit(struct client *c, struct message *m)
 {
-    if (!is_internal(m->subject))
+    if (!is_internal(c, m->subject))
         return client_admit(c, m);
     client_refuse_subject(c, m->subject);
     return false;
@@ -171,6 +189,21 @@ static void publish(struct client *c, const struct mqtt_publication *said, struc
     } else if (a != NULL && a->type == CODEC_MQTT_PUBACK) {
         a->reason = MQTT_NOT_AUTHORIZED;
     }
+}
+
+/* The server has owned a message since its PUBREC, and publishes it although the connection has closed after
+ * the PUBREL. */
+static void publish_for_closed(const struct mqtt_publication *p, struct mqtt_ack *a)
+{
+    struct origin from = {.from = FROM_CLIENT};
+    struct mqtt_publisher publisher = mqtt_publisher_of(a->client);
+    publisher.from = &from;
+    publisher.client = NULL;
+    publisher.session = a->session->hash;
+    if (a->authorized ||
+        (!is_guarded(p->subject, permissions_names(a->permissions, true, p->subject)) &&
+         client_could_have_published(a->client, publisher.account->account, a->permissions, p->subject)))
+        mqtt_distribute(&publisher, p, a);
 }
 
 /* ---- QoS 2 ---- */
@@ -202,7 +235,7 @@ static void on_staged(void *ctx, const struct mqtt_reply *r)
     struct mqtt_js_response answer;
     mqtt_parse_response(r, &answer);
     if (!mqtt_response_has(&answer, answer.seq > 0) && answer.error.err_code != ERR_STAGED)
-        failed(a, &answer.error);
+        mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -210,7 +243,7 @@ static void on_staged(void *ctx, const struct mqtt_reply *r)
 /* MQTT 5 learns at once that it may not publish there; 3.1.1 never does. */
 static bool is_refused(struct client *c, slice subject)
 {
-    return mqtt_is_v5(c) && (is_internal(subject) || !client_could_publish(c, subject));
+    return mqtt_is_v5(c) && (is_internal(c, subject) || !client_could_publish(c, subject));
 }
 
 static void put_line(struct codec_out *out, const char *name, slice value)
@@ -279,7 +312,7 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     mqtt_parse_response(r, &answer);
     if (!mqtt_response_has(&answer, answer.success) && answer.error.err_code != MQTT_JS_NO_SEQUENCE &&
         answer.error.err_code != MQTT_JS_NO_MESSAGE)
-        failed(a, &answer.error);
+        mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -305,7 +338,7 @@ static unsigned hex_digit(uint8_t c)
 static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 {
     slice flags, subject;
-    char msg_id[32];
+    char msg_id[2 * MQTT_NAME];
     a->staged = staged->seq;
     if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags) || flags.len == 0 ||
         flags.ptr[0] != '2' || !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &subject) ||
@@ -314,7 +347,9 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    snprintf(msg_id, sizeof msg_id, "q2-%llu", (unsigned long long)staged->seq);
+    /* The message also reaches the streams of other domains, whose own sequences are the same numbers. */
+    snprintf(msg_id, sizeof msg_id, "q2-%s%llu", mqtt_of(a->client)->account->token,
+             (unsigned long long)staged->seq);
     struct codec_out lines = {.grow = delivery_text_grow};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
@@ -326,7 +361,10 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
                                        .msg_id = msg_id,
                                        .lines = codec_out_slice(&lines),
                                        .reply = reply};
-    publish(a->client, &p, a);
+    if (a->dropped)
+        publish_for_closed(&p, a);
+    else
+        publish(a->client, &p, a);
     free(lines.ptr);
 }
 
@@ -335,12 +373,12 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_message);
-    if (!a->dropped && ok)
+    if (ok)
         release(a, &answer.message);
     else if (!ok && answer.error.err_code == MQTT_JS_NO_MESSAGE)
         a->reason = MQTT_NO_SUCH_ID;
     else if (!ok)
-        failed(a, &answer.error);
+        mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -348,7 +386,7 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
 void mqtt_on_pubrel(struct client *c, uint16_t id)
 {
     struct codec_out body = {.grow = delivery_text_grow};
-    swap_staged(mqtt_of(c), id, false);
+    bool staged_here = swap_staged(mqtt_of(c), id, false);
     for (const struct mqtt_ack *a = mqtt_of(c)->acks; a != NULL; a = a->next) {
         if (a->type == CODEC_MQTT_PUBREC && a->id == id) {
             mqtt_fail(c, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", id);
@@ -365,8 +403,10 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
     const struct mqtt_request q = {.kind = "ML",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
                                    .body = mqtt_last_msg_body(where, &body)};
-    if (a != NULL)
+    if (a != NULL) {
+        a->authorized = staged_here && mqtt_is_v5(c);
         ask(a, &q, on_loaded);
+    }
     free(body.ptr);
     free(text);
 }

@@ -17,8 +17,6 @@ struct delayed_will {
     struct mqtt_will *will;          /* NULL: there is none */
     int64_t due;                     /* monotonic */
     struct mqtt_lifecycle lifecycle; /* of the session when its connection closed */
-    char *user;
-    bool configured; /* the user is one of the configuration */
 };
 
 /* A session whose record must be read at a certain time. */
@@ -64,32 +62,15 @@ static void drop_will(struct mqtt_reaper *r, struct delayed_will *d)
 {
     if (d->will != NULL)
         atomic_fetch_sub(&r->wills, 1);
-    free(d->will);
-    free(d->user);
+    mqtt_will_free(d->will);
     *d = (struct delayed_will){.will = NULL};
-}
-
-/* A reload may have removed the user or its permission since the connection closed. */
-static bool is_still_allowed(const struct mqtt_reaper *r, const struct delayed_will *d)
-{
-    if (!d->configured)
-        return true;
-    const struct user *u =
-        accounts_user(accounts_now(&r->account->host->clients->accounts), slice_str(d->user), false);
-    return u != NULL && permissions_publish(u->permissions, NULL, d->will->subject);
 }
 
 static void publish_will(struct watch *w)
 {
     struct mqtt_reaper *r = w->reaper;
-    struct origin from = {.from = FROM_CLIENT};
-    const struct mqtt_publisher publisher = {.account = r->account,
-                                             .loop = r->loop,
-                                             .from = &from,
-                                             .user = slice_str(w->delayed.user),
-                                             .session = w->hash};
-    if (w->delayed.will != NULL && is_still_allowed(r, &w->delayed))
-        mqtt_will_publish(&publisher, w->delayed.will);
+    if (w->delayed.will != NULL)
+        mqtt_will_publish(r->account, r->loop, w->hash, w->delayed.will);
     drop_will(r, &w->delayed);
 }
 
@@ -99,7 +80,9 @@ static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
     const struct mqtt_lifecycle *then = &w->delayed.lifecycle;
     if (w->delayed.will == NULL)
         return;
-    bool ended = lifecycle == NULL || (lifecycle->created != 0 && lifecycle->created != then->created);
+    /* A clean start makes a delayed will due. One that was due before must not follow the new connection. */
+    bool ended = lifecycle == NULL || (w->delayed.will->delay > 0 && lifecycle->created != 0 &&
+                                       lifecycle->created != then->created);
     if (!ended && lifecycle->connected != then->connected)
         drop_will(w->reaper, &w->delayed); /* the client has come back */
     else if (ended || w->reaper->loop->now >= w->delayed.due)
@@ -211,10 +194,13 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
                    : NULL;
     bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
                   !mqtt_stream_is_gone(w->reaper->account, &answer);
-    if (failed)
+    int64_t now = w->reaper->loop->now;
+    if (failed) {
         schedule(w, RETRY);
-    if (!w->again || w->reaper->loop->now >= w->delayed.due)
-        decide_will(w, failed ? &w->delayed.lifecycle : id == NULL ? NULL : &lifecycle);
+        w->delayed.due = w->delayed.due > now + RETRY ? w->delayed.due : now + RETRY;
+    } else if (!w->again || now >= w->delayed.due) {
+        decide_will(w, id == NULL ? NULL : &lifecycle);
+    }
     int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &lifecycle);
     if (delay <= 0)
         reap(w, slice_str(id), &answer.message);
@@ -398,19 +384,10 @@ void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote)
 
 bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w)
 {
-    slice user = mqtt_publisher_of(s->client).user;
     int64_t delay = w->delay * MQTT_SECOND;
     const struct note n = {.delay = s->abandoned ? 0 : delay, /* another server has the session already */
-                           .delayed = {.will = w,
-                                       .due = s->loop->now + delay,
-                                       .lifecycle = s->lifecycle,
-                                       .user = strndup((const char *)slice_ptr(user), user.len),
-                                       .configured = accounts_user(accounts_now(&s->client->host->accounts),
-                                                                   user, false) != NULL}};
-    if (n.delayed.user != NULL && post_note(s->account->reaper, slice_str(s->hash), &n))
-        return true;
-    free(n.delayed.user);
-    return false;
+                           .delayed = {.will = w, .due = s->loop->now + delay, .lifecycle = s->lifecycle}};
+    return post_note(s->account->reaper, slice_str(s->hash), &n);
 }
 
 /* ---- lifetime ---- */

@@ -25,7 +25,8 @@ void mqtt_reaper_watch(struct mqtt_reaper *r, const char *hash, int64_t delay);
 /* Reports that a login on this server, or a `remote` server, has written the record. That may cancel a
  * delayed will. */
 void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote);
-/* [the session's loop] Takes ownership of the delayed will of a closing connection. Returns false on
+/* [the session's loop] Takes ownership of the will of a closed connection, and publishes it after its delay
+ * unless the record shows a newer connection. Returns false on
  * allocation failure; the caller then keeps the will. */
 bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w);
 

@@ -194,7 +194,7 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     codec_json_put_string(&w, "id", slice_str(s->id));
     if (s->lifecycle.clean)
         codec_json_put_bool(&w, "clean", true);
-    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client)) {
+    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client) || s->has_will) {
         put_unless_zero(&w, "expiry", s->lifecycle.expiry);
         put_unless_zero(&w, "created", s->lifecycle.created);
         put_unless_zero(&w, "connected", s->lifecycle.connected);

@@ -5,21 +5,34 @@
 
 #include "base/container_of.h"
 #include "client/urls.h"
+#include "codec/bytes.h"
 #include "delivery/client_info.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The weight that may be open: of API requests and records on each loop, and of messages on all loops. */
+enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
+
 struct mqtt_pending_request {
     struct table_item link; /* first */
     uint64_t id;
     struct net_loop *loop;
-    struct mqtt_host *host;
+    struct mqtt_account *account;
     mqtt_reply_fn *answer;
     void *ctx;
     int64_t asked;
     struct net_timer timer;
+    struct mqtt_lane *lane; /* NULL: it needs no admission */
+    size_t weight;
+    struct mqtt_pending_request *prev, *next; /* in the lane, while it waits */
+    struct waiting_message *waiting;          /* NULL: it has been sent */
     char about[]; /* for the log, when no answer comes; "": it was a message to be stored */
+};
+
+struct waiting_message {
+    slice subject, reply, hdr, data;
+    uint8_t bytes[];
 };
 
 /* An answer on its way to the loop that asked. */
@@ -39,10 +52,80 @@ static struct mqtt_pending_request *take_out(struct mqtt_request_table *list, ui
     return call;
 }
 
+static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m);
+static void on_timeout(void *ctx);
+
+static int64_t api_timeout(const struct mqtt_pending_request *call)
+{
+    return atomic_load_explicit(&call->account->host->api_timeout, memory_order_relaxed);
+}
+
+/* ---- admission ---- */
+
+static bool has_room(const struct mqtt_pending_request *call)
+{
+    const struct mqtt_account *a = call->account;
+    bool writes = call->lane == &a->lanes[call->loop->index][MQTT_LANE_WRITES];
+    return call->lane->open < (writes ? WRITES_OPEN_MAX / a->host->clients->loops->count : API_OPEN_MAX);
+}
+
+bool mqtt_writes_wait(const struct mqtt_account *a, const struct net_loop *l)
+{
+    return a->lanes[l->index][MQTT_LANE_WRITES].first != NULL;
+}
+
+static bool join_lane(struct mqtt_pending_request *call, const struct message *m)
+{
+    struct mqtt_lane *lane = call->lane;
+    struct waiting_message *w = malloc(sizeof *w + m->subject.len + m->reply.len + message_size(m));
+    if (w == NULL)
+        return false;
+    uint8_t *at = w->bytes;
+    w->subject = bytes_keep(&at, m->subject);
+    w->reply = bytes_keep(&at, m->reply);
+    w->hdr = bytes_keep(&at, m->hdr);
+    w->data = bytes_keep(&at, m->data);
+    call->waiting = w;
+    call->prev = lane->last;
+    *(lane->last != NULL ? &lane->last->next : &lane->first) = call;
+    lane->last = call;
+    return true;
+}
+
+static void leave_lane(struct mqtt_pending_request *call)
+{
+    *(call->prev != NULL ? &call->prev->next : &call->lane->first) = call->next;
+    *(call->next != NULL ? &call->next->prev : &call->lane->last) = call->prev;
+    free(call->waiting);
+    call->waiting = NULL;
+}
+
+static void admit_waiting(struct mqtt_lane *lane)
+{
+    for (struct mqtt_pending_request *call; (call = lane->first) != NULL && has_room(call);) {
+        const struct waiting_message *w = call->waiting;
+        struct message m = {.subject = w->subject, .reply = w->reply, .hdr = w->hdr, .data = w->data};
+        publish(call->account, call->loop, &m);
+        leave_lane(call);
+        lane->open += call->weight;
+        call->asked = env_mono_ns(call->loop->env);
+        net_arm(call->loop, &call->timer, call->asked + api_timeout(call), on_timeout, call);
+    }
+}
+
 static void answer(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
+    struct mqtt_lane *lane = call->lane;
     net_disarm(call->loop, &call->timer);
+    if (call->waiting != NULL)
+        leave_lane(call);
+    else if (lane != NULL)
+        lane->open -= call->weight;
+    if (lane != NULL && r->failed == NULL)
+        lane->replied_at = call->loop->now;
     call->answer(call->ctx, r);
+    if (lane != NULL && !call->account->host->calls[call->loop->index].stopped)
+        admit_waiting(lane);
     free(call);
 }
 
@@ -51,13 +134,15 @@ static void on_timeout(void *ctx)
     struct mqtt_pending_request *call = ctx;
     char text[MQTT_ERROR_MAX], after[CODEC_DURATION_TEXT];
     const struct mqtt_reply none = {.failed = text};
+    if (call->waiting != NULL && call->loop->now - call->lane->replied_at < api_timeout(call) &&
+        net_arm(call->loop, &call->timer, call->lane->replied_at + api_timeout(call), on_timeout, call))
+        return;
     if (call->about[0] != '\0')
         snprintf(text, sizeof text, "timeout after %s: %s",
                  client_duration(call->loop->now - call->asked, after), call->about);
     else
-        snprintf(text, sizeof text, "no JetStream ack within %s",
-                 client_duration(mqtt_settings_now(call->host).api_timeout, after));
-    if (take_out(&call->host->calls[call->loop->index], call->id) != NULL)
+        snprintf(text, sizeof text, "no JetStream ack within %s", client_duration(api_timeout(call), after));
+    if (take_out(&call->account->host->calls[call->loop->index], call->id) != NULL)
         answer(call, &none);
 }
 
@@ -273,44 +358,80 @@ static slice reply_subject(const struct mqtt_host *h, const struct mqtt_request 
     return codec_out_slice(out);
 }
 
+static void open_call(struct mqtt_pending_request *call, int64_t timeout)
+{
+    struct net_loop *l = call->loop;
+    call->asked = env_mono_ns(l->env); /* the turn may have begun long ago */
+    table_put(&call->account->host->calls[l->index].open, &call->link,
+              slice_make(&call->id, sizeof call->id));
+    net_arm(l, &call->timer, call->asked + timeout, on_timeout, call);
+}
+
+/* Sends the request or lets it wait. Returns false on allocation failure. */
+static bool submit(struct mqtt_pending_request *call, const struct mqtt_request *q, struct message *m)
+{
+    if (q->timeout > 0) {
+        open_call(call, publish(call->account, call->loop, m) == 0 ? 0 : q->timeout);
+        return true;
+    }
+    bool changes_consumer = strcmp(q->kind, "CC") == 0 || strcmp(q->kind, "CD") == 0;
+    call->lane =
+        &call->account
+             ->lanes[call->loop->index][strcmp(q->kind, "MS") == 0 ? MQTT_LANE_WRITES : MQTT_LANE_API];
+    call->weight = changes_consumer ? CONSUMER_WEIGHT : 1 + message_size(m) / BYTES_PER_WEIGHT;
+    if (call->lane->first == NULL && has_room(call)) {
+        call->lane->open += call->weight;
+        publish(call->account, call->loop, m);
+    } else if (!join_lane(call, m)) {
+        return false;
+    }
+    open_call(call, api_timeout(call));
+    return true;
+}
+
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *fn, void *ctx)
 {
-    struct mqtt_host *h = a->host;
-    struct mqtt_request_table *list = &h->calls[l->index];
-    char room[2 * MQTT_NAME + MQTT_TOKEN];
-    struct codec_out on_stack = codec_out_on(room, sizeof room);
+    struct mqtt_request_table *list = &a->host->calls[l->index];
+    char room[3 * MQTT_NAME + MQTT_TOKEN];
+    struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = delivery_text_grow};
     if (list->stopped)
         return false;
     slice subject = addressed(a, q->subject);
-    bool copied = subject.ptr != q->subject.ptr;
     uint64_t id = ++list->last_id;
-    slice reply = reply_subject(h, q, l->index, id, &on_stack);
-    struct mqtt_pending_request *call = new_call(q, reply);
-    if (call == NULL || subject.len == 0) {
-        free(call);
-        free(copied ? (void *)(uintptr_t)subject.ptr : NULL);
-        return false;
-    }
-    call->id = id;
-    call->loop = l;
-    call->host = h;
-    call->answer = fn;
-    call->ctx = ctx;
-    call->asked = env_mono_ns(l->env); /* the turn may have begun long ago */
-    table_put(&list->open, &call->link, slice_make(&call->id, sizeof call->id));
-    struct codec_out hdr = {.grow = delivery_text_grow};
     struct message m = {.subject = subject,
-                        .reply = reply,
+                        .reply = reply_subject(a->host, q, l->index, id, &on_stack),
                         .hdr = q->hdr.len > 0 ? q->hdr : who_asks(a, &hdr),
                         .data = q->body};
-    int64_t timeout = q->timeout > 0 ? q->timeout : mqtt_settings_now(h).api_timeout;
-    if (publish(a, l, &m) == 0 && q->timeout > 0)
-        timeout = 0;
+    struct mqtt_pending_request *call = subject.len == 0 ? NULL : new_call(q, m.reply);
+    if (call != NULL) {
+        call->id = id;
+        call->loop = l;
+        call->account = a;
+        call->answer = fn;
+        call->ctx = ctx;
+    }
+    bool sent = call != NULL && submit(call, q, &m);
+    if (!sent)
+        free(call);
     free(hdr.ptr);
-    if (copied)
+    if (subject.len > 0 && subject.ptr != q->subject.ptr)
         free((void *)(uintptr_t)subject.ptr);
-    net_arm(l, &call->timer, call->asked + timeout, on_timeout, call);
+    return sent;
+}
+
+bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx)
+{
+    struct mqtt_request_table *list = &a->host->calls[l->index];
+    struct mqtt_pending_request *call = list->stopped ? NULL : calloc(1, sizeof *call + 1);
+    if (call == NULL)
+        return false;
+    call->id = ++list->last_id;
+    call->loop = l;
+    call->account = a;
+    call->answer = fn;
+    call->ctx = ctx;
+    open_call(call, delay);
     return true;
 }
 

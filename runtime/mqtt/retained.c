@@ -73,6 +73,7 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
 {
     if (n->storing > 0) {
         mqtt_message_drop(n->deferred);
+        n->version += seq > n->seq;
         n->deferred = m;
         n->deferred_seq = seq;
         return;
@@ -92,7 +93,8 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
     mqtt_tree_prune(n);
 }
 
-struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload)
+struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload,
+                                        uint32_t *version)
 {
     struct mqtt_message *m = mqtt_message_of_retained(subject, hdr, payload);
     pthread_mutex_lock(&r->lock);
@@ -100,6 +102,7 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     if (n != NULL) {
         set_message(r, n, m);
         n->in_use = true; /* until the consumer delivers it, so that older deliveries are recognized */
+        *version = ++n->version;
         n->storing++;
         r->storing++;
     }
@@ -107,6 +110,14 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     if (n == NULL)
         mqtt_message_drop(m);
     return n;
+}
+
+bool mqtt_retained_has_changed(struct mqtt_retained *r, const struct mqtt_node *n, uint32_t version)
+{
+    pthread_mutex_lock(&r->lock);
+    bool changed = n->version != version;
+    pthread_mutex_unlock(&r->lock);
+    return changed;
 }
 
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq)
@@ -208,16 +219,18 @@ static bool is_from_here(const struct mqtt_host *h, slice hdr)
     return codec_headers_get(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, h->node);
 }
 
-/* The user who published the message on this server is gone, or may not publish it any more. */
-static bool lost_permission(const void *host, const struct mqtt_node *n)
+/* The user who published the message on this server may not publish it any more. Nothing follows from a name
+ * that the configuration lacks: it may be that of an auth callout's user, or have been changed. */
+static bool lost_permission(const void *account, const struct mqtt_node *n)
 {
-    const struct mqtt_host *h = host;
+    const struct mqtt_account *a = account;
     slice source;
-    if (!is_from_here(h, n->message->hdr) ||
+    if (!is_from_here(a->host, n->message->hdr) ||
         !codec_headers_get(n->message->hdr, SLICE_LIT("Nmqtt-RSource"), &source))
         return false;
-    const struct user *u = accounts_user(accounts_now(&h->clients->accounts), source, false);
-    return u == NULL || !permissions_publish(u->permissions, NULL, n->message->subject);
+    const struct user *u = accounts_user(accounts_now(&a->host->clients->accounts), source, false);
+    return u != NULL && u->account == a->account &&
+           !permissions_publish(u->permissions, NULL, n->message->subject);
 }
 
 static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
@@ -227,7 +240,7 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
     int n =
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-RFlags:-1\r\nNmqtt-ROrigin:%s\r\n\r\n", a->host->node);
     pthread_mutex_lock(&a->retained->lock);
-    remove_if(a->retained, lost_permission, a->host, &removed);
+    remove_if(a->retained, lost_permission, a, &removed);
     pthread_mutex_unlock(&a->retained->lock);
     for (size_t i = 0; i < removed.count; i++) {
         struct codec_out to = {.grow = delivery_text_grow};

@@ -34,8 +34,11 @@ void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struc
 
 /* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
  * replied (`seq` is 0 after an error). Returns NULL on allocation failure. */
-struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload);
+struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload,
+                                        uint32_t *version);
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq);
+/* Between those two calls: returns whether the topic has had another change since the publish. */
+bool mqtt_retained_has_changed(struct mqtt_retained *r, const struct mqtt_node *n, uint32_t version);
 
 struct mqtt_matches {
     struct mqtt_message *

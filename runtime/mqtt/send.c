@@ -181,12 +181,10 @@ static bool needs_load(const struct mqtt_entry *e)
 
 /* ---- sending ---- */
 
-/* The allow list has been checked for a feed's filter. Other entries are checked by their own subject. */
+/* A filter may be wider than the allow list, so each message is checked by its own subject. */
 static bool is_allowed(const struct mqtt_session *s, const struct mqtt_entry *e, slice subject)
 {
-    slice group = e->filter != NULL ? e->filter->group : SLICE_EMPTY;
-    return client_may_receive(s->client, subject, group) &&
-           (e->source.feed != NULL || client_may_subscribe(s->client, subject, group));
+    return client_may_subscribe(s->client, subject, e->filter != NULL ? e->filter->group : SLICE_EMPTY);
 }
 
 /* Returns false when the message cannot be sent to this client at all. */

@@ -217,7 +217,7 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
     return slice_str(out);
 }
 
-void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn)
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx)
 {
     char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
     struct codec_out body = codec_out_on(room, sizeof room);
@@ -225,7 +225,7 @@ void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn)
         .kind = "ML",
         .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
         .body = mqtt_last_msg_body(mqtt_record_subject(s->account, s->hash, subject), &body)};
-    mqtt_session_request(s, &q, fn, NULL);
+    mqtt_session_request(s, &q, fn, ctx);
 }
 
 static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *error, bool required)

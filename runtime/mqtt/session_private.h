@@ -281,6 +281,7 @@ struct mqtt_session {
     bool adopted;    /* the record had no delivery state */
     bool uncertain;  /* the last connection ended without a save */
     bool has_staged; /* $MQTT_qos2in may have messages of it */
+    bool has_will;   /* the connection began with a will */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* of the record; 0: there is none */
@@ -339,7 +340,7 @@ typedef void mqtt_session_reply_fn(struct mqtt_session *s, void *ctx, struct mqt
 void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, mqtt_session_reply_fn *fn,
                           void *ctx);
 /* Requests the session's record as mqtt_session_request does. */
-void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn);
+void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx);
 /* Saves the record, after the save that is under way. If that fails and it is `required`, or if another
  * server has the session, the connection is closed; during a login the step that follows decides. */
 void mqtt_session_save(struct mqtt_session *s, bool required);

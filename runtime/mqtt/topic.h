@@ -39,6 +39,12 @@ slice mqtt_parent_of(slice subject);
  */
 bool mqtt_is_reserved(slice subject);
 
+/* Returns whether the subject belongs to JetStream, whose API reaches every stored message. */
+static inline bool mqtt_is_jetstream(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$JS."));
+}
+
 /* Returns the group of "$share.GROUP.subject" and leaves the rest in *subject. Empty: it is not shared. */
 slice mqtt_take_group(slice *subject);
 

@@ -43,6 +43,9 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 {
     struct mqtt *m = mqtt_of(c);
     int64_t now = c->conn.loop->now;
+    if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_wait(m->account, c->conn.loop))
+        return net_conn_pause(&c->conn,
+                              now + 10 * WAIT_POLL); /* no acknowledgement holds this publisher back */
     if (p->qos == 0 || !m->greeted || now < m->may_wait_at)
         return false;
     int64_t waited = m->waits_since == 0 ? 0 : now - m->waits_since;

@@ -15,6 +15,7 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
         text == NULL ? NULL : malloc(sizeof *w + subject.len + p->will_payload.len + p->will_properties.len);
     if (w != NULL) {
         uint8_t *at = w->bytes;
+        w->user = NULL;
         w->qos = p->will_qos;
         w->retain = p->will_retain;
         w->lost = said.len > 0 && subject.len == 0;
@@ -27,27 +28,54 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
     return w;
 }
 
+void mqtt_will_free(struct mqtt_will *w)
+{
+    if (w != NULL)
+        free(w->user);
+    free(w);
+}
+
 void mqtt_free_will(struct client *c)
 {
-    free(mqtt_of(c)->will);
+    mqtt_will_free(mqtt_of(c)->will);
     mqtt_of(c)->will = NULL;
 }
 
-void mqtt_will_publish(const struct mqtt_publisher *s, const struct mqtt_will *w)
+static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
 {
+    char msg_id[MQTT_TOKEN + 1] = "";
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    if (!s->account->host->alone) /* a reply can be lost, and the retry must store no second copy */
+        mqtt_token(s->account->host, msg_id);
     mqtt_properties_read(w->properties, env_wall_ns(s->account->host->clients->env) / 1000000, &lines,
                          &reply);
     const struct mqtt_publication p = {.subject = w->subject,
                                        .payload = w->payload,
                                        .qos = w->qos,
                                        .retain = w->retain,
-                                       .msg_id = "",
+                                       .is_will = true,
+                                       .msg_id = msg_id,
                                        .lines = codec_out_slice(&lines),
                                        .reply = codec_out_slice(&reply)};
     mqtt_distribute(s, &p, NULL);
     free(lines.ptr);
     free(reply.ptr);
+}
+
+static const struct user *configured_user(const struct mqtt_account *a, const struct mqtt_will *w)
+{
+    return accounts_user(accounts_now(&a->host->clients->accounts), slice_str(w->user), false);
+}
+
+void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *session,
+                       const struct mqtt_will *w)
+{
+    struct origin from = {.from = FROM_CLIENT};
+    const struct mqtt_publisher publisher = {
+        .account = a, .loop = l, .from = &from, .user = slice_str(w->user), .session = session};
+    const struct user *u = w->configured ? configured_user(a, w) : NULL;
+    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject)))
+        publish_as(&publisher, w);
 }
 
 /* A user that was removed or revoked publishes nothing more. */
@@ -66,16 +94,36 @@ static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_
     return mqtt_admit(c, &m);
 }
 
-void mqtt_will_on_close(struct client *c, const struct mqtt_session *s, enum close_reason why)
+static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_will *w = ctx;
+    struct mqtt_lifecycle now = s->lifecycle;
+    if (mqtt_response_has(answer, answer->has_message))
+        free(mqtt_record_lifecycle(answer->message.data, &now));
+    else if (answer->error.err_code != MQTT_JS_NO_MESSAGE && mqtt_reaper_keep_will(s, w))
+        return;
+    if (now.connected == s->lifecycle.connected)
+        mqtt_will_publish(s->account, s->loop, s->hash, w);
+    mqtt_will_free(w);
+}
+
+void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why)
 {
     struct mqtt *m = mqtt_of(c);
-    if (m->will == NULL || !may_publish(c, m->will, why))
+    struct mqtt_will *w = m->will;
+    if (w == NULL || !may_publish(c, w, why))
         return;
-    if (m->will->delay > 0 && !s->lifecycle.clean && why != CLOSE_SHUTDOWN &&
-        mqtt_reaper_keep_will(s, m->will)) {
-        m->will = NULL;
+    const struct mqtt_publisher publisher = mqtt_publisher_of(c);
+    if (s->lifecycle.clean || why == CLOSE_SHUTDOWN)
+        w->delay = 0;
+    bool waits = w->delay > 0 || (!m->host->alone && (why != CLOSE_SHUTDOWN || s->abandoned));
+    w->user = waits ? strndup((const char *)slice_ptr(publisher.user), publisher.user.len) : NULL;
+    if (w->user == NULL) {
+        publish_as(&publisher, w);
         return;
     }
-    const struct mqtt_publisher publisher = mqtt_publisher_of(c);
-    mqtt_will_publish(&publisher, m->will);
+    w->configured = configured_user(m->account, w) != NULL;
+    m->will = NULL;
+    if (w->delay == 0 || !mqtt_reaper_keep_will(s, w))
+        mqtt_session_load(s, on_record, w);
 }

@@ -232,6 +232,50 @@ static bool wrap_data(struct websocket *w, struct chunk **list)
     return ok;
 }
 
+/* Returns the size of the MQTT packet with which `in` begins, or in.len if its length is cut off. */
+static size_t packet_size(slice in)
+{
+    size_t len = 0;
+    for (size_t i = 1; i <= 4 && i < in.len; i++) {
+        len |= (size_t)(in.ptr[i] & 0x7f) << (7 * (i - 1));
+        if ((in.ptr[i] & 0x80) == 0)
+            return 1 + i + len;
+    }
+    return in.len;
+}
+
+/* Eclipse Paho's C client takes one MQTT packet from a message, and leaves the rest until more bytes come. */
+static bool wrap_packets(struct websocket *w, struct chunk **list)
+{
+    size_t len = length_of(*list);
+    if (len == 0 || (w->packet_left == 0 && (*list)->len > 4 &&
+                     packet_size(slice_make((*list)->ptr, (*list)->len)) == len))
+        return wrap_data(w, list);
+    struct chunk *messages = NULL, **end = &messages;
+    uint8_t *all = flatten(*list, len);
+    slice rest = slice_make(all, len);
+    while (all != NULL && rest.len > 0) {
+        size_t size = w->packet_left > 0 ? w->packet_left : packet_size(rest);
+        slice part = slice_first(rest, size);
+        if (w->params.compress && part.len > WEBSOCKET_COMPRESS_MIN) {
+            part = slice_first(part, WEBSOCKET_COMPRESS_MAX);
+            *end = packed_message(w, part);
+        } else {
+            *end = cut(part.ptr, part.len, w->params.browser ? WEBSOCKET_FRAME_BROWSER : part.len, false);
+        }
+        if (*end == NULL)
+            break;
+        end = &(*end)->next;
+        w->packet_left = size - part.len;
+        rest = slice_from(rest, part.len);
+    }
+    free(all);
+    if (rest.len == 0)
+        return replace(list, messages);
+    free_list(messages);
+    return false;
+}
+
 /* Bytes that are frames already, behind the list or before it. */
 static bool join(struct websocket_bytes *frames, struct chunk **list, bool before)
 {
@@ -253,5 +297,6 @@ static bool join(struct websocket_bytes *frames, struct chunk **list, bool befor
 bool websocket_wrap(struct net_layer *layer, struct net_conn *c, struct chunk **list)
 {
     struct websocket *w = CONTAINER_OF(layer, struct websocket, layer);
-    return wrap_data(w, list) && join(&w->control, list, true) && (!c->closing || join(&w->bye, list, false));
+    return (w->params.mqtt ? wrap_packets(w, list) : wrap_data(w, list)) && join(&w->control, list, true) &&
+           (!c->closing || join(&w->bye, list, false));
 }

@@ -50,6 +50,7 @@ struct websocket {
     struct websocket_bytes bye;     /* the close frame, sent last */
     z_stream *inflater;             /* of the compressed message being read; NULL between messages */
     size_t pong_bytes;              /* queued since the outbox was last empty */
+    size_t packet_left;             /* bytes of an MQTT packet whose beginning has been sent */
     bool inflating;                 /* the inflater has input, or output that did not fit the last read */
     bool packed_ends;               /* `packed` holds the end of the message */
     bool in_packed;                 /* the message being read is compressed */

@@ -144,7 +144,9 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
     size_t n = answer == NULL ? 0 : websocket_write_response(r, &config->s, answer, ANSWER_MAX);
     if (*shared == NULL)
         *shared = websocket_loop_new();
-    struct net_layer *layer = *shared == NULL ? NULL : websocket_new(*shared, &r->params);
+    struct websocket_params params = r->params;
+    params.mqtt = r->path == WEBSOCKET_MQTT;
+    struct net_layer *layer = *shared == NULL ? NULL : websocket_new(*shared, &params);
     bool ok = n > 0 && n <= ANSWER_MAX && layer != NULL;
     if (ok) {
         net_disarm(d->conn.loop, &d->timer);

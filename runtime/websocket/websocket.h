@@ -23,6 +23,7 @@ struct websocket_params {
     bool unmasked; /* Nats-No-Masking */
     bool browser;  /* split output into frames of 4096 bytes */
     bool whole;    /* do not split compressed messages (for Safari) */
+    bool mqtt;     /* begin a new message with each MQTT packet */
     uint32_t max_payload;
     /* On the client side, the source of random masks (unused if `unmasked`); NULL on the server side. */
     struct env *dials;

@@ -8,6 +8,31 @@ static bool is_open(const struct options *o)
     return o->blank_login && !options_auth_required(o);
 }
 
+static bool is_loopback(slice host)
+{
+    return slice_starts(host, SLICE_LIT("127.")) || slice_eq_str(host, "::1") ||
+           slice_eq_str(host, "localhost");
+}
+
+/* The credentials of the mqtt block guard only its own port. */
+static bool bypasses_mqtt_login(const struct options *o)
+{
+    const struct opt_listener *l = &o->mqtt.l;
+    bool guarded =
+        l->port != 0 && (l->user.len > 0 || l->token.len > 0 || (l->tls != NULL && l->tls->verify));
+    return guarded && !options_auth_required(o) && !(o->tls != NULL && o->tls->verify);
+}
+
+static bool bypasses_mqtt_login_locally(const struct options *o)
+{
+    return bypasses_mqtt_login(o) && is_loopback(o->host);
+}
+
+static bool bypasses_mqtt_login_remotely(const struct options *o)
+{
+    return bypasses_mqtt_login(o) && !is_loopback(o->host);
+}
+
 static bool refuses_all(const struct options *o)
 {
     return o->max_connections == 0;
@@ -61,6 +86,10 @@ const char *options_advice(const struct options *o, size_t i)
         const char *text;
     } rules[] = {
         {is_open, "authorization: the user, password or token is empty, so any client may connect"},
+        {bypasses_mqtt_login_remotely,
+         "the MQTT port needs credentials, but anybody can use the same topics on the NATS port without any"},
+        {bypasses_mqtt_login_locally, "the MQTT port needs credentials, but local programs can use the same "
+                                      "topics on the NATS port without any"},
         {refuses_all, "max_connections is not above 0: every client is refused; without it 65536 are served"},
         {below_0_max_control_line, "max_control_line is below 0: 4096 is used"},
         {below_0_ping_interval_ns, "ping_interval is below 0: 2 minutes are used"},

@@ -2,6 +2,7 @@
  * handles changes of leader. */
 #include "jetstream/stream/stream_private.h"
 
+#include "account/reply_prefix.h"
 #include <midge/headers.h>
 
 static uint64_t size_of(const struct incoming *d)
@@ -151,13 +152,24 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
     return true;
 }
 
+/* The reply subject of an MQTT 5 request is its response topic, which is for the responder alone. */
+static struct stream_message without_response_topic(struct stream_message m)
+{
+    slice topic;
+    if (slice_starts(m.hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")) &&
+        codec_headers_get(m.hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
+        slice_eq(reply_prefix_strip(m.reply), topic))
+        m.reply = SLICE_EMPTY;
+    return m;
+}
+
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),
-                                   .message = p->message,
+                                   .message = without_response_topic(p->message),
                                    .trace = p->trace,
                                    .trace_only = p->trace_only};
     struct js_failure why;
