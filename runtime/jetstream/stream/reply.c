@@ -73,7 +73,8 @@ void reply_to_get(struct stream *s, const struct stream_message *m)
     send_or_queue(s, &(struct reply_item){.kind = REPLY_GET, .mark = reply_mark(s), .message = *m});
 }
 
-/* Returns whether the refusal rests on the stream's contents, which a later leader may have changed. */
+/* Returns whether the refusal rests on the stream's contents, which a later leader may have changed. The
+ * refusal of a second write in flight states no sequence and only asks for a retry, so it needs no quorum. */
 static bool is_conflict(const struct js_failure *f)
 {
     static const enum store_rc limits[] = {STORE_MAX_MSGS, STORE_MAX_BYTES, STORE_MAX_PER_SUBJECT};
@@ -82,7 +83,6 @@ static bool is_conflict(const struct js_failure *f)
             return true;
     }
     return f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE || f->error == JS_ERR_STREAM_WRONG_LAST_MSG_ID ||
-           f->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT ||
            f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
 }
 
