@@ -15,7 +15,8 @@
 
 static bool is_foreign(slice line)
 {
-    return slice_starts(line, SLICE_LIT("Nats-Expected-")) || slice_starts(line, SLICE_LIT("Nats-Batch-"));
+    return slice_starts(line, SLICE_LIT("Nats-Expected-")) || slice_starts(line, SLICE_LIT("Nats-Batch-")) ||
+           slice_starts(line, SLICE_LIT(SOURCE_TIME_HEADER ":"));
 }
 
 /* What was asked of the origin is not asked of us, and its batches are not ours. */
@@ -62,6 +63,18 @@ static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice sub
     return codec_out_slice(out);
 }
 
+/* `hdr` is the result of with_source. */
+static slice with_time(struct sourcing *s, slice hdr, int64_t time)
+{
+    char number[24];
+    if (time == STORE_TIME_NONE || !codec_out_ok(&s->hdr[0]) || !codec_out_ok(&s->hdr[1]))
+        return hdr;
+    s->hdr[0].len = 0;
+    codec_headers_set(&s->hdr[0], hdr, SLICE_LIT(SOURCE_TIME_HEADER),
+                      slice_make(number, (size_t)snprintf(number, sizeof number, "%" PRId64, time)));
+    return codec_out_slice(&s->hdr[0]);
+}
+
 static slice transformed(struct upstream *in, slice subject)
 {
     struct codec_out *out = &in->all->subject;
@@ -92,7 +105,8 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     bool mirror = upstream_is_mirror(in);
     slice hdr = without_foreign(s, l->hdr);
     if (!mirror)
-        hdr = with_source(in, hdr, r->stream_seq, l->subject);
+        hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
+                        upstream_time_to_record(in, r->timestamp, now));
     const struct stream_entry e = {
         .kind = STREAM_STORE,
         .sourced = true,

@@ -37,6 +37,7 @@ struct last_copied {
     uint64_t seq;         /* the other fields hold only while this is the upstream's `seq` */
     int64_t ts;           /* the message's timestamp at the origin, or STORE_TIME_NONE */
     int64_t latest;       /* no message up to `seq` is newer; STORE_TIME_NONE: unknown */
+    int64_t copied;       /* the newest timestamp that a copied message is known to have had there */
     bool by_origin_clock; /* otherwise `latest` is the time at which this stream stored a copy */
     bool has_digest;
     uint64_t digest; /* of its subject and payload */
@@ -179,6 +180,12 @@ bool upstream_is_resumed(const struct upstream *);
 bool source_mirrors_all(const struct stream_config *);
 /* Chooses the checks for a new attachment. */
 void verify_begin(struct upstream *, int64_t now);
+/* A source normally takes the timestamp of its last copy as a bound on those of the origin. While the
+ * origin's are later, because a clock is or was wrong, each copy records the bound in this header. */
+#define SOURCE_TIME_HEADER "Midge-Source-Time"
+/* Returns that bound for the copy of a message with the timestamp `ts`, or STORE_TIME_NONE if it needs none.
+ */
+int64_t upstream_time_to_record(const struct upstream *, int64_t ts, int64_t now);
 /* Converts last.latest to the clock of an origin that replied at `origin_now`. Returns true if it moved. */
 bool verify_note_clock(struct upstream *, int64_t origin_now);
 /* Each of these judges one observation, and returns false after it has called upstream_diverged: the probe

@@ -20,6 +20,7 @@
 #include <inttypes.h>
 #include <midge/headers.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define SEARCH_MAX  16384 /* newest messages among which the last copy from each source is sought */
 #define SEARCH_STEP 1024
@@ -44,10 +45,12 @@ static uint64_t digest_of(slice subject, slice data)
 void upstream_advance(struct upstream *in, uint64_t seq, int64_t ts, bool exact)
 {
     int64_t latest = in->last.seq > 0 && in->last.by_origin_clock ? in->last.latest : STORE_TIME_NONE;
+    int64_t copied = in->last.seq > 0 && in->last.copied > ts ? in->last.copied : ts;
     in->seq = seq;
     in->last = (struct last_copied){.seq = seq,
                                     .ts = exact ? ts : STORE_TIME_NONE,
                                     .latest = ts > latest || ts == STORE_TIME_NONE ? ts : latest,
+                                    .copied = copied,
                                     .by_origin_clock = true};
 }
 
@@ -55,6 +58,12 @@ static bool is_filtered(const struct stream_source *c)
 {
     return (c->filter_subject.len > 0 && !slice_eq_str(c->filter_subject, ">")) ||
            c->subject_transforms.count > 0;
+}
+
+int64_t upstream_time_to_record(const struct upstream *in, int64_t ts, int64_t now)
+{
+    int64_t latest = in->last.seq > 0 && in->last.copied > ts ? in->last.copied : ts;
+    return latest > stream_wall(in->all->options.stream, now) + CLOCK_MARGIN ? latest : STORE_TIME_NONE;
 }
 
 /* A mirror shows a gap in its own sequences, and a source does not. With a filter, gaps are expected. The log
@@ -112,6 +121,16 @@ static bool is_sought(const struct upstream *in)
     return in != NULL && !in->placed && in->seq > 0 && in->last.seq != in->seq;
 }
 
+/* Returns the time in a copy's SOURCE_TIME_HEADER, or 0. */
+static int64_t recorded_time(slice hdr)
+{
+    slice value;
+    char digits[24] = "";
+    if (codec_headers_get(hdr, SLICE_LIT(SOURCE_TIME_HEADER), &value) && value.len < sizeof digits)
+        memcpy(digits, slice_ptr(value), value.len);
+    return strtoll(digits, NULL, 10);
+}
+
 /* Notes the message if it is the last copy from a source that is being placed. */
 static void recognize(struct sourcing *s, const struct store_msg *m)
 {
@@ -129,9 +148,12 @@ static void recognize(struct sourcing *s, const struct store_msg *m)
     struct upstream *in = codec_out_ok(&s->text) ? names_get(&s->by_name, codec_out_slice(&s->text)) : NULL;
     if (!is_sought(in) || !is_number(seq, in->seq))
         return;
+    int64_t recorded = recorded_time(m->hdr);
     in->last = (struct last_copied){.seq = in->seq,
                                     .ts = STORE_TIME_NONE,
-                                    .latest = m->ts,
+                                    .latest = recorded > m->ts ? recorded : m->ts,
+                                    .copied = recorded,
+                                    .by_origin_clock = recorded > m->ts,
                                     .has_digest = subject.len > 0 && !s->config->allow_msg_counter,
                                     .digest = digest_of(subject, m->data)};
     s->search.sought--;
@@ -278,8 +300,24 @@ bool upstream_has_other_identity(const struct upstream *in)
            !slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity));
 }
 
+/* Returns STORE_OK if a mirror's own message at or after `seq` is newer than the probe's time. The origin's
+ * clock has then gone backward, and its timestamps do not show where the copied history ends. */
+static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
+{
+    struct store_msg m;
+    if (!upstream_is_mirror(in) || in->last.ts == STORE_TIME_NONE)
+        return STORE_NOT_FOUND;
+    enum store_rc rc = store_next(stream_store(in->all->options.stream), STORE_ALL, seq, &m, NULL);
+    return rc == STORE_OK && m.ts <= in->last.latest ? STORE_NOT_FOUND : rc;
+}
+
 bool verify_probe(struct upstream *in, uint64_t start, int64_t now)
 {
+    enum store_rc newer = start < in->seq ? find_newer_copy(in, start + 1) : STORE_NOT_FOUND;
+    if (newer == STORE_OK) /* The next probe shows only whether the origin ends earlier. */
+        in->last.latest = INT64_MAX;
+    if (newer == STORE_OK || newer == STORE_AGAIN)
+        return true;
     if (start < in->seq) {
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;
@@ -316,6 +354,7 @@ bool verify_message(struct upstream *in, const struct codec_ack_reply *r, const 
         return false;
     }
     if (at_position) {
+        in->last.by_origin_clock &= last->latest != INT64_MAX; /* A later probe goes by the time again. */
         upstream_advance(in, in->seq, r->timestamp, true);
         upstream_accept_origin(in);
     }
