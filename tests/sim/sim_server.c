@@ -113,6 +113,7 @@ static void start(struct sim_server *s, const char *config)
 {
     char err[512];
     s->env = sim_env_new(s->host, s->disk == NULL ? NULL : sim_disk_base(s->disk));
+    sim_env_skew(s->env, s->skew);
     struct options *options = sim_options_of(config);
     s->log = log_new(sim_env_base(s->env));
     log_set_levels(s->log, options->debug, options->trace);
@@ -189,6 +190,13 @@ void sim_server_wipe(struct sim_server *s)
     struct disk *d = sim_disk_base(s->disk);
     if (files_remove_tree(d, "/data/jetstream") != STORE_OK || disk_sync_dir(d, "/data") != 0)
         sim_die("the disk of server %u could not be wiped", s->number + 1);
+}
+
+void sim_server_skew(struct sim_server *s, int64_t ns)
+{
+    s->skew = ns;
+    if (s->env != NULL)
+        sim_env_skew(s->env, ns);
 }
 
 void sim_server_stall(struct sim_server *s, enum sim_stall how)

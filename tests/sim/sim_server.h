@@ -64,6 +64,9 @@ void sim_server_wipe(struct sim_server *s);
 /* Exchanges the disks of two servers that are down. */
 void sim_server_swap_disks(struct sim_server *a, struct sim_server *b);
 
+/* Sets the offset of the machine's wall clock, which outlasts restarts. The server may be down. */
+void sim_server_skew(struct sim_server *s, int64_t ns);
+
 enum sim_stall {
     SIM_STALL_NONE,
     SIM_STALL_JOBS, /* the storage thread and the disk pool hang, as in an fsync */

@@ -35,6 +35,7 @@ struct sim_server {
     struct log *log;
     struct server *server; /* NULL while the server is down */
     bool done;
+    int64_t skew;  /* see sim_server_skew */
     bool stalled;  /* see sim_server_stall */
     char *refusal; /* during sim_server_try: gets the fatal log line */
 };

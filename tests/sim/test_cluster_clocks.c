@@ -9,7 +9,7 @@ static struct cluster_rig rig;
 
 static void skew(unsigned server, int64_t ns)
 {
-    sim_env_skew(sim_server_env(rig.servers[server]), ns);
+    sim_server_skew(rig.servers[server], ns);
 }
 
 /* Server 2 leads a stream with ten messages. */
@@ -69,14 +69,95 @@ static void expiry_follows_a_step_of_all_clocks(void)
     rig_close(&rig);
 }
 
-static void an_ack_wait_keeps_its_length_under_the_next_leader(void)
+static void nothing_expires_while_no_quorum_agrees(void)
 {
-    static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C";
-    open_stream("\"num_replicas\":3");
+    open_stream("\"num_replicas\":3,\"max_age\":86400000000000");
+    skew(1, 4 * DAY);
+    skew(2, 2 * DAY);
+    rig_run(&rig, 20 * RIG_SECOND);
+    for (unsigned server = 0; server < 3; server++)
+        CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, server, "HEALTHZ"), "system clock"));
+    skew(1, 0);
+    skew(2, 0);
+    for (unsigned server = 0; server < 3; server++)
+        CU_ASSERT(rig_await_copy(&rig, server, 10));
+    rig_close(&rig);
+}
+
+static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C";
+
+static void create_consumer(void)
+{
     CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
                                "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
                                "\"explicit\",\"ack_wait\":8000000000,\"max_ack_pending\":1}}",
                                "\"created\""));
+}
+
+static void skew_all(int64_t ns)
+{
+    for (unsigned server = 0; server < rig.count; server++)
+        skew(server, ns);
+    rig_run(&rig, 2 * RIG_SECOND);
+}
+
+/* The clocks are corrected while the followers run, or while all servers are stopped. */
+static void an_ack_wait_keeps_its_length_when_the_clocks_are_corrected(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        rig_open(&rig, 1, i == 2 ? 1 : 3, "");
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                                   i == 2 ? "{\"name\":\"S\"}" : "{\"name\":\"S\",\"num_replicas\":3}",
+                                   "\"created\""));
+        create_consumer();
+        skew_all(DAY);
+        CU_ASSERT(rig_expect(&rig, 0, "S", "job", "\"seq\":1") && rig_expect(&rig, 0, next, "1", "job"));
+        rig_run(&rig, RIG_SECOND);
+        for (unsigned server = 0; i > 0 && server < rig.count; server++)
+            rig_stop(&rig, server);
+        skew_all(0);
+        for (unsigned server = 0; i > 0 && server < rig.count; server++)
+            rig_start(&rig, server);
+        CU_ASSERT(i > 0 ||
+                  rig_expect(&rig, 0, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C", "", "\"success\":true"));
+        rig_run(&rig, 15 * RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, 0, next, "1", "job"));
+        rig_close(&rig);
+    }
+}
+
+/* The origin's timestamps are those of a clock that was a day ahead for most of its messages. In the
+ * second round, later messages follow those, also while the copies are down. */
+static void copies_go_on_after_timestamps_from_the_future(void)
+{
+    for (uint64_t last = 50; last <= 51; last++) {
+        open_stream("\"num_replicas\":3");
+        skew_all(DAY);
+        CU_ASSERT(rig_publish(&rig, 0, 11, 50, 1, 20));
+        skew_all(0);
+        CU_ASSERT(rig_publish(&rig, 0, 51, last, 1, 20));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.M",
+                             "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}", "\"created\""));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.T",
+                             "{\"name\":\"T\",\"sources\":[{\"name\":\"S\"}]}", "\"created\""));
+        for (unsigned server = 0; server < 3; server++) {
+            rig_run(&rig, 10 * RIG_SECOND);
+            rig_stop(&rig, server);
+            CU_ASSERT(last == 50 || rig_publish(&rig, (server + 1) % 3, 52 + server, 52 + server, 1, 20));
+            rig_start(&rig, server);
+        }
+        rig_run(&rig, 20 * RIG_SECOND);
+        CU_ASSERT(rig_publish(&rig, 0, last == 50 ? 51 : 55, 60, 1, 20));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":60,"));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.T", "", "\"messages\":60,"));
+        rig_close(&rig);
+    }
+}
+
+static void an_ack_wait_keeps_its_length_under_the_next_leader(void)
+{
+    open_stream("\"num_replicas\":3");
+    create_consumer();
     CU_ASSERT_FATAL(rig_lead_consumer(&rig, 2, "C"));
     skew(2, DAY);
     rig_run(&rig, 1100 * RIG_MS);
@@ -134,6 +215,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_wrong_clock_deletes_nothing_and_is_reported),
     UNIT_TEST(messages_expire_on_time_beside_a_wrong_clock),
     UNIT_TEST(expiry_follows_a_step_of_all_clocks),
+    UNIT_TEST(nothing_expires_while_no_quorum_agrees),
+    UNIT_TEST(an_ack_wait_keeps_its_length_when_the_clocks_are_corrected),
+    UNIT_TEST(copies_go_on_after_timestamps_from_the_future),
     UNIT_TEST(an_ack_wait_keeps_its_length_under_the_next_leader),
 };
 

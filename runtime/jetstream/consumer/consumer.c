@@ -106,6 +106,13 @@ void flush_soon(struct consumer *c, int64_t now)
         set_timer(c, TIMER_FLUSH, now + CONSUMER_FLUSH_NS);
 }
 
+void consumer_adopt_times(struct consumer_store *s, int64_t wall)
+{
+    int64_t written_at = consumer_store_state(s)->written_at;
+    if (wall > 0 && written_at - wall > SEC)
+        consumer_store_shift_times(s, wall - written_at);
+}
+
 bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
@@ -296,6 +303,7 @@ bool consumer_has_long_work(const struct consumer *c)
 
 static void go_on(struct consumer *c, int64_t now)
 {
+    consumer_adopt_times(c->store, wall_of(c, now));
     c->next = state_of(c)->delivered.stream + 1;
     if (c->next < c->config.opt_start_seq) /* a power cut has taken its state */
         c->next = c->config.opt_start_seq;

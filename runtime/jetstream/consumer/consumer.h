@@ -307,5 +307,8 @@ struct consumer_entry {
 /* Applies an entry to the durable state, with the same result on every replica. Returns the store's
  * result. */
 enum store_rc consumer_apply(struct consumer_store *, const struct consumer_entry *, int64_t wall);
+/* Converts the delivery times of a state that was just decoded, if its writer's clock was ahead of `wall`.
+ * Ack waits and delays then keep the lengths that they had left. */
+void consumer_adopt_times(struct consumer_store *, int64_t wall);
 
 #endif

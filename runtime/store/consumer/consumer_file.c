@@ -87,6 +87,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
     int64_t base = take_sv(r);
     if (r->bad || count > reader_left(r) / (version == 1 ? ENTRY_MIN1 : ENTRY_MIN2))
         return false;
+    s->written_at = version > 1 && base > 0 && base < INT64_MAX / SECOND ? base * SECOND : 0;
     for (uint64_t i = 0; i < count; i++) {
         uint64_t sseq = take_uv(r) + s->floor.stream;
         uint64_t dseq = version == 1 ? 0 : take_uv(r) + s->floor.consumer;

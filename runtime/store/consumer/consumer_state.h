@@ -78,6 +78,8 @@ struct consumer_state {
     uint64_t filters;
     /* When this server last applied a delivery and an ack; 0: never. They are not stored. */
     int64_t delivered_at, acked_at;
+    /* The wall clock of the server that encoded the delivery times, to the second; 0: unknown. */
+    int64_t written_at;
 };
 
 struct consumer_policy {

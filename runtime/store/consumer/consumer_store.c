@@ -604,6 +604,7 @@ void consumer_store_shift_times(struct consumer_store *c, int64_t step)
     const struct seqmap *pending = &c->state.pending;
     for (struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL; e = seqmap_after(pending, e->key))
         e->b = consumer_is_mark(e->b) ? e->b : wrap_add(e->b, step);
+    c->state.written_at = 0;
     if (pending->count > 0)
         note_all(c);
 }

@@ -137,9 +137,9 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t by
 
 /* ---- clocks ---- */
 
-/* [shard] Returns whether the wall clocks of a quorum of the group are at most 10 s behind the one that is
+/* [shard] Returns whether the wall clocks of a quorum of the group are within 10 s of the one that is
  * `offset` ahead of this server's monotonic clock. A peer whose clock is unknown does not count. */
-bool js_cluster_quorum_has_reached(const struct js_cluster *, const struct raft_group *, int64_t offset);
+bool js_cluster_quorum_agrees_on_time(const struct js_cluster *, const struct raft_group *, int64_t offset);
 /* [API loop] Returns how far this server's wall clock is ahead of the median of the online servers, in ns. */
 int64_t js_cluster_clock_ahead(const struct js_cluster *);
 

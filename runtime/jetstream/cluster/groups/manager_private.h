@@ -134,7 +134,8 @@ struct js_clocks {
 /* Compares the clocks, logs a change of the result, and hands over the groups while this server's clock is
  * wrong. Call it once a second. */
 void js_clocks_check(struct js_cluster *);
-/* Returns whether several checks in a row have found this server's clock far from the median. */
+/* Returns whether several checks in a row have found this server's clock far from the median, or from
+ * those of at least half of the servers. */
 bool js_clocks_differ(const struct js_cluster *);
 
 /* ---- meta_group.c: the meta group; all on the API loop ---- */

@@ -11,16 +11,21 @@ enum {
     CLOCKS_MAX = 64        /* more servers add nothing to the median */
 };
 
-bool js_cluster_quorum_has_reached(const struct js_cluster *c, const struct raft_group *g, int64_t offset)
+static bool agree(int64_t a, int64_t b)
+{
+    return llabs(a - b) <= TOLERANCE;
+}
+
+bool js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const struct raft_group *g, int64_t offset)
 {
     struct raft_status s;
-    uint32_t reached = 0;
+    uint32_t agreeing = 0;
     js_group_status(g, &s);
     for (size_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.peers.ids[i]);
-        reached += s.peers.ids[i] == c->self || (p != NULL && p->has_clock && p->clock + TOLERANCE >= offset);
+        agreeing += s.peers.ids[i] == c->self || (p != NULL && p->has_clock && agree(p->clock, offset));
     }
-    return reached >= s.quorum;
+    return agreeing >= s.quorum;
 }
 
 static bool counts(const struct js_cluster *c, const struct js_peer *p)
@@ -58,7 +63,7 @@ static void hand_over(struct js_cluster *c, int64_t median)
         return;
     *h = (struct hand_over){.cluster = c, .to.ids = h->ids};
     for (size_t i = 0; i < all->count && h->to.count < CLOCKS_MAX; i++) {
-        if (counts(c, &all->list[i]) && llabs(all->list[i].clock - median) <= TOLERANCE)
+        if (counts(c, &all->list[i]) && agree(all->list[i].clock, median))
             h->ids[h->to.count++] = all->list[i].id;
     }
     if (net_gather(c->options.loops, hand_over_here, free, h) != 0)
@@ -67,32 +72,45 @@ static void hand_over(struct js_cluster *c, int64_t median)
 
 /* ---- the check ---- */
 
+static void log_difference(const struct js_cluster *c)
+{
+    if (agree(c->clocks.ahead, 0))
+        log_err(c->options.log,
+                "The system clocks of the servers disagree: correct them. Until a quorum agrees "
+                "on the time, no message of a replicated stream expires");
+    else
+        log_err(c->options.log,
+                "The system clock is %.0f s %s those of the other servers: correct it. Until then this "
+                "server hands over the lead of its Raft groups",
+                (double)llabs(c->clocks.ahead) / 1e9, c->clocks.ahead > 0 ? "ahead of" : "behind");
+}
+
 void js_clocks_check(struct js_cluster *c)
 {
     const struct js_peers *all = js_cluster_peers(c);
     int64_t own = env_wall_ns(c->options.env) - env_mono_ns(c->options.env), clocks[CLOCKS_MAX] = {own};
-    size_t count = 1;
+    size_t count = 1, agreeing = 1;
     for (size_t i = 0; i < all->count && count < CLOCKS_MAX; i++) {
-        if (counts(c, &all->list[i]))
+        if (counts(c, &all->list[i])) {
             clocks[count++] = all->list[i].clock;
+            agreeing += agree(all->list[i].clock, own);
+        }
     }
     qsort(clocks, count, sizeof clocks[0], compare_clocks);
     int64_t median = clocks[(count - 1) / 2];
     bool was_wrong = js_clocks_differ(c);
     c->clocks.ahead = own - median;
-    if (llabs(c->clocks.ahead) <= TOLERANCE) {
+    if (agree(own, median) && (count <= 2 || agreeing > count / 2)) {
         c->clocks.differing_checks = 0;
         if (was_wrong)
             log_inf(c->options.log, "The system clock agrees with those of the other servers again");
     } else if (!was_wrong) {
         js_meta_request_statsz(c);
         if (++c->clocks.differing_checks == CHECKS_TO_CONFIRM)
-            log_err(c->options.log,
-                    "The system clock is %.0f s %s those of the other servers: correct it. Until then this "
-                    "server hands over the lead of its Raft groups",
-                    (double)llabs(c->clocks.ahead) / 1e9, c->clocks.ahead > 0 ? "ahead of" : "behind");
+            log_difference(c);
     }
-    if (js_clocks_differ(c) && count > 2) /* of two clocks, either may be the wrong one */
+    /* Of two clocks, either may be the wrong one. */
+    if (js_clocks_differ(c) && count > 2 && !agree(own, median))
         hand_over(c, median);
 }
 

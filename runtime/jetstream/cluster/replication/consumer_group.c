@@ -17,6 +17,7 @@ struct consumer_group *consumer_group_new(const struct consumer_group_options *o
         return NULL;
     g->options = *o;
     g->sink = o->sink;
+    g->wall_offset = o->stream->wall_offset;
     g->saved_at = g->save_at = STORE_TIME_NONE;
     return g;
 }

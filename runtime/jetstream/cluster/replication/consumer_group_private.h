@@ -31,6 +31,7 @@ struct consumer_group {
     struct entry_scratch room;
     bool stopped;
     bool has_state;
+    int64_t wall_offset;  /* of the clock by which the state has its delivery times */
     int64_t leader_ahead; /* how far the time in the last delivery was ahead of this server's clock, or 0 */
     uint64_t since_entries, since_bytes;
     int64_t saved_at, save_at;

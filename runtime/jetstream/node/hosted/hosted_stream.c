@@ -497,7 +497,7 @@ static bool may_expire(void *ctx)
     if (h->replica == NULL)
         return true;
     return g != NULL &&
-           js_cluster_quorum_has_reached(h->shard->node->cluster, g, atomic_load(&h->shard->clock_offset));
+           js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, atomic_load(&h->shard->clock_offset));
 }
 
 static struct stream *make_engine(struct hosted_stream *h, const struct stream_config *c, int64_t created)
