@@ -196,6 +196,18 @@ foreach(function msg_ids_add consumer_state_decode stream_group_committed)
     target_link_options(test_cluster_sim_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# A cluster that must keep serving beside wrong clocks, new disks, narrow links and stalled disks.
+midge_warnings_for(main_liveness_sim.c test_liveness_sim.c)
+add_executable(liveness-sim main_liveness_sim.c)
+target_link_libraries(liveness-sim PRIVATE midge-sim)
+set_target_properties(liveness-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_test(test_liveness_sim test_liveness_sim.c)
+target_compile_definitions(test_liveness_sim PRIVATE LIVENESS_SEEDS=${share})
+foreach(function js_cluster_quorum_agrees_on_time raft_doubt_cleared ack_window_size read_index_turn
+    read_index_on_sequence)
+    target_link_options(test_liveness_sim PRIVATE -Wl,--wrap=${function})
+endforeach()
+
 # Ordering by key and dead letters, in histories and in a cluster.
 midge_warnings_for(main_keys_sim.c test_keys_sim.c)
 add_executable(keys-sim main_keys_sim.c)

@@ -198,14 +198,11 @@ static void play(struct apply_sim *g)
         modelled_step(g);
     }
     g->faulty = false;
-    world_restore(&g->w);
+    world_recover(&g->w);
     load_finish(g);
     for (enum apply_stream_id s = STREAM_M; s < APPLY_STREAMS; s++)
         await_agreement(g, stream_names[s]);
     modelled_check(g);
-    for (int64_t since = sched_now(g->w.sched);
-         g->w.wiped != 0 && apply_keep_waiting(g, since, "the health of the server that lost its disk");)
-        apply_pass_time(g, SECOND);
 }
 
 void apply_sim(uint64_t seed, struct apply_result *out, FILE *log)
@@ -217,6 +214,8 @@ void apply_sim(uint64_t seed, struct apply_result *out, FILE *log)
     g->result = out;
     g->w.size = 3;
     g->w.wipes = true;
+    /* Q loses its last copy, so it repeats nothing only within five minutes of skew (docs/jetstream.md). */
+    g->w.skew_s = 140;
     g->w.log = log;
     g->w.take = take;
     replica_watch_begin(&g->w, seen);

@@ -14,7 +14,6 @@ enum {
     STEPS = 60,
     BURST = 5,
     PAD = 2000,
-    CALM_S = 60, /* until links and leaders are there again */
     MOVE_S = 120,
     PATIENCE_S = 60 /* then each request gets a good answer within this */
 };
@@ -360,8 +359,7 @@ static void play_round(struct simulation *g)
         world_pass_time(&g->w, sched_below(g->w.sched, 4) == 0 ? sched_between(g->w.sched, 0, 8 * SECOND)
                                                                : sched_between(g->w.sched, 0, 100 * MS));
     }
-    world_restore(&g->w);
-    world_pass_time(&g->w, CALM_S * SECOND);
+    world_recover(&g->w);
     recover(g);
 }
 
@@ -374,7 +372,8 @@ void cluster_sim(uint64_t seed, struct cluster_result *out, FILE *log)
     g->result = out;
     g->w.log = log;
     g->w.take = take;
-    g->w.size = seed % 4 == 1 ? WORLD_SERVERS : REPLICAS;
+    g->w.size = seed % 4 == 1 ? REPLICAS + 1 : REPLICAS;
+    g->w.wipes = g->w.size == REPLICAS;
     world_open(&g->w, seed);
     g->streams = 1 + (unsigned)sched_below(g->w.sched, STREAMS);
     world_pass_time(&g->w, 10 * SECOND);

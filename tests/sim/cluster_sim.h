@@ -7,10 +7,10 @@
  *   1. An acknowledged message keeps its sequence, is stored once, and is in the order of the
  * acknowledgements.
  *   2. A message whose ack was confirmed is not delivered again.
- *   3. Everything works again after the faults have ended.
+ *   3. After the faults have ended, every server recovers within RECOVERY_S, and every stream serves.
  *   4. In the end all replicas have the same messages on disk, including every acknowledged one.
  *
- * A seed determines the whole run, of more than ten virtual minutes. Single-threaded. */
+ * A seed determines the whole run. Single-threaded. */
 #ifndef SIM_CLUSTER_SIM_H
 #define SIM_CLUSTER_SIM_H
 

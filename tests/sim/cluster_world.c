@@ -1,7 +1,6 @@
 #include "sim/cluster_world.h"
 
-#include "sim/sim_disk.h"
-#include "store/files.h"
+#include "sim/conditions.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -92,20 +91,15 @@ static void poll_health(struct cluster_world *w)
 static void open_admin(struct cluster_world *w, unsigned server)
 {
     w->admin = sim_client_new(w->servers[server], false);
-    sim_client_send(w->admin,
-                    "CONNECT {\"verbose\":false,\"user\":\"admin\",\"pass\":\"x\"}\r\nSUB _H.%u 1\r\n",
+    sim_client_send(w->admin, "CONNECT {\"verbose\":false,\"user\":\"s\",\"pass\":\"s\"}\r\nSUB _H.%u 1\r\n",
                     w->faults.wipes);
 }
 
-static void wipe(struct cluster_world *w, unsigned server)
+void world_wipe(struct cluster_world *w, unsigned server)
 {
-    struct sim_disk *d = sim_server_disk(w->servers[server]);
     cluster_trace(w, "server %u loses its disk", server + 1);
-    if (sim_disk_is_off(d))
-        sim_disk_start(d);
-    if (files_remove_tree(sim_disk_base(d), "/data/jetstream") != STORE_OK ||
-        disk_sync_dir(sim_disk_base(d), "/data") != 0)
-        abort();
+    sim_server_wipe(w->servers[server]);
+    close_admin(w);
     w->wiped = server + 1;
     w->faults.wipes++;
 }
@@ -129,7 +123,7 @@ static void meet(struct cluster_world *w, unsigned server)
     w->clients[server] = c;
 }
 
-static void begin_life(struct cluster_world *w, unsigned server)
+void world_start(struct cluster_world *w, unsigned server)
 {
     if (!w->down[server])
         return;
@@ -141,11 +135,9 @@ static void begin_life(struct cluster_world *w, unsigned server)
         open_admin(w, server);
 }
 
-static void end_life(struct cluster_world *w, unsigned server)
+void world_end(struct cluster_world *w, unsigned server, enum sim_end how)
 {
-    struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
     static const char *const names[] = {"stops", "dies", "loses power"};
-    enum sim_end how = (enum sim_end)rng_below(faults, 3);
     cluster_trace(w, "server %u %s", server + 1, names[how]);
     sim_server_end(w->servers[server], how);
     listen_to_all(w); /* what had left before */
@@ -158,8 +150,14 @@ static void end_life(struct cluster_world *w, unsigned server)
     w->faults.power_cuts += how == SIM_END_POWER;
     if (w->wiped == server + 1)
         close_admin(w);
+}
+
+static void end_at_random(struct cluster_world *w, unsigned server)
+{
+    struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
+    world_end(w, server, (enum sim_end)rng_below(faults, 3));
     if (w->wipes && (w->wiped == 0 || w->wiped == server + 1) && rng_below(faults, 4) == 0)
-        wipe(w, server);
+        world_wipe(w, server);
 }
 
 static struct sim_host *host(struct cluster_world *w, unsigned server)
@@ -178,7 +176,7 @@ void world_inject_fault(struct cluster_world *w)
     unsigned a = (unsigned)rng_below(faults, w->size),
              b = (a + 1 + (unsigned)rng_below(faults, w->size - 1)) % w->size;
     bool cut = rng_below(faults, 2) == 0, both = rng_below(faults, 2) == 0;
-    switch (rng_below(faults, 7)) {
+    switch (rng_below(faults, 9)) {
     case 0:
     case 1:
         cluster_trace(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1,
@@ -194,17 +192,16 @@ void world_inject_fault(struct cluster_world *w)
         w->faults.resets++;
         break;
     case 3:
-        if (w->down[a])
-            break;
-        cluster_trace(w, "the clock of %u jumps", a + 1);
-        sim_env_skew(sim_server_env(w->servers[a]), rng_between(faults, -60 * SECOND, 60 * SECOND));
-        w->faults.jumps++;
+    case 4:
+    case 5:
+        conditions_change(w->servers, w->size, w->skew_s > 0 ? w->skew_s : 3600, w->log);
+        w->faults.conditions++;
         break;
     default:
         if (w->down[a])
-            begin_life(w, a);
+            world_start(w, a);
         else
-            end_life(w, a);
+            end_at_random(w, a);
     }
 }
 
@@ -214,23 +211,36 @@ void world_restore(struct cluster_world *w)
     for (unsigned a = 0; a < w->size; a++) {
         for (unsigned b = 0; b < w->size; b++)
             sim_cut(host(w, a), host(w, b), false);
-        begin_life(w, a);
-        sim_env_skew(sim_server_env(w->servers[a]), 0);
+        world_start(w, a);
+    }
+    conditions_clear(w->servers, w->size);
+}
+
+void world_recover(struct cluster_world *w)
+{
+    world_restore(w);
+    int64_t end = sched_now(w->sched) + RECOVERY_S * SECOND;
+    for (unsigned i = 0; i < w->size && !w->failed;) {
+        const char *why = conditions_unrecovered(w->servers[i]);
+        if (why != NULL && sched_now(w->sched) > end)
+            world_violation(w, "server %u does not recover: %.900s", i + 1, why);
+        world_pass_time(w, why == NULL ? MS : SECOND);
+        i = why == NULL ? i + 1 : 0;
     }
 }
 
 void world_open(struct cluster_world *w, uint64_t seed)
 {
-    const char *fourth = w->size > 3 ? ", \"nats://10.0.0.4:6222\"" : "";
+    char routes[32 * WORLD_SERVERS];
+    for (unsigned i = 0, at = 0; i < w->size; i++)
+        at += (unsigned)snprintf(routes + at, sizeof routes - at, "\"nats://10.0.0.%u:6222\"\n", i + 1);
     for (unsigned i = 0; i < w->size; i++) {
         snprintf(w->configs[i], sizeof w->configs[i],
                  "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nping_interval: \"10s\"\n"
-                 "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [ \"nats://10.0.0.1:6222\", "
-                 "\"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\"%s ] }\n"
-                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n%s%s",
-                 i + 1, i + 1, i + 1, fourth,
-                 w->wipes ? "accounts { $SYS { users: [{user: admin, password: x}] } }\n" : "",
-                 w->log != NULL ? "debug: true\n" : "");
+                 "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [%s] }\n"
+                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+                 "accounts { $SYS { users: [{user: s, password: s}] } }\n%s",
+                 i + 1, i + 1, i + 1, routes, w->log != NULL ? "debug: true\n" : "");
         unsigned loops = 1 + (unsigned)((seed + i) % 3);
         w->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, w->configs[i])
                                : sim_server_beside(w->servers[0], loops, w->configs[i]);
@@ -245,7 +255,7 @@ void world_open(struct cluster_world *w, uint64_t seed)
 void world_stop(struct cluster_world *w)
 {
     for (unsigned i = 0; i < w->size; i++) {
-        begin_life(w, i);
+        world_start(w, i);
         sim_client_close(w->clients[i]);
     }
     close_admin(w);

@@ -1,4 +1,4 @@
-/* cluster_world.h: the common base of the JetStream cluster simulations. It runs three or four whole servers
+/* cluster_world.h: the common base of the JetStream cluster simulations. It runs three to five whole servers
  * with one client each, injects faults, and records the first violation.
  *
  * A simulation embeds the struct as its first member. Each client subscribes to _P.N.* (PubAcks), _R.N
@@ -13,18 +13,19 @@
 #define MS     INT64_C(1000000)
 #define SECOND INT64_C(1000000000)
 
-enum { WORLD_SERVERS = 4 /* at most */ };
+enum { WORLD_SERVERS = 5 /* at most */ };
 
 struct cluster_faults {
-    unsigned cuts, resets, stops, kills, power_cuts, jumps, wipes;
+    unsigned cuts, resets, stops, kills, power_cuts, conditions, wipes;
 };
 
 struct cluster_world {
-    /* The caller sets the first four fields before world_open, and zeroes the rest. */
+    /* The caller sets the first five fields before world_open, and zeroes the rest. */
     unsigned size;
     FILE *log; /* NULL: none */
     /* A server that ends may lose its disk. No other one does until its health check has passed. */
     bool wipes;
+    int64_t skew_s; /* the most by which a clock is wrong; 0: an hour */
     void (*take)(struct cluster_world *, struct sim_client *, const struct sim_frame *);
 
     struct sched *sched;
@@ -57,12 +58,21 @@ unsigned world_index_of(const struct cluster_world *, const struct sim_client *)
 /* Returns a random client whose server is up. At least one must be. */
 struct sim_client *world_any_client(struct cluster_world *);
 
-/* Injects or ends one random fault: it cuts, resets or restores a link, makes a clock jump, ends a server,
- * perhaps with the loss of its disk, or starts one. */
+/* Ends a running server. */
+void world_end(struct cluster_world *, unsigned server, enum sim_end how);
+/* Gives a server that is down an empty disk. */
+void world_wipe(struct cluster_world *, unsigned server);
+/* Starts a server, unless it is running. */
+void world_start(struct cluster_world *, unsigned server);
+
+/* Injects or ends one random fault: it cuts, resets or restores a link, changes a condition
+ * (conditions.h), ends a server, perhaps with the loss of its disk, or starts one. */
 void world_inject_fault(struct cluster_world *);
 /* Draws from RNG_FAULTS, and returns true in one of n calls. */
 bool world_fault_is_due(struct cluster_world *, unsigned n);
-/* Restores all links and starts all servers. */
+/* Restores all links, clocks and disks, and starts all servers. */
 void world_restore(struct cluster_world *);
+/* Does the same, and waits until all servers have recovered. After RECOVERY_S that is a violation. */
+void world_recover(struct cluster_world *);
 
 #endif

@@ -212,7 +212,7 @@ static void drain(struct simulation *g)
 {
     char body[256];
     g->calm = true;
-    world_restore(&g->w);
+    world_recover(&g->w);
     world_pass_time(&g->w, 15 * SECOND); /* requests that were under way have arrived, or never will */
     insist(g, "$JS.API.STREAM.UPDATE.D", dead_stream(TAKES, body), "\"created\"");
     for (unsigned n = 0; !g->w.failed; n++) {
@@ -299,6 +299,7 @@ void keys_sim(uint64_t seed, struct keys_result *out, FILE *log)
     g->w.log = log;
     g->w.take = take;
     g->w.size = seed % 4 == 0 ? 4 : 3;
+    g->w.wipes = g->w.size == 3;
     world_open(&g->w, seed);
     g->keys = 2 + below(g, KEYS_MAX - 1);
     g->per_key = below(g, 4) == 0 ? 2 : 1;

@@ -1,5 +1,6 @@
 #include "sim/repair_sim.h"
 
+#include "sim/conditions.h"
 #include "sim/sim_disk.h"
 
 #include <inttypes.h>
@@ -137,6 +138,7 @@ const char *repair_check_messages(struct cluster_rig *rig, unsigned server, cons
 
 struct simulation {
     struct cluster_rig rig;
+    FILE *log;
     struct sched *chance;
     unsigned subjects, history; /* history 0: no limit */
     bool present[LAST_MAX + 1];
@@ -201,6 +203,11 @@ static bool damage_some(struct simulation *g)
         return false;
     for (unsigned i = 0; i < count; i++)
         rig_start(&g->rig, (first + i) % SERVERS);
+    for (unsigned i = draw(g, 4); i > 0; i--) {
+        conditions_change(g->rig.servers, SERVERS, 3600, g->log);
+        rig_run(&g->rig, draw(g, 5000) * RIG_MS);
+    }
+    conditions_clear(g->rig.servers, SERVERS);
     return true;
 }
 
@@ -248,7 +255,7 @@ static const char *play(struct simulation *g)
 const char *repair_sim_run(uint64_t seed, FILE *log)
 {
     static struct simulation g;
-    g = (struct simulation){.chance = sched_new(seed)};
+    g = (struct simulation){.log = log, .chance = sched_new(seed)};
     rig_open(&g.rig, seed, SERVERS, seed % 4 == 0 ? "key: secret" : "");
     if (log != NULL)
         sim_server_log(g.rig.servers[0], log);

@@ -3,7 +3,8 @@
  * Three servers hold a stream with several blocks, deleted messages and perhaps a limit for each subject. In
  * each of a few rounds, one to three of them stop or are killed, and lose a page, the end of a file, a file
  * or all files. Every message stays intact on one server at least. Then each server must have exactly the
- * messages of the model, read from it alone, also after another crash. Single-threaded. */
+ * messages of the model, read from it alone, also after another crash. The repair begins under the
+ * troubles of conditions.h. Single-threaded. */
 #ifndef SIM_REPAIR_SIM_H
 #define SIM_REPAIR_SIM_H
 

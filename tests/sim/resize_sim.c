@@ -1,6 +1,7 @@
 #include "sim/resize_sim.h"
 
 #include "sim/cluster_rig.h"
+#include "sim/conditions.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -189,6 +190,10 @@ static void fault(void)
 static void step(void)
 {
     unsigned what = below(18), server = fault_below(SERVERS);
+    if (fault_below(15) == 0)
+        conditions_change(g.rig.servers, SERVERS, 3600, g.log);
+    else if (fault_below(40) == 0)
+        conditions_clear(g.rig.servers, SERVERS);
     if (fault_below(10) == 0)
         fault();
     else if (what < 7)
@@ -216,6 +221,18 @@ static bool is_settled(void)
     const char *info = request(false, STREAM_INFO, "");
     unsigned replicas = number_after(info, "\"num_replicas\":");
     return has_arrived(info, replicas) && has_arrived(request(false, CONSUMER_INFO, ""), replicas);
+}
+
+static bool has_recovered(void)
+{
+    for (unsigned i = 0; i < SERVERS; i++) {
+        const char *why = conditions_unrecovered(g.rig.servers[i]);
+        if (why != NULL) {
+            snprintf(g.rig.reply, sizeof g.rig.reply, "s%u: %.700s", i + 1, why);
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool is_consumed(void)
@@ -251,7 +268,9 @@ static void check(void)
         if (g.down[i])
             start(i);
     }
+    conditions_clear(g.rig.servers, SERVERS);
     await(is_settled, "the stream and its consumer on their targets");
+    await(has_recovered, "the health of all servers");
     await(publish, "a PubAck");
     await(is_consumed, "all messages consumed");
     await(is_stored, "the number of messages");
