@@ -3,7 +3,11 @@
  * Every record of every block is read and checked. A record that is damaged costs itself: what is sound
  * behind it stays. The damaged block is kept aside as N.blk.damaged and rewritten without the damage, because
  * the Go server would cut it off there. In the last block, damage that ends in zeros is not damage but a
- * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends. */
+ * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends.
+ *
+ * A power cut can also leave a hole of zeros in the middle of the last write. The tombstones directly after a
+ * hole are dropped with it: the lost message may have caused them, by overwriting a key or by a rollup, and
+ * the acknowledged messages that they name would be gone without a replacement. */
 #include "store/file/fs_private.h"
 
 #include "store/file/salvage.h"
@@ -14,6 +18,7 @@
 
 struct rebuild {
     struct file_store *fs;
+    const struct block_numbers *numbers;
     struct seqset tombs;
     uint64_t removed_through; /* the highest floor record (tombstones.c) */
     bool is_last;             /* the block at work has the highest number */
@@ -32,6 +37,39 @@ static bool ends_in_zeros(const uint8_t *bytes, const struct damage *d)
 {
     static const uint8_t zeros[4];
     return d->len >= sizeof zeros && memcmp(bytes + d->at + d->len - sizeof zeros, zeros, sizeof zeros) == 0;
+}
+
+/* Returns true if the file has zeros in place of the record's length, or for the length of a sector. */
+static bool is_hole(const struct block *b, const uint8_t *plain, const struct damage *d)
+{
+    enum { SECTOR = 512, LENGTH_FIELD = 4 };
+    uint8_t stored[SECTOR];
+    size_t zeros = 0;
+    for (size_t at = 0; at < d->len; at += SECTOR) {
+        size_t n = d->len - at < SECTOR ? d->len - at : SECTOR;
+        memcpy(stored, plain + d->at + at, n);
+        if (b->fs->encrypted && !b->plain_file && !crypt_block(&b->key, d->at + at, stored, stored, n))
+            return false;
+        for (size_t i = 0; i < n; i++) {
+            zeros = stored[i] == 0 ? zeros + 1 : 0;
+            if (zeros == SECTOR || (zeros == LENGTH_FIELD && zeros == at + i + 1))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A block's file is created before the block in front of it is written, so empty files may follow. */
+static bool has_last_write(const struct rebuild *rb, const struct block *b)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    for (size_t i = rb->numbers->count; i-- > 0 && rb->numbers->numbers[i] > b->index;) {
+        snprintf(path, sizeof path, "%s/%u.blk", rb->fs->msgs, rb->numbers->numbers[i]);
+        if (disk_stat(rb->fs->host.disk, path, &st) != 0 || st.size > 0)
+            return false;
+    }
+    return true;
 }
 
 /* Which sequences were there: the one that the record claims if that can be, else all that are missing. With
@@ -110,13 +148,17 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
     struct damage d, open = {0};
     size_t at;
     enum salvage_rc rc;
-    bool mended = false;
+    bool mended = false, follows_hole = false;
     while ((rc = salvage_next(&s, &r, &at, &d)) != SALVAGE_END) {
         mended |= s.mended;
         if (open.len > 0) {
             report_damage(rb, b, &open, rc == SALVAGE_RECORD && r.kind != RECORD_TOMBSTONE ? r.seq : 0);
             open.len = 0;
         }
+        if (rc == SALVAGE_RECORD && r.kind == RECORD_TOMBSTONE && follows_hole)
+            continue;
+        follows_hole =
+            rc != SALVAGE_RECORD && (follows_hole || (is_hole(b, plain->ptr, &d) && has_last_write(rb, b)));
         if (rc == SALVAGE_RECORD) {
             enum store_rc taken = STORE_OK;
             b->top = r.seq > b->top ? r.seq : b->top;
@@ -305,7 +347,7 @@ enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n)
     fs->msg_count = fs->byte_count = 0;
     fs->ttl_counts_known = true;
 
-    struct rebuild rb = {.fs = fs};
+    struct rebuild rb = {.fs = fs, .numbers = n};
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < n->count; i++) {
         rb.is_last = i + 1 == n->count;
