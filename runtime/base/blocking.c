@@ -1,8 +1,12 @@
 #include "base/blocking.h"
 
-#include <stddef.h>
+#include "base/sync_exemption.h"
+
+#include <stdio.h>
+#include <stdlib.h>
 
 static _Thread_local struct blocking_policy *current;
+static _Thread_local enum sync_exemption exemption;
 
 struct blocking_policy *blocking_set_policy(struct blocking_policy *policy)
 {
@@ -15,4 +19,31 @@ void blocking_call(const char *what)
 {
     if (current != NULL)
         current->before(current, what);
+}
+
+void blocking_sync(const char *what)
+{
+    if (current != NULL && current->forbids_syncs && exemption == SYNC_NOT_EXEMPT) {
+        fprintf(stderr, "midge: a worker loop waits for an fsync without an exemption: %s\n", what);
+        abort();
+    }
+    blocking_call(what);
+}
+
+enum sync_exemption sync_exemption_current(void)
+{
+    return exemption;
+}
+
+enum sync_exemption sync_exemption_begin(enum sync_exemption why)
+{
+    enum sync_exemption outer = exemption;
+    if (outer == SYNC_NOT_EXEMPT)
+        exemption = why;
+    return outer;
+}
+
+void sync_exemption_end(const enum sync_exemption *outer)
+{
+    exemption = *outer;
 }

@@ -8,9 +8,12 @@
 #ifndef BASE_BLOCKING_H
 #define BASE_BLOCKING_H
 
+#include <stdbool.h>
+
 struct blocking_policy {
     /* Runs before the call that `what` names. It must not block. */
     void (*before)(struct blocking_policy *policy, const char *what);
+    bool forbids_syncs; /* blocking_sync aborts the process, unless the caller is exempt (sync_exemption.h) */
 };
 
 /* Installs the calling thread's policy, or none for NULL, and returns the previous one. */
@@ -18,5 +21,7 @@ struct blocking_policy *blocking_set_policy(struct blocking_policy *policy);
 
 /* Announces a call that may wait without bound. */
 void blocking_call(const char *what);
+/* Announces an fsync, or a wait for the fsync of another thread. */
+void blocking_sync(const char *what);
 
 #endif

@@ -197,7 +197,7 @@ static void count_sync(uint64_t begin)
 
 static int posix_sync(struct disk_file *f)
 {
-    blocking_call("sync");
+    blocking_sync("sync");
     uint64_t begin = now_ns();
     int rc = result(fdatasync(fd_of(f)));
     count_sync(begin);
@@ -212,7 +212,7 @@ static bool is_refusal(int error)
 
 static int posix_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
 {
-    blocking_call("pwritev_synced");
+    blocking_sync("pwritev_synced");
     size_t want = 0;
     for (int i = 0; i < count; i++)
         want += iov[i].iov_len;
@@ -337,7 +337,7 @@ static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *c
 
 static int posix_sync_dir(struct disk *d, const char *path)
 {
-    blocking_call("sync_dir");
+    blocking_sync("sync_dir");
     (void)d;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)

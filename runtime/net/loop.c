@@ -314,6 +314,7 @@ static int loop_open(struct net_loops *g, unsigned index)
     l->blocking.before = g->config.served != NULL      ? flush_before_blocking
                          : g->config.abort_on_blocking ? abort_on_blocking
                                                        : NULL;
+    l->blocking.forbids_syncs = g->config.served != NULL && g->config.served->config.abort_on_blocking;
     atomic_init(&l->inbox, NULL);
     atomic_init(&l->foreign, NULL);
     l->rbuf_size = g->config.served == NULL ? RBUF_SIZE : 0;

@@ -1,5 +1,6 @@
 #include "raft/files.h"
 
+#include "base/sync_exemption.h"
 #include "raft/bug.h"
 #include "store/files.h"
 #include "store/format/bytes.h"
@@ -592,6 +593,7 @@ int raft_files_load_peers(struct raft_files *f, struct raft_peers *out, raft_id 
 
 static int put_file(struct raft_files *f, const char *name, slice bytes)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_META);
     if (!f->journaled || f->is_read_early)
         return replace(f, name, &(struct iovec){(void *)(uintptr_t)bytes.ptr, bytes.len}, 1);
     storage_edits_add(&f->edits, JOURNAL_PUT, f->dir, name, 0, bytes);

@@ -6,6 +6,7 @@
  * holds the same indexes. */
 #include "raft/log_files_private.h"
 
+#include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
 
@@ -135,6 +136,7 @@ static int know_tail(struct file_log *l)
  * promised. */
 static int make_key(struct file_log *l, struct block *b)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_META);
     char path[DISK_PATH_MAX];
     uint8_t file[CRYPT_KEY_FILE_MAX];
     if (!log_file_path(l, b->number, "key", path))

@@ -1,6 +1,8 @@
 #include "raft/node_private.h"
 #include "raft/replay.h"
 
+#include "base/sync_exemption.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -123,6 +125,7 @@ static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
 
 static int do_install(struct raft_node *n, const struct raft_effect *f)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     struct raft_snapshot_file s = {.term = f->term, .index = f->index, .peers = f->peers, .data = f->data};
     raft_node_void_drafts(n);
     raft_recent_clear(&n->recent);
@@ -614,6 +617,7 @@ static int open_files(struct raft_files *f, const struct raft_node_config *c, bo
 int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
                    int64_t wall, struct raft_node **out)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (c->group.len > RAFT_GROUP_MAX)
         return -ENAMETOOLONG;
     struct raft_node *n = calloc(1, sizeof *n);
@@ -673,6 +677,7 @@ void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall)
 
 void raft_node_start(struct raft_node *n, int64_t now)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     raft_node_event(n, &(struct raft_event){.type = RAFT_EV_START, .now = now}, NULL);
     raft_node_sync(n, now);
 }

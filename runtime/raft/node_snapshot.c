@@ -1,6 +1,7 @@
 /* A node's own snapshots: saved at once, or by the storage while the node goes on (node.h). */
 #include "raft/node_private.h"
 
+#include "base/sync_exemption.h"
 #include "base/container_of.h"
 
 #include <stdlib.h>
@@ -35,6 +36,7 @@ void raft_node_void_drafts(struct raft_node *n)
 
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     struct raft_snapshot_file s = {.data = state};
     enum raft_rc rc = head_of(n, force, &s);
     if (rc != RAFT_OK)
@@ -109,6 +111,7 @@ enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state)
 
 void raft_node_end_drafts(struct raft_node *n)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     raft_node_void_drafts(n);
     while (n->saving.out)
         storage_wait(n->port);

@@ -1,5 +1,6 @@
 #include "raft/shard.h"
 
+#include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
 #include "store/storage_job.h"
@@ -495,6 +496,7 @@ static enum store_rc remove_by_journal(struct raft_group *g)
 
 static enum store_rc remove_files(struct raft_group *g)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (g->port != NULL)
         return remove_by_journal(g);
     enum store_rc rc = files_remove_tree(g->disk, g->dir);

@@ -1,5 +1,7 @@
 #include "store/files.h"
 
+#include "base/sync_exemption.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -266,6 +268,7 @@ enum store_rc files_create_set(struct disk *d, const char *dir, const struct fil
 enum store_rc files_finish_set(struct disk *d, const char *dir, const char *suffix, const char *const *names,
                                size_t count)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
     struct disk_stat st;
     if (!set_path(path, dir, names[count - 1], suffix))

@@ -109,11 +109,13 @@ static struct claim *claim_from(struct journal *j, size_t at, slice path)
     return NULL;
 }
 
-/* Every claim of the store so far is void. */
-static void drop_claims(struct journal *j, slice path)
+/* Cancels the claims of one block of the store, or for block 0 all its claims. */
+static void drop_claims(struct journal *j, slice path, uint32_t block)
 {
     struct claim *c = claim_from(j, bucket_of(j, path)->first, path);
     for (; c != NULL; c = claim_from(j, c->next, path)) {
+        if (block != 0 && c->entry.block != block)
+            continue;
         c->done = true;
         j->left[c->leftover].live--;
     }
@@ -198,7 +200,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
     int rc = 0;
     for (; rc == 0 && (n = read_entry(s, key, generation, &e)) > 0; s = slice_from(s, n)) {
         if (e.kind == JOURNAL_VOID || e.kind == JOURNAL_REMOVE || e.kind == JOURNAL_MKDIR)
-            drop_claims(j, e.path);
+            drop_claims(j, e.path, e.block);
         if (e.kind != JOURNAL_VOID)
             rc = e.kind == JOURNAL_BYTES ? add_claim(j, index, &e) : add_edit(j, &e);
         if (!e.continued)
@@ -386,7 +388,7 @@ bool journal_has_claims(struct journal *j, slice path)
 
 int journal_claimed(struct journal *j, slice path)
 {
-    drop_claims(j, relative(j, path));
+    drop_claims(j, relative(j, path), 0);
     return drop_leftovers(j);
 }
 

@@ -26,7 +26,8 @@ struct storage_file;
 /* The file format stores these values plus 1. */
 enum journal_kind {
     JOURNAL_BYTES, /* a claim: `bytes` belong at `offset` of block `block` of the store `path` */
-    JOURNAL_VOID,  /* cancels the earlier claims of the store `path`, as MKDIR and REMOVE do */
+    JOURNAL_VOID,  /* cancels the earlier claims of the store `path`, as MKDIR and REMOVE do; only those of
+                      `block` if that is not 0 */
     /* The edits: */
     JOURNAL_PUT,    /* the file `path` holds exactly `bytes` */
     JOURNAL_WRITE,  /* the file has `bytes` at `offset`. Offset 0 starts the file, and creates it. */

@@ -159,7 +159,7 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
 /* A job that the journal can stand in for: bytes, and nothing that asks for the file itself to be synced. */
 static bool can_journal(const struct storage_job *j)
 {
-    if (j->edits.count > 0)
+    if (j->edits.count > 0 || j->voids != 0)
         return j->rc == 0;
     for (size_t i = 0; i < j->write_count; i++) {
         if (j->writes[i].len == 0 && !j->in_order)
@@ -193,6 +193,11 @@ static void add_to_journal(struct storage *st, const struct storage_job *j)
     }
     if (!j->in_order)
         add_edits(st, &j->edits);
+    if (j->voids != 0) {
+        slice store = slice_str(storage_relative(st, j->dir));
+        journal_add(st->journal,
+                    &(struct journal_entry){.kind = JOURNAL_VOID, .path = store, .block = j->voids});
+    }
 }
 
 /* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
@@ -337,7 +342,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
     bool needs_journal = false;
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         j->rc = begin_job(st, j);
-        needs_journal |= (j->in_order && j->write_count > 0) || j->edits.count > 0;
+        needs_journal |= (j->in_order && j->write_count > 0) || j->edits.count > 0 || j->voids != 0;
     }
     struct storage_file *files = group_files(jobs, &count);
     needs_journal |= count > st->opt.journal_above;
@@ -482,7 +487,7 @@ size_t storage_poll(struct storage_port *p)
 
 void storage_wait(struct storage_port *p)
 {
-    blocking_call("storage_wait");
+    blocking_sync("storage_wait");
     struct storage *st = p->storage;
     wake_if_owed(p);
     pthread_mutex_lock(&st->lock);
@@ -537,7 +542,7 @@ void storage_await_edits(struct storage *st, const char *path)
     pthread_mutex_lock(&st->lock);
     while (has_unapplied(st, slice_str(path))) {
         pthread_mutex_unlock(&st->lock);
-        blocking_call("storage_wait");
+        blocking_sync("storage_wait");
         /* The job may have come through a port that is plugged. */
         (st->opt.help != NULL ? st->opt.help : st->opt.wake)(st->opt.wake_ctx);
         pthread_mutex_lock(&st->lock);

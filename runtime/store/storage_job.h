@@ -59,6 +59,7 @@ struct storage_job {
                       behind it; one of nothing cuts the file */
     int (*then)(struct storage_job *); /* on the storage's thread, behind the sync; its result is the job's */
     bool settle;           /* sync all that the journal alone holds for the store `dir`, then void it there */
+    uint32_t voids;        /* 0, or a synced block of the store `dir` whose bytes the journal is to cancel */
     const char *dir;       /* the store's folder */
     const char *new_names; /* directory to sync after the bytes; NULL: none */
     const char *const *unlinks; /* paths to remove after the sync, absent ones are fine; NULL: those before it

@@ -319,7 +319,7 @@ static int sim_reserve(struct disk_file *base, uint64_t size)
 
 static int sim_sync(struct disk_file *base)
 {
-    blocking_call("sync");
+    blocking_sync("sync");
     struct sim_file *f = (struct sim_file *)base;
     int rc = enter_file(f, SIM_SYNC, true, 0);
     if (f->life != f->disk->life)
@@ -510,7 +510,7 @@ static int sim_list(struct disk *base, const char *path, disk_list_fn fn, void *
 
 static int sim_sync_dir(struct disk *base, const char *path)
 {
-    blocking_call("sync_dir");
+    blocking_sync("sync_dir");
     struct sim_disk *d = disk_of(base);
     struct sim_node *dir;
     int rc = enter(d, SIM_SYNC_DIR, true, path, 0);

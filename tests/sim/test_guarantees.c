@@ -1,6 +1,7 @@
 /* The guarantees of docs/durability.md: what a confirmed operation leaves after a kill or a power cut, and
  * how many fsyncs its reply waits for. */
 #include "base/blocking.h"
+#include "base/sync_exemption.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_frame.h"
@@ -20,7 +21,7 @@ static const struct step {
     const char *name;
     const char *subject, *body, *confirmed;
     const char *read, *effect; /* NULL: nothing is promised */
-    unsigned fsyncs[2];        /* at most, on the busiest server, with one replica and with three */
+    unsigned fsyncs[2];        /* at most, in sequence, with one replica and with three */
 } steps[] = {
     {"create a stream",
      API "STREAM.CREATE.S",
@@ -38,7 +39,7 @@ static const struct step {
      "num_pending",
      CONSUMER("INFO"),
      "\"num_pending\":3",
-     {1, 7}},
+     {1, 5}},
     {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}},
     {"confirmed ack",
      NULL,
@@ -53,14 +54,14 @@ static const struct step {
      "\"max_deliver\":7",
      CONSUMER("INFO"),
      "\"max_deliver\":7",
-     {1, 2}},
+     {1, 1}},
     {"reset a durable",
      CONSUMER("RESET"),
      "{\"seq\":3}",
      "reset_seq",
      CONSUMER("INFO"),
      "\"num_pending\":1",
-     {1, 2}},
+     {1, 1}},
     {"delete a message",
      API "STREAM.MSG.DELETE.S",
      "{\"seq\":2,\"no_erase\":true}",
@@ -74,16 +75,16 @@ static const struct step {
      "\"max_msgs\":77",
      STREAM_INFO,
      "\"max_msgs\":77",
-     {1, 3}},
+     {1, 2}},
     {"purge",
      API "STREAM.PURGE.S",
      "",
      "success",
      STREAM_INFO,
      "\"messages\":0,\"bytes\":0,\"first_seq\":4",
-     {1, 3}},
-    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 3}},
-    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 3}},
+     {1, 2}},
+    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 2}},
+    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 2}},
 };
 enum { STEPS = sizeof steps / sizeof steps[0] };
 
@@ -95,6 +96,8 @@ struct syncs {
 struct run {
     struct cluster_rig rig;
     struct syncs syncs[RIG_SERVERS_MAX];
+    bool counts;          /* requests run in lockstep */
+    unsigned in_sequence; /* the fsyncs that the last reply has waited for */
     char ack[128];
 };
 
@@ -110,7 +113,8 @@ static void count_sync(void *ctx, enum sim_disk_op op, const char *path, uint64_
     s->all += policy != NULL || strstr(path, "/_js_") == NULL;
     s->on_a_loop += policy != NULL;
     if (getenv("LOG") != NULL)
-        printf("fsync of %s%s\n", path, policy != NULL ? " on a loop" : "");
+        printf("fsync of %s%s, exemption %d\n", path, policy != NULL ? " on a loop" : "",
+               (int)sync_exemption_current());
 }
 
 static bool has_reply(void *ctx)
@@ -118,6 +122,46 @@ static bool has_reply(void *ctx)
     struct sim_frame f;
     const char *text = sim_client_text(ctx);
     return sim_frame_next(&text, &f, NULL);
+}
+
+static void hold_storage(struct run *r, bool held)
+{
+    for (unsigned i = 0; i < r->rig.count; i++) {
+        sim_server_stall(r->rig.servers[i], held ? SIM_STALL_JOBS : SIM_STALL_NONE);
+        sim_hold_jobs(sim_server_host(r->rig.servers[i]), false);
+    }
+}
+
+/* Servers sync side by side, so a phase costs as much as its busiest server. */
+static void end_phase(struct run *r)
+{
+    unsigned most = 0;
+    for (unsigned i = 0; i < r->rig.count; i++) {
+        most = r->syncs[i].all > most ? r->syncs[i].all : most;
+        r->syncs[i].all = 0;
+    }
+    r->in_sequence += most;
+    if (most > 0 && getenv("LOG") != NULL)
+        printf("%u fsyncs in sequence so far\n", r->in_sequence);
+}
+
+/* Models a disk that is much slower than the network. Two phases alternate: everything but the storage
+ * threads runs until it has to wait, and then those get less time than a message takes between servers. */
+static bool await_in_lockstep(struct run *r, struct sim_client *c)
+{
+    enum { ROUNDS = 1000, QUIET_NS = 12000000, STORAGE_NS = 20001 };
+    r->in_sequence = 0;
+    for (int round = 0; round < ROUNDS; round++) {
+        hold_storage(r, true);
+        bool replied = sim_run_until(sim_server_world(r->rig.servers[0]), has_reply, c, QUIET_NS);
+        end_phase(r);
+        hold_storage(r, false);
+        if (replied)
+            return true;
+        rig_run(&r->rig, STORAGE_NS);
+        end_phase(r);
+    }
+    return false;
 }
 
 /* Stops the world as soon as the reply has arrived, and returns whether it has the wanted text. */
@@ -132,7 +176,9 @@ static bool ask(struct run *r, const char *subject, const char *body, const char
     memset(r->syncs, 0, sizeof r->syncs);
     sim_client_send(c, "PUB %s _B.%u %zu\r\n%s\r\n", subject != NULL ? subject : r->ack, n, strlen(body),
                     body);
-    bool replied = sim_run_until(sim_server_world(r->rig.servers[0]), has_reply, c, 10 * RIG_SECOND);
+    bool replied = r->counts
+                       ? await_in_lockstep(r, c)
+                       : sim_run_until(sim_server_world(r->rig.servers[0]), has_reply, c, 10 * RIG_SECOND);
     const char *text = sim_client_text(c);
     bool good = replied && strstr(text, wanted) != NULL && strstr(text, "\"error\"") == NULL;
     if (!good)
@@ -236,18 +282,17 @@ static void r3_power_cut(void)
 static void begin_counting(struct run *r, unsigned servers, const char *jetstream)
 {
     rig_open(&r->rig, 1, servers, jetstream);
+    r->counts = true;
     for (unsigned i = 0; i < servers; i++)
         sim_disk_on_call(sim_server_disk(r->rig.servers[i]), count_sync, &r->syncs[i]);
 }
 
-static struct syncs busiest(const struct run *r)
+static unsigned on_loops(const struct run *r)
 {
-    struct syncs most = {0};
-    for (unsigned i = 0; i < r->rig.count; i++) {
-        most.all = r->syncs[i].all > most.all ? r->syncs[i].all : most.all;
-        most.on_a_loop += r->syncs[i].on_a_loop;
-    }
-    return most;
+    unsigned sum = 0;
+    for (unsigned i = 0; i < r->rig.count; i++)
+        sum += r->syncs[i].on_a_loop;
+    return sum;
 }
 
 static void count_steps(unsigned servers)
@@ -256,11 +301,11 @@ static void count_steps(unsigned servers)
     begin_counting(&r, servers, "");
     for (const struct step *s = steps; s < steps + STEPS; s++) {
         CU_ASSERT_FATAL(take_step(&r, s));
-        struct syncs made = busiest(&r);
-        printf("R%u, %s: %u fsyncs, %u on a loop\n", servers, s->name, made.all, made.on_a_loop);
-        CU_ASSERT(made.all <= s->fsyncs[servers > 1]);
-        /* The loop waits for the one group commit of a stream's update. */
-        CU_ASSERT(servers > 1 || made.on_a_loop <= (strcmp(s->name, "update a stream") == 0));
+        printf("R%u, %s: %u fsyncs, %u on a loop\n", servers, s->name, r.in_sequence, on_loops(&r));
+        CU_ASSERT(r.in_sequence <= s->fsyncs[servers > 1]);
+        /* A loop waits for one group commit: that of an update, or of a replica's writes before a purge. */
+        bool waits = strcmp(s->name, servers == 1 ? "update a stream" : "purge") == 0;
+        CU_ASSERT(on_loops(&r) <= (waits ? servers : 0));
     }
     rig_close(&r.rig);
 }
@@ -288,11 +333,11 @@ static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
     for (int job = 0; job < 3; job++) {
         rig_run(&r.rig, RIG_SECOND);
         CU_ASSERT(ask(&r, "s.a", "job", "\"seq\""));
-        total = busiest(&r).all;
+        total = r.in_sequence;
         CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "$JS.ACK."));
-        total += busiest(&r).all;
+        total += r.in_sequence;
         CU_ASSERT(ask(&r, NULL, "+ACK", "MSG _B."));
-        total += busiest(&r).all;
+        total += r.in_sequence;
     }
     rig_close(&r.rig);
     printf("R%u, a job with \"%s\": %u fsyncs\n", servers, jetstream, total);
@@ -302,8 +347,7 @@ static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
 static void job_fsyncs(void)
 {
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, ""), 2);
-    /* The replies need three. The fourth commits the removal of the message, after the ack's reply. */
-    CU_ASSERT(fsyncs_of_a_job(3, "") <= 4);
+    CU_ASSERT_EQUAL(fsyncs_of_a_job(3, ""), 3);
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
 }
 
@@ -319,7 +363,7 @@ static unsigned loop_fsyncs_under_load(unsigned servers, const char *jetstream, 
     CU_ASSERT_FATAL(take_step(&r, &create) && ask(&r, "s.a", "1", "\"seq\""));
     struct sim_client *c = rig_client(&r.rig, 0, false);
     for (unsigned i = 0; i < MESSAGES; i++) {
-        sim_client_send(c, "PUB s.a %u\r\n", SIZE);
+        sim_client_send(c, "PUB s.%u %u\r\n", i % 50 == 0 ? i : 0, SIZE);
         for (unsigned k = 0; k < SIZE / 100; k++)
             sim_client_send(c, "%0100u", k);
         sim_client_send(c, "\r\n");
@@ -327,7 +371,7 @@ static unsigned loop_fsyncs_under_load(unsigned servers, const char *jetstream, 
         rig_run(&r.rig, RIG_MS);
     }
     rig_run(&r.rig, 3 * RIG_SECOND);
-    unsigned made = busiest(&r).on_a_loop;
+    unsigned made = on_loops(&r);
     CU_ASSERT(rig_await(&r.rig, 0, STREAM_INFO, "", "\"last_seq\":1501"));
     rig_close(&r.rig);
     return made;
@@ -340,10 +384,24 @@ static void new_and_dropped_blocks_hold_up_no_loop(void)
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "key: \"secret\"", STREAM("")), 0);
 }
 
+static void rewritten_blocks_hold_up_no_loop(void)
+{
+    const char *bucket = STREAM(",\"max_msgs_per_subject\":1");
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", bucket), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "sync_interval: \"2m\"", bucket), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "", bucket), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", STREAM(",\"compression\":\"s2\"")), 0);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(r1_kill),    UNIT_TEST(r1_power_cut),
-    UNIT_TEST(r3_kill),    UNIT_TEST(r3_power_cut),
-    UNIT_TEST(r1_fsyncs),  UNIT_TEST(r3_fsyncs),
-    UNIT_TEST(job_fsyncs), UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
+    UNIT_TEST(r1_kill),
+    UNIT_TEST(r1_power_cut),
+    UNIT_TEST(r3_kill),
+    UNIT_TEST(r3_power_cut),
+    UNIT_TEST(r1_fsyncs),
+    UNIT_TEST(r3_fsyncs),
+    UNIT_TEST(job_fsyncs),
+    UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
+    UNIT_TEST(rewritten_blocks_hold_up_no_loop),
 };
 UNIT_MAIN("the guarantees of durability", tests)

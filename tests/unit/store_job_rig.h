@@ -20,6 +20,7 @@ struct rig {
     struct file_store_options o;
     struct store *s;
     char dir[128];
+    bool defers;         /* the storage runs only when the test runs it, or when the store waits for it */
     bool gone[RIG_SEQS]; /* by sequence */
 };
 
@@ -28,9 +29,18 @@ static inline void on_turn_end(void *ctx)
     (void)ctx;
 }
 
+static inline void run_storage(void *rig)
+{
+    storage_run(((struct rig *)rig)->f.storage);
+}
+
 static inline void open_storage(struct rig *r)
 {
-    const struct storage_options so = {.disk = r->f.disk, .dir = r->f.dir};
+    const struct storage_options so = {.disk = r->f.disk,
+                                       .dir = r->f.dir,
+                                       .wake = r->defers ? on_turn_end : NULL,
+                                       .wake_ctx = r,
+                                       .help = run_storage};
     CU_ASSERT_EQUAL_FATAL(storage_open(&so, &r->f.storage), 0);
     r->f.host.port = storage_port_new(r->f.storage, NULL, NULL);
 }
@@ -94,6 +104,15 @@ static inline void start_world(struct rig *r, uint64_t seed)
     r->f.host =
         (struct store_host){.disk = r->f.disk, .cache = store_cache_new(64 << 10), .random = fixture_random};
     r->f.hooks = (struct store_hooks){.ctx = &r->f, .log = fixture_log, .lost = fixture_lost};
+    open_storage(r);
+}
+
+/* Makes the storage behave as if it had a thread. Call it before the store is opened. */
+static inline void defer_storage(struct rig *r)
+{
+    storage_port_free(r->f.host.port);
+    CU_ASSERT_EQUAL(storage_close(r->f.storage), 0);
+    r->defers = true;
     open_storage(r);
 }
 

@@ -1,5 +1,6 @@
 /* Who may wait: a connection loop aborts, a worker passes on its output first, and a log waits for nobody. */
 #include "base/log_queue_private.h"
+#include "base/sync_exemption.h"
 #include "net/env_uv.h"
 #include "net/mailbox.h"
 #include "unit.h"
@@ -78,6 +79,32 @@ static void a_connection_loop_must_not_block(void)
     CU_ASSERT(aborts(use_disk, false));
     CU_ASSERT(aborts(use_name_server, false));
     CU_ASSERT(!aborts(use_disk, true));
+}
+
+static void sync_directory(struct net_task *task, struct net_loop *l)
+{
+    (void)task;
+    (void)disk_sync_dir(l->env->disk, ".");
+}
+
+static void sync_with_exemption(struct net_task *task, struct net_loop *l)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    sync_directory(task, l);
+}
+
+static void sync_after_exemption(struct net_task *task, struct net_loop *l)
+{
+    sync_with_exemption(task, l);
+    sync_directory(task, l);
+}
+
+static void a_worker_syncs_only_with_an_exemption(void)
+{
+    CU_ASSERT(aborts(sync_directory, true));
+    CU_ASSERT(!aborts(sync_with_exemption, true));
+    CU_ASSERT(aborts(sync_after_exemption, true));
+    CU_ASSERT(aborts(sync_with_exemption, false));
 }
 
 static struct mailbox box;
@@ -159,6 +186,7 @@ static void a_stalled_log_drops_lines_and_says_how_many(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_connection_loop_must_not_block),
+    UNIT_TEST(a_worker_syncs_only_with_an_exemption),
     UNIT_TEST(a_worker_passes_on_its_output_before_it_blocks),
     UNIT_TEST(a_stalled_log_drops_lines_and_says_how_many),
 };

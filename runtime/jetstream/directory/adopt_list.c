@@ -1,5 +1,7 @@
 #include "jetstream/directory/adopt_list.h"
 
+#include "base/sync_exemption.h"
+
 #include <assert.h>
 #include <stdio.h>
 
@@ -147,6 +149,7 @@ enum store_rc adopt_list_read(struct disk *d, const char *dir, struct byte_buf *
 
 enum store_rc adopt_list_write(struct disk *d, const char *dir, slice list)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char path[DISK_PATH_MAX];
     if (!files_path(path, dir, ADOPT_LIST_FILE))
         return STORE_BAD_STATE;

@@ -1,5 +1,6 @@
 #include "jetstream/directory/owner.h"
 
+#include "base/sync_exemption.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/directory/adopt_list.h"
@@ -40,6 +41,7 @@ static enum store_rc read_record(const struct store_root *r, struct store_owner 
 
 enum store_rc owner_write(const struct store_root *r, const struct store_owner *o)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     if (!root_path(r, dir, ROOT_STAGING) || !root_path(r, path, OWNER_FILE))
         return STORE_INVALID;

@@ -1,5 +1,6 @@
 #include "jetstream/directory/root.h"
 
+#include "base/sync_exemption.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
@@ -284,6 +285,7 @@ enum store_rc root_replay_stream(const struct store_root *r, const struct asset_
 
 static int replay_group(const struct store_root *r, struct storage_port *port, const char *dir, slice group)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct raft_files files;
     bool fresh;
     if (!storage_has_claims(port, dir))
@@ -297,6 +299,7 @@ static int replay_group(const struct store_root *r, struct storage_port *port, c
 
 enum store_rc root_replay_groups(const struct store_root *r, slice system_account)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX], dir[DISK_PATH_MAX];
     struct files_list list = {0};
     if (!root_path(r, parent, "%.*s/_js_", ROOT_TEXT(system_account)))
@@ -318,6 +321,7 @@ enum store_rc root_replay_groups(const struct store_root *r, slice system_accoun
 
 enum store_rc root_move(const struct store_root *r, const char *from, const char *to)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char old_parent[DISK_PATH_MAX], new_parent[DISK_PATH_MAX];
     split(from, old_parent);
     split(to, new_parent);
@@ -345,6 +349,7 @@ static enum store_rc drop_claims(const struct store_root *r, const char *path)
 
 enum store_rc root_delete(const struct store_root *r, const char *path)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
     enum store_rc rc = settle_edits(r, path);
     if (rc != STORE_OK || !root_has(r, path))

@@ -1,5 +1,6 @@
 #include "jetstream/directory/set_aside.h"
 
+#include "base/sync_exemption.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 
@@ -106,6 +107,7 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
 enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, const char *reason,
                         int64_t now, char id[SET_ASIDE_ID_MAX])
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], dir[DISK_PATH_MAX], inner_dir[DISK_PATH_MAX];
     struct store_root inner;
     struct stream_config config;
@@ -204,6 +206,7 @@ void set_aside_list_free(struct set_aside_list *list)
 /* The content is renamed first, so that half of it is never restored. */
 enum store_rc set_aside_discard(const struct store_root *r, const struct set_aside_item *i)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char dir[DISK_PATH_MAX], content[DISK_PATH_MAX], doomed[DISK_PATH_MAX];
     if (!set_aside_path(r, i, dir) || !files_path(content, dir, "jetstream") ||
         !files_path(doomed, dir, "discarded"))

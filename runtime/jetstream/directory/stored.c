@@ -1,5 +1,6 @@
 #include "jetstream/directory/stored.h"
 
+#include "base/sync_exemption.h"
 #include "jetstream/config/metadata.h"
 #include "store/files.h"
 #include "store/storage_edit.h"
@@ -228,6 +229,7 @@ struct found_consumer *stored_read_consumers(struct stored_account a, slice stre
 
 int64_t stored_created(struct stored_account a, slice stream, slice consumer)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char obs[DISK_PATH_MAX], dir[DISK_PATH_MAX], path[DISK_PATH_MAX], name[JS_NAME_MAX + 1],
         own[JS_NAME_MAX + 1];
     if (consumer.len == 0) {

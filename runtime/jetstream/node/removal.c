@@ -1,5 +1,7 @@
 #include "jetstream/node/replica/replica.h"
 
+#include "base/sync_exemption.h"
+
 static const struct {
     const char *word, *text;
 } reasons[] = {
@@ -61,6 +63,7 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
 
 static enum store_rc delete_account(struct js_node *n, slice account, const char *path)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     enum store_rc rc = js_set_aside_purge(n, account);
     if (rc == STORE_OK)
         rc = files_remove_tree(n->root.disk, path);

@@ -1,6 +1,7 @@
 /* A stream's life, and what time does to it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
 
 #include <assert.h>
@@ -416,6 +417,7 @@ static bool may_gather(const struct stream *s)
 
 void stream_log_may_end(struct stream *s, bool may)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (may && !s->log_may_end)
         (void)store_sync_now(s->store); /* a failure is told by on_progress */
     s->log_may_end = may;

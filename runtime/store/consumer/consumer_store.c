@@ -1,5 +1,6 @@
 #include "store/consumer_store.h"
 
+#include "base/sync_exemption.h"
 #include "store/consumer/state_log.h"
 #include "store/meta_file.h"
 #include "store/storage_job.h"
@@ -425,6 +426,7 @@ static enum store_rc prepare_new(struct consumer_store *c, slice meta)
 
 static enum store_rc open_dir(struct consumer_store *c, slice meta, char why[64])
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char stream[DISK_PATH_MAX];
     struct disk_stat st;
     if (strlen(c->dir) + 64 > DISK_PATH_MAX)

@@ -40,6 +40,7 @@ static enum store_rc reserve(struct block *b, uint64_t need)
 /* A key for a new block, on disk before the block is. */
 static enum store_rc write_new_key(struct block *b)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     struct file_store *fs = b->fs;
     char context[512], path[DISK_PATH_MAX];
     uint8_t file[CRYPT_KEY_FILE_MAX];

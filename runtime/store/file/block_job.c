@@ -4,6 +4,8 @@
 
 #include <assert.h>
 
+#define GARBAGE_MAX (UINT64_C(64) << 20) /* bytes of blocks beyond twice the size of the messages */
+
 /* ---- the job ---- */
 
 static bool is_intact(struct byte_buf *plain, const struct hash_key *hash)
@@ -53,6 +55,11 @@ static struct block_job **queue_of(const struct block_job *j)
     return &j->fs->host.cache->jobs[j->ops->kind];
 }
 
+static bool is_in_queue(const struct block_job *j)
+{
+    return j->state == BLOCK_JOB_QUEUED || j->state == BLOCK_JOB_RUNNING;
+}
+
 static void dequeue(struct block_job *j)
 {
     struct block_job **at = queue_of(j);
@@ -78,6 +85,14 @@ static void run_first(struct block_job **queue)
         j->state = BLOCK_JOB_RUNNING;
 }
 
+static void request_maintenance(struct file_store *fs)
+{
+    fs->maintain_left += fs->maintain_left == 0;
+    fs->compact_left += fs->compact_left == 0;
+    if (fs->hooks.ready != NULL)
+        fs->hooks.ready(fs->hooks.ctx);
+}
+
 static void on_done(void *ctx)
 {
     struct block_job *j = ctx;
@@ -94,10 +109,7 @@ static void on_done(void *ctx)
     dequeue(j);
     j->state = BLOCK_JOB_FINISHED;
     run_first(queue_of(j));
-    fs->maintain_left += fs->maintain_left == 0;
-    fs->compact_left += fs->compact_left == 0;
-    if (fs->hooks.ready != NULL)
-        fs->hooks.ready(fs->hooks.ctx);
+    request_maintenance(fs);
 }
 
 /* ---- the owner ---- */
@@ -105,6 +117,16 @@ static void on_done(void *ctx)
 bool block_jobs_possible(const struct file_store *fs)
 {
     return fs->loop != NULL && fs->cut_count == 0;
+}
+
+bool block_jobs_take_all(const struct file_store *fs)
+{
+    uint64_t bytes = 0;
+    if (!block_jobs_possible(fs) || fs->encrypted || storage_is_inline(fs->host.port))
+        return false;
+    for (size_t i = 0; i < fs->block_count; i++)
+        bytes += fs->blocks[i]->raw;
+    return bytes <= 2 * fs->byte_count + GARBAGE_MAX;
 }
 
 enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
@@ -150,12 +172,17 @@ void block_job_open_staged(struct block_job *j)
     memcpy(j->staged_path, path, sizeof path);
 }
 
+static bool removals_are_synced(const struct block_job *j)
+{
+    return (j->fs->sync == STORE_SYNC_ALWAYS ? j->fs->durable : j->fs->upkeep.synced) >= j->mark;
+}
+
 bool block_job_can_swap(const struct block_job *j)
 {
     const struct file_store *fs = j->fs;
     const struct block *b = j->block;
     return j->is_staged && fs->unlink_count + fs->commit.unlink_count == 0 && fs->failed == STORE_OK &&
-           fs->durable >= j->mark && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
+           removals_are_synced(j) && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
            !b->needs_sync && !b->new_name && !(fs->commit.out && fs->commit.block == b);
 }
 
@@ -169,11 +196,42 @@ static void job_end(struct block_job *j)
     j->fs->jobs[j->ops->kind] = NULL;
     if (j->staged_path[0] != '\0') /* The next start removes a file that stays. */
         (void)disk_unlink(j->fs->host.disk, j->staged_path);
-    if (j->state != BLOCK_JOB_FINISHED)
+    if (is_in_queue(j))
         dequeue(j);
     j->fs = NULL;
     if (j->state != BLOCK_JOB_RUNNING)
         job_free(j);
+}
+
+/* Submits what block_job_can_swap still lacks. A failure may reload the store, which clears j->block. */
+static enum store_rc settle(struct block_job *j)
+{
+    struct file_store *fs = j->fs;
+    enum store_rc rc = j->mark == UINT64_MAX ? fs_record_removals(fs) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    if (j->mark == UINT64_MAX)
+        j->mark = fs->written;
+    if (j->ops->kind == BLOCK_JOB_COMPACT)
+        fs_drop_index(fs);
+    if (block_job_can_swap(j))
+        return STORE_OK;
+    fs->upkeep.sync_wanted |= fs->sync != STORE_SYNC_ALWAYS && !fs->upkeep.out && !removals_are_synced(j);
+    if (!removals_are_synced(j) || fs->unlink_count > 0)
+        rc = fs_commit(&fs->base);
+    if (rc != STORE_OK || fs->upkeep.out || fs->commit.block == j->block)
+        return rc;
+    return upkeep_settle_block(j->block);
+}
+
+void block_jobs_wake(struct file_store *fs)
+{
+    for (size_t kind = 0; kind < BLOCK_JOB_KINDS; kind++) {
+        if (fs->jobs[kind] != NULL && fs->jobs[kind]->state == BLOCK_JOB_SETTLING) {
+            fs->jobs[kind]->state = BLOCK_JOB_FINISHED;
+            request_maintenance(fs);
+        }
+    }
 }
 
 enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind)
@@ -181,11 +239,18 @@ enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind
     struct block_job *j = fs->jobs[kind];
     if (j == NULL)
         return STORE_OK;
-    if (j->state != BLOCK_JOB_FINISHED) {
+    if (is_in_queue(j)) {
         run_first(queue_of(j));
         return STORE_OK;
     }
-    enum store_rc rc = j->block != NULL ? j->ops->apply(j) : STORE_OK;
+    bool settles = j->block != NULL && !is_last(j->block) && j->is_staged && block_jobs_take_all(fs);
+    enum store_rc rc = settles ? settle(j) : STORE_OK;
+    if (rc == STORE_OK && settles && !block_job_can_swap(j) && fs_is_busy(fs)) {
+        j->state = BLOCK_JOB_SETTLING;
+        return STORE_OK;
+    }
+    if (rc == STORE_OK && j->block != NULL)
+        rc = j->ops->apply(j);
     job_end(j);
     return rc;
 }

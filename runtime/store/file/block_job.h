@@ -16,7 +16,12 @@
 
 #define BLOCK_JOB_INLINE_MAX (256u << 10) /* bytes that the owner handles itself, in about a millisecond */
 
-enum block_job_state { BLOCK_JOB_QUEUED, BLOCK_JOB_RUNNING, BLOCK_JOB_FINISHED };
+enum block_job_state {
+    BLOCK_JOB_QUEUED,
+    BLOCK_JOB_RUNNING,
+    BLOCK_JOB_FINISHED,
+    BLOCK_JOB_SETTLING, /* finished, and waiting for the storage before the staged file can be renamed */
+};
 
 struct block_job_ops {
     enum block_job_kind kind;
@@ -39,7 +44,8 @@ struct block_job {
     struct block *block;    /* NULL: the block has changed or is gone */
     enum block_job_state state;
     char staged_path[DISK_PATH_MAX]; /* empty: the job has no staged file */
-    uint64_t mark;                   /* the store's changes that the new content relies on */
+    uint64_t
+        mark; /* the store's changes that the new content relies on; UINT64_MAX: not all have a record yet */
 
     /* The job owns the rest while it runs. */
     char path[DISK_PATH_MAX];
@@ -53,6 +59,9 @@ struct block_job {
 
 /* Returns false if the owner has to do all work itself. */
 bool block_jobs_possible(const struct file_store *);
+/* Returns true if jobs rewrite the store's blocks of any size, so that the owner waits for no fsync. That
+ * ends while garbage piles up, because the writers then have to wait. Visits every block. */
+bool block_jobs_take_all(const struct file_store *);
 /* Queues a job for a block whose bytes are all in its file. The store must have no other job of this kind.
  * When the job has finished, the store reports a backlog and calls hooks.ready. */
 enum store_rc block_job_start(struct block *, const struct block_job_ops *);
@@ -64,10 +73,12 @@ void block_job_open_staged(struct block_job *);
 void block_job_stage(struct block_job *, slice content);
 /* Returns true if the staged file can replace the block without a wait for the disk. */
 bool block_job_can_swap(const struct block_job *);
-/* Returns true if the store's job of this kind is queued or running. */
+/* Returns true if the store's job of this kind is queued, running or settling. */
 bool block_job_is_pending(const struct file_store *, enum block_job_kind);
 /* Applies and frees the store's job of this kind if it has finished. */
 enum store_rc block_job_continue(struct file_store *, enum block_job_kind);
+/* The storage has completed a job of the store, so maintenance looks at the settling jobs again. */
+void block_jobs_wake(struct file_store *);
 /* The block's file changes or goes, so results for it are discarded. */
 void block_jobs_forget(const struct block *);
 /* Abandons the store's jobs. One that still runs frees itself later. */

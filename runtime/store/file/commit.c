@@ -1,5 +1,5 @@
 /* Between the store and the storage: one job at a time, a run of bytes of one block each. */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 #include "base/container_of.h"
 #include "store/file/doubt.h"
@@ -92,6 +92,7 @@ void fs_start_again(struct file_store *fs, enum store_rc rc)
 
 void fs_undo(struct file_store *fs, enum store_rc rc)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     unsigned generation = fs->generation;
     fs->commit_wanted = false;
     if (fs->quiet || fs_wait_idle(fs) != STORE_OK || fs->generation != generation)
@@ -134,6 +135,8 @@ static bool take_result(struct file_store *fs, int rc)
         fs->maintain_left = fs->block_count;
         fs->hooks.ready(fs->hooks.ctx);
     }
+    if (grew && !is_last(b) && b->durable == b->raw && block_jobs_possible(fs))
+        fs_may_need_care(b); /* A job can read it now. */
     settle_block(b);
     image_settled(fs->host.cache, b);
     if (mark > 0) {
@@ -154,6 +157,7 @@ static void keep_up(struct file_store *fs)
 static void on_done(struct storage_job *job, int rc)
 {
     struct file_store *fs = CONTAINER_OF(job, struct commit, job)->block->fs;
+    block_jobs_wake(fs);
     if (take_result(fs, rc))
         submit_next(fs);
     else if (rc == 0)
@@ -162,6 +166,7 @@ static void on_done(struct storage_job *job, int rc)
 
 void fs_resume(struct file_store *fs)
 {
+    block_jobs_wake(fs);
     if (fs->failed == STORE_OK && fs->commit_wanted)
         submit_next(fs);
     else
@@ -263,6 +268,7 @@ static struct block *block_numbered(const struct file_store *fs, uint32_t number
 
 enum store_rc fs_renew_block(struct file_store *fs, uint32_t number, uint64_t size)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
     struct block *b = block_numbered(fs, number);
     assert(!fs->commit.out);
@@ -505,6 +511,7 @@ void fs_relieve(struct file_store *fs)
     if (!fs->commit.out && first != NULL && (first != b || b->raw - b->handed >= RELIEVE_AT))
         fs_commit(&fs->base);
     while (fs->backlog >= BACKLOG_MAX && fs->failed == STORE_OK) {
+        BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
         fs_commit(&fs->base);
         if (fs->backlog >= BACKLOG_MAX && fs_wait_idle(fs) != STORE_OK)
             break;

@@ -6,8 +6,8 @@
  * result that is out of date keeps too much and never too little. */
 #include "store/file/block_job.h"
 
-/* The owner compacts a block of this size itself if the cache has all of it, because nothing has to be read
- * or verified then. */
+/* Unless block_jobs_take_all, the owner compacts a block of this size itself if the cache has all of it,
+ * because nothing has to be read or verified then. */
 #define CACHED_INLINE_MAX (4u << 20)
 
 /* What is left of a block when only the records worth keeping are. */
@@ -60,13 +60,18 @@ static bool may_compact(const struct block *b)
     return is_compactable(b) && block_is_settled(b);
 }
 
+static bool gains_enough(const struct block *b, const struct kept *k)
+{
+    return k->bytes.len * 2 < b->raw;
+}
+
 /* Replaces the block's file by the kept records if they are less than half of it. `staged` is NULL, or a
  * synced file that has them. */
 static enum store_rc take_kept(struct block *b, struct kept *k, const char *staged)
 {
     struct file_store *fs = b->fs;
     b->tomb_bytes = k->tomb_bytes;
-    if (k->bytes.len * 2 >= b->raw)
+    if (!gains_enough(b, k))
         return STORE_OK;
     /* An index.db that fits may count what limits have removed since. */
     enum store_rc rc = fs->index_on_disk ? fs_drop_index_now(fs) : STORE_OK;
@@ -149,7 +154,7 @@ static enum store_rc work(struct block_job *j)
         buf_free(&c->plain);
         if (rc == STORE_OK && c->kept.seqs.count != j->learned.msgs)
             rc = STORE_CORRUPT;
-        if (rc == STORE_OK && c->kept.bytes.len * 2 < j->learned.raw)
+        if (rc == STORE_OK && gains_enough(&j->learned, &c->kept))
             block_job_stage(j, buf_view(&c->kept.bytes));
         return rc;
     }
@@ -176,8 +181,7 @@ static bool prepare_second_run(struct block_job *j)
         j->rc = STORE_NO_MEMORY;
     else
         j->rc = fs_find_needed(b, &c->tombstones, &c->needed);
-    /* With a sync interval, and for removals without a record, only fs_prepare_rewrite makes them durable. */
-    j->mark = j->fs->sync == STORE_SYNC_ALWAYS && !fs_has_unrecorded(j->fs) ? j->fs->written : UINT64_MAX;
+    j->mark = fs_has_unrecorded(j->fs) ? UINT64_MAX : j->fs->written;
     if (j->rc == STORE_OK && b->msgs > 0)
         block_job_open_staged(j);
     return j->rc == STORE_OK;
@@ -203,7 +207,8 @@ static enum store_rc apply_to_empty(struct compaction *c, struct block *b)
 static enum store_rc apply(struct block_job *j)
 {
     struct block *b = j->block;
-    enum store_rc rc = b->msgs > 0 && !block_job_can_swap(j) ? fs_prepare_rewrite(j->fs) : STORE_OK;
+    bool stays = j->rc == STORE_OK && !gains_enough(b, &compaction_of(j)->kept);
+    enum store_rc rc = b->msgs > 0 && !stays && !block_job_can_swap(j) ? fs_prepare_rewrite(j->fs) : STORE_OK;
     if (rc != STORE_OK || j->block != b) /* a reload after a failure has freed the block */
         return rc;
     bool swaps = block_job_can_swap(j) || (j->is_staged && block_is_settled(b));
@@ -212,7 +217,7 @@ static enum store_rc apply(struct block_job *j)
         return is_last(b) || b->damaged ? STORE_OK : apply_to_empty(compaction_of(j), b);
     if (j->rc != STORE_OK)
         rc = block_compact(b);
-    else if (swaps ? is_compactable(b) : may_compact(b))
+    else if (swaps || stays ? is_compactable(b) : may_compact(b))
         rc = take_kept(b, &compaction_of(j)->kept, swaps ? j->staged_path : NULL);
     if (j->fs->compress) /* the round has passed the block, which may still need compression */
         j->fs->maintain_left = j->fs->block_count;
@@ -231,6 +236,8 @@ static void free_result(struct block_job *j)
 bool compaction_needs_job(const struct block *b)
 {
     bool cached = b->image != NULL && b->image->base == 0;
+    if (b->msgs > 0 && block_jobs_take_all(b->fs))
+        return true;
     return block_jobs_possible(b->fs) && b->raw > (cached ? CACHED_INLINE_MAX : BLOCK_JOB_INLINE_MAX);
 }
 

@@ -54,7 +54,8 @@ static void free_result(struct block_job *j)
 
 bool compression_needs_job(const struct file_store *fs, uint64_t size)
 {
-    return fs->compress && block_jobs_possible(fs) && size > BLOCK_JOB_INLINE_MAX;
+    return fs->compress && block_jobs_possible(fs) &&
+           (size > BLOCK_JOB_INLINE_MAX || block_jobs_take_all(fs));
 }
 
 enum store_rc compression_start(struct block *b)

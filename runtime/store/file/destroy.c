@@ -85,6 +85,7 @@ static bool goes_by_journal(struct file_store *fs)
 /* Closes the files, and returns the job that removes them; NULL on allocation failure. */
 static struct removal_job *prepare_removal(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     size_t size = strlen(fs->dir) + 1;
     struct removal_job *r = calloc(1, sizeof *r + size);
     if (r == NULL)
@@ -129,6 +130,7 @@ static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job
 
 enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     struct file_store *fs = fs_of(s);
     (void)c;
     if (!fs->closed) {

@@ -46,6 +46,7 @@ static void drop_cached(struct block *b)
 
 enum store_rc block_erase(struct block *b, uint64_t seq)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     struct image *m;
     enum store_rc rc = fs_sync_now(&b->fs->base);
     if (rc != STORE_OK)

@@ -19,6 +19,7 @@ enum store_rc fs_rollback_cause(const struct file_store *fs)
 /* Reserves the space that was refused, and writes and syncs a scratch file. Recovery deletes a leftover. */
 void fs_probe_disk(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
     struct block *b;
     if (fs->failure == STORE_OK || (fs->refused > 0 && fs_room(fs, fs->refused, &b) != STORE_OK))

@@ -44,6 +44,7 @@ void fs_add_meta(struct file_store *fs, struct storage_edits *edits, slice meta)
 
 enum store_rc fs_write_meta(struct file_store *fs, slice meta)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     struct storage_edits edits = {0};
     fs->next_meta = meta;
     enum store_rc rc = fs_sync_now(&fs->base);
@@ -74,6 +75,7 @@ enum store_rc store_write_meta_later(struct store *s, slice meta)
 
 enum store_rc fs_settle_meta(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     enum store_rc rc = fs->meta_in_doubt ? files_rc(storage_settle_edits(fs->host.port, fs->dir)) : STORE_OK;
     fs->meta_in_doubt = rc != STORE_OK;
     return rc;
@@ -380,6 +382,7 @@ static const struct store_ops file_ops;
 
 enum store_rc file_store_open(const struct file_store_options *o, struct store **out)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (o->block_size == 0 || o->block_size > STORE_BLOCK_MAX || o->first_seq > STORE_SEQUENCE_MAX + 1 ||
         sodium_init() < 0)
         return STORE_INVALID;
@@ -412,6 +415,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
 
 static enum store_rc fs_close(struct store *s, int64_t now)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
     (void)now;
     /* Also out of the journal: the next to open this folder knows nothing of what it holds. */

@@ -43,6 +43,7 @@
 #include "store/format/record.h"
 #include "store/format/seqset.h"
 #include "base/due_heap.h"
+#include "base/sync_exemption.h"
 #include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
@@ -282,6 +283,8 @@ struct upkeep {
     uint32_t named;              /* the last block there was when the job went out */
     struct byte_buf index, ttls; /* index.db and thw.db; empty: none is due */
     uint64_t index_mark;         /* the changes that they describe */
+    uint64_t synced;  /* with a sync interval: the changes that a power cut does not undo, or fewer */
+    uint64_t syncing; /* the same after the job that is out; 0: that job does not sync all blocks */
     enum store_rc index_rc;
     struct spare_key spare;
     bool has_index; /* the job that is out writes them */
@@ -763,6 +766,9 @@ static inline bool fs_is_busy(const struct file_store *fs)
 }
 
 /* upkeep.c */
+/* Submits the next step that makes a full, written block independent of the journal: an fsync, and then a
+ * void entry. Does nothing if no step is left. The job must not be out. */
+enum store_rc upkeep_settle_block(struct block *);
 /* Returns true if the files that wait are unlinked by the upkeep, while the appends go on. */
 static inline bool fs_defers_unlinks(const struct file_store *fs)
 {

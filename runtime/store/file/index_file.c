@@ -188,6 +188,7 @@ void fs_drop_index(struct file_store *fs)
 
 enum store_rc fs_drop_index_now(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, "index.db");
     upkeep_cancel_index(fs);

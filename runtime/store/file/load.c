@@ -149,6 +149,7 @@ static void neutralize(struct image *m, const struct damage *d)
  * Where that fails the next load tries again. */
 static void heal(const struct block *b, const struct image *m, size_t at, size_t size)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = b->fs;
     char path[DISK_PATH_MAX];
     struct disk_file *f = NULL;

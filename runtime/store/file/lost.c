@@ -107,6 +107,7 @@ enum store_rc fs_remove_lost(struct file_store *fs, uint64_t seq)
 
 enum store_rc fs_recount(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     enum store_rc rc = remember_last(fs);
     if (rc == STORE_OK)
         rc = fs_drop_index_now(fs);

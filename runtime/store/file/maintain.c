@@ -91,6 +91,8 @@ static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool
 static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t now, bool *worked)
 {
     bool foreign = b->plain_file || b->rekey;
+    if (!is_last(b) && b->durable < b->raw && block_jobs_take_all(fs))
+        return fs_commit(&fs->base); /* Its completion asks for another round. */
     enum store_rc rc = b->msgs == 0 && !is_last(b) ? care_for_empty(fs, b, worked) : STORE_OK;
     if (rc != STORE_OK || *worked || is_last(b))
         return rc;

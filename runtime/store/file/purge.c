@@ -172,6 +172,7 @@ static void forget_subjects(struct file_store *fs, struct store_work *rest)
 static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64_t *purged,
                                struct store_work *rest)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     uint64_t msgs = fs->msg_count, bytes = fs->byte_count;
     if (first_seq > STORE_SEQUENCE_MAX + 1)
         return STORE_INVALID;

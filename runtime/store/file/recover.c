@@ -400,6 +400,7 @@ static enum store_rc load_anew(struct file_store *fs)
  */
 enum store_rc fs_reload(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     if (fs->quiet)
         return fs->failed != STORE_OK ? fs->failed : STORE_IO; /* a failure during a reload is its own */
     uint64_t msgs = fs->msg_count, bytes = fs->byte_count;

@@ -79,6 +79,7 @@ void fs_unlink_later(struct file_store *fs, const struct block *b, bool last)
  * removals: without them, younger records could be there and these not. */
 static enum store_rc write_out(struct file_store *fs, const struct block *b)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
     if (b->handed == b->raw)
         return STORE_OK;
     return fs_defers_unlinks(fs) && !fs->commit.out ? fs_commit(&fs->base) : fs_commit_and_wait(fs);
@@ -88,6 +89,7 @@ static enum store_rc write_out(struct file_store *fs, const struct block *b)
  * and tombstones only behind what they are for. Counts are the caller's. */
 static enum store_rc discard_block(struct file_store *fs, struct block *b)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
     enum store_rc rc = write_out(fs, b);
     if (rc == STORE_OK && fs->commit.out && fs->commit.block == b)
         rc = fs_wait_idle(fs);
@@ -432,6 +434,13 @@ enum store_rc fs_forget_subjects(struct file_store *fs, struct block *b)
     return STORE_OK;
 }
 
+/* The journal must not write an erased message again. A failure of this step leaves the message. */
+static enum store_rc prepare_erase(struct file_store *fs)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
+    return fs_settle(fs);
+}
+
 enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how, bool *removed)
 {
     struct file_store *fs = fs_of(s);
@@ -448,8 +457,7 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
     struct block *b = block_of(fs, seq);
     if (b == NULL || !block_is_live(b, seq))
         return STORE_OK;
-    /* The journal must not write an erased message again. A failure of this step leaves the message. */
-    enum store_rc settled = how == STORE_REMOVE_ERASE && !fs->encrypted ? fs_settle(fs) : STORE_OK;
+    enum store_rc settled = how == STORE_REMOVE_ERASE && !fs->encrypted ? prepare_erase(fs) : STORE_OK;
     if (settled != STORE_OK)
         return settled;
     bool front = how == STORE_REMOVE_LIMIT && seq == fs->first;

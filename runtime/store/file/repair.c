@@ -282,6 +282,7 @@ static enum store_rc clean_blocks(struct file_store *fs)
 
 enum store_rc store_repair_finish(struct store *s, bool deleted)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = file_of(s);
     bool any = false;
     for (size_t i = 0; i < fs->block_count; i++)

@@ -337,6 +337,7 @@ static enum store_rc enforce_limits(struct file_store *fs, const struct store_ms
 enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs, size_t count,
                                   uint64_t *restored)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = fs_of(s);
     size_t lacking = 0;
     assert(s->kind == STORE_FILE);

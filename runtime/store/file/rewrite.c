@@ -117,6 +117,7 @@ static void adopt_content(struct block *b, slice plain)
 
 enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     struct block_file form = {0};
     struct byte_buf out = {0};
     compress = compress && plain.len >= 8;
@@ -165,6 +166,7 @@ bool block_is_settled(const struct block *b)
 
 enum store_rc fs_prepare_rewrite(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     enum store_rc rc = fs_record_removals(fs);
     return rc == STORE_OK ? fs_settle(fs) : rc;
 }
@@ -207,6 +209,7 @@ static void adopt_places(struct block *b, struct places *places)
 
 enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, struct places *places)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     if (!may_compress(b))
         return STORE_OK;
     enum store_rc rc = replace_file(b, sealed, true);

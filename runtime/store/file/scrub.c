@@ -70,6 +70,7 @@ static bool has_all(const struct scrub *s, const struct block *b)
 
 static void confirm(const struct scrub *s)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = s->fs;
     struct image *m;
     struct block *b = fs->failed == STORE_OK && fs_settle(fs) == STORE_OK ? block_of_scrub(s) : NULL;

@@ -256,6 +256,7 @@ static enum store_rc reload_cut(struct file_store *fs, const struct live_runs *l
 enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t budget,
                           struct store_cursor *cursor)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     (void)budget;
     (void)cursor;
     struct file_store *fs = fs_of(s);

@@ -100,6 +100,8 @@ static void release(struct file_store *fs, bool synced, int rc)
     }
     for (size_t i = 0; synced && u->job.new_names != NULL && i < fs->block_count; i++)
         fs->blocks[i]->new_name &= fs->blocks[i]->index > u->named;
+    for (size_t i = 0; synced && u->job.voids != 0 && i < fs->block_count; i++)
+        fs->blocks[i]->in_journal &= fs->blocks[i]->index != u->job.voids;
     for (size_t i = 0; i < u->unlink_count; i++)
         free(u->unlinks[i]);
     free(u->unlinks);
@@ -109,6 +111,9 @@ static void release(struct file_store *fs, bool synced, int rc)
     u->writes = NULL;
     u->blocks = NULL;
     u->unlink_count = u->job.write_count = 0;
+    if (synced && u->syncing != 0)
+        u->synced = u->syncing;
+    u->syncing = 0;
     u->out = false;
 }
 
@@ -143,13 +148,18 @@ static enum store_rc add_block(struct file_store *fs, struct block *b)
     return s->marked ? doubt_mark(fs, b->index) : STORE_OK;
 }
 
+static enum store_rc reserve_blocks(struct upkeep *u, size_t count)
+{
+    u->writes = malloc(count * sizeof u->writes[0]);
+    u->blocks = malloc(count * sizeof u->blocks[0]);
+    u->job.writes = u->writes;
+    return u->writes != NULL && u->blocks != NULL ? STORE_OK : STORE_NO_MEMORY;
+}
+
 /* An unlink needs the last block, and the older ones that may hold tombstones. */
 static enum store_rc add_blocks(struct file_store *fs, bool all)
 {
-    struct upkeep *u = &fs->upkeep;
-    u->writes = malloc(fs->block_count * sizeof u->writes[0]);
-    u->blocks = malloc(fs->block_count * sizeof u->blocks[0]);
-    enum store_rc rc = u->writes != NULL && u->blocks != NULL ? STORE_OK : STORE_NO_MEMORY;
+    enum store_rc rc = reserve_blocks(&fs->upkeep, fs->block_count);
     for (size_t i = 0; rc == STORE_OK && i < fs->block_count; i++) {
         struct block *b = fs->blocks[i];
         if ((b->needs_sync || (b->new_name && b->raw > 0)) &&
@@ -182,6 +192,30 @@ void upkeep_sync_name(struct block *b)
     u->named = b->index;
     u->out = true;
     storage_submit(b->fs->host.port, &u->job);
+}
+
+enum store_rc upkeep_settle_block(struct block *b)
+{
+    struct file_store *fs = b->fs;
+    struct upkeep *u = &fs->upkeep;
+    bool syncs = b->needs_sync || b->new_name;
+    assert(!u->out && b->durable == b->raw);
+    u->job = (struct storage_job){.sync = true,
+                                  .direct = syncs,
+                                  .voids = !syncs && b->in_journal ? b->index : 0,
+                                  .dir = fs->dir,
+                                  .done = on_done};
+    enum store_rc rc = syncs ? reserve_blocks(u, 1) : STORE_OK;
+    if (rc == STORE_OK && syncs)
+        rc = add_block(fs, b);
+    if (rc != STORE_OK || (u->job.write_count == 0 && u->job.voids == 0)) {
+        release(fs, false, files_errno(rc));
+        return rc;
+    }
+    u->named = b->index;
+    u->out = true;
+    storage_submit(fs->host.port, &u->job);
+    return STORE_OK;
 }
 
 /* ---- the next block's key ---- */
@@ -271,12 +305,12 @@ enum store_rc upkeep_start(struct file_store *fs)
     enum store_rc rc = always ? STORE_OK : add_blocks(fs, indexes || u->sync_wanted);
     if (rc == STORE_OK && unlinks)
         rc = add_unlinks(fs);
+    u->syncing = u->sync_wanted ? fs->written : 0;
     u->sync_wanted = false;
     if (rc != STORE_OK || (u->job.write_count == 0 && !indexes && !unlinks)) {
-        release(fs, false, files_errno(rc));
+        release(fs, rc == STORE_OK, files_errno(rc));
         return rc;
     }
-    u->job.writes = u->writes;
     u->named = last_block(fs)->index;
     u->has_index = indexes;
     u->out = true;

@@ -4,6 +4,7 @@
  * saves the result, so that the next start need not wait. */
 #include "jetstream/cluster/groups/manager_private.h"
 
+#include "base/sync_exemption.h"
 #include "account/accounts.h"
 #include "base/container_of.h"
 #include "store/files.h"
@@ -21,6 +22,7 @@ enum hub { UNHEARD, JOINED, APART };
 
 static void note(const struct js_cluster *c, enum hub what)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char path[DISK_PATH_MAX], digit = (char)('0' + what);
     if (!files_path(path, c->options.dir, NOTE) ||
         files_write(c->options.env->disk, path, slice_make(&digit, 1), c->options.dir) != STORE_OK)

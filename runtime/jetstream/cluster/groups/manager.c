@@ -1,5 +1,6 @@
 #include "jetstream/cluster/groups/manager_private.h"
 
+#include "base/sync_exemption.h"
 #include "base/arena.h"
 #include "base/container_of.h"
 #include "store/files.h"
@@ -34,6 +35,7 @@ int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct
 /* Only the first group syncs directories that exist already: a killed process may just have changed them. */
 int js_cluster_make_group_parent(struct js_cluster *c, const char *dir)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX];
     snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(dir, '/') - dir), dir);
     bool is_first = !atomic_load(&c->parent_synced);
@@ -266,6 +268,7 @@ static void note_stopped(void *ctx)
 
 void js_cluster_stop(struct js_cluster *c, unsigned loop)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct net_loop *l = &c->options.loops->loops[loop];
     bool stopped = false;
     if (l == c->api_loop) {

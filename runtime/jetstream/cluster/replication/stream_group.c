@@ -1,6 +1,8 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/cluster/replication/stream_group_private.h"
 
+#include "base/sync_exemption.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,6 +51,7 @@ void stream_group_adopt(struct stream_group *g, struct stream *s)
 /* The log goes: what it has given must be safe in the store. */
 bool stream_group_release(struct stream_group *g, int64_t now)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     g->leaving = true;
     bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
                                (!g->leads || g->sink.has_settled(g->sink.ctx)));

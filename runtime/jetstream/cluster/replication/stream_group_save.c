@@ -3,6 +3,8 @@
  * has caught up. */
 #include "jetstream/cluster/replication/stream_group_private.h"
 
+#include "base/sync_exemption.h"
+
 #include <stdlib.h>
 
 #define S             INT64_C(1000000000)
@@ -36,6 +38,7 @@ static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
 
 static bool save(struct stream_group *g, bool force, int64_t now)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     uint8_t *state = NULL;
     enum raft_rc rc = RAFT_WRITE_ERROR;
     if (!is_between_entries(g))

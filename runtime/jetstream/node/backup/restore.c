@@ -6,6 +6,8 @@
 #include "store/backup.h"
 #include "store/meta_file.h"
 
+#include "base/sync_exemption.h"
+
 #include <limits.h>
 #include <midge/quote.h>
 
@@ -87,6 +89,7 @@ static enum store_rc open_unpacker(struct unpacker *s)
 
 static void close_unpacker(struct unpacker *s)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     restore_free(s->restore);
     if (s->host.port != NULL)
         storage_port_free(s->host.port);

@@ -2,6 +2,8 @@
 #include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/node/replica/replica.h"
 
+#include "base/sync_exemption.h"
+
 /* ---- orders ---- */
 
 struct order {
@@ -322,6 +324,7 @@ static void probed(struct js_account *a, slice name, const struct js_args *writa
  * it holds is durable. */
 static void probe(struct hosted_stream *h, const struct js_args *none)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct store *store = hosted_stream_is_open(h) ? stream_store(h->engine) : NULL;
     bool writable = store == NULL || (store_maintain(store, js_shard_wall(h->shard)) == STORE_OK &&
                                       store_sync_now(store) == STORE_OK);

@@ -2,6 +2,8 @@
 #include "jetstream/node/backup/backup.h"
 #include "store/consumer/state_log.h"
 
+#include "base/sync_exemption.h"
+
 static bool in_memory(const struct hosted_stream *s, const struct consumer_config *config)
 {
     return config->mem_storage || stream_config(s->engine)->storage == STORE_MEMORY;
@@ -155,6 +157,7 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
 
 enum store_rc consumer_instance_drop_log(struct consumer_instance *c, int64_t wall)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     c->logged = false;
     return consumer_store_sync_now(c->state, wall);
 }

@@ -1,6 +1,8 @@
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/node/hosted/hosted.h"
 
+#include "base/sync_exemption.h"
+
 #include <inttypes.h>
 
 #define REDRIVE_SUBJECT "$JSC.REDRIVE.%.*s.%s"
@@ -50,6 +52,13 @@ static bool store_again(struct hosted_stream *h, const struct consumer_message *
 
 /* ---- sending ---- */
 
+static bool save_marks(const struct hosted_consumer *c)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
+    return consumer_store_is_saved(c->instance.state) ||
+           consumer_store_sync_now(c->instance.state, js_shard_wall(c->stream->shard)) == STORE_OK;
+}
+
 enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const struct consumer_message *m,
                                               slice inbox)
 {
@@ -58,9 +67,7 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
     if (inbox.len > 0)
         snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
     /* A dead letter must not be deleted before the mark of its message is durable. */
-    if (c->replica == NULL && m->how >= CONSUMER_SEND_REQUEST &&
-        !consumer_store_is_saved(c->instance.state) &&
-        consumer_store_sync_now(c->instance.state, js_shard_wall(h->shard)) != STORE_OK)
+    if (c->replica == NULL && m->how >= CONSUMER_SEND_REQUEST && !save_marks(c))
         return CONSUMER_BACKPRESSURE;
     if (m->how == CONSUMER_SEND_STORE)
         return store_again(h, m, slice_str(reply)) ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;

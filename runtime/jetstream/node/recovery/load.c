@@ -2,6 +2,8 @@
 #include "jetstream/node/recovery/recovery.h"
 #include "store/storage_edit.h"
 
+#include "base/sync_exemption.h"
+
 #include <midge/duration.h>
 
 #define STREAMS_A_TURN 16
@@ -90,6 +92,7 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
  * or a reset. Any job that the backup still holds may be one, so only an ack may remove it. */
 static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct consumer_store *store = consumer_state_store(c);
     const struct consumer_state *s = consumer_store_state(store);
     if (stream_config(h->engine)->retention != RETENTION_WORKQUEUE ||
