@@ -3,7 +3,7 @@
 
     slow_disk.py [--fsync-ms 4] [--seconds 4] [--midge PROGRAM] [--go PROGRAM] [LOAD...]
 
-strace delays every fsync, fdatasync and synchronous write of the server, and lets any number of them run at once. Each
+delay_syncs.py delays every fsync and synchronous write of the server, and lets any number of them run at once. Each
 load runs on each server with `sync_interval: always` and with an interval. A row has the median and the 99th percentile
 of the time to a PubAck, the publishes a second, and the syncs for each publish. Linux only.
 """
@@ -18,7 +18,7 @@ import time
 
 import growth
 
-SYNCS = "fsync,fdatasync,pwritev2"
+DELAY_SYNCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "delay_syncs.py")
 KEYS, HISTORY = [b"s.user.%d" % i for i in range(60000)], 5
 
 
@@ -31,13 +31,11 @@ class Server(growth.Server):
                        f'jetstream {{ store_dir: "{directory}", max_file_store: 4GB, sync_interval: "{interval}" }}\n')
         self.directory = directory
         self.process = subprocess.Popen(
-            ["strace", "-f", "--seccomp-bpf", "-o", f"{directory}/syncs", "-e", f"trace={SYNCS}", "-e", "signal=none",
-             "-e", f"inject={SYNCS}:delay_enter={int(delay_ms * 1000)}", program, "-c", f"{directory}/conf"],
-            stderr=subprocess.DEVNULL, start_new_session=True)
+            [DELAY_SYNCS, str(delay_ms), f"{directory}/syncs", program, "-c", f"{directory}/conf"],
+            start_new_session=True)
 
     def syncs(self):
-        with open(f"{self.directory}/syncs") as file:
-            return sum("sync(" in line or "pwritev2(" in line for line in file)
+        return os.path.getsize(f"{self.directory}/syncs")
 
     def play(self, workers, seconds):
         """Runs generators side by side. Each yields a subject and a body, and gets the reply's ack subject."""
