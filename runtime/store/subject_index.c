@@ -37,7 +37,9 @@ static struct subject_item *find(struct subject_index *x, slice subject)
 struct seq_list {
     struct table_link link; /* first */
     const struct subject_item *item;
-    uint32_t count, cap;
+    uint32_t count;
+    uint16_t cap;
+    bool has_gaps; /* subject_index_learn has not told of all messages yet */
     uint64_t seqs[];
 };
 
@@ -68,9 +70,10 @@ static struct seq_list *list_grow(struct subject_index *x, const struct subject_
                                   struct seq_list *old)
 {
     uint32_t count = old != NULL ? old->count : 0, cap = count + count / 2 + 3;
-    struct seq_list *l = malloc(list_size(cap));
+    struct seq_list *l = cap <= UINT16_MAX ? malloc(list_size(cap)) : NULL;
     if (l != NULL) {
-        *l = (struct seq_list){.item = it, .count = count, .cap = cap};
+        *l = (struct seq_list){
+            .item = it, .count = count, .cap = (uint16_t)cap, .has_gaps = old != NULL && old->has_gaps};
         if (old != NULL)
             memcpy(l->seqs, old->seqs, count * sizeof l->seqs[0]);
         table_add(&x->lists, &l->link, it->link.hash);
@@ -113,25 +116,58 @@ static uint32_t list_find(const struct seq_list *l, uint64_t seq)
     return low;
 }
 
-/* Call it after the entry has lost the message. `first` stays a bound, because damage may have taken the
- * listed message. */
+/* `first` stays a bound, because damage may have taken the listed message. */
+static void use_if_complete(struct seq_list *l, struct subject_entry *e)
+{
+    if (l->count != e->msgs)
+        return;
+    l->has_gaps = false;
+    if (e->first_bound && l->seqs[0] > e->first)
+        e->first = l->seqs[0];
+}
+
+/* Call it after the entry has lost the message. */
 static void list_remove(struct subject_index *x, struct subject_item *it, uint64_t seq)
 {
     struct seq_list *l = list_of(x, it);
     uint32_t at = l != NULL ? list_find(l, seq) : 0;
     if (l != NULL && at < l->count && l->seqs[at] == seq)
         memmove(l->seqs + at, l->seqs + at + 1, (--l->count - at) * sizeof l->seqs[0]);
-    if (l != NULL && l->count == it->entry.msgs && it->entry.first_bound && l->seqs[0] > it->entry.first)
-        it->entry.first = l->seqs[0];
+    if (l != NULL)
+        use_if_complete(l, &it->entry);
     if (l != NULL && l->count == 0)
         list_drop(x, l);
+}
+
+void subject_index_learn(struct subject_index *x, slice subject, uint64_t seq, uint32_t most)
+{
+    struct subject_item *it = find(x, subject);
+    if (it == NULL || it->entry.msgs > most || it->entry.msgs == 1)
+        return;
+    struct seq_list *l = list_of(x, it);
+    uint32_t at = l != NULL ? list_find(l, seq) : 0;
+    if (l != NULL && at < l->count && l->seqs[at] == seq)
+        return;
+    if ((l == NULL || l->count == l->cap) && (l = list_grow(x, it, l)) == NULL)
+        return;
+    memmove(l->seqs + at + 1, l->seqs + at, (l->count++ - at) * sizeof l->seqs[0]);
+    l->seqs[at] = seq;
+    l->has_gaps = true;
+    use_if_complete(l, &it->entry);
+}
+
+bool subject_index_lists_all(struct subject_index *x, slice subject)
+{
+    const struct subject_item *it = find(x, subject);
+    const struct seq_list *l = it != NULL ? list_of(x, it) : NULL;
+    return l != NULL && l->count == it->entry.msgs;
 }
 
 uint64_t subject_index_next(struct subject_index *x, slice subject, uint64_t from)
 {
     const struct subject_item *it = x->lists.count > 0 ? find(x, subject) : NULL;
     const struct seq_list *l = it != NULL ? list_of(x, it) : NULL;
-    if (l == NULL || from < l->seqs[0])
+    if (l == NULL || l->has_gaps || from < l->seqs[0])
         return from;
     uint32_t at = list_find(l, from);
     return at < l->count ? l->seqs[at] : from;

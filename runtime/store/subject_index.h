@@ -49,6 +49,11 @@ struct subject_entry *subject_index_add(struct subject_index *, slice subject, u
  * this way, and is dropped by any other add. */
 struct subject_entry *subject_index_add_listed(struct subject_index *, slice subject, uint64_t seq,
                                                uint32_t most);
+/* Lists a live message that is counted already, if its subject has 2 to `most`. The list gives bounds again
+ * once it has all of them. An allocation failure drops the list. */
+void subject_index_learn(struct subject_index *, slice subject, uint64_t seq, uint32_t most);
+/* Returns true if every message of the subject is listed. */
+bool subject_index_lists_all(struct subject_index *, slice subject);
 /* Returns a lower bound for the subject's first sequence at or above `from`, which is at least `from`. */
 uint64_t subject_index_next(struct subject_index *, slice subject, uint64_t from);
 /* As loaded from a file: the whole entry. false when out of memory or present already. */

@@ -180,7 +180,7 @@ static void count_message(struct file_store *fs, struct block *b, uint64_t seq, 
 }
 
 /* A subject is one above its limit until the append has removed its oldest message. */
-static uint32_t listed_most(const struct file_store *fs)
+uint32_t fs_listed_most(const struct file_store *fs)
 {
     int64_t limit = fs->limits.max_per_subject;
     return limit > 0 && limit <= HISTORY_MAX ? (uint32_t)limit + 1 : 0;
@@ -197,7 +197,7 @@ static enum store_rc prepare(struct file_store *fs, const struct store_append *a
     if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len, seq))
         return STORE_NO_MEMORY;
     bool ok = fs->subjects == NULL || a->subject.len == 0 ||
-              subject_index_add_listed(fs->subjects, a->subject, seq, listed_most(fs)) != NULL;
+              subject_index_add_listed(fs->subjects, a->subject, seq, fs_listed_most(fs)) != NULL;
     if (ok && fs->limits.allow_ttl && a->ttl_s > 0) {
         ok = ttl_add(fs, msg_expires(a->ts, a->ttl_s), seq);
         if (!ok && fs->subjects != NULL)

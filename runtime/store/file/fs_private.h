@@ -361,6 +361,8 @@ struct file_store {
     struct seqmap handed_up;                 /* expired messages that the owner was told of -> b: when */
     struct lost_list lost;
     struct limit_work limit_work;
+    uint64_t listed_through;  /* how far the pass that fills the subjects' lists has come; UINT64_MAX: it has
+                                 ended */
     uint64_t floor_due;       /* the last message removed from the front, if no floor records that yet */
     bool from_index;          /* the state was read from index.db, and no floor was made due for that */
     struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
@@ -556,6 +558,8 @@ enum store_rc fs_ask_batch(struct store *, struct store_filter, uint64_t from, s
 enum store_rc fs_ask_subject_at(struct store *, uint64_t seq, slice *subject);
 
 /* append.c */
+/* Returns up to how many messages of a subject the index lists; 0: none. */
+uint32_t fs_listed_most(const struct file_store *);
 enum store_rc fs_append(struct store *, const struct store_append *, int64_t now, uint64_t *seq);
 enum store_rc fs_skip(struct store *, uint64_t first, uint64_t count, bool came, int64_t now);
 /* A block at the end that has room for n bytes and an image to append to: the present one or a new one. */

@@ -97,11 +97,36 @@ static enum store_rc remove_oldest(struct file_store *fs, slice subject, struct 
     return fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
 }
 
+/* The index has no lists of the messages from before the start, so a put has to search among the other
+ * subjects. Each such put also advances one pass over the store, after which none has to. An error ends the
+ * pass, and is left to the read that needs the block. */
+static void learn_histories(struct file_store *fs, slice subject)
+{
+    enum { SUBJECTS_MIN = 1024, STEP_BYTES = 1 << 20, MESSAGE_COST = 256 };
+    static const struct matcher all = {.kind = MATCH_ALL};
+    struct store_msg m;
+    uint32_t most = fs_listed_most(fs);
+    if (most <= 2 || fs->listed_through == UINT64_MAX || subject_index_count(fs->subjects) < SUBJECTS_MIN)
+        return;
+    const struct subject_entry *e = subject_index_find(fs->subjects, subject);
+    if (e == NULL || e->msgs < most || subject_index_lists_all(fs->subjects, subject))
+        return;
+    for (size_t spent = 0; spent < STEP_BYTES; spent += MESSAGE_COST + m.hdr.len + m.data.len) {
+        if (walk_up(fs, &all, fs->listed_through + 1, fs->last, &m) != STORE_OK) {
+            fs->listed_through = UINT64_MAX;
+            return;
+        }
+        subject_index_learn(fs->subjects, m.subject, m.seq, most);
+        fs->listed_through = m.seq;
+    }
+}
+
 enum store_rc fs_enforce_appended(struct file_store *fs, slice subject, uint64_t seq, uint32_t size)
 {
     int64_t max = fs->limits.max_per_subject;
     if (fs->subjects == NULL || max <= 0)
         return STORE_OK;
+    learn_histories(fs, subject);
     struct subject_entry *e;
     while ((e = subject_index_find(fs->subjects, subject)) != NULL && over(max, e->msgs)) {
         enum store_rc rc = remove_oldest(fs, subject, e);
@@ -233,7 +258,7 @@ static enum store_rc set_limits(struct file_store *fs, const struct store_limits
     fs->limits = *l;
     if (fs->limits.max_per_subject < -1)
         fs->limits.max_per_subject = -1;
-    fs->age_from = 0;
+    fs->age_from = fs->listed_through = 0;
     if (old.max_msgs <= 0 && old.max_bytes <= 0) /* it may have been opened without its limits */
         fs_suspect_front(fs);
     /* Messages that wait for a marker were put off; without markers they are due at their own time again. */

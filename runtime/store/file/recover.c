@@ -410,6 +410,7 @@ enum store_rc fs_reload(struct file_store *fs)
         fs_wait_idle(fs);
     enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_anew(fs);
     fs->failed = STORE_OK;
+    fs->listed_through = 0;
     fs->durable = ++fs->written;
     fs->durable_seq = fs->last;
     fs->index_stale = true;
