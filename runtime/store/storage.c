@@ -4,9 +4,14 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define JOURNAL_ABOVE 1 /* files that are synced themselves */
 #define SEGMENT_BYTES (64ULL << 20)
+#define LIGHT_BYTES   (512u << 10)
+#define LINGER_PART   16
+#define LINGER_MIN_NS 100000
+#define LINGER_MAX_NS 500000
 
 static void queue_init(struct job_queue *q)
 {
@@ -67,6 +72,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     st->may_repeat = journal_may_repeat(st->journal);
     queue_init(&st->waiting);
     queue_init(&st->bulk);
+    queue_init(&st->held);
     pthread_mutex_init(&st->lock, NULL);
     pthread_mutex_init(&st->claim_lock, NULL);
     pthread_mutex_init(&st->edit_lock, NULL);
@@ -105,6 +111,8 @@ int storage_close(struct storage *st)
     st->opt.wake_bulk = NULL;
     st->opt.wake = NULL;
     st->retiring = NULL;
+    while (st->held.first != NULL)
+        queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
         run_group(st, queue_take_all(&st->waiting));
     while (storage_sync_laggard(st) || storage_close_released(st)) {
@@ -307,7 +315,7 @@ static void deliver(struct storage *st, struct storage_job *j)
 
 static int begin_job(struct storage *st, const struct storage_job *j)
 {
-    int rc = storage_edits_begin(st, &j->edits);
+    int rc = j->stage == JOB_REMOVAL_SYNCED ? 0 : storage_edits_begin(st, &j->edits);
     return rc == 0 && !j->in_order ? write_all(j) : rc;
 }
 
@@ -361,25 +369,120 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         storage_keep_pace(st);
 }
 
+/* Returns true if the time of the group is that of its fsync, not of its bytes. */
+static bool is_light(const struct storage_job *jobs)
+{
+    size_t bytes = 0;
+    for (const struct storage_job *j = jobs; j != NULL; j = j->next) {
+        for (size_t i = 0; i < j->write_count; i++)
+            bytes += j->writes[i].len;
+    }
+    return bytes <= LIGHT_BYTES;
+}
+
+static int64_t monotonic_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+/* A store submits its next job when it hears of the last. If the next group began at once, that job would
+ * always just miss it, and a busy store would get only every second fsync. So on a slow disk the next group
+ * waits for a small part of an fsync. */
+static void run_and_linger(struct storage *st, struct storage_job *jobs)
+{
+    int64_t began = monotonic_ns();
+    run_group(st, jobs);
+    int64_t pause = (monotonic_ns() - began) / LINGER_PART;
+    if (pause < LINGER_MIN_NS)
+        return;
+    pthread_mutex_lock(&st->lock);
+    bool is_shared = st->waiting.first != NULL;
+    pthread_mutex_unlock(&st->lock);
+    if (is_shared) /* A signal only shortens the pause. */
+        (void)nanosleep(&(struct timespec){.tv_nsec = pause < LINGER_MAX_NS ? (long)pause : LINGER_MAX_NS},
+                        NULL);
+}
+
 bool storage_run(struct storage *st)
 {
     pthread_mutex_lock(&st->lock);
     struct storage_job *jobs = queue_take_all(&st->waiting);
     pthread_mutex_unlock(&st->lock);
-    if (jobs != NULL)
+    if (jobs != NULL && st->opt.parallel && is_light(jobs))
+        run_and_linger(st, jobs);
+    else if (jobs != NULL)
         run_group(st, jobs);
     bool closed = st->opt.wake_bulk == NULL && (storage_sync_laggard(st) || storage_close_released(st));
     return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);
 }
 
+/* ---- a name that is used again ---- */
+
+static bool is_related(const struct storage_job *j, slice path)
+{
+    return storage_is_within(path, slice_str(j->dir)) || storage_is_within(slice_str(j->dir), path);
+}
+
+/* Under the lock. */
+static bool has_unapplied(const struct storage *st, slice path)
+{
+    const struct storage_job *j = st->unapplied;
+    while (j != NULL && !is_related(j, path))
+        j = j->older;
+    return j != NULL;
+}
+
+/* A directory is created again only after its removal is synced. The bulk thread does that while the job is
+ * held, so that the groups go on. Later edits of the same tree are held too, to keep their order. Under the
+ * lock. */
+static bool is_held(struct storage *st, struct storage_job *j)
+{
+    if (j->edits.count == 0 || st->opt.wake_bulk == NULL)
+        return false;
+    const struct journal_entry *first = &j->edits.items[0];
+    if (first->kind == JOURNAL_MKDIR && table_get(&st->edited, first->path) != NULL &&
+        !has_unapplied(st, first->path)) {
+        j->stage = JOB_RECREATES;
+        return true;
+    }
+    const struct storage_job *k = st->held.first;
+    while (k != NULL && !is_related(k, slice_str(j->dir)))
+        k = k->next;
+    return k != NULL;
+}
+
+/* [bulk thread] Passes the oldest held job on. After a failure its group tries again, and reports the error.
+ */
+static bool release_held(struct storage *st)
+{
+    pthread_mutex_lock(&st->lock);
+    struct storage_job *j = st->held.first;
+    pthread_mutex_unlock(&st->lock);
+    if (j == NULL)
+        return false;
+    if (j->stage == JOB_RECREATES && storage_edits_begin(st, &j->edits) == 0)
+        j->stage = JOB_REMOVAL_SYNCED;
+    pthread_mutex_lock(&st->lock);
+    queue_push(&st->waiting, queue_take(&st->held));
+    pthread_mutex_unlock(&st->lock);
+    st->opt.wake(st->opt.wake_ctx);
+    return true;
+}
+
+/* ---- the bulk thread ---- */
+
 bool storage_run_bulk(struct storage *st)
 {
     size_t count;
+    bool released = release_held(st);
     pthread_mutex_lock(&st->lock);
     struct storage_job *j = queue_take(&st->bulk);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
-        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st);
+        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st) ||
+               released;
     j->next = NULL;
     j->rc = begin_job(st, j);
     end_group(st, j, group_files(j, &count));
@@ -400,10 +503,12 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     struct storage *st = p->storage;
     j->port = p;
     j->rc = 0;
+    j->stage = JOB_PLAIN;
     j->journaled = j->safe = false;
     bool bulk = j->direct && st->opt.wake_bulk != NULL;
     pthread_mutex_lock(&st->lock);
-    queue_push(bulk ? &st->bulk : &st->waiting, j);
+    bool held = is_held(st, j);
+    queue_push(bulk ? &st->bulk : held ? &st->held : &st->waiting, j);
     if (j->edits.count > 0) {
         j->newer = NULL;
         j->older = st->unapplied;
@@ -414,7 +519,7 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     pthread_mutex_unlock(&st->lock);
     if (st->opt.wake == NULL)
         storage_run(st);
-    else if (bulk)
+    else if (bulk || held)
         st->opt.wake_bulk(st->opt.wake_ctx);
     else if (p->plugged)
         p->owes_wake = true;
@@ -517,16 +622,6 @@ int storage_run_job(struct storage_port *p, struct storage_job *j)
     while (j->done != NULL)
         storage_wait(p);
     return j->rc;
-}
-
-/* Under the lock. */
-static bool has_unapplied(const struct storage *st, slice path)
-{
-    const struct storage_job *j = st->unapplied;
-    while (j != NULL && !storage_is_within(path, slice_str(j->dir)) &&
-           !storage_is_within(slice_str(j->dir), path))
-        j = j->older;
-    return j != NULL;
 }
 
 bool storage_edits_pending(struct storage *st, const char *path)

@@ -75,6 +75,7 @@ struct storage_job {
     struct storage_job *next;          /* from here on the storage's own */
     struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
     struct storage_port *port;         /* NULL: detached */
+    enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED } stage; /* see is_held in storage.c */
     int rc;
 };
 

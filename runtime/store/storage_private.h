@@ -87,6 +87,7 @@ struct storage {
     pthread_mutex_t lock;
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
+    struct job_queue held;         /* under the lock: the bulk thread moves them to `waiting` */
     struct storage_job *unapplied; /* under the lock: the newest job whose edits are not applied yet */
     struct table edited;           /* under the lock: storage_files by path */
     pthread_mutex_t edit_lock;     /* held while edits change files; taken before the lock */

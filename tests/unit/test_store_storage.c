@@ -454,6 +454,47 @@ static void test_bulk(void)
     sweep(&m);
 }
 
+static void edit_later(struct manual *m, enum journal_kind kind, const char *dir)
+{
+    struct storage_edits edits = {0};
+    storage_edits_add(&edits, kind, dir, NULL, 1, SLICE_EMPTY);
+    CU_ASSERT_EQUAL(storage_edit_later(m->f.host.port, dir, &edits), 0);
+}
+
+/* The bulk thread syncs the removal of the old directory. The edits of the new one keep their order, also if
+ * the storage closes first. */
+static void test_a_name_that_is_used_again_holds_up_no_group(void)
+{
+    for (int closes = 0; closes < 2; closes++) {
+        struct manual m;
+        struct stat st;
+        char dir[DISK_PATH_MAX], file[DISK_PATH_MAX];
+        start_with(&m, (struct storage_options){.wake_bulk = on_wake});
+        CU_ASSERT_FATAL(files_path(dir, m.f.dir, "again") && files_path(file, dir, "file"));
+        open_one(&m, 0, NULL);
+        edit_later(&m, JOURNAL_MKDIR, dir);
+        edit_later(&m, JOURNAL_REMOVE, dir);
+        let_run(&m);
+        edit_later(&m, JOURNAL_MKDIR, dir);
+        CU_ASSERT_EQUAL(storage_put_later(m.f.host.port, file, SLICE_LIT("new")), 0);
+        append(&m, 0, "small");
+        let_run(&m);
+        CU_ASSERT(m.durable[0] == 1 && stat(dir, &st) != 0);
+        storage_await_edits(m.f.storage, dir);
+        CU_ASSERT_EQUAL(store_close(m.stores[0], 1), STORE_OK);
+        if (closes) {
+            edit_later(&m, JOURNAL_REMOVE, dir);
+            storage_await_edits(m.f.storage, dir);
+            edit_later(&m, JOURNAL_MKDIR, dir);
+            CU_ASSERT_EQUAL(storage_put_later(m.f.host.port, file, SLICE_LIT("new")), 0);
+        }
+        storage_port_free(m.f.host.port);
+        CU_ASSERT_EQUAL(storage_close(m.f.storage), 0);
+        CU_ASSERT(stat(file, &st) == 0 && st.st_size == 3);
+        sweep(&m);
+    }
+}
+
 /* ---- a thread of its own ---- */
 
 struct worker {
@@ -577,6 +618,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_segments),
     UNIT_TEST(test_stop_growing),
     UNIT_TEST(test_bulk),
+    UNIT_TEST(test_a_name_that_is_used_again_holds_up_no_group),
     UNIT_TEST(test_notified_before_done),
 };
 
