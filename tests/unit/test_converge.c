@@ -4,6 +4,7 @@
 
 /* Servers are letters: "abc". A capital one in `raft` has the log and the data. */
 struct rig {
+    bool earlier_group;                       /* the group that runs is not the assigned one */
     const char *assigned, *desired, *members; /* of the assignment */
     const char *raft, *listens;               /* members of the group; others that only listen */
     size_t replicas;
@@ -64,6 +65,7 @@ static const char *next(const struct rig *r)
                                         .members = list(r->members, m),
                                         .scale_down = r->scale_down}};
     struct converge_step s;
+    view.group[0] = r->earlier_group ? 'E' : 0;
     add(&view, r->raft, true);
     add(&view, r->listens, false);
     for (size_t i = 0; i < view.count; i++)
@@ -112,6 +114,8 @@ static const char *next(const struct rig *r)
 static void grows(void)
 {
     IS("report /abc/a", .assigned = "a", .desired = "abc", .members = "a", .raft = "A", .replicas = 3);
+    IS("wait meta", .assigned = "a", .desired = "abc", .members = "a", .raft = "A", .replicas = 3,
+       .earlier_group = true);
     IS("wait quorum", .assigned = "abc", .desired = "abc", .members = "a", .raft = "A", .replicas = 3);
     IS("wait catchup", .assigned = "abc", .desired = "abc", .members = "a", .raft = "A", .listens = "bc",
        .replicas = 3);

@@ -131,10 +131,13 @@ static void report(struct plan *w, const struct peer_set *peers)
     w->step->members = informed(w);
 }
 
-/* The one before him, or nobody, has been told of: the cluster's leader notes first who speaks. */
+/* The meta leader records a new leader's term before it takes that leader's reports. The term of an earlier
+ * group would make it ignore the assigned one. */
 static bool introduce(struct plan *w)
 {
     const struct asset_group *g = w->s->group;
+    if (!slice_eq_str(g->name, w->s->view->group))
+        return take(w, CONVERGE_WAIT, "meta", "waiting for the assigned group to start");
     if (!g->has_desired || g->desired.id.len == 0)
         return take(w, CONVERGE_REPORT, "meta", "requesting desired state from meta leader");
     return g->desired.term != w->s->view->term &&

@@ -25,7 +25,8 @@ struct converge_peer {
 };
 /* The Raft group as its leader sees it. */
 struct converge_view {
-    uint64_t term; /* 0: this server does not lead it */
+    char group[256]; /* its name; the group of an earlier assignment may still run */
+    uint64_t term;   /* 0: this server does not lead it */
     bool leaderless;
     bool changing; /* a membership change is not committed yet */
     uint64_t last; /* the stream's last sequence */

@@ -59,12 +59,12 @@ static void step_done(struct net_task *, struct net_loop *);
 
 /* ---- on the stream's loop ---- */
 
-static struct raft_group *group_of(const struct converging *g)
+static const struct group_member *member_of(const struct converging *g)
 {
     if (g->consumer.len == 0)
-        return replica_group(g->stream);
+        return replica_member(g->stream);
     const struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
-    return r == NULL ? NULL : r->member.group;
+    return r == NULL ? NULL : &r->member;
 }
 
 static void add_peer(struct converging *g, const struct raft_status *s, const struct raft_peer_status *p,
@@ -96,6 +96,8 @@ static void look(struct converging *g, struct raft_group *group)
     const struct raft_status s = js_group_state(group);
     g->view.term = s.leading ? s.term : 0;
     g->view.leaderless = s.leader == 0;
+    g->view.last = hosted_store_state(g->stream).last;
+    snprintf(g->view.group, sizeof g->view.group, "%.*s", ROOT_TEXT(member_of(g)->config.name));
     g->view.changing = s.changing;
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == self)
@@ -132,17 +134,15 @@ static void run_step(struct net_task *task, struct net_loop *l)
     (void)l;
     if (h->shard->stopped)
         return; /* it is freed with the node */
-    struct raft_group *group = hosted_stream_is_open(h) && stream_ready(h->engine) ? group_of(g) : NULL;
+    const struct group_member *m = member_of(g);
+    struct raft_group *group =
+        hosted_stream_is_open(h) && stream_ready(h->engine) && m != NULL ? m->group : NULL;
     bool acts = g->act != CONVERGE_WAIT;
     g->view = (struct converge_view){.leaderless = false};
     if (group != NULL && acts)
         act(g, group);
     else if (group != NULL)
         look(g, group);
-    if (group != NULL && !acts) {
-        const struct store_state st = hosted_store_state(h);
-        g->view.last = st.last;
-    }
     g->post.fn = step_done;
     net_post(h->shard->node->api_loop, &g->post);
 }
@@ -344,7 +344,7 @@ static bool evict(struct converging *g, const struct asset_group *group)
 {
     const struct codec_json_strings *gone = &group->desired.removed;
     g->peer_count = 0;
-    if (!g->view.leaderless)
+    if (!g->view.leaderless || !slice_eq_str(group->name, g->view.group))
         g->leaderless = 0;
     else if (g->leaderless == 0)
         g->leaderless = g->clustered->node->api_loop->now;
