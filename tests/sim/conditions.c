@@ -8,6 +8,8 @@
 #define MS     INT64_C(1000000)
 #define SECOND INT64_C(1000000000)
 
+enum { ROUTES_TO_A_PEER = 4 }; /* the default pool, and the system account's route */
+
 void conditions_change(struct sim_server *const *servers, unsigned count, int64_t skew_s, FILE *log)
 {
     struct sched *sched = sim_server_sched(servers[0]);
@@ -79,5 +81,10 @@ const char *conditions_unrecovered(struct sim_server *s)
     const char *health = conditions_monitor(s, "HEALTHZ");
     if (strstr(health, "\"status\":\"ok\"") == NULL)
         return health;
+    char routes[32];
+    snprintf(routes, sizeof routes, "\"num_routes\":%u,",
+             ROUTES_TO_A_PEER * (s->deployment->server_count - 1));
+    if (strstr(conditions_monitor(s, "ROUTEZ"), routes) == NULL)
+        return "a route is missing, or leads to a process that has ended";
     return conditions_route_queue(s) > ROUTE_QUEUE_MAX ? "the queue of a route is long" : NULL;
 }

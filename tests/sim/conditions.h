@@ -23,8 +23,8 @@ void conditions_clear(struct sim_server *const *servers, unsigned count);
 const char *conditions_monitor(struct sim_server *, const char *endpoint);
 /* Returns the most bytes that wait for one route of a running server. */
 uint64_t conditions_route_queue(struct sim_server *);
-/* Returns NULL if a running server is healthy and its routes' queues are short, and otherwise the reason,
- * which is valid until the next call. Health covers all of its Raft groups. */
+/* Returns NULL if a running server is healthy and has exactly its routes, with short queues, and otherwise
+ * the reason, which is valid until the next call. Health covers all of its Raft groups. */
 const char *conditions_unrecovered(struct sim_server *);
 
 #endif

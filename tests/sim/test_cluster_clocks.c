@@ -84,6 +84,18 @@ static void nothing_expires_while_no_quorum_agrees(void)
     rig_close(&rig);
 }
 
+static void two_clocks_that_are_wrong_in_turn_are_no_quorum(void)
+{
+    open_stream("\"num_replicas\":3,\"max_age\":86400000000000");
+    skew(1, 2 * DAY);
+    rig_run(&rig, 30 * RIG_SECOND);
+    rig_kill(&rig, 1);
+    skew(2, 2 * DAY);
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":10,"));
+    rig_close(&rig);
+}
+
 static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C";
 
 static void create_consumer(void)
@@ -216,6 +228,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(messages_expire_on_time_beside_a_wrong_clock),
     UNIT_TEST(expiry_follows_a_step_of_all_clocks),
     UNIT_TEST(nothing_expires_while_no_quorum_agrees),
+    UNIT_TEST(two_clocks_that_are_wrong_in_turn_are_no_quorum),
     UNIT_TEST(an_ack_wait_keeps_its_length_when_the_clocks_are_corrected),
     UNIT_TEST(copies_go_on_after_timestamps_from_the_future),
     UNIT_TEST(an_ack_wait_keeps_its_length_under_the_next_leader),

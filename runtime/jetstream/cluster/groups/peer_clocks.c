@@ -16,6 +16,13 @@ static bool agree(int64_t a, int64_t b)
     return llabs(a - b) <= TOLERANCE;
 }
 
+/* A report from before a step of this server's clock proves nothing: the peer may have had the same wrong
+ * time then, and have been corrected or stopped since. */
+static bool confirms(const struct js_peer *p, int64_t own)
+{
+    return p != NULL && p->has_clock && agree(p->clock, own) && agree(p->own_clock, own);
+}
+
 bool js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const struct raft_group *g, int64_t offset)
 {
     struct raft_status s;
@@ -23,7 +30,7 @@ bool js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const struct r
     js_group_status(g, &s);
     for (size_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.peers.ids[i]);
-        agreeing += s.peers.ids[i] == c->self || (p != NULL && p->has_clock && agree(p->clock, offset));
+        agreeing += s.peers.ids[i] == c->self || confirms(p, offset);
     }
     return agreeing >= s.quorum;
 }
@@ -93,7 +100,7 @@ void js_clocks_check(struct js_cluster *c)
     for (size_t i = 0; i < all->count && count < CLOCKS_MAX; i++) {
         if (counts(c, &all->list[i])) {
             clocks[count++] = all->list[i].clock;
-            agreeing += agree(all->list[i].clock, own);
+            agreeing += confirms(&all->list[i], own);
         }
     }
     qsort(clocks, count, sizeof clocks[0], compare_clocks);

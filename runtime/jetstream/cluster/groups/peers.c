@@ -149,6 +149,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     struct js_peer peer;
     peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
+    peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
     struct known *k = find(b, peer.id);
     if (k != NULL && k->ended && slice_eq(k->peer.server_id, peer.server_id)) {
         peer_event_free(told);

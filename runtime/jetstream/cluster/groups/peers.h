@@ -37,7 +37,8 @@ struct js_peer {
     bool consumer_settings; /* it supports ordering by key and dead letters */
     bool pending_requests;  /* it announces JS_PEER_PENDING */
     bool has_clock;
-    int64_t clock; /* its wall clock minus this server's monotonic clock, in ns */
+    int64_t clock;     /* its wall clock minus this server's monotonic clock, in ns */
+    int64_t own_clock; /* the same for this server's wall clock, when `clock` arrived */
     /* Its configured limits, in bytes. */
     int64_t max_memory, max_storage;
     /* The bytes in use, and those reserved for streams with max_bytes. */
