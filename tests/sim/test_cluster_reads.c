@@ -316,7 +316,31 @@ static void a_new_disk_confirms_no_replaced_leader(void)
     rig_close(&rig);
 }
 
+/* The consumer's server misses a message, and is then online with a peer whose disk lets no election end. */
+static void a_consumer_waits_for_a_leader_that_can_be_elected(void)
+{
+    static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C", now[] = "{\"batch\":1,\"no_wait\":true}";
+    open_stream("", 1);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                               "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"num_replicas\":1,"
+                               "\"ack_policy\":\"explicit\",\"deliver_policy\":\"new\"}}",
+                               "\"leader\":\"s"));
+    unsigned host = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[11] - '1');
+    unsigned leader = (host + 1) % 3, peer = (host + 2) % 3;
+    CU_ASSERT_FATAL(rig_lead(&rig, leader));
+    rig_stall(&rig, leader, host, true);
+    CU_ASSERT(rig_publish(&rig, leader, 2, 2, 1, 20));
+    sim_server_stall(rig.servers[peer], SIM_STALL_JOBS);
+    rig_kill(&rig, leader);
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT_STRING_EQUAL(rig_request(&rig, host, false, next, now, 5 * RIG_SECOND), "");
+    rig_kill(&rig, peer);
+    CU_ASSERT(rig_await(&rig, host, next, now, "404 No Messages"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_consumer_waits_for_a_leader_that_can_be_elected),
     UNIT_TEST(a_new_disk_confirms_no_replaced_leader),
     UNIT_TEST(a_stalled_disk_leaves_the_gets_to_the_others),
     UNIT_TEST(a_cut_off_leader_does_not_call_the_stream_full),

@@ -269,3 +269,15 @@ unsigned js_cluster_groups(const struct js_cluster *c)
         n += c->shards[i] == NULL ? 0 : raft_shard_groups(c->shards[i]);
     return n;
 }
+
+bool js_cluster_quorum_is_online(const struct js_cluster *c, const struct raft_group *g)
+{
+    struct raft_status s;
+    uint32_t online = 0;
+    js_group_status(g, &s);
+    for (size_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.peers.ids[i]);
+        online += s.peers.ids[i] == js_cluster_self(c) || (p != NULL && p->online);
+    }
+    return online >= s.quorum;
+}

@@ -145,6 +145,8 @@ int64_t js_cluster_clock_ahead(const struct js_cluster *);
 
 /* ---- servers ---- */
 
+/* [shard] Returns whether a quorum of the group's members is online, as far as this server knows. */
+bool js_cluster_quorum_is_online(const struct js_cluster *, const struct raft_group *);
 /* [any] Returns the current table of servers. It is valid until the end of the loop's turn. */
 const struct js_peers *js_cluster_peers(const struct js_cluster *);
 /* [any] Returns this server's id. */

@@ -104,8 +104,9 @@ static void send_request(struct read_index *p, const struct read_link *link, con
     link->request_terms(link->ctx, !first);
 }
 
-static enum read_verdict end(struct read_index *p)
+static enum read_verdict end(struct read_index *p, int64_t now)
 {
+    p->again = now + READ_TICK;
     read_index_cancel(p);
     p->timeout = p->leaderless ? 1 : p->age + 1;
     return p->leaderless ? READ_STALE : READ_NOW;
@@ -135,7 +136,7 @@ static enum read_verdict handle_tick(struct read_index *p, const struct read_lin
     }
     if (++p->tries >= READ_LEADERLESS_TICKS && s->leader == 0) {
         p->leaderless = true;
-        return end(p);
+        return end(p, now);
     }
     repeat_when_due(p, link, s, now);
     return READ_WAIT;
@@ -146,13 +147,13 @@ enum read_verdict read_index_turn(struct read_index *p, const struct read_link *
 {
     p->leaderless = p->leaderless && s->leader == 0;
     if (p->leaderless)
-        return end(p);
+        return end(p, now);
     if (!p->open) {
         p->open = true;
         send_request(p, link, s, now);
     }
     bool sure = s->leads ? is_alone(p, s, s->term) : p->known && is_alone(p, s, p->term);
     if (sure && (s->leads || read_index_reached(p, s)))
-        return end(p);
+        return end(p, now);
     return now < p->again ? READ_WAIT : handle_tick(p, link, s, now, sure);
 }

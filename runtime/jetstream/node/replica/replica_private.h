@@ -74,7 +74,7 @@ void term_probe_close(struct term_probe *);
  * A Go leader does not subscribe there, and is queried on $JSC.SI.<account>.<stream> instead.
  *
  * Without a leader, a direct get is answered after two seconds with the header Midge-Stale, or refused if
- * `stale_reads` is off. With that option off, requests to consumers wait for a leader. */
+ * `stale_reads` is off. With that option off or a quorum online, requests to consumers wait for a leader. */
 
 #define READS_INBOX 64
 /* The tags of its internal subscriptions begin with these. */
@@ -91,8 +91,8 @@ struct replica_reads {
     char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
 
     struct held_queue asked, later; /* reads from before and after the ReadIndex request in flight */
+    unsigned served;                /* without a leader, in this turn */
     bool due;                       /* those in `asked` can be served */
-    bool stale;                     /* no quorum has confirmed that this replica is current */
     struct held_budget held;        /* Direct gets beyond its bound wait in the stream's own queue. */
     struct read_index point;
     struct sub *leader_sub, *answers;

@@ -58,9 +58,7 @@ static void answer_some(struct replica_reads *r, struct held_queue *list, size_t
         const struct held_get *g = (const struct held_get *)list->first;
         const struct stream_message m = message_of(g);
         if (g->confirmed != NULL)
-            g->confirmed(g->ctx, !r->stale);
-        else if (r->stale && g->answer == hosted_stream_get)
-            hosted_stream_get_as(r->stream, &m, GET_STALE, now);
+            g->confirmed(g->ctx, true);
         else
             g->answer(r->stream, &m, now);
     }
@@ -203,18 +201,26 @@ static bool pass_to_peer(void *ctx, struct held_request *held)
            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES;
 }
 
-/* Refuses a get. Returns false for a consumer's request, which waits for a leader. */
-static bool refuse(void *ctx, struct held_request *held)
+/* Marks or refuses a get. A consumer's request cannot be marked, so it waits while a leader can be elected.
+ */
+static bool serve_without_leader(void *ctx, struct held_request *held)
 {
-    const struct replica_reads *r = ctx;
+    struct replica_reads *r = ctx;
     const struct held_get *g = (const struct held_get *)held;
     const struct stream_message m = message_of(g);
+    bool strict = atomic_load(&r->member->node->no_stale_reads);
+    if (r->served == GETS_PER_TURN)
+        return false;
     if (g->confirmed != NULL)
         g->confirmed(g->ctx, false);
     else if (g->answer == hosted_stream_get)
-        hosted_stream_get_as(r->stream, &m, GET_REFUSED, js_shard_now(r->stream->shard));
+        hosted_stream_get_as(r->stream, &m, strict ? GET_REFUSED : GET_STALE, js_shard_now(r->stream->shard));
+    else if (!strict && !js_cluster_quorum_is_online(r->member->node->cluster, r->member->group))
+        g->answer(r->stream, &m, js_shard_now(r->stream->shard));
     else
         return false;
+    if (++r->served == GETS_PER_TURN)
+        hosted_stream_wake(r->stream);
     return true;
 }
 
@@ -255,13 +261,12 @@ static bool may_answer(struct replica_reads *r, int64_t now)
     enum read_verdict v = read_index_turn(&r->point, &link, &scene, now);
     if (v == READ_LATE)
         pass_on(r);
-    r->stale = v == READ_STALE;
-    if (r->stale && atomic_load(&r->stream->shard->node->no_stale_reads)) {
-        held_release(&r->asked, refuse, r);
-        held_release(&r->later, refuse, r);
-        return false;
+    if (v == READ_STALE) {
+        r->served = 0;
+        held_release(&r->asked, serve_without_leader, r);
+        held_release(&r->later, serve_without_leader, r);
     }
-    return v == READ_NOW || r->stale;
+    return v == READ_NOW;
 }
 
 void reads_turn(struct replica_reads *r, int64_t now)
@@ -282,8 +287,7 @@ void reads_turn(struct replica_reads *r, int64_t now)
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->held.count > 0 && !r->damaged && !r->point.leaderless ? read_index_deadline(&r->point)
-                                                                    : STORE_TIME_NONE;
+    return r->held.count > 0 && !r->damaged ? read_index_deadline(&r->point) : STORE_TIME_NONE;
 }
 
 /* ---- lifecycle ---- */
@@ -299,7 +303,6 @@ void reads_lead(struct replica_reads *r, bool on)
 void reads_close(struct replica_reads *r, bool answer)
 {
     int64_t now = js_shard_now(r->stream->shard);
-    r->stale = false;
     if (answer) {
         answer_some(r, &r->asked, SIZE_MAX, now);
         answer_some(r, &r->later, SIZE_MAX, now);
