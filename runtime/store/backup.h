@@ -31,8 +31,9 @@ struct backup;
  * `consumers` is lent until backup_free. */
 enum store_rc backup_new(struct store *, const struct backup_consumer *consumers, size_t count, int64_t now,
                          struct backup **out);
-/* Adds the positions of the stream's sources, as the bytes of sources.db. Call it before backup_next. */
-void backup_add_sources(struct backup *, slice sources);
+/* Adds the positions of the stream's sources, as the bytes of sources.db, and the time of its last message.
+ * Call it before backup_next. */
+void backup_add_sources(struct backup *, slice sources, int64_t last_ts);
 /* Append the next piece to `out`; *end: it was the last one. */
 enum store_rc backup_next(struct backup *, struct byte_buf *out, bool *end);
 void backup_free(struct backup *);

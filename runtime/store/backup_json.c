@@ -27,9 +27,11 @@ static void put_time(struct byte_buf *out, const char *key, int64_t ns)
     put_text(out, text);
 }
 
-static void put_sources(struct byte_buf *out, slice sources)
+static void put_sources(struct byte_buf *out, slice sources, int64_t last_ts)
 {
     size_t size = codec_base64_size(sources.len, CODEC_BASE64_STD);
+    put_text(out, ",");
+    put_number(out, "midge_last_ts", last_ts > 0 ? (uint64_t)last_ts : 0);
     put_text(out, ",\"midge_sources\":\"");
     uint8_t *room = buf_room(out, size);
     if (room == NULL)
@@ -64,7 +66,7 @@ void backup_put_state(struct byte_buf *out, const struct store_state *s, size_t 
     put_text(out, ",");
     put_number(out, "consumer_count", consumers);
     if (sources.len > 0)
-        put_sources(out, sources);
+        put_sources(out, sources, s->last_ts);
     put_text(out, "}");
 }
 
@@ -256,6 +258,12 @@ static bool take_state(void *ctx, const struct codec_json_token *key, enum codec
     struct store_state *s = p->state;
     if (member_is(key, "midge_sources"))
         return first == CODEC_JSON_STRING && take_sources(p->sources, text);
+    if (member_is(key, "midge_last_ts")) {
+        uint64_t ns;
+        bool good = number_of(first, value, &ns) && ns <= INT64_MAX;
+        s->last_ts = good ? (int64_t)ns : 0;
+        return good;
+    }
     if (member_is(key, "messages"))
         return number_of(first, value, &s->msgs);
     if (member_is(key, "bytes"))

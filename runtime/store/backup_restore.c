@@ -120,12 +120,13 @@ static enum store_rc open_staging(struct restore *r)
 {
     struct file_store_options o = r->opt.store;
     o.dir = r->opt.staging;
-    o.first_seq = r->state.first;
+    /* In an empty stream, skip_tail needs the last sequence to record its time. */
+    o.first_seq = r->state.last_ts > 0 && r->state.first > r->state.last ? r->state.last : r->state.first;
     o.sync = STORE_SYNC_NEVER; /* synced as a whole at the end */
     /* The backup is what it is: its limits are enforced when the stream is opened in its place. */
     o.limits = (struct store_limits){.allow_ttl = o.limits.allow_ttl};
     o.hooks = (struct store_hooks){0};
-    r->next = r->state.first > 0 ? r->state.first : 1;
+    r->next = o.first_seq > 0 ? o.first_seq : 1;
     return file_store_open(&o, &r->store);
 }
 
@@ -220,6 +221,15 @@ static enum store_rc skip_to(struct restore *r, uint64_t seq, int64_t ts)
     enum store_rc rc = seq > r->next ? store_skip(r->store, r->next, seq - r->next, ts) : STORE_OK;
     r->next = seq;
     return rc;
+}
+
+/* Skips the removed messages at the end. A source verifies its origin by the time of the last one. */
+static enum store_rc skip_tail(struct restore *r)
+{
+    if (r->state.last_ts <= 0)
+        return skip_to(r, r->state.last + 1, r->opt.store.now);
+    enum store_rc rc = skip_to(r, r->state.last, r->state.last_ts);
+    return rc == STORE_OK ? store_pass_over(r->store, r->state.last_ts) : rc;
 }
 
 /* A message can have got this subject from a client: it is not empty and ends no field of a protocol line.
@@ -551,7 +561,7 @@ enum store_rc restore_finish(struct restore *r)
     else if (rc == STORE_OK && !r->ended)
         return fail(r, STORE_CORRUPT, "EOF");
     else if (rc == STORE_OK && r->state.last >= r->next)
-        rc = skip_to(r, r->state.last + 1, r->opt.store.now);
+        rc = skip_tail(r);
     if (rc == STORE_OK) {
         rc = store_close(r->store, r->opt.store.now);
         r->store = NULL;

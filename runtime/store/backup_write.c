@@ -39,8 +39,9 @@ enum store_rc backup_new(struct store *s, const struct backup_consumer *consumer
     return STORE_OK;
 }
 
-void backup_add_sources(struct backup *b, slice sources)
+void backup_add_sources(struct backup *b, slice sources, int64_t last_ts)
 {
+    b->state.last_ts = last_ts;
     buf_slice(&b->sources, sources);
     b->plain.failed |= b->sources.failed;
 }

@@ -11,18 +11,31 @@ struct source_key {
     slice part[4];
 };
 
+struct position {
+    uint64_t seq;
+    uint64_t as_of; /* the sequence of this stream at which the position held */
+    uint8_t identity[IDENTITY_MAX];
+    size_t identity_len;
+};
+
 struct source {
     uint8_t *name;
     size_t name_len;
     struct source_key key;
-    uint64_t seq;
-    uint64_t as_of; /* the sequence of this stream at which that position held */
-    uint8_t identity[IDENTITY_MAX];
-    size_t identity_len;
-    bool found; /* by the scan that is under way */
+    struct position now;
+    struct position durable; /* as of the last durable message */
+    bool found;              /* by the scan that is under way */
+};
+
+/* The position that an appended message has set. */
+struct move {
+    struct source *source;
+    struct position to;
 };
 
 struct source_table {
+    struct byte_buf moves; /* each struct move that is not durable yet, the oldest first */
+    bool unsaved;          /* the file lacks a durable position */
     size_t count;
     struct source *all;
     struct source **sorted; /* by key; every stored message looks for its source */
@@ -120,6 +133,7 @@ void source_table_free(struct source_table *t)
         return;
     for (size_t i = 0; t->all != NULL && i < t->count; i++)
         free(t->all[i].name);
+    buf_free(&t->moves);
     free(t->all);
     free(t->sorted);
     free(t);
@@ -139,21 +153,38 @@ static bool parse_seq(slice s, uint64_t *out)
     return s.len > 0;
 }
 
+static struct position position_of(uint64_t seq, slice identity, uint64_t as_of)
+{
+    struct position p = {
+        .seq = seq, .as_of = as_of, .identity_len = identity.len <= IDENTITY_MAX ? identity.len : 0};
+    memcpy(p.identity, slice_ptr(identity), p.identity_len);
+    return p;
+}
+
 /* The newest message decides, even with a lower position: its origin has then begun again. */
-static void move_to(struct source_table *t, struct source *s, uint64_t seq, slice identity, uint64_t as_of)
+static void move_to(struct source_table *t, struct source *s, struct position to, bool durable)
 {
     t->found += !s->found;
     s->found = true;
-    if (as_of < s->as_of)
-        return;
-    s->as_of = as_of;
-    s->seq = seq;
-    s->identity_len = identity.len <= IDENTITY_MAX ? identity.len : 0;
-    if (s->identity_len > 0)
-        memcpy(s->identity, identity.ptr, s->identity_len);
+    if (to.as_of >= s->now.as_of)
+        s->now = to;
+    if (!durable) {
+        const struct move m = {s, to};
+        buf_bytes(&t->moves, &m, sizeof m);
+    } else if (to.as_of >= s->durable.as_of) {
+        s->durable = to;
+        t->unsaved = true;
+    }
 }
 
-bool source_table_stored(struct source_table *t, slice value, uint64_t as_of)
+static struct move move_at(const struct source_table *t, size_t offset)
+{
+    struct move m;
+    memcpy(&m, t->moves.ptr + offset, sizeof m);
+    return m;
+}
+
+static bool take_header(struct source_table *t, slice value, uint64_t as_of, bool durable)
 {
     uint64_t seq;
     slice stream = take_word(&value), number = take_word(&value), filter = take_word(&value),
@@ -166,8 +197,54 @@ bool source_table_stored(struct source_table *t, slice value, uint64_t as_of)
     size_t i = lower_bound(t, &key);
     if (!has_key(t, i, &key))
         return false;
-    move_to(t, t->sorted[i], seq, identity, as_of);
+    move_to(t, t->sorted[i], position_of(seq, identity, as_of), durable);
     return true;
+}
+
+bool source_table_stored(struct source_table *t, slice value, uint64_t as_of)
+{
+    return take_header(t, value, as_of, true);
+}
+
+void source_table_appended(struct source_table *t, slice value, uint64_t as_of)
+{
+    (void)take_header(t, value, as_of, false); /* A redriven message names no source. */
+}
+
+/* After an allocation failure a durable position stays behind, which at worst repeats messages. */
+void source_table_settle(struct source_table *t, uint64_t durable)
+{
+    size_t at = 0;
+    for (; at < t->moves.len; at += sizeof(struct move)) {
+        const struct move m = move_at(t, at);
+        if (m.to.as_of > durable)
+            break;
+        move_to(t, m.source, m.to, true);
+    }
+    t->moves.len -= at;
+    if (t->moves.len == 0)
+        buf_free(&t->moves);
+    else if (at > 0)
+        memmove(t->moves.ptr, t->moves.ptr + at, t->moves.len);
+}
+
+bool source_table_rewind(struct source_table *t, uint64_t last)
+{
+    bool known = source_table_is_complete(t) && !t->moves.failed;
+    source_table_settle(t, last);
+    buf_free(&t->moves);
+    for (size_t i = 0; i < t->count; i++) {
+        t->all[i].now = t->all[i].durable;
+        known &= t->all[i].now.as_of <= last;
+    }
+    return known;
+}
+
+bool source_table_take_unsaved(struct source_table *t)
+{
+    bool unsaved = t->unsaved;
+    t->unsaved = false;
+    return unsaved;
 }
 
 static struct source *find(const struct source_table *t, slice name)
@@ -184,7 +261,7 @@ void source_table_restore(struct source_table *t, slice name, uint64_t seq, slic
 {
     struct source *s = find(t, name);
     if (s != NULL)
-        move_to(t, s, seq, identity, as_of);
+        move_to(t, s, position_of(seq, identity, as_of), true);
 }
 
 bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, slice *identity)
@@ -192,24 +269,29 @@ bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, 
     const struct source *s = find(t, name);
     if (s == NULL)
         return false;
-    *seq = s->seq;
-    *identity = slice_make(s->identity, s->identity_len);
+    *seq = s->now.seq;
+    *identity = slice_make(s->now.identity, s->now.identity_len);
     return true;
 }
 
 /* ---- the file ---- */
 
+static const struct position *position_at(const struct source *s, uint64_t last)
+{
+    return s->now.as_of <= last ? &s->now : &s->durable;
+}
+
 bool source_table_encode(const struct source_table *t, uint64_t last, struct byte_buf *out)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < t->count; i++)
-        count += t->all[i].seq > 0;
+        count += position_at(&t->all[i], last)->seq > 0;
     if (count == 0)
         return false;
     side_put_head(out, count, last + 1);
     for (size_t i = 0; i < t->count; i++) {
-        const struct source *s = &t->all[i];
-        struct source_entry e = {name_of(s), s->seq, slice_make(s->identity, s->identity_len)};
+        const struct position *s = position_at(&t->all[i], last);
+        struct source_entry e = {name_of(&t->all[i]), s->seq, slice_make(s->identity, s->identity_len)};
         if (s->seq > 0)
             side_put_source(out, &e);
     }
@@ -218,10 +300,9 @@ bool source_table_encode(const struct source_table *t, uint64_t last, struct byt
 
 static void forget(struct source_table *t)
 {
-    for (size_t i = 0; i < t->count; i++) {
-        t->all[i].seq = t->all[i].as_of = 0;
-        t->all[i].identity_len = 0;
-    }
+    for (size_t i = 0; i < t->count; i++)
+        t->all[i].now = t->all[i].durable = (struct position){0};
+    t->unsaved = true;
 }
 
 /* Nothing in a damaged file is believed. */
@@ -234,8 +315,9 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     while (f == SIDE_GOOD && (f = side_get_source(&r, &e)) == SIDE_GOOD) {
         struct source *s = find(t, e.name);
         if (s != NULL)
-            move_to(t, s, e.seq, e.identity, r.stamp > 0 ? r.stamp - 1 : 0);
+            move_to(t, s, position_of(e.seq, e.identity, r.stamp > 0 ? r.stamp - 1 : 0), true);
     }
+    t->unsaved = false;
     if (f == SIDE_END)
         return SIDE_GOOD;
     forget(t);
@@ -272,7 +354,13 @@ void source_table_keep(struct source_table *t, struct store *s, const struct sou
     for (size_t i = 0; i < t->count; i++) {
         const struct source *was = find(old, name_of(&t->all[i]));
         if (was != NULL && (was->found || complete))
-            move_to(t, &t->all[i], was->seq, slice_make(was->identity, was->identity_len), was->as_of);
+            move_to(t, &t->all[i], was->durable, true);
+    }
+    for (size_t at = 0; at < old->moves.len; at += sizeof(struct move)) {
+        const struct move m = move_at(old, at);
+        struct source *same = find(t, name_of(m.source));
+        if (same != NULL)
+            move_to(t, same, m.to, false);
     }
 }
 

@@ -26,6 +26,14 @@ void source_table_free(struct source_table *);
 /* Takes the Nats-Stream-Source of the message that was stored as `as_of`, unless a later message has set the
  * position. Returns false if the value names no source of the table. */
 bool source_table_stored(struct source_table *, slice value, uint64_t as_of);
+/* Does the same for a message that is not durable yet. The table also keeps the earlier position, until
+ * source_table_settle reports that the messages through `durable` are. */
+void source_table_appended(struct source_table *, slice value, uint64_t as_of);
+void source_table_settle(struct source_table *, uint64_t durable);
+/* Undoes the appends after `last`. Returns false if the table does not know the positions at that point. */
+bool source_table_rewind(struct source_table *, uint64_t last);
+/* Returns whether a durable position has changed since the last call, or since the file was read. */
+bool source_table_take_unsaved(struct source_table *);
 /* Takes a position from a replica's snapshot that ends at `as_of`, so that no message has to be read for this
  * source. */
 void source_table_restore(struct source_table *, slice name, uint64_t seq, slice identity, uint64_t as_of);
@@ -36,7 +44,7 @@ bool source_table_is_complete(const struct source_table *);
 bool source_table_find(const struct source_table *, slice name, uint64_t *seq, slice *identity);
 
 /* The bytes of sources.db: false when all positions are 0, and then there is to be no file. `last`: the
- * stream's last sequence. */
+ * stream's last sequence, or the one last given to source_table_settle. */
 bool source_table_encode(const struct source_table *, uint64_t last, struct byte_buf *out);
 /* Fill a new table: from the bytes of sources.db (names that are not configured are passed over), then from
  * the store's messages. *looked_at: how many messages had to be read. A file that cannot be decoded counts as

@@ -115,39 +115,8 @@ void copies_hub_restarted(struct pipeline *p)
 void copies_back_up(struct pipeline *p)
 {
     struct copies *c = &p->copies;
-    char body[64];
-    if (c->memory)
-        return;
-    snprintf(body, sizeof body, "{\"deliver_subject\":\"_I.%u\"}", p->requests + 1);
-    const char *config =
-        pipe_request(p, HUB, API "SNAPSHOT.O", 0, slice_str(body)) ? strstr(p->body, "\"config\"") : NULL;
-    if (config == NULL)
-        return; /* O has no leader now */
-    snprintf(c->restore_request, sizeof c->restore_request, "{%.4000s", config);
-    c->backup_len = 0;
-    while ((c->has_backup = pipe_next(p, HUB)) && p->len > 0 && c->backup_len + p->len <= sizeof c->backup) {
-        memcpy(c->backup + c->backup_len, p->body, p->len);
-        c->backup_len += p->len;
-        if (p->reply_to[0] != '\0')
-            sim_client_send(p->clients[HUB], "PUB %s 0\r\n\r\n", p->reply_to);
-    }
-    c->has_backup &= c->backup_len > 0 && p->len == 0;
-    c->saved = c->origin;
-}
-
-static void restore(struct pipeline *p)
-{
-    struct copies *c = &p->copies;
-    char to[256] = "";
-    pipe_insist(p, HUB, API "RESTORE.O", c->restore_request, "\"deliver_subject\":\"$", NULL);
-    const char *subject = strstr(p->body, "\"deliver_subject\":\"");
-    if (subject == NULL || sscanf(subject, "\"deliver_subject\":\"%255[^\"]", to) != 1)
-        return;
-    pipe_wait(p, 200 * PIPE_MS);
-    if (!pipe_request(p, HUB, to, 0, slice_make(c->backup, c->backup_len)))
-        pipe_fail(p, "the restore took no chunk");
-    (void)pipe_request(p, HUB, to, 0, SLICE_EMPTY); /* the info tells the outcome */
-    pipe_insist(p, HUB, API "INFO.O", "", "\"created\"", NULL);
+    if (!c->memory && pipe_back_up(p, API "SNAPSHOT.O", &c->backup))
+        c->saved = c->origin;
 }
 
 void copies_replace_origin(struct pipeline *p)
@@ -157,7 +126,7 @@ void copies_replace_origin(struct pipeline *p)
         copies_check(p);
     if (pipe_below(p, 2) == 0)
         copies_back_up(p);
-    bool restored = c->has_backup && pipe_below(p, 4) > 0;
+    bool restored = c->backup.complete && pipe_below(p, 4) > 0;
     bool whole = restored && c->saved.last == c->origin.last &&
                  c->saved.at[c->saved.last] == c->origin.at[c->origin.last];
     bool current = true; /* T has verified the present O, and so does not hold a position in an earlier one */
@@ -170,7 +139,7 @@ void copies_replace_origin(struct pipeline *p)
     excuse_unchecked(c);
     pipe_insist(p, HUB, API "DELETE.O", "", "\"success\":true", "\"err_code\":10059");
     if (restored)
-        restore(p);
+        pipe_restore(p, 'O', &c->backup);
     else
         create_origin(p);
     c->origin = restored ? c->saved : (struct contents){.last = 0};

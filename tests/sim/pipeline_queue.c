@@ -17,17 +17,23 @@ static void put_consumer(struct pipeline *p, const char *filter)
     pipe_insist(p, HUB, CONSUMER("CREATE"), body, "\"midge_dead_letter\"", NULL);
 }
 
+static void put_queue(struct pipeline *p, const char *subject, int max_msgs)
+{
+    char body[256];
+    snprintf(body, sizeof body,
+             "{\"name\":\"Q\",\"subjects\":[\"q.>\"],\"retention\":\"workqueue\",\"num_replicas\":%u,"
+             "\"max_msgs\":%d,\"metadata\":{\"midge.dead_letter\":\"dead.{{key}}\"}}",
+             p->hubs, max_msgs);
+    pipe_insist(p, HUB, subject, body, "\"created\"", NULL);
+}
+
 /* The consumer inherits its dead-letter subject from the stream. */
 void queue_create(struct pipeline *p)
 {
     char body[256];
     snprintf(body, sizeof body, "{\"name\":\"D\",\"subjects\":[\"dead.>\"],\"num_replicas\":%u}", p->hubs);
     pipe_insist(p, HUB, "$JS.API.STREAM.CREATE.D", body, "\"created\"", NULL);
-    snprintf(body, sizeof body,
-             "{\"name\":\"Q\",\"subjects\":[\"q.>\"],\"retention\":\"workqueue\",\"num_replicas\":%u,"
-             "\"metadata\":{\"midge.dead_letter\":\"dead.{{key}}\"}}",
-             p->hubs);
-    pipe_insist(p, HUB, "$JS.API.STREAM.CREATE.Q", body, "\"created\"", NULL);
+    put_queue(p, "$JS.API.STREAM.CREATE.Q", -1);
     put_consumer(p, "q.a.*");
 }
 
@@ -61,14 +67,19 @@ static bool work(struct pipeline *p, bool may_fail)
     return true;
 }
 
+static unsigned count_open(const struct pipeline *p)
+{
+    unsigned open = 0;
+    for (unsigned id = 1; id <= p->queue.count; id++)
+        open += p->queue.jobs[id] == JOB_OPEN;
+    return open;
+}
+
 /* The removal of a job follows its ack. A reset before that would deliver the job again. */
 static void await_removals(struct pipeline *p)
 {
     char wanted[32];
-    unsigned open = 0;
-    for (unsigned id = 1; id <= p->queue.count; id++)
-        open += p->queue.jobs[id] == JOB_OPEN;
-    snprintf(wanted, sizeof wanted, "\"messages\":%u,", open);
+    snprintf(wanted, sizeof wanted, "\"messages\":%u,", count_open(p));
     pipe_insist(p, HUB, "$JS.API.STREAM.INFO.Q", "", wanted, NULL);
 }
 
@@ -95,10 +106,15 @@ void queue_change(struct pipeline *p)
         put_consumer(p, filters[pipe_below(p, 3)]);
 }
 
-/* The first request may be cut short by a change of leader. */
+/* The first request may be cut short by a full queue or a change of leader. */
 void queue_redrive(struct pipeline *p)
 {
     put_consumer(p, "q.>");
+    if (pipe_below(p, 3) == 0) {
+        put_queue(p, "$JS.API.STREAM.UPDATE.Q", (int)count_open(p) + 1);
+        pipe_insist(p, HUB, CONSUMER("REDRIVE"), "", "\"redriven\"", NULL);
+        put_queue(p, "$JS.API.STREAM.UPDATE.Q", -1);
+    }
     if (p->hubs > 1 && pipe_below(p, 2) == 0 && p->clients[HUB] != NULL) {
         sim_client_send(p->clients[HUB], "PUB " CONSUMER("REDRIVE") " _X 0\r\n\r\n");
         pipe_wait(p, pipe_below(p, 40) * PIPE_MS);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { STEPS = 24 };
+enum { STEPS = 27 };
 
 static void restart(struct pipeline *p)
 {
@@ -32,7 +32,8 @@ static const struct {
     {copies_publish, 12}, {copies_back_up, 2}, {copies_replace_origin, 4},
     {copies_seal, 1},     {queue_publish, 7},  {queue_work, 7},
     {queue_change, 5},    {queue_redrive, 2},  {restart, 5},
-    {toggle_leaf, 2},     {step_down, 3},
+    {toggle_leaf, 2},     {step_down, 3},      {fed_work, 5},
+    {fed_restore, 1},
 };
 
 static void take_step(struct pipeline *p)
@@ -50,9 +51,11 @@ static void take_steps(struct pipeline *p)
 {
     copies_create(p);
     queue_create(p);
+    fed_create(p);
     for (unsigned i = 0; i < STEPS && !pipe_failed(p); i++)
         take_step(p);
     copies_check(p);
+    fed_work(p);
 }
 
 static const char *play(uint64_t seed, FILE *log, void (*script)(struct pipeline *))

@@ -3,6 +3,7 @@
  *    pipeline_world.c   the servers, their faults, and requests
  *    pipeline_copies.c  the origin O and its copies T, M and C
  *    pipeline_queue.c   the work queue Q
+ *    pipeline_fed.c     the stream E, and the queue F that it feeds
  *    pipeline_sim.c     the sequence of steps */
 #ifndef SIM_PIPELINE_SIM_PRIVATE_H
 #define SIM_PIPELINE_SIM_PRIVATE_H
@@ -23,6 +24,13 @@ struct contents {
     unsigned at[3 * PIPE_MESSAGES]; /* by sequence */
 };
 
+struct pipe_backup {
+    bool complete;
+    char request[4096]; /* that restores it */
+    size_t len;
+    uint8_t bytes[PIPE_REPLY_MAX];
+};
+
 struct copies {
     bool queue, memory;
     unsigned limit; /* M's max_msgs with discard new; 0: none */
@@ -35,10 +43,8 @@ struct copies {
         bool checked;     /* T had it at the last check */
     } messages[PIPE_MESSAGES];
     struct contents origin, saved, sealed;
-    bool is_sealed, has_backup;
-    char restore_request[4096];
-    size_t backup_len;
-    uint8_t backup[PIPE_REPLY_MAX];
+    bool is_sealed;
+    struct pipe_backup backup;
 };
 
 enum job { JOB_OPEN, JOB_DONE, JOB_DEAD };
@@ -61,6 +67,7 @@ struct pipeline {
     char body[PIPE_REPLY_MAX];
     struct copies copies;
     struct queue queue;
+    unsigned events; /* published to E */
 };
 
 static inline bool pipe_failed(const struct pipeline *p)
@@ -89,6 +96,16 @@ unsigned pipe_number(const struct pipeline *, const char *key);
 /* Ends a server in some way, and starts it again. Returns whether it belongs to the hub. */
 bool pipe_restart(struct pipeline *);
 void pipe_cut(struct pipeline *, bool cut);
+/* Sends a snapshot request, and returns whether a whole backup came. A refusal leaves the old one. */
+bool pipe_back_up(struct pipeline *, const char *subject, struct pipe_backup *);
+void pipe_restore(struct pipeline *, char stream, const struct pipe_backup *);
+
+/* ---- pipeline_fed.c ---- */
+void fed_create(struct pipeline *);
+/* Publishes events, checks that F gets each once, and finishes most of them. */
+void fed_work(struct pipeline *);
+/* Replaces F, and perhaps E, by a fresh backup. */
+void fed_restore(struct pipeline *);
 
 /* ---- pipeline_copies.c ---- */
 void copies_create(struct pipeline *);

@@ -210,3 +210,41 @@ unsigned pipe_publish(struct pipeline *p, const char *subject, unsigned id)
     insist(p, HUB, subject, id, "x", "\"seq\":", NULL);
     return pipe_number(p, "\"seq\":");
 }
+
+/* ---- backups ---- */
+
+bool pipe_back_up(struct pipeline *p, const char *subject, struct pipe_backup *b)
+{
+    char body[64];
+    snprintf(body, sizeof body, "{\"deliver_subject\":\"_I.%u\"}", p->requests + 1);
+    const char *config =
+        pipe_request(p, HUB, subject, 0, slice_str(body)) ? strstr(p->body, "\"config\"") : NULL;
+    if (config == NULL)
+        return false; /* the stream has no leader now */
+    snprintf(b->request, sizeof b->request, "{%.4000s", config);
+    b->len = 0;
+    while ((b->complete = pipe_next(p, HUB)) && p->len > 0 && b->len + p->len <= sizeof b->bytes) {
+        memcpy(b->bytes + b->len, p->body, p->len);
+        b->len += p->len;
+        if (p->reply_to[0] != '\0')
+            sim_client_send(p->clients[HUB], "PUB %s 0\r\n\r\n", p->reply_to);
+    }
+    b->complete &= b->len > 0 && p->len == 0;
+    return b->complete;
+}
+
+void pipe_restore(struct pipeline *p, char stream, const struct pipe_backup *b)
+{
+    char to[256];
+    snprintf(to, sizeof to, "$JS.API.STREAM.RESTORE.%c", stream);
+    pipe_insist(p, HUB, to, b->request, "\"deliver_subject\":\"$", NULL);
+    const char *subject = strstr(p->body, "\"deliver_subject\":\"");
+    if (subject == NULL || sscanf(subject, "\"deliver_subject\":\"%255[^\"]", to) != 1)
+        return;
+    pipe_wait(p, 200 * PIPE_MS);
+    if (!pipe_request(p, HUB, to, 0, slice_make(b->bytes, b->len)))
+        pipe_fail(p, "the restore took no chunk");
+    (void)pipe_request(p, HUB, to, 0, SLICE_EMPTY); /* the info tells the outcome */
+    snprintf(to, sizeof to, "$JS.API.STREAM.INFO.%c", stream);
+    pipe_insist(p, HUB, to, "", "\"created\"", NULL);
+}

@@ -350,6 +350,30 @@ static void stands(const struct source_table *t, const char *name, uint64_t seq,
     CU_ASSERT(slice_eq_str(id, identity));
 }
 
+static void test_durable_positions(void)
+{
+    const slice name = SLICE_LIT("A > >");
+    struct source_table *t = source_table_new(&name, 1);
+    struct byte_buf file = {0};
+    struct side_reader r;
+    struct source_entry e = {.seq = 0};
+    source_table_appended(t, SLICE_LIT("A 11 > > a"), 1);
+    source_table_appended(t, SLICE_LIT("A 12 > > a"), 2);
+    source_table_appended(t, SLICE_LIT("A 13 > > a"), 3);
+    CU_ASSERT_FALSE(source_table_take_unsaved(t));
+    source_table_settle(t, 1);
+    CU_ASSERT_TRUE(source_table_take_unsaved(t));
+    CU_ASSERT_TRUE(source_table_encode(t, 1, &file));
+    CU_ASSERT(side_open(&r, buf_view(&file)) == SIDE_GOOD && side_get_source(&r, &e) == SIDE_GOOD);
+    CU_ASSERT_EQUAL(e.seq, 11);
+    stands(t, "A > >", 13, "");
+    CU_ASSERT_TRUE(source_table_rewind(t, 2));
+    stands(t, "A > >", 12, "");
+    CU_ASSERT_FALSE(source_table_rewind(t, 1));
+    buf_free(&file);
+    source_table_free(t);
+}
+
 /* covers: ST-120 */
 static void test_positions(void)
 {
@@ -479,9 +503,9 @@ static void test_sourcing_resumes(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_entries),          UNIT_TEST(test_firing),    UNIT_TEST(test_random),
-    UNIT_TEST(test_golden_schedules), UNIT_TEST(test_positions), UNIT_TEST(test_many_sources),
-    UNIT_TEST(test_sourcing_resumes),
+    UNIT_TEST(test_entries),           UNIT_TEST(test_firing),           UNIT_TEST(test_random),
+    UNIT_TEST(test_golden_schedules),  UNIT_TEST(test_positions),        UNIT_TEST(test_many_sources),
+    UNIT_TEST(test_durable_positions), UNIT_TEST(test_sourcing_resumes),
 };
 
 UNIT_MAIN("store tables", tests)

@@ -195,7 +195,7 @@ static void snapshot_stream(struct work *w)
 static void purged(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct work *w = ctx;
-    hosted_source_save(w->stream);
+    hosted_source_save(w->stream, true);
     when_done(w, failure, count);
 }
 

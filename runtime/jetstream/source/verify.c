@@ -16,6 +16,7 @@
 
 #include "base/hash.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/stream/history.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -163,7 +164,8 @@ void source_search_begin(struct sourcing *s)
 {
     struct store_state st;
     store_state(stream_store(s->options.stream), &st);
-    s->search = (struct copy_search){.at = st.last, .left = SEARCH_MAX, .latest = st.last_ts, .begun = true};
+    s->search = (struct copy_search){
+        .at = st.last, .left = SEARCH_MAX, .latest = stream_last_time(s->options.stream), .begun = true};
     for (size_t i = 0; i < s->count; i++)
         s->search.sought += is_sought(s->slots[i]);
 }

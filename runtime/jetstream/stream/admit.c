@@ -2,6 +2,7 @@
  * (docs/spec/jetstream-semantics.md 1.6). Beside the stream counts what is on its way into it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
 
 static enum verdict admit_ttl(struct incoming *d)
@@ -72,14 +73,15 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
-/* With discard new: would it be one too many? */
+/* Refuses a message that exceeds a limit with discard new. A redriven message never evicts another one. */
 static enum verdict admit_limits(struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     struct store_state st;
     struct store_subject_state on = {0};
     enum store_rc rc = STORE_OK;
-    if (c->discard != STORE_DISCARD_NEW)
+    bool redriven = dead_copy_addressee(d->hdr).len > 0 && !d->entry->mirrored;
+    if (c->discard != STORE_DISCARD_NEW && !redriven)
         return VERDICT_PASS;
     store_state(d->s->store, &st);
     uint64_t msgs = st.msgs + d->s->inflight.msgs + d->batch->msgs + 1;
@@ -89,7 +91,7 @@ static enum verdict admit_limits(struct incoming *d)
         rc = STORE_MAX_MSGS;
     else if (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes)
         rc = STORE_MAX_BYTES;
-    if (rc == STORE_OK && c->discard_new_per_subject && c->max_msgs_per_subject > 0 &&
+    if (rc == STORE_OK && (c->discard_new_per_subject || redriven) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
         store_subject_state(d->s->store, d->subject, &on);
         msgs = on.msgs + count_in_flight(&d->s->inflight, d->subject) +

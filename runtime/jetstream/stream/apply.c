@@ -102,10 +102,10 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
     s->last_id_lost = !out_set(&s->last_id, id);
     if (s->last_id_lost)
         stream_log(s, 3, "No memory for a message id");
-    if (id.len > 0 && s->config.duplicate_window > 0 && !msg_ids_add(&s->ids, id, seq, window_start(s, d)))
+    if (id.len > 0 && keeps_id(s, d->hdr) && !msg_ids_add(&s->ids, id, seq, window_start(s, d)))
         stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
-        source_table_stored(s->sources, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
+        positions_copied(s, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
 }
 
 /* Remove what is older than a message on its subject, or in the stream (`filter` empty). */
@@ -258,6 +258,7 @@ static enum stream_applied skip_it(struct stream *s, const struct incoming *d, u
         return not_stored(s, d, rc);
     store_state(s->store, &st);
     *seq = st.last;
+    positions_removed(s, *seq);
     accepted(s, d, *seq);
     if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
         schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);

@@ -48,3 +48,15 @@ void stream_restore_position(struct stream *s, slice name, uint64_t seq, slice i
     if (s->sources != NULL)
         source_table_restore(s->sources, name, seq, identity, as_of);
 }
+
+int64_t stream_last_time(const struct stream *s)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    return s->positions.last_ts > 0 && s->positions.last_ts > st.last_ts ? s->positions.last_ts : st.last_ts;
+}
+
+void stream_restore_last_time(struct stream *s, int64_t ts)
+{
+    s->positions.last_ts = ts;
+}

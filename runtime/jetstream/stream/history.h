@@ -24,4 +24,14 @@ bool stream_knows_positions(const struct stream *);
  * that are not tracked. */
 void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
 
+/* Returns the timestamp of the stream's last message, even if that is gone, or STORE_TIME_NONE. A replica
+ * that has caught up never saw a removed message, and knows the time only from the snapshot. */
+int64_t stream_last_time(const struct stream *);
+void stream_restore_last_time(struct stream *, int64_t ts);
+
+/* Appends the content of sources.db as of the last durable message, and returns true, if the file is to be
+ * written now. A start finds newer positions in the messages, so that is urgent only when one of those was
+ * removed. */
+bool stream_positions_to_save(struct stream *, bool at_once, int64_t now, struct byte_buf *out);
+
 #endif

@@ -1,9 +1,15 @@
 /* Tracks how far each source has been read. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/stream/history.h"
+
 #include <stdlib.h>
 
 #define NAMES_MAX 65536
+
+#define SAVE_APART            INT64_C(1000000000)
+#define SAVE_APART_REPLICATED (120 * SAVE_APART) /* The log and its snapshots have the positions, too. */
+#define SAVE_AT_ONCE_MAX      256 /* sources; a larger file is too costly to write with each ack */
 
 #define STEP_SIZE 4096 /* messages that one call looks at */
 
@@ -21,10 +27,14 @@ static bool replace_table(struct stream *s, struct source_table **old)
     return count == 0 || s->sources != NULL;
 }
 
-/* From the messages: a position must never be ahead of them, or the copy has a hole. */
+/* A position must never be ahead of the messages, or the copy has a hole. */
 enum store_rc positions_begin(struct stream *s)
 {
     struct source_table *old;
+    struct store_state st;
+    store_state(s->store, &st);
+    if (s->sources != NULL && !is_replicated(s) && source_table_rewind(s->sources, st.last))
+        return STORE_OK;
     bool ok = replace_table(s, &old);
     source_table_free(old);
     if (s->sources != NULL)
@@ -86,12 +96,59 @@ void stream_set_saved_sources(struct stream *s, slice sources)
     s->options.sources = sources;
 }
 
+/* A table without positions is written too: it replaces an outdated file, and tells a restore that nothing
+ * was copied. */
+static void encode(const struct stream *s, uint64_t last, struct byte_buf *out)
+{
+    if (!source_table_encode(s->sources, last, out))
+        side_put_head(out, 0, last + 1);
+}
+
 void stream_sources_write(const struct stream *s, struct byte_buf *out)
 {
     struct store_state st;
     *out = (struct byte_buf){0};
     store_state(s->store, &st);
-    if (s->sources != NULL && source_table_is_complete(s->sources) &&
-        !source_table_encode(s->sources, st.last, out))
-        buf_free(out);
+    if (s->sources != NULL && source_table_is_complete(s->sources))
+        encode(s, st.last, out);
+}
+
+void positions_removed(struct stream *s, uint64_t seq)
+{
+    uint64_t through = seq > 0 ? seq : s->positions.copied;
+    if (through > s->positions.removed)
+        s->positions.removed = through;
+}
+
+void positions_copied(struct stream *s, slice header, uint64_t seq)
+{
+    s->positions.copied = seq;
+    s->positions.last_ts = 0;
+    if (is_replicated(s))
+        source_table_stored(s->sources, header, seq);
+    else
+        source_table_appended(s->sources, header, seq);
+}
+
+static bool is_save_due(const struct stream *s, int64_t now)
+{
+    if (is_replicated(s))
+        return now - s->positions.saved_at >= SAVE_APART_REPLICATED;
+    return now - s->positions.saved_at >= SAVE_APART ||
+           (s->positions.removed > s->positions.saved && s->config.sources.count <= SAVE_AT_ONCE_MAX);
+}
+
+bool stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out)
+{
+    if (s->sources == NULL || s->rewound || !source_table_is_complete(s->sources) ||
+        !(at_once || is_save_due(s, now)))
+        return false;
+    uint64_t durable = stream_visible(s);
+    source_table_settle(s->sources, durable);
+    if (!source_table_take_unsaved(s->sources) && !at_once)
+        return false;
+    s->positions.saved = durable;
+    s->positions.saved_at = now;
+    encode(s, durable, out);
+    return !out->failed;
 }

@@ -198,8 +198,13 @@ bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t no
     struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
     if (s->policy.change.running)
         return false;
-    if (!is_replicated(s))
-        return stream_apply(s, &e, now, NULL) != STREAM_LATER;
     stream_roll_back(s, now);
-    return !incoming_begin(&d) || propose(&d);
+    if (!incoming_begin(&d))
+        return true;
+    if (is_replicated(s))
+        return propose(&d);
+    if (stream_admit(&d) != VERDICT_REFUSED) /* The store itself would make room with discard old. */
+        return stream_apply(s, &e, now, NULL) != STREAM_LATER;
+    reply_error(s, m->reply, &why, 0);
+    return true;
 }

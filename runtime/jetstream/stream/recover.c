@@ -24,9 +24,8 @@ static void find_window(struct stream *s, int64_t now)
     struct store_state st;
     store_state(s->store, &st);
     s->recover_from = st.last + 1;
-    if (s->config.duplicate_window > 0 && st.msgs > 0 && s->ids_through < st.last &&
-        store_seq_from_time(s->store, stream_wall(s, now) - s->config.duplicate_window, &s->recover_from) !=
-            STORE_OK)
+    if (id_window(s) > 0 && st.msgs > 0 && s->ids_through < st.last &&
+        store_seq_from_time(s->store, stream_wall(s, now) - id_window(s), &s->recover_from) != STORE_OK)
         s->recover_from = st.first;
     msg_ids_undo(&s->ids, st.last);
     if (s->recover_from <= s->ids_through)
@@ -35,7 +34,7 @@ static void find_window(struct stream *s, int64_t now)
 
 void stream_ids_read(struct stream *s, slice bytes)
 {
-    if (s->config.duplicate_window > 0 && !msg_ids_read(&s->ids, bytes, &s->ids_through))
+    if (id_window(s) > 0 && !msg_ids_read(&s->ids, bytes, &s->ids_through))
         s->ids_through = 0;
 }
 
@@ -112,7 +111,7 @@ void stream_open(struct stream *s, struct store *store, int64_t now)
 static bool note_id(struct stream *s, const struct store_msg *m)
 {
     slice id = msg_header(m->hdr, header_name(HEADER_MSG_ID));
-    return id.len == 0 || msg_ids_add(&s->ids, id, m->seq, m->ts);
+    return id.len == 0 || !keeps_id(s, m->hdr) || msg_ids_add(&s->ids, id, m->seq, m->ts);
 }
 
 bool recover_step(struct stream *s, int64_t now)

@@ -1,6 +1,7 @@
 /* The validation rules for a message, one function each. apply.c and admit.c put them in order. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
 
 #include <ctype.h>
@@ -122,13 +123,25 @@ enum verdict rule_no_source(struct incoming *d)
                : VERDICT_PASS;
 }
 
+int64_t id_window(const struct stream *s)
+{
+    const int64_t for_redrives = 120 * INT64_C(1000000000);
+    return s->config.duplicate_window == 0 && s->config.sources.count > 0 ? for_redrives
+                                                                          : s->config.duplicate_window;
+}
+
+bool keeps_id(const struct stream *s, slice hdr)
+{
+    return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0;
+}
+
 enum verdict rule_duplicate(struct incoming *d)
 {
     const struct stream *s = d->s;
     slice id = header_value(&d->headers, HEADER_MSG_ID);
-    if (id.len == 0 || s->config.has_mirror)
+    if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
         return VERDICT_PASS;
-    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, s->config.duplicate_window);
+    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, id_window(s));
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 

@@ -47,6 +47,8 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (msgs < 0 && s->schedules != NULL && seq != 0)
         schedule_table_removed(s->schedules, subject, seq);
     s->schedules_stale |= msgs < 0 && s->schedules != NULL && seq == 0;
+    if (msgs < 0)
+        positions_removed(s, seq);
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
     else if (msgs < 0)
@@ -401,7 +403,7 @@ static void forget_ids(struct stream *s, int64_t wall)
         s->forget_at = STORE_TIME_NONE;
     if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, wall, s->config.duplicate_window, FORGET_STEP, &s->forget_at);
+    msg_ids_expire(&s->ids, wall, id_window(s), FORGET_STEP, &s->forget_at);
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
     if (s->forget_at > wall && s->forget_at < wall + FORGET_APART)
         s->forget_at = wall + FORGET_APART;
@@ -517,6 +519,8 @@ void stream_turn(struct stream *s, int64_t now)
     registry_notify(s, now);
     maintain(s, now);
     show_safe(s);
+    if (s->sources != NULL)
+        source_table_settle(s->sources, stream_visible(s));
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */

@@ -89,6 +89,12 @@ struct stream {
     bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
     bool schedules_scan;              /* the table is being rebuilt */
     int64_t schedule_at;              /* of the wall clock, like expire_at and forget_at */
+    struct {
+        uint64_t copied, removed; /* the highest sequences that came from a source, and that were removed */
+        uint64_t saved;           /* sources.db covers the messages through this sequence */
+        int64_t saved_at;
+        int64_t last_ts; /* from a snapshot, until the next copy; otherwise 0 */
+    } positions;
     struct source_table *sources;
     struct byte_buf source_names; /* a u32 length before each */
 
@@ -212,6 +218,10 @@ struct rule {
     enum verdict (*check)(struct incoming *);
     int when;
 };
+/* Returns how long the stream keeps message ids, and whether it keeps that of a message with these headers.
+ * A stream with sources may have no duplicate window, and then keeps only the ids of redriven messages. */
+int64_t id_window(const struct stream *);
+bool keeps_id(const struct stream *, slice hdr);
 /* Runs the rules that apply, in order. Returns the first verdict other than VERDICT_PASS, if there is one. */
 enum verdict rules_check(struct incoming *, const struct rule *, size_t count);
 
@@ -435,6 +445,10 @@ void schedules_plan(struct stream *, int64_t now);
 
 /* Discards the source positions and starts finding them in the messages again. */
 enum store_rc positions_begin(struct stream *);
+/* Takes the Nats-Stream-Source of a new message. The stream must have a table of sources. */
+void positions_copied(struct stream *, slice header, uint64_t seq);
+/* Notes that a message is gone, or any number of them if `seq` is 0. */
+void positions_removed(struct stream *, uint64_t seq);
 
 /* ---- recover.c ---- */
 

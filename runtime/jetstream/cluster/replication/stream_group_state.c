@@ -9,7 +9,8 @@
 
 enum { HEAD = 2, WITH_SOURCES = 2, NUMBERS = 5 /* between the head and the sources */ };
 
-#define EXTENSION         SLICE_LIT("$midge") /* the name of a real source has two blanks */
+#define EXTENSION         SLICE_LIT("$midge")      /* the name of a real source has two blanks */
+#define LAST_TIME         SLICE_LIT("$midge.time") /* its identity is stream_last_time */
 #define EXTENSION_VERSION 1
 
 /* ---- writing ---- */
@@ -39,8 +40,13 @@ static void put_extension(const struct stream_group *g, struct told *t)
     buf_u8(&bytes, EXTENSION_VERSION);
     group_policy_write(g, &bytes);
     stream_history_write(g->stream, &bytes);
-    t->list.failed |= bytes.failed;
     put_source(t, EXTENSION, 0, buf_view(&bytes));
+    if (stream_config(g->stream)->sources.count > 0) {
+        bytes.len = 0;
+        buf_u64(&bytes, (uint64_t)stream_last_time(g->stream));
+        put_source(t, LAST_TIME, 0, buf_view(&bytes));
+    }
+    t->list.failed |= bytes.failed;
     buf_free(&bytes);
 }
 
@@ -104,7 +110,11 @@ struct restoring {
 static void take_position(void *ctx, slice name, uint64_t seq, slice identity)
 {
     const struct restoring *r = ctx;
-    stream_restore_position(r->stream, name, seq, identity, r->last);
+    struct byte_reader bytes = byte_reader_of(identity);
+    if (slice_eq(name, LAST_TIME))
+        stream_restore_last_time(r->stream, (int64_t)take_u64(&bytes));
+    else
+        stream_restore_position(r->stream, name, seq, identity, r->last);
 }
 
 /* A snapshot in the older JSON form has no sources. */

@@ -55,7 +55,9 @@ static enum store_rc copy_end(struct js_refill *f)
 {
     struct store_state st;
     store_state(f->from, &st);
-    return st.last >= f->next ? store_skip(f->to, f->next, st.last + 1 - f->next, st.last_ts) : STORE_OK;
+    enum store_rc rc =
+        st.last > f->next ? store_skip(f->to, f->next, st.last - f->next, st.last_ts) : STORE_OK;
+    return rc == STORE_OK && st.last >= f->next ? store_pass_over(f->to, st.last_ts) : rc;
 }
 
 static void close_source(struct hosted_stream *h)

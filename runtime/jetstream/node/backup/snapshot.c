@@ -1,5 +1,6 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/stream/history.h"
 #include "store/backup.h"
 
 #include <inttypes.h>
@@ -351,7 +352,7 @@ static bool add_sources(struct js_snapshot *s, const struct hosted_stream *h)
     struct byte_buf sources = {0};
     stream_sources_write(h->engine, &sources);
     bool ok = !sources.failed;
-    backup_add_sources(s->backup, buf_view(&sources));
+    backup_add_sources(s->backup, buf_view(&sources), stream_last_time(h->engine));
     buf_free(&sources);
     return ok;
 }

@@ -157,9 +157,9 @@ bool hosted_source_is_settled(struct hosted_stream *);
 void hosted_source_write(struct hosted_stream *, struct codec_out *mirror, struct codec_out *sources);
 /* Makes a follower track the positions of its current sources. Returns false on allocation failure. */
 bool hosted_source_track(struct hosted_stream *);
-/* Writes sources.db, unless some messages are not durable yet. That file is the only record of a position
+/* Writes sources.db, at once or if the stream says that it is due. That file is the only record of a position
  * whose message was removed. A failure is logged. */
-void hosted_source_save(struct hosted_stream *);
+void hosted_source_save(struct hosted_stream *, bool at_once);
 /* Asks the origins to delete this stream's consumers. Call it before closing a stream that is deleted. */
 void hosted_source_leave(struct hosted_stream *);
 /* Saves the positions and stops the engine. A later hosted_source_turn starts a new one. */

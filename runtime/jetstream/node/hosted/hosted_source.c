@@ -1,5 +1,6 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/history.h"
 #include "store/source_table.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
@@ -9,9 +10,8 @@
 #define POSITIONS_MAX (UINT64_C(64) << 20)
 #define ORIGIN        "origin.db"
 #define IDENTITY_MAX  64
-#define ASKED_MAX     NS_PER_SECOND         /* ns */
-#define YOUNG         (5 * NS_PER_SECOND)   /* ns: a stream of that age was just created, not restarted */
-#define SAVED_EVERY   (120 * NS_PER_SECOND) /* ns */
+#define ASKED_MAX     NS_PER_SECOND       /* ns */
+#define YOUNG         (5 * NS_PER_SECOND) /* ns: a stream of that age was just created, not restarted */
 
 struct hosted_source {
     struct internal_sub box; /* first */
@@ -22,7 +22,6 @@ struct hosted_source {
     size_t sub_count, sub_cap;
     struct sub *direct[2]; /* of the origin's direct gets */
     size_t origin_len; /* of the name in them, which queued gets need after an update has ended the mirror */
-    int64_t saved;
     uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
     size_t identity_len;
     void (*asked)(void *ctx); /* called when the engine has settled; or NULL */
@@ -158,18 +157,12 @@ void hosted_source_resume(struct hosted_stream *h)
 
 /* ---- positions ---- */
 
-void hosted_source_save(struct hosted_stream *h)
+void hosted_source_save(struct hosted_stream *h, bool at_once)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct byte_buf sources;
-    if (h->source == NULL || h->source->engine == NULL || h->dir == NULL)
-        return;
-    const struct store_state st = hosted_store_state(h);
-    if (stream_visible(h->engine) < st.last) /* a position must not be ahead of the messages */
-        return;
-    h->source->saved = js_shard_now(h->shard);
-    stream_sources_write(h->engine, &sources);
-    if (sources.len > 0 && !sources.failed)
+    struct byte_buf sources = {0};
+    if (h->source != NULL && h->dir != NULL &&
+        stream_positions_to_save(h->engine, at_once, js_shard_now(h->shard), &sources))
         hosted_file_write(h, SOURCE_TABLE_FILE, buf_view(&sources));
     buf_free(&sources);
 }
@@ -242,7 +235,6 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     struct byte_buf positions = {0};
     read_positions(h, &positions);
     stream_set_saved_sources(h->engine, buf_view(&positions));
-    s->saved = now;
     s->configured = h->shard->loop->now;
     s->engine = sourcing_new(&o, now);
     buf_free(&positions);
@@ -307,8 +299,6 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     keep_identity(s);
     if (s->asked != NULL && sourcing_settled(s->engine))
         call_waiter(s);
-    if (now - s->saved > SAVED_EVERY)
-        hosted_source_save(h);
     if (!c->mirror_direct || !c->has_mirror || !sourcing_caught_up(s->engine))
         js_unsubscribe(&s->box, h->account, s->direct, 2);
     else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
@@ -353,7 +343,7 @@ void hosted_source_close(struct hosted_stream *h)
     if (s == NULL)
         return;
     if (s->engine != NULL)
-        hosted_source_save(h);
+        hosted_source_save(h, true);
     h->source = NULL;
     js_unsubscribe(&s->box, h->account, s->direct, 2);
     sourcing_free(s->engine);

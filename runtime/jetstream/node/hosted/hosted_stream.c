@@ -94,11 +94,12 @@ void hosted_stream_run(struct hosted_stream *h)
     }
     int64_t now = js_shard_now(h->shard);
     bool was_ready = stream_ready(h->engine);
-    storage_plug(h->shard->host.port); /* An ack's two writes share a group. */
+    storage_plug(h->shard->host.port); /* An ack's writes share a group. */
     if (h->replica != NULL)
         replica_turn(h, now);
     else
         stream_turn(h->engine, now);
+    hosted_source_save(h, false);
     js_confirm_turn(h);
     storage_unplug(h->shard->host.port);
     hosted_ids_turn(h, now);
