@@ -364,11 +364,15 @@ static void run_redrive(void)
             api_try(cli_format("CONSUMER.REDRIVE.%s.%s", operand(0), operand(1)),
                     flag_given("count") ? json_set(request, "max", json_of_int(most - redriven)) : request);
         redriven += json_get_int(reply, "redriven");
-        api_check(reply, cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
+        bool unnamed = json_get(reply, "stream").len > 0 && json_get_text(reply, "stream").len == 0;
+        api_check(reply,
+                  unnamed ? cli_format("%.*s, without --from-stream (see also --from-domain)", CLI_S(named()))
+                          : cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
         left += json_get_int(reply, "left");
         reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
         more = json_get_bool(reply, "more");
         request = json_set(request, "start_seq", json_get(reply, "next_seq"));
+        request = json_set(request, "end_seq", json_get(reply, "end_seq"));
     }
     if (flag_on("json"))
         json_print(cli_format("{\"redriven\":%lld,\"left\":%lld}", (long long)redriven, (long long)left));

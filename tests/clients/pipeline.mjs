@@ -197,6 +197,109 @@ async function aNewFilterKeepsADeadLetter(a) {
     await holds(a, 'KEPT', 0);
 }
 
+const stopping = { ...ordered, 'midge.stop_key': 'true' };
+
+// Creates the work queue Q with its consumer w and its dead-letter stream Q_DEAD, and fails one job for each key.
+async function failedJobs(a, Q, keys, { queue = {}, letters = {}, metadata = ordered } = {}) {
+    await a.stream({ name: `${Q}_DEAD`, ...letters });
+    await a.stream({ name: Q, subjects: [`${Q}.*`], retention: 'workqueue', ...queue });
+    await a.consumer(Q, 'w', { ...metadata, ...dead(`${Q}_DEAD`) });
+    const failed = [];
+    for (const key of keys) {
+        await a.publish(`${Q}.${key}`);
+        failed.push(...await a.take(Q, 'w', 1));
+        await a.ack(failed.at(-1), '+TERM');
+        await idle(a, Q, 'w');
+    }
+    await holds(a, Q, metadata['midge.stop_key'] ? keys.length : 0);
+    return failed;
+}
+
+async function aRedriveEvictsNothing(a) {
+    for (const [Q, queue] of [['MSGS', { max_msgs: 2 }], ['BYTES', { max_bytes: 300 }]]) {
+        await failedJobs(a, Q, ['a', 'b', 'c'], { queue });
+        await a.publish(`${Q}.live`);
+        const reply = await a.api(`CONSUMER.REDRIVE.${Q}.w`);
+        assert.match(reply.error.description, /maximum (messages|bytes) exceeded/);
+        assert.deepEqual((await a.take(Q, 'w', 2)).map((m) => m.subject), [`${Q}.live`, `${Q}.a`]);
+        await holds(a, `${Q}_DEAD`, 2);
+    }
+}
+
+async function aDeadLetterStaysWhileALimitCanTakeItsMessage(a) {
+    await failedJobs(a, 'RISK', ['a', 'b', 'c'], { queue: { max_msgs: 3 }, metadata: stopping });
+    assert.equal((await redrive(a, 'RISK.w')).done, 3);
+    assert.equal((await redrive(a, 'RISK.w')).done, 0);
+    await a.publish('RISK.d'); // evicts a
+    await a.info('RISK', 'w', (i) => i.ack_floor.stream_seq === 1);
+    const [b, c, d] = await a.take('RISK', 'w', 3);
+    await a.ack(c, '+TERM');
+    await a.info('RISK', 'w', (i) => i.midge_dead_letter.held === 1);
+    await Promise.all([b, d].map((m) => a.ack(m, '+ACK')));
+    await holds(a, 'RISK_DEAD', 2);
+    await holds(a, 'RISK', 1);
+    assert.equal((await redrive(a, 'RISK.w')).done, 2);
+    assert.deepEqual((await a.take('RISK', 'w', 2)).map((m) => m.subject), ['RISK.c', 'RISK.a']);
+}
+
+async function aRedriveEndsAlthoughItsJobsFailAgain(a) {
+    await failedJobs(a, 'AGAIN', ['a', 'b'], { metadata: stopping });
+    const { next_seq, end_seq } = await a.api('CONSUMER.REDRIVE.AGAIN.w', { max: 1 });
+    await terminate(a, 'AGAIN', 'w', 1);
+    await idle(a, 'AGAIN', 'w');
+    const reply = await a.api('CONSUMER.REDRIVE.AGAIN.w', { start_seq: next_seq, end_seq });
+    assert.deepEqual([end_seq, reply.redriven, reply.more], [2, 1, false]);
+}
+
+async function aFailedRedriveIsRepeatedOrReleased(a, disturb) {
+    const letters = { deny_delete: true };
+    await a.stream({ name: 'EMPTY' });
+    await failedJobs(a, 'TWICE', ['a'], { letters, queue: { sources: [{ name: 'EMPTY' }] } });
+    await failedJobs(a, 'STUCK', ['a'], { letters, metadata: stopping });
+    const fail = (Q) => until('the deletion is refused', async () =>
+        /could not delete/.test((await a.api(`CONSUMER.REDRIVE.${Q}.w`)).error.description));
+    await fail('TWICE');
+    await disturb('TWICE', 'w');
+    await fail('TWICE');
+    await holds(a, 'TWICE', 1);
+    await fail('STUCK');
+    assert.equal((await redrive(a, 'STUCK.w', {}, 'RELEASE')).done, 1);
+}
+
+async function aStoppedKeyNeedsNoDeadLetter(a, disturb) {
+    const [x, y] = ['x', 'y'].map((end) => 'k'.repeat(256) + end);
+    const [old] = await failedJobs(a, 'WIDE', [x, y], { metadata: { ...stopping, 'midge.max_pending_per_key': '3' } });
+    await a.publish(`WIDE.${x}`);
+    await a.info('WIDE', 'w', (i) => i.midge_ordering.blocked_keys === 1);
+    await disturb('WIDE', 'w');
+    await a.info('WIDE', 'w', (i) => i.midge_ordering.blocked_keys === 1);
+    await a.jsm.streams.purge('WIDE_DEAD');
+    assert.equal((await redrive(a, 'WIDE.w', { key: x })).done, 1);
+    assert.deepEqual((await a.take('WIDE', 'w', 2)).map((m) => m.seq), [1, 3]);
+    await a.ack(old, '+TERM'); // is for the delivery before the redrive
+    const info = await a.jsm.consumers.info('WIDE', 'w');
+    assert.deepEqual([info.num_ack_pending, info.midge_dead_letter.pending], [2, 0]);
+}
+
+async function aMessageExpiresBetweenDeliveries(a) {
+    await failedJobs(a, 'RETRY', []);
+    await a.publish('RETRY.a');
+    await a.ack((await a.take('RETRY', 'w', 1))[0], '-NAK');
+    await a.jsm.consumers.update('RETRY', 'w', { metadata: { ...dead('RETRY_DEAD'), 'midge.expire_after': '100ms' } });
+    await holds(a, 'RETRY_DEAD', 1);
+    const { header } = await a.jsm.streams.getMessage('RETRY_DEAD', { seq: 1 });
+    assert.deepEqual(['Reason', 'Deliveries'].map((name) => header.get(`Midge-Dead-Letter-${name}`)), ['expired', '1']);
+}
+
+async function aFirstRedriveGetsItsReplies(a) {
+    await failedJobs(a, 'FIRST', [], { queue: { retention: 'limits' } });
+    for (let i = 0; i < 12; i++) {
+        await a.consumer('FIRST', `c${i}`, dead('FIRST_DEAD'));
+        await idle(a, 'FIRST', `c${i}`);
+        assert.equal((await a.api(`CONSUMER.REDRIVE.FIRST.c${i}`)).error, undefined);
+    }
+}
+
 async function mistakesAreReported(a) {
     await a.stream({ name: 'TWO', subjects: ['two.*'] });
     const info = await a.consumer('TWO', 'w', { 'midge.order_by': 'token:3', 'Midge.look_ahead': '1', ...dead('x.{{wildcard(1)}}') });
@@ -211,7 +314,9 @@ async function walk(a, disturb) {
     for (const step of [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
         aLargeDeadLetterNamesItsOriginal, aSourcedMessageOfTheLargestSizeIsRestored, aLateAnswerSparesTheNextWorker,
         aRestoredQueueRepeatsNoFinishedJob, aRestoredConsumerKeepsItsLastPerSubject, aNewFilterKeepsADeadLetter,
-        mistakesAreReported])
+        aRedriveEvictsNothing, aDeadLetterStaysWhileALimitCanTakeItsMessage, aRedriveEndsAlthoughItsJobsFailAgain,
+        aFailedRedriveIsRepeatedOrReleased, aStoppedKeyNeedsNoDeadLetter, aMessageExpiresBetweenDeliveries,
+        aFirstRedriveGetsItsReplies, mistakesAreReported])
         await step(a, disturb);
 }
 

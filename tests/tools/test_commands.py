@@ -173,6 +173,8 @@ def test_dead_letters(p):
     assert p.json("consumer", "redrive", "Q", "w", "--count", "1")["redriven"] == 1
     assert sorted(p.run("consumer", "next", "Q", "w", "--raw", "--count", "2").split()) == ["a", "b"]
     assert p.run("consumer", "release", "Q", "w", "-f").endswith(": 1\n")
+    p.run("stream", "rm", "DEAD", "-f")
+    assert "--from-stream" in p.run("consumer", "redrive", "Q", "w", code=REFUSED)
 
 
 def test_buckets(p):

@@ -53,6 +53,8 @@ void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
         settle(c, dseq, seq, true, now);
     else
         acknowledge_all(c, dseq, seq, now);
+    if (c->redriven != NULL)
+        redriven_finished(c, seq);
     c->last_ack = wall_of(c, now);
     if (was_full)
         make_ready(c);
@@ -106,7 +108,8 @@ static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 static bool is_outdated(const struct consumer *c, const struct codec_ack_reply *to)
 {
     return to->delivered > 0 && awaits_ack(c, to->stream_seq) != NULL &&
-           to->delivered <= redeliveries_of(c, to->stream_seq);
+           (to->delivered <= redeliveries_of(c, to->stream_seq) ||
+            to->consumer_seq < redriven_since(c, to->stream_seq));
 }
 
 /* A plain consumer takes a late termination or progress report as the Go server does, since programs rely on

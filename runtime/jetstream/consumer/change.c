@@ -146,6 +146,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     if (!decide(c, &e, now))
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
     c->next = *at;
+    redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);

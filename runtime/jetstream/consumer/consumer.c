@@ -382,6 +382,7 @@ void consumer_free(struct consumer *c)
     order_free(c);
     dead_letters_free(c);
     redrive_free(c);
+    redriven_free(c);
     free(c->original.ptr);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);

@@ -132,6 +132,7 @@ struct consumer {
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
     struct dead_letters *dead; /* NULL: there has been no dead letter */
     struct redrive *redrive;   /* NULL: no redrive or release is running */
+    struct redriven *redriven; /* NULL: there has been none */
     uint64_t redrive_requests; /* numbers their requests */
     uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
     struct codec_out original; /* the restored headers of the last redriven message */
@@ -341,7 +342,9 @@ void order_write(struct codec_json_writer *, struct consumer *, bool keys);
 /* Writes the key of a message into `text`, cut to its size, and returns it. Without ordering the key is the
  * subject. `hdr` are the message's original headers. */
 enum { KEY_TEXT_MAX = 256 };
-slice key_text(const struct consumer *, slice subject, slice hdr, uint8_t text[KEY_TEXT_MAX]);
+slice key_text(const struct consumer *, slice subject, slice hdr, uint8_t *text, size_t cap);
+/* With midge.stop_key, stops the key of a message that becomes a dead letter. */
+void order_given_up(struct consumer *, uint64_t seq);
 /* Records in the index that an undelivered message now holds its key. */
 void order_expired(struct consumer *, const struct candidate *);
 
@@ -351,6 +354,30 @@ bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_requ
 /* Handles TIMER_REDRIVE. */
 void redrive_run(struct consumer *, int64_t now);
 void redrive_free(struct consumer *);
+
+/* ---- redriven.c: what the leader remembers between redrives; the functions accept a NULL c->redriven ----
+ */
+struct redriven {
+    struct seqmap since; /* pending message -> a: the next consumer sequence at its redrive */
+    struct seqmap kept; /* message -> a: its dead letter, which stays for now, b: the hash of that one's id */
+    struct seqmap spent;             /* dead letter that is to be deleted -> b: the hash of its id */
+    struct codec_out stream, domain; /* of those dead letters */
+    struct seqmap unseen;            /* held messages whose dead letters the redrive has not met so far */
+    uint64_t next_seq;               /* where the next request of that redrive starts */
+};
+/* Creates c->redriven if it is missing. Returns false on allocation failure. */
+bool redriven_open(struct consumer *);
+void redriven_free(struct consumer *);
+/* Fills `unseen` with all held messages. Returns false on allocation failure. */
+bool redriven_list_held(struct consumer *);
+/* Returns the consumer sequence below which a delivery of the message was before its redrive, or 0. */
+uint64_t redriven_since(const struct consumer *, uint64_t seq);
+/* Reports that a message was acknowledged or has a new dead letter, so that a kept one can go. */
+void redriven_finished(struct consumer *, uint64_t seq);
+/* Reports that the stream has removed a message, so that a kept dead letter stays for good. */
+void redriven_removed(struct consumer *, uint64_t seq);
+/* Reports that the consumer sequences begin again. */
+void redriven_reset(struct consumer *);
 
 /* ---- expire.c ---- */
 /* Makes dead letters of at most `budget` expired messages, and sets TIMER_EXPIRY. */
@@ -443,6 +470,7 @@ void expect_ack(struct consumer *, uint64_t seq, int64_t sent_at);
 void expect_all(struct consumer *, int64_t at);
 /* Retries a bounded number of messages whose ack has timed out. */
 void check_due(struct consumer *, int64_t now);
+bool may_deliver_again(const struct consumer *, uint64_t deliveries);
 void queue_redelivery(struct consumer *, uint64_t seq);
 /* Queues a pending message for redelivery, or exhausts it after its last delivery. */
 void retry(struct consumer *, uint64_t seq, int64_t now);

@@ -209,7 +209,8 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
 
 void dead_letter(struct consumer *c, uint64_t seq, int64_t mark, slice detail, int64_t now)
 {
-    (void)mark_and_queue(c, awaits_ack(c, seq)->a, seq, mark, detail, now); /* decide logs a failure */
+    if (mark_and_queue(c, awaits_ack(c, seq)->a, seq, mark, detail, now)) /* decide logs a failure */
+        order_given_up(c, seq);
 }
 
 bool dead_letter_undelivered(struct consumer *c, const struct candidate *m, int64_t now)
@@ -218,6 +219,7 @@ bool dead_letter_undelivered(struct consumer *c, const struct candidate *m, int6
     if (!mark_and_queue(c, next_delivery(c), seq, CONSUMER_EXPIRED, SLICE_EMPTY, now))
         return false;
     order_expired(c, m);
+    order_given_up(c, seq);
     if (!m->waited)
         pass(c, seq, now);
     return true;
@@ -309,6 +311,7 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
+    redriven_finished(c, seq);
     dead_letters_forget(c, seq);
     if (c->order != NULL && !c->settings.stop_key)
         order_forget(c, seq);
@@ -381,6 +384,9 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
                                                                : DEAD_MAX_DELIVER;
     origin.nonce = (uint64_t)((consumer_mark(mark) - mark) / CONSUMER_NONCE_UNIT);
     origin.deliveries = origin.reason == DEAD_EXPIRED ? 0 : redeliveries_of(c, m->seq) + 1;
+    if (origin.reason == DEAD_MAX_DELIVER && c->settings.expire_after > 0 &&
+        may_deliver_again(c, origin.deliveries))
+        origin.reason = DEAD_EXPIRED; /* while it waited for another delivery */
     origin.detail = detail == NULL ? SLICE_EMPTY : slice_make(detail_of(detail), (size_t)detail->b);
     origin.key = key;
     dead_copy_headers(hdr, &origin, m);
@@ -406,7 +412,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
     if (dead_copy_hops(m->hdr) >= DEAD_HOPS_MAX)
         return "the message has been a dead letter 16 times, which looks like a loop";
     struct codec_out hdr = js_out(), to = codec_out_on(subject, sizeof subject);
-    slice key = key_text(c, m->subject, m->hdr, text), data = make_copy(c, m, mark, key, &hdr);
+    slice key = key_text(c, m->subject, m->hdr, text, sizeof text), data = make_copy(c, m, mark, key, &hdr);
     put_subject(&to, c, key);
     const struct consumer_message copy = {.how = (c->settings.keyed ? CONSUMER_SEND_UNMAPPED : 0u) |
                                                  (d->overdraw ? CONSUMER_SEND_OVERDRAW : 0u),

@@ -1,4 +1,4 @@
-/* Makes dead letters of the messages that were not delivered within midge.expire_after (docs/ordering.md).
+/* Makes dead letters of the messages that still wait for a delivery at midge.expire_after (docs/ordering.md).
  *
  * Messages expire in stream order: first those that wait for their keys, then those that the consumer has not
  * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */
@@ -26,9 +26,29 @@ static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t n
     return rc == STORE_OK ? FOUND : rc == STORE_NOT_FOUND ? FOUND_GONE : FOUND_WAIT;
 }
 
+/* Expires the messages that wait for another delivery, and returns when to look again. They get the mark of
+ * an exhausted message, so that a late ack still counts. */
+static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned budget)
+{
+    for (; budget > 0; budget--) {
+        struct store_msg m;
+        const struct seqmap_entry *e = seqmap_after(&c->again.places, 0);
+        if (e == NULL)
+            return CONSUMER_IDLE;
+        if (dead_letters_count(c) >= DYING_MAX || awaits_ack(c, e->key) == NULL ||
+            load_pending(c, e->key, &m, now) != STORE_OK)
+            return now + RETRY;
+        int64_t due = monotonic_of(c->stream, wrap_add(m.ts, c->settings.expire_after));
+        if (due > now)
+            return due;
+        dead_letter(c, m.seq, CONSUMER_EXHAUSTED, SLICE_EMPTY, now);
+    }
+    return CONSUMER_NOW;
+}
+
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
 {
-    int64_t next = now + RETRY;
+    int64_t next = now + RETRY, again = expire_redeliveries(c, now, budget);
     if (c->counting || c->lasts.loading || order_building(c))
         budget = 0;
     else
@@ -47,5 +67,5 @@ void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
         }
         next = budget == 1 ? CONSUMER_NOW : now + RETRY;
     }
-    set_timer(c, TIMER_EXPIRY, next);
+    set_timer(c, TIMER_EXPIRY, again < next ? again : next);
 }

@@ -5,6 +5,7 @@ struct key {
     uint64_t first, last;   /* of its waiting messages; 0: there are none */
     size_t place;           /* in the heap, while it is ready */
     uint32_t out;
+    uint32_t stops; /* messages among those that stop the key */
 };
 
 static bool key_before(struct key *const *a, struct key *const *b)
@@ -32,10 +33,15 @@ static struct key *find(const struct key_index *x, uint64_t key)
     return (struct key *)table_first(&x->keys, key);
 }
 
+static bool has_room(const struct key_index *x, const struct key *k)
+{
+    return k->out < x->limit && k->stops == 0;
+}
+
 bool key_index_is_free(const struct key_index *x, uint64_t key)
 {
     const struct key *k = find(x, key);
-    return k == NULL || (k->first == 0 && k->out < x->limit);
+    return k == NULL || (k->first == 0 && has_room(x, k));
 }
 
 uint64_t key_index_first_ready(const struct key_index *x)
@@ -48,13 +54,13 @@ uint64_t key_index_blocked_by(const struct key_index *x, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&x->messages, seq);
     const struct key *k = e == NULL || seqmap_get(&x->waiting, seq) != NULL ? NULL : find(x, e->a);
-    return k != NULL && k->out >= x->limit ? k->first : 0;
+    return k != NULL && !has_room(x, k) ? k->first : 0;
 }
 
 /* A key changes only between begin_change and end_change, which keep the heap and `blocked` true. */
 static void begin_change(struct key_index *x, const struct key *k)
 {
-    if (k->first != 0 && k->out < x->limit)
+    if (k->first != 0 && has_room(x, k))
         ready_keys_remove(&x->ready, k->place);
     else if (k->first != 0)
         x->blocked--;
@@ -62,7 +68,7 @@ static void begin_change(struct key_index *x, const struct key *k)
 
 static bool end_change(struct key_index *x, struct key *k)
 {
-    if (k->first != 0 && k->out < x->limit)
+    if (k->first != 0 && has_room(x, k))
         return ready_keys_push(&x->ready, k);
     if (k->first != 0) {
         x->blocked++;
@@ -131,14 +137,27 @@ bool key_index_deliver(struct key_index *x, uint64_t seq)
     return end_change(x, k);
 }
 
+void key_index_stop(struct key_index *x, uint64_t seq)
+{
+    struct seqmap_entry *e = seqmap_get(&x->messages, seq);
+    if (e == NULL || e->b != 0)
+        return;
+    struct key *k = find(x, e->a);
+    begin_change(x, k);
+    e->b = 1;
+    k->stops++;
+    (void)end_change(x, k); /* A stopped key does not enter the heap. */
+}
+
 bool key_index_remove(struct key_index *x, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&x->messages, seq);
     if (e == NULL)
         return true;
     struct key *k = find(x, e->a);
-    seqmap_remove(&x->messages, seq);
     begin_change(x, k);
+    k->stops -= e->b != 0;
+    seqmap_remove(&x->messages, seq);
     k->out -= !unlink_waiting(x, k, seq);
     return end_change(x, k);
 }

@@ -21,7 +21,7 @@ struct key_index {
     size_t blocked; /* keys */
     struct table keys;
     struct ready_keys ready; /* by the sequence of their first waiting message */
-    struct seqmap messages;  /* sequence -> a: its key */
+    struct seqmap messages;  /* sequence -> a: its key, b: whether it stops the key */
     struct seqmap waiting;   /* sequence -> a, b: the waiting messages of its key before and after it, or 0 */
 };
 
@@ -43,6 +43,8 @@ uint64_t key_index_blocked_by(const struct key_index *, uint64_t seq);
 bool key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
 /* Changes a message from waiting to out. It must be the first waiting message of its key. */
 bool key_index_deliver(struct key_index *, uint64_t seq);
+/* Keeps the key of a message from being ready until that message is removed. Ignores an unknown one. */
+void key_index_stop(struct key_index *, uint64_t seq);
 /* Removes a message that is out or waiting. An unknown sequence is ignored. */
 bool key_index_remove(struct key_index *, uint64_t seq);
 

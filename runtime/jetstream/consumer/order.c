@@ -60,10 +60,10 @@ static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
     return hash_bytes(value, c->order->seed);
 }
 
-static size_t put_tokens(slice subject, uint64_t tokens, uint8_t text[KEY_TEXT_MAX])
+static size_t put_tokens(slice subject, uint64_t tokens, uint8_t *text, size_t cap)
 {
     size_t len = 0;
-    for (size_t i = 0; i < subject.len && tokens != 0 && len < KEY_TEXT_MAX; i++) {
+    for (size_t i = 0; i < subject.len && tokens != 0 && len < cap; i++) {
         bool dot = subject.ptr[i] == '.';
         tokens >>= dot;
         if ((tokens & 1) != 0 && (!dot || len > 0))
@@ -72,14 +72,14 @@ static size_t put_tokens(slice subject, uint64_t tokens, uint8_t text[KEY_TEXT_M
     return len;
 }
 
-slice key_text(const struct consumer *c, slice subject, slice hdr, uint8_t text[KEY_TEXT_MAX])
+slice key_text(const struct consumer *c, slice subject, slice hdr, uint8_t *text, size_t cap)
 {
     slice value = subject;
     if (c->settings.order_by == ORDER_BY_TOKENS)
-        return slice_make(text, put_tokens(subject, c->settings.tokens, text));
+        return slice_make(text, put_tokens(subject, c->settings.tokens, text, cap));
     if (c->settings.order_by == ORDER_BY_HEADER && !codec_headers_get(hdr, c->settings.header, &value))
         value = SLICE_EMPTY;
-    value = slice_first(value, KEY_TEXT_MAX);
+    value = slice_first(value, cap);
     return slice_make(memcpy(text, slice_ptr(value), value.len), value.len);
 }
 
@@ -131,7 +131,7 @@ static enum found build(struct consumer *c, int64_t now)
     if (o->complete)
         return FOUND;
     uint64_t seq = e->key;
-    bool waits = e->b == CONSUMER_WAITING;
+    bool waits = e->b == CONSUMER_WAITING, given_up = consumer_is_held(e->b) || consumer_is_dying(e->b);
     if (consumer_is_held(e->b) && !c->settings.stop_key) { /* it does not hold its key */
         o->read_through = seq;
         return FOUND_GONE;
@@ -151,6 +151,8 @@ static enum found build(struct consumer *c, int64_t now)
         drop(c, seq, now);
     else if (!key_index_add(&o->index, key_of(c, &m), seq, waits))
         return out_of_memory(c, now);
+    if (given_up)
+        order_given_up(c, seq);
     return FOUND_GONE;
 }
 
@@ -178,6 +180,12 @@ void order_delivered(struct consumer *c, const struct candidate *m)
     c->order->full = false;
     if (!kept || !is_ordered(c))
         order_free(c);
+}
+
+void order_given_up(struct consumer *c, uint64_t seq)
+{
+    if (c->order != NULL && c->settings.stop_key)
+        key_index_stop(&c->order->index, seq);
 }
 
 void order_expired(struct consumer *c, const struct candidate *m)
@@ -263,7 +271,7 @@ static void put_holder(struct codec_json_writer *w, struct consumer *c, const st
     uint8_t text[KEY_TEXT_MAX];
     codec_json_object(w);
     if (store_load(c->stream->store, e->key, &m) == STORE_OK && restore_headers(c, &m))
-        codec_json_put_string(w, "key", key_text(c, m.subject, m.hdr, text));
+        codec_json_put_string(w, "key", key_text(c, m.subject, m.hdr, text, sizeof text));
     codec_json_put_uint(w, "stream_seq", e->key);
     codec_json_put_string(w, "state",
                           slice_str(consumer_is_held(e->b)    ? "stopped"

@@ -81,7 +81,7 @@ static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
     return d.at <= now || !due_heap_push(&c->due, d);
 }
 
-static bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
+bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
 {
     return c->config.max_deliver <= 0 || deliveries < (uint64_t)c->config.max_deliver;
 }

@@ -9,9 +9,15 @@
  *
  * A repeated request therefore delivers nothing twice: a marked message does not go out while its letter
  * exists, and a stored one has a message id. A request that reaches the end of the dead-letter stream also
- * performs step 3 for the marks that an interrupted one has left. */
+ * performs step 3 for the marks that an interrupted one has left, and redrives the held messages that have no
+ * letter.
+ *
+ * A marked message keeps its age and its place, so a limit of its stream may remove it at any moment. In such
+ * a stream the letter is *kept*: step 2 waits until the message is finished. A *cleanup*, which is a redrive
+ * without a client, then deletes the letter. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/hash.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -22,6 +28,7 @@
 #define REPLY_TIMEOUT (2 * SEC)
 #define PAGE_TIME     (2 * SEC) /* after which a request ends with `more`, before its client gives up */
 #define READ_RETRY    (10 * MS)
+#define CLEANUP_RETRY (10 * SEC)
 #define RELEASE_STEP  1024
 #define TOKEN_BIT     (UINT64_C(1) << 63) /* distinguishes the replies from those to dead letters */
 #define BODY_MAX      4096
@@ -29,7 +36,7 @@
 struct body {
     void *memory;
     slice key, stream, domain;
-    uint64_t start_seq, max;
+    uint64_t start_seq, end_seq, max;
     bool has_key; /* The empty key is a key like any other. */
 };
 static const struct codec_json_field body_rows[] = {
@@ -37,6 +44,7 @@ static const struct codec_json_field body_rows[] = {
     FIELD(struct body, stream, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, domain, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct body, start_seq, CODEC_JSON_T_UINT, KEEP),
+    FIELD(struct body, end_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, max, CODEC_JSON_T_UINT, KEEP),
 };
 static const struct codec_json_table body_table =
@@ -51,12 +59,16 @@ struct letter {
     uint64_t seq;
     slice hdrs, data;
 };
+struct extent {
+    uint64_t last_seq;
+};
 struct api_reply {
     void *memory;
     struct refusal error;
     struct letter message;
     struct codec_json_strings streams;
-    bool has_error, has_message;
+    struct extent state;
+    bool has_error, has_message, has_state;
 };
 static const struct codec_json_field refusal_rows[] = {
     FIELD(struct refusal, err_code, CODEC_JSON_T_INT, KEEP),
@@ -71,7 +83,13 @@ static const struct codec_json_field letter_rows[] = {
 };
 static const struct codec_json_table letter_table =
     CODEC_JSON_TABLE("server.StoredMsg", struct letter, letter_rows);
+static const struct codec_json_field extent_rows[] = {
+    FIELD(struct extent, last_seq, CODEC_JSON_T_UINT, KEEP),
+};
+static const struct codec_json_table extent_table =
+    CODEC_JSON_TABLE("server.StreamState", struct extent, extent_rows);
 static const struct codec_json_field reply_rows[] = {
+    FIELD_OBJECT(struct api_reply, state, &extent_table),
     FIELD_OBJECT(struct api_reply, error, &refusal_table),
     FIELD_OBJECT(struct api_reply, message, &letter_table),
     FIELD(struct api_reply, streams, CODEC_JSON_T_STRINGS, KEEP),
@@ -81,16 +99,18 @@ static const struct codec_json_table reply_table =
 
 enum step {
     STEP_FIND,    /* awaits the name of the dead-letter stream */
+    STEP_END,     /* awaits that stream's last sequence */
     STEP_GET,     /* awaits the next letter */
     STEP_REREAD,  /* waits for this stream's store, and then gets the same letter again */
     STEP_STORE,   /* awaits the PubAck of this stream */
     STEP_DELETE,  /* awaits the letter's deletion */
+    STEP_UNSEEN,  /* goes through the held messages that have no letter */
     STEP_RELEASE, /* goes through the held messages */
 };
 
 struct redrive {
     struct body body;
-    struct codec_out reply;  /* the client's reply subject */
+    struct codec_out reply;  /* the client's reply subject; empty in a cleanup */
     struct codec_out stream; /* the dead-letter stream's name */
     struct codec_out filter; /* the dead-letter subject, as a pattern */
     enum step step;
@@ -102,6 +122,11 @@ struct redrive {
     uint64_t done, left;
     const char *why_left; /* of the last letter that was left */
 };
+
+static bool is_cleanup(const struct redrive *r)
+{
+    return r->reply.len == 0;
+}
 
 void redrive_free(struct consumer *c)
 {
@@ -144,6 +169,8 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
     codec_json_put_bool(&w, "more", more);
     if (more)
         codec_json_put_uint(&w, "next_seq", r->at);
+    if (more && !release)
+        codec_json_put_uint(&w, "end_seq", r->body.end_seq);
     codec_json_object_end(&w);
     const struct consumer_message m = {.how = CONSUMER_SEND_REPLY, .to = to, .data = codec_out_slice(&out)};
     if (codec_out_ok(&out))
@@ -171,7 +198,7 @@ static uint64_t next_redriving(const struct consumer *c, uint64_t seq)
     return e == NULL ? 0 : e->key;
 }
 
-static void finish(struct consumer *c, const struct js_failure *failure, bool more, int64_t now)
+static void end_request(struct consumer *c, const struct js_failure *failure, bool more, int64_t now)
 {
     struct redrive *r = c->redrive;
     bool release = r->step == STEP_RELEASE;
@@ -183,13 +210,38 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
         consumer_log(c, 1, "has %s %llu dead letters", release ? "released" : "redriven",
                      (unsigned long long)r->done);
     send_reply(c, codec_out_slice(&r->reply), release, r, failure, more);
+    c->redriven->next_seq = more && !release ? r->at : 0;
+    if (c->redriven->next_seq == 0)
+        seqmap_free(&c->redriven->unseen);
+}
+
+static void finish(struct consumer *c, const struct js_failure *failure, bool more, int64_t now)
+{
+    if (!is_cleanup(c->redrive))
+        end_request(c, failure, more, now);
+    else if (failure != NULL)
+        consumer_log(c, 2, "keeps the dead letters of %llu finished messages: %s",
+                     (unsigned long long)c->redriven->spent.count, failure->text);
     redrive_free(c);
+    if (c->redriven->spent.count > 0)
+        set_timer(c, TIMER_REDRIVE, failure != NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
+}
+
+/* Ends a request that has used up its time or its count, and returns whether it has. */
+static bool end_page(struct consumer *c, int64_t now)
+{
+    const struct redrive *r = c->redrive;
+    bool over = now >= r->until || (r->body.max > 0 && r->done >= r->body.max);
+    if (over)
+        finish(c, NULL, true, now);
+    return over;
 }
 
 static void fail(struct consumer *c, slice why, int64_t now)
 {
     static const char *const doing[] = {
-        [STEP_FIND] = "find the dead-letter stream", [STEP_GET] = "read a dead letter",
+        [STEP_FIND] = "find the dead-letter stream", [STEP_END] = "read the dead-letter stream",
+        [STEP_UNSEEN] = "read a held message",       [STEP_GET] = "read a dead letter",
         [STEP_REREAD] = "read the message",          [STEP_STORE] = "store the message",
         [STEP_DELETE] = "delete a dead letter",      [STEP_RELEASE] = "read a held message"};
     struct js_failure f;
@@ -216,7 +268,8 @@ static void call_api(struct consumer *c, enum step step, const char *endpoint, s
 {
     struct redrive *r = c->redrive;
     char to[2 * JS_NAME_MAX + 64];
-    slice domain = r->body.domain, stream = codec_out_slice(&r->stream);
+    slice domain = is_cleanup(r) ? codec_out_slice(&c->redriven->domain) : r->body.domain;
+    slice stream = codec_out_slice(is_cleanup(r) ? &c->redriven->stream : &r->stream);
     int n = snprintf(to, sizeof to, "$JS.%.*s%sAPI.STREAM.%s%.*s", (int)domain.len,
                      (const char *)slice_ptr(domain), domain.len > 0 ? "." : "", endpoint, (int)stream.len,
                      (const char *)slice_ptr(stream));
@@ -241,13 +294,31 @@ static void find_stream(struct consumer *c, int64_t now)
     call_api(c, STEP_FIND, "NAMES", &w, now);
 }
 
+/* Goes on after the last letter. */
+static void end_letters(struct consumer *c, int64_t now)
+{
+    if (is_cleanup(c->redrive)) {
+        seqmap_remove(&c->redriven->spent, c->redrive->at);
+        finish(c, NULL, false, now);
+    } else {
+        c->redrive->step = STEP_UNSEEN;
+        set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
+    }
+}
+
 static void get_letter(struct consumer *c, int64_t now)
 {
     struct redrive *r = c->redrive;
-    if (now >= r->until || (r->body.max > 0 && r->done >= r->body.max)) {
-        finish(c, NULL, true, now);
+    if (is_cleanup(r)) {
+        const struct seqmap_entry *e = seqmap_after(&c->redriven->spent, 0);
+        r->at = e != NULL ? e->key : STORE_SEQUENCE_MAX + 1;
+    }
+    if (r->at > r->body.end_seq) {
+        end_letters(c, now);
         return;
     }
+    if (end_page(c, now))
+        return;
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
@@ -255,6 +326,19 @@ static void get_letter(struct consumer *c, int64_t now)
     codec_json_put_string(&w, "next_by_subj",
                           SLICE_LIT(">")); /* the stream may have transformed the subject */
     call_api(c, STEP_GET, "MSG.GET.", &w, now);
+}
+
+/* A redrive ends at the letter that was the last when it began, because its messages may fail again. */
+static void find_end(struct consumer *c, int64_t now)
+{
+    if (c->redrive->body.end_seq > 0) {
+        get_letter(c, now);
+        return;
+    }
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    codec_json_object(&w);
+    call_api(c, STEP_END, "INFO.", &w, now);
 }
 
 static void delete_letter(struct consumer *c, int64_t now)
@@ -281,10 +365,9 @@ static void pass_letter(struct consumer *c, const char *reason, int64_t now)
 
 static bool has_key(const struct consumer *c, slice subject, slice hdr)
 {
-    uint8_t text[KEY_TEXT_MAX];
+    uint8_t text[BODY_MAX];
     slice key = c->redrive->body.key;
-    return !c->redrive->body.has_key ||
-           slice_eq(slice_first(key, KEY_TEXT_MAX), key_text(c, subject, hdr, text));
+    return !c->redrive->body.has_key || slice_eq(key, key_text(c, subject, hdr, text, sizeof text));
 }
 
 /* Anyone who may publish to the dead-letter subject can write a letter, so it may name any subject. */
@@ -330,19 +413,68 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
     free(hdr.ptr);
 }
 
-/* The message takes the consumer sequence of the next delivery, like one that waits for its key. */
-static void mark_again(struct consumer *c, uint64_t seq, int64_t now)
+/* The message takes the consumer sequence of the next delivery, like one that waits for its key. Returns
+ * false if the request has failed. */
+static bool mark_again(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), seq, 1, CONSUMER_REDRIVING};
-    if (!decide(c, &e, now)) {
+    struct seqmap_entry *since = decide(c, &e, now) ? seqmap_put(&c->redriven->since, seq) : NULL;
+    if (since == NULL) {
         fail(c, SLICE_LIT("the consumer's state cannot be written"), now);
-        return;
+        return false;
     }
+    since->a = e.consumer;
     dequeue(c, seq);
     if (c->dead != NULL)
         dead_letters_forget(c, seq);
     c->redrive->marked = seq;
-    delete_letter(c, now);
+    return true;
+}
+
+static void count_redriven(struct consumer *c, int64_t now)
+{
+    struct redrive *r = c->redrive;
+    r->done++;
+    if (r->marked > 0 && !seq_queue_push(&r->ready, r->marked))
+        let_out(c, r->marked, now);
+}
+
+static bool removes_by_limits(const struct stream_config *s)
+{
+    return s->max_age > 0 || s->allow_msg_ttl ||
+           (s->max_msgs_per_subject > 0 && !s->discard_new_per_subject) ||
+           (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
+}
+
+static int64_t id_hash(const struct dead_letter_view *v)
+{
+    return (int64_t)(hash_bytes(v->id, 0) >> 1);
+}
+
+/* Disposes of the letter of a message that is still in its stream. One kept letter for each is enough. */
+static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v, int64_t now)
+{
+    struct redrive *r = c->redrive;
+    struct redriven *d = c->redriven;
+    struct seqmap_entry *e = seqmap_get(&d->kept, v->seq);
+    if (!removes_by_limits(c->stream->config) || (e != NULL && e->b != id_hash(v))) {
+        delete_letter(c, now);
+        return;
+    }
+    d->stream.len = d->domain.len = 0;
+    codec_out_put(&d->stream, codec_out_slice(&r->stream));
+    codec_out_put(&d->domain, r->body.domain);
+    if (!codec_out_ok(&d->stream) || !codec_out_ok(&d->domain) ||
+        (e = seqmap_put(&d->kept, v->seq)) == NULL) {
+        d->stream.len = d->domain.len = 0;
+        fail(c, SLICE_LIT("out of memory"), now);
+        return;
+    }
+    e->a = r->at;
+    e->b = id_hash(v);
+    if (r->marked > 0)
+        count_redriven(c, now);
+    pass_letter(c, NULL, now);
 }
 
 static void redrive_letter(struct consumer *c, const struct dead_letter_view *v, const struct letter *l,
@@ -353,7 +485,6 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, v->seq);
     bool exists = rc == STORE_OK && m.ts == v->ts;
     bool given_up = e != NULL && (consumer_is_held(e->b) || consumer_is_dying(e->b));
-    c->redrive->marked = 0;
     if (rc == STORE_AGAIN || (rc == STORE_EOF && e != NULL)) {
         c->redrive->step = STEP_REREAD;
         set_timer(c, TIMER_REDRIVE, now + READ_RETRY);
@@ -363,12 +494,34 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     } else if (!consumer_matches(c, v->subject)) {
         pass_letter(c, "the consumer's filters no longer match the message", now);
     } else if (exists && !given_up && (e != NULL || v->seq >= c->next)) {
-        delete_letter(c, now); /* after a reset the consumer delivers the message anyway */
+        keep_or_delete(c, v, now); /* after a reset or a redrive the consumer delivers the message anyway */
     } else if (exists && v->seq <= state_of(c)->delivered.stream && (given_up || !keeps_interest(c))) {
-        mark_again(c, v->seq, now); /* with other retentions, a settled message is about to be removed */
+        if (mark_again(c, v->seq, now)) /* with other retentions, a settled message is about to be removed */
+            keep_or_delete(c, v, now);
     } else {
         store_again(c, v, l, now);
     }
+}
+
+/* Deletes the letter if its message is finished, and returns false if a redrive has to look at it instead.
+ * The id is compared because the dead-letter stream may be a new one. `v` is NULL for a foreign message. */
+static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_letter_view *v, int64_t now)
+{
+    struct redrive *r = c->redrive;
+    const struct seqmap_entry *e = seqmap_get(&c->redriven->spent, seq);
+    bool spent = e != NULL && v != NULL && e->b == id_hash(v), cleanup = is_cleanup(r);
+    if (cleanup && seq > r->at)
+        seqmap_remove_between(&c->redriven->spent, r->at, seq - 1);
+    r->at = seq;
+    r->marked = 0;
+    if (spent) {
+        delete_letter(c, now);
+        return true;
+    }
+    seqmap_remove(&c->redriven->spent, seq);
+    if (cleanup)
+        get_letter(c, now);
+    return cleanup;
 }
 
 static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
@@ -376,8 +529,11 @@ static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
     struct dead_letter_view v;
     struct codec_out original = js_out();
     const struct dead_origin self = dead_origin_of(c);
-    c->redrive->at = l->seq;
     bool ours = dead_copy_read(l->hdrs, &self, &v);
+    if (take_spent(c, l->seq, ours ? &v : NULL, now))
+        return;
+    if (ours)
+        seqmap_remove(&c->redriven->unseen, v.seq);
     const struct seqmap_entry *e = ours ? seqmap_get(&state_of(c)->pending, v.seq) : NULL;
     if (ours)
         dead_copy_original_headers(&original, l->hdrs);
@@ -397,10 +553,8 @@ static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
 
 static void letter_deleted(struct consumer *c, int64_t now)
 {
-    struct redrive *r = c->redrive;
-    r->done++;
-    if (r->marked > 0 && !seq_queue_push(&r->ready, r->marked))
-        let_out(c, r->marked, now);
+    if (!seqmap_remove(&c->redriven->spent, c->redrive->at))
+        count_redriven(c, now);
     pass_letter(c, NULL, now);
 }
 
@@ -415,22 +569,37 @@ static void take_names(struct consumer *c, const struct codec_json_strings *name
     if (names->count == 1 && is_name(names->items[0]))
         codec_out_put(&c->redrive->stream, names->items[0]);
     if (c->redrive->stream.len > 0 && codec_out_ok(&c->redrive->stream))
-        get_letter(c, now);
+        find_end(c, now);
     else
-        fail(c,
-             SLICE_LIT("not exactly one stream has the subject; name it in \"stream\", and its \"domain\""),
-             now);
+        fail(c, SLICE_LIT("not exactly one stream has the subject; name the stream and its domain"), now);
+}
+
+static void take_end(struct consumer *c, uint64_t last, int64_t now)
+{
+    c->redrive->body.end_seq = last;
+    get_letter(c, now);
+}
+
+static bool is_full(const struct refusal *r)
+{
+    return slice_eq_str(r->description, store_rc_text(STORE_MAX_MSGS)) ||
+           slice_eq_str(r->description, store_rc_text(STORE_MAX_BYTES));
 }
 
 static void take_reply(struct consumer *c, const struct api_reply *a, int64_t now)
 {
     const struct redrive *r = c->redrive;
-    if (r->step == STEP_GET && a->has_error && a->error.err_code == JS_ERR_NO_MESSAGE_FOUND)
-        finish(c, NULL, false, now);
+    if (r->step == STEP_GET &&
+        (a->error.err_code == JS_ERR_NO_MESSAGE_FOUND || a->message.seq > r->body.end_seq))
+        end_letters(c, now);
+    else if (r->step == STEP_STORE && !keeps_interest(c) && is_full(&a->error)) /* No ack will make room. */
+        pass_letter(c, "the stream no longer has the message, and is full", now);
     else if (a->has_error)
         fail(c, a->error.description, now);
     else if (r->step == STEP_FIND)
         take_names(c, &a->streams, now);
+    else if (r->step == STEP_END && a->has_state)
+        take_end(c, a->state.last_seq, now);
     else if (r->step == STEP_STORE)
         delete_letter(c, now);
     else if (r->step == STEP_DELETE)
@@ -461,7 +630,43 @@ bool redrive_reply(struct consumer *c, uint64_t token, const struct consumer_req
     return true;
 }
 
-/* ---- releasing ---- */
+/* ---- held messages ---- */
+
+/* Returns true if a held message was read or is gone. Otherwise the request waits, or has failed. */
+static bool was_read(struct consumer *c, enum store_rc rc, int64_t now)
+{
+    if (rc == STORE_OK || rc == STORE_NOT_FOUND)
+        return true;
+    if (rc == STORE_AGAIN || rc == STORE_EOF)
+        set_timer(c, TIMER_REDRIVE, now + READ_RETRY);
+    else
+        fail(c, slice_str(store_rc_text(rc)), now);
+    return false;
+}
+
+static void redrive_unseen(struct consumer *c, int64_t now)
+{
+    struct seqmap *unseen = &c->redriven->unseen;
+    for (unsigned n = 0; n < RELEASE_STEP && unseen->count > 0; n++) {
+        struct store_msg m;
+        uint64_t seq = seqmap_after(unseen, 0)->key;
+        const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+        enum store_rc rc =
+            e != NULL && e->b == CONSUMER_HELD ? load_pending(c, seq, &m, now) : STORE_NOT_FOUND;
+        if (end_page(c, now) || !was_read(c, rc, now))
+            return;
+        seqmap_remove(unseen, seq);
+        if (rc != STORE_OK || !has_key(c, m.subject, m.hdr) || !consumer_matches(c, m.subject))
+            continue;
+        if (!mark_again(c, seq, now))
+            return;
+        count_redriven(c, now);
+    }
+    if (unseen->count == 0)
+        finish(c, NULL, false, now);
+    else
+        set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
+}
 
 static void release_some(struct consumer *c, int64_t now)
 {
@@ -471,19 +676,11 @@ static void release_some(struct consumer *c, int64_t now)
          n++) {
         struct store_msg m;
         uint64_t seq = e->key;
-        enum store_rc rc = e->b == CONSUMER_HELD ? load_pending(c, seq, &m, now) : STORE_NOT_FOUND;
-        if (now >= r->until || (r->body.max > 0 && r->done >= r->body.max)) {
-            finish(c, NULL, true, now);
+        enum store_rc rc = consumer_is_held(e->b) ? load_pending(c, seq, &m, now) : STORE_NOT_FOUND;
+        if (end_page(c, now))
             return;
-        }
-        if (rc == STORE_AGAIN || rc == STORE_EOF) {
-            set_timer(c, TIMER_REDRIVE, now + READ_RETRY);
+        if (!was_read(c, rc, now))
             return;
-        }
-        if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
-            fail(c, slice_str(store_rc_text(rc)), now);
-            return;
-        }
         if (rc == STORE_OK && has_key(c, m.subject, m.hdr)) {
             acknowledge(c, 0, seq, now);
             r->done++;
@@ -496,9 +693,26 @@ static void release_some(struct consumer *c, int64_t now)
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
 }
 
+/* ---- turns ---- */
+
+static void begin_cleanup(struct consumer *c, int64_t now)
+{
+    struct redrive *r = c->redrive = malloc(sizeof *r);
+    if (r == NULL) {
+        set_timer(c, TIMER_REDRIVE, now + CLEANUP_RETRY);
+        return;
+    }
+    *r = (struct redrive){.body.end_seq = STORE_SEQUENCE_MAX, .until = CONSUMER_IDLE};
+    get_letter(c, now);
+}
+
 void redrive_run(struct consumer *c, int64_t now)
 {
-    if (c->redrive->step == STEP_RELEASE)
+    if (c->redrive == NULL)
+        begin_cleanup(c, now);
+    else if (c->redrive->step == STEP_UNSEEN)
+        redrive_unseen(c, now);
+    else if (c->redrive->step == STEP_RELEASE)
         release_some(c, now);
     else if (c->redrive->step == STEP_REREAD)
         get_letter(c, now);
@@ -510,7 +724,7 @@ void redrive_run(struct consumer *c, int64_t now)
 
 static bool read_body(const struct consumer *c, slice json, struct body *b, struct js_failure *why)
 {
-    if (c->redrive != NULL)
+    if (c->redrive != NULL && !is_cleanup(c->redrive))
         return js_fail_text(why, JS_ERR_STREAM_GENERAL, "%s", "another redrive or release is running");
     if (json.len > BODY_MAX)
         return js_fail(why, JS_ERR_BAD_REQUEST);
@@ -530,7 +744,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     if (m->reply.len == 0 || c->settings.dead_letter.len == 0) /* the API replies for such a consumer */
         return;
     bool ok = read_body(c, m->data, &body, &why);
-    if (ok && (r = malloc(sizeof *r)) == NULL)
+    if (ok && (!redriven_open(c) || (r = malloc(sizeof *r)) == NULL))
         js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (r == NULL) {
         send_reply(c, m->reply, release, NULL, &why, false);
@@ -544,17 +758,22 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
                           .step = release ? STEP_RELEASE : STEP_FIND,
                           .at = body.start_seq > 0 ? body.start_seq : 1,
                           .until = now + PAGE_TIME};
+    redrive_free(c); /* A cleanup goes on after the request. */
     c->redrive = r;
     codec_out_put(&r->reply, m->reply);
     codec_out_put(&r->stream, body.stream);
     consumer_settings_put_pattern(&c->settings, &r->filter);
     catch_up(c, now);
-    if (!codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) || !codec_out_ok(&r->filter))
+    if (r->at != c->redriven->next_seq)
+        seqmap_free(&c->redriven->unseen);
+    bool begins = !release && r->at == 1 && body.end_seq == 0;
+    if ((begins && !redriven_list_held(c)) || !codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) ||
+        !codec_out_ok(&r->filter))
         redrive_free(c);
     else if (release)
         release_some(c, now);
     else if (body.stream.len > 0)
-        get_letter(c, now);
+        find_end(c, now);
     else
         find_stream(c, now);
 }

@@ -42,6 +42,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
                                           consumer_mark(e->b) != CONSUMER_EXPIRED;
     if (!pending && again == 0)
         return;
+    redriven_removed(c, seq);
     if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
         consumer_store_forget(c->store, seq);
         dequeue(c, seq);

@@ -100,7 +100,7 @@ static void advise(void *ctx, slice subject, slice json)
     js_shard_send(c->stream->shard, c->stream->account, &out);
 }
 
-/* The replies to dead letters come to _INBOX.<random>.<sequence>. Only consumers that send one subscribe. */
+/* The replies to dead letters come to _INBOX.<random>.<sequence>. */
 static bool open_inbox(struct hosted_consumer *c, enum tag tag)
 {
     uint64_t id[2];
@@ -393,7 +393,8 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
     return subscribe(c, name, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
            subscribe(c, name, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
            (consumer_settings_of(config).dead_letter.len == 0 ||
-            (subscribe(c, name, TAG_REDRIVE, "$JS.API.CONSUMER.REDRIVE.", "") &&
+            (open_inbox(c, TAG_DEAD_LETTER) && /* Other servers must know it before the first reply. */
+             subscribe(c, name, TAG_REDRIVE, "$JS.API.CONSUMER.REDRIVE.", "") &&
              subscribe(c, name, TAG_RELEASE, "$JS.API.CONSUMER.RELEASE.", ""))) &&
            (!consumer_takes_acks(config) || (subscribe(c, name, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
                                              subscribe(c, name, TAG_ACK_V2, ack, ".*.*.*.*.>"))) &&

@@ -78,7 +78,8 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
         .hdr = m->hdr,
         .data = m->data,
         .client = m->how == CONSUMER_SEND_REQUEST ? &h->requester : NULL,
-        .after = h->account};
+        /* The API replies in the system account, so a request must not overtake that account's interest. */
+        .after = m->how == CONSUMER_SEND_REQUEST ? NULL : h->account};
     bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
                                         ? js_reply_has_interest(c, out.to)
                                         : js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
