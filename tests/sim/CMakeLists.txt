@@ -228,7 +228,7 @@ set_target_properties(pipeline-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_B
 midge_test(test_pipeline_sim test_pipeline_sim.c)
 target_compile_definitions(test_pipeline_sim PRIVATE PIPELINE_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,4,16>)
 foreach(function verify_begin sourcing_update admit_mirrored sourcing_caught_up consumer_policy_of
-    consumer_config_filter_digest)
+    consumer_config_filter_digest stream_positions_to_save)
     target_link_options(test_pipeline_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 

@@ -10,11 +10,12 @@ enum { SEEDS_TO_FIND = 400 }; /* each fault is found in far fewer */
 
 static enum fault {
     NO_FAULT,
-    POSITION_TRUSTED, /* a copy goes on at its old sequence, whatever the origin has there */
-    IDENTITY_TRUSTED, /* a restored origin counts as another stream */
-    SEAL_IGNORED,     /* a sealed mirror goes on copying */
-    STALE_ANSWERS,    /* a mirror answers for its origin whatever its state */
-    SKIPS_FORGOTTEN,  /* a work queue takes the jobs that its consumer has passed for acknowledged */
+    POSITION_TRUSTED,  /* a copy goes on at its old sequence, whatever the origin has there */
+    IDENTITY_TRUSTED,  /* a restored origin counts as another stream */
+    SEAL_IGNORED,      /* a sealed mirror goes on copying */
+    STALE_ANSWERS,     /* a mirror answers for its origin whatever its state */
+    SKIPS_FORGOTTEN,   /* a work queue takes the jobs that its consumer has passed for acknowledged */
+    POSITIONS_UNSAVED, /* a source saves its position only when it closes */
     FAULTS
 } fault;
 
@@ -73,6 +74,13 @@ uint64_t __wrap_consumer_config_filter_digest(const struct consumer_config *c)
     return filters_trusted ? 1 : __real_consumer_config_filter_digest(c);
 }
 
+bool __real_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out);
+bool __wrap_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out);
+bool __wrap_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out)
+{
+    return (at_once || fault != POSITIONS_UNSAVED) && __real_stream_positions_to_save(s, at_once, now, out);
+}
+
 static void pipelines_agree_with_the_model(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(PIPELINE_SEEDS, pipeline_sim), 0);
@@ -102,7 +110,15 @@ static void a_leader_with_an_old_filter_keeps_passed_jobs(void)
     filters_trusted = false;
 }
 
+/* With these seeds, a message reaches the interest stream F before its consumer is open again. */
+static void a_source_waits_for_consumers_at_a_start(void)
+{
+    CU_ASSERT_PTR_NULL(pipeline_sim(710532, NULL));
+    CU_ASSERT_PTR_NULL(pipeline_sim(713272, NULL));
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_source_waits_for_consumers_at_a_start),
     UNIT_TEST(a_leader_with_an_old_filter_keeps_passed_jobs),
     UNIT_TEST(pipelines_agree_with_the_model),
     UNIT_TEST(the_model_finds_planted_faults),

@@ -541,6 +541,7 @@ void hosted_consumers_drop_prepared(struct hosted_stream *s)
     struct names *all = &s->prepared_consumers;
     while (all->count > 0)
         hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
+    hosted_source_resume(s);
 }
 
 struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice name,
