@@ -3,8 +3,8 @@
 
     delay_syncs.py MILLISECONDS COUNT_FILE PROGRAM [ARGUMENT...]
 
-Any number of calls may wait at once. COUNT_FILE grows by one byte for each. A seccomp filter reports only these calls, so
-the others run at full speed. strace is no substitute: it stops a new thread at every call until that thread's first sync.
+Any number of calls may wait at once. COUNT_FILE grows by one byte for each. A seccomp filter reports only these calls,
+so the others run at full speed. strace is no substitute: it stops a new thread at every call until its first sync.
 Needs Linux 5.19 on x86-64 or arm64.
 """
 import collections
@@ -62,7 +62,8 @@ def main():
         raise SystemExit(__doc__)
     with open(sys.argv[2], "wb", buffering=0) as count:
         listener = listen()
-        sys.exit(serve(listener, subprocess.Popen(sys.argv[3:], stderr=subprocess.DEVNULL), float(sys.argv[1]) / 1000, count))
+        child = subprocess.Popen(sys.argv[3:], stderr=subprocess.DEVNULL)
+        sys.exit(serve(listener, child, float(sys.argv[1]) / 1000, count))
 
 
 if __name__ == "__main__":
