@@ -91,7 +91,26 @@ static void a_repair_ends(void)
     }
 }
 
+/* After a kill, only the peers' replies show that a file is missing. Here they take longer than a timeout. */
+static void a_replica_with_a_lost_file_waits_for_slow_peers(void)
+{
+    enum { MESSAGES = 20 };
+    open_stream();
+    CU_ASSERT_FATAL(rig_publish(&rig, LEADER, 1, MESSAGES, 1, 500 * KIB));
+    CU_ASSERT_FATAL(rig_await_copy(&rig, BEHIND, MESSAGES));
+    rig_run(&rig, 200 * RIG_SECOND);
+    rig_kill(&rig, BEHIND);
+    struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[BEHIND]));
+    CU_ASSERT_EQUAL(disk_unlink(disk, RIG_STREAM_DIR "/msgs/1.blk"), 0);
+    (void)disk_unlink(disk, RIG_STREAM_DIR "/msgs/index.db"); /* A kill may leave none. */
+    start_behind(400 * KIB);
+    CU_ASSERT(rig_await_monitor(&rig, BEHIND, "HEALTHZ", "\"status\":\"ok\""));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, BEHIND, "JSZ"), "\"state\":{\"messages\":20,"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_replica_with_a_lost_file_waits_for_slow_peers),
     UNIT_TEST(a_catch_up_keeps_what_is_in_flight_through_stalls),
     UNIT_TEST(a_catch_up_ends_beside_live_traffic),
     UNIT_TEST(a_repair_ends),

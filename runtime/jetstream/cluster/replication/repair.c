@@ -170,9 +170,13 @@ static void end_round(struct repair *r, const struct repair_view *v, bool by_ver
     struct store_range range;
     bool settled = by_verified_peer || !round->silent;
     stop_round(r);
-    bool whole = round->confirmed || (round->answered && store_repair_missing(r->store) == 0) ||
+    bool whole = round->confirmed ||
+                 (round->stores && round->answered && store_repair_missing(r->store) == 0) ||
                  store_repair_wanted(r->store, 1, false, &range, 1) == 0;
-    if (!round->stores || whole || settled || v->now - r->asking_since >= REPAIR_WAIT) {
+    /* A lost block file leaves no trace, so an unverified replica also waits for an absent peer. */
+    bool waits = round->stores || (round->absent && repair_is_blocked(r) &&
+                                   store_repair_wanted(r->store, 1, true, &range, 1) > 0);
+    if (!waits || whole || settled || v->now - r->asking_since >= REPAIR_WAIT) {
         finish(r, v, whole, settled);
         return;
     }
@@ -202,7 +206,7 @@ static void begin_round(struct repair *r, const struct repair_view *v, bool dama
         if (v->members[i] != r->self && v->members[i] != v->leader)
             round->peers[round->count++] = v->members[i];
     }
-    if (damaged && r->asking_since == 0)
+    if (repair_is_blocked(r) && r->asking_since == 0)
         r->asking_since = v->now;
     if (!r->inbox_open)
         r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
@@ -254,7 +258,7 @@ static void announce(struct repair *r)
     else
         repair_log(r, 2, "is damaged: asking the other replicas for what is missing");
     stop_round(r); /* it did not hold the log */
-    r->next_round = 0;
+    r->next_round = r->asking_since = 0;
     r->sink.step_down(r->sink.ctx);
 }
 

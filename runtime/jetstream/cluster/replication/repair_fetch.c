@@ -16,8 +16,8 @@
 
 static int64_t timeout_of(const struct repair *r)
 {
-    int64_t fetch = FETCH_TIMEOUT + 2 * r->slow_reply;
-    return !r->round.stores ? CHECK_TIMEOUT : fetch < FETCH_TIMEOUT_MAX ? fetch : FETCH_TIMEOUT_MAX;
+    int64_t timeout = (r->round.stores ? FETCH_TIMEOUT : CHECK_TIMEOUT) + 2 * r->slow_reply;
+    return timeout < FETCH_TIMEOUT_MAX ? timeout : FETCH_TIMEOUT_MAX;
 }
 
 /* ---- storing ---- */
@@ -154,6 +154,7 @@ static void fall_back(struct repair *r, const struct repair_view *v)
     bool possible =
         !p->by_catchup && !p->heard && p->peer == v->leader && (repair_is_blocked(r) || r->lost > 0);
     if (!possible) {
+        r->round.absent = true;
         p->state = PASS_FAILED;
         return;
     }
@@ -222,7 +223,7 @@ void repair_pass_turn(struct repair *r, const struct repair_view *v)
     struct repair_pass *p = &r->pass;
     if (p->state == PASS_WAITING && v->now >= p->at) {
         bool awaited = r->overdue_since != 0 && v->now - r->overdue_since < FETCH_TIMEOUT_MAX;
-        if (r->round.stores && !p->by_catchup && !awaited) {
+        if (repair_is_blocked(r) && !p->by_catchup && !awaited) {
             r->overdue = r->number;
             r->overdue_since = r->sent_at;
         }

@@ -62,6 +62,7 @@ struct repair_round {
     size_t count, next;
     bool answered;  /* at least one peer has completed its pass */
     bool confirmed; /* such a peer has no known damage that overlaps this replica's */
+    bool absent;    /* some peer did not reply at all, or not in time */
     bool silent;    /* some peer has not completed its pass */
 };
 
