@@ -29,7 +29,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define LOOPS_MAX   16
 #define SIGNAL_DONE (SIGRTMIN) /* wakes the main thread: the server may have ended by itself */
 
 struct reload_call;
@@ -67,14 +66,16 @@ static int complain(slice text)
     return 1;
 }
 
-static unsigned loop_count(void)
+static unsigned loop_count(struct log *log)
 {
     const char *text = getenv("MIDGE_LOOPS");
     const char *go =
         getenv("GOMAXPROCS"); /* deployments of the Go server set it; Go ignores what is no number */
     long procs = go != NULL ? strtol(go, NULL, 10) : 0;
     long n = text != NULL ? strtol(text, NULL, 10) : procs > 0 ? procs : (long)processors_usable("");
-    return n < 1 ? 1 : n > LOOPS_MAX ? LOOPS_MAX : (unsigned)n;
+    if (n > NET_LOOPS_MAX)
+        log_inf(log, "Using %d loops, the limit of MIDGE_LOOPS, instead of %ld", NET_LOOPS_MAX, n);
+    return n < 1 ? 1 : n > NET_LOOPS_MAX ? NET_LOOPS_MAX : (unsigned)n;
 }
 
 /* Options from the file and the flags, or NULL; what is wrong is told on stderr. With `strict` warnings are
@@ -296,7 +297,7 @@ static int serve(struct program *p, struct options *o)
         .env = p->env,
         .log = p->log,
         .options = o,
-        .loops = loop_count(),
+        .loops = loop_count(p->log),
         .program = p->name,
         .pid = (long)getpid(),
         .argc = p->argc,
