@@ -1,6 +1,8 @@
 #include "client/client_private.h"
 #include "client/client_principal.h"
+#include "codec/bytes.h"
 #include "delivery/msg_trace.h"
+#include "delivery/run.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -123,16 +125,16 @@ static __attribute__((noinline)) void tell_mapped(struct client *c, slice before
         msg_trace_mapped(d->trace, d, subject);
 }
 
-static inline void count(struct client *c, size_t size)
+static inline void count(struct client *c, size_t messages, size_t size)
 {
     struct client_counters *n = &client_loop(c)->counters;
-    c->in_msgs++;
+    c->in_msgs += messages;
     c->in_bytes += size;
     c->last_active = c->conn.loop->now;
-    counter_add(&n->in_msgs, 1);
+    counter_add(&n->in_msgs, messages);
     counter_add(&n->in_bytes, size);
     struct account_cell *cell = client_account_cell(c);
-    counter_add(&cell->in_msgs, 1);
+    counter_add(&cell->in_msgs, messages);
     counter_add(&cell->in_bytes, size);
 }
 
@@ -200,7 +202,7 @@ slice client_map_subject(struct client *c, slice subject)
 
 bool client_admit(struct client *c, struct message *m)
 {
-    count(c, message_size(m) - CRLF_SIZE);
+    count(c, 1, message_size(m) - CRLF_SIZE);
     m->share = account_share(c->principal.account);
     return is_free(c, m->subject) || may_publish(c, m->subject);
 }
@@ -240,7 +242,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body)
 {
-    count(c, payload.len);
+    count(c, 1, payload.len);
     const struct share *share = account_share(c->principal.account);
     slice subject = pub->subject;
     if (!admit(c, share, &subject))
@@ -257,4 +259,57 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
             : 0;
     if (copies == 0 && pub->has_reply && c->no_responders)
         send_no_responders(c, subject, pub->reply);
+}
+
+/* ---- runs ---- */
+
+/* Returns whether one decision holds for all messages with this subject. A weighted mapping, a rate limit and
+ * a permission to respond each decide for one message at a time. */
+static bool allows_runs(struct client *c, slice subject)
+{
+    const struct share *share = account_share(c->principal.account);
+    return !c->verbose && c->principal.rate == NULL && !client_tracing(c) &&
+           (share == NULL || share->mappings == NULL) && !is_reserved(c, subject) &&
+           permissions_publish(c->principal.perms, &c->principal.publish_cache, subject);
+}
+
+static inline bool joins_run(const struct client *c, const struct codec_client_event *ev, slice subject)
+{
+    const struct codec_client_pub *pub = &ev->pub;
+    return ev->kind == CODEC_CLIENT_PUB && pub->payload_complete && client_pub_line_is_plain(c, pub) &&
+           bytes_equal(pub->subject, subject) && !(pub->has_reply && permissions_reserved_reply(pub->reply));
+}
+
+size_t client_publish_run(struct client *c, slice subject, slice *in)
+{
+    struct delivery *d = client_delivery(c);
+    struct run_item items[RUN_MESSAGES_MAX];
+    struct message_run run = {subject, items, 0};
+    if (!allows_runs(c, subject) || !delivery_run_begin(d, &c->origin, c->principal.account, subject))
+        return 0;
+    /* A run must fit well between the fill level at which an outbox stalls publishers and its limit. */
+    size_t bytes = 0, unread = in->len, room = client_settings(c->host)->max_pending / 16;
+    room = room < RUN_BYTES_MAX ? room : RUN_BYTES_MAX;
+    while (run.count < RUN_MESSAGES_MAX) {
+        struct codec_client_event ev;
+        const struct codec_client before = c->parser;
+        slice rest = *in;
+        if (codec_client_next(&c->parser, &rest, &ev) != CODEC_EVENT || !joins_run(c, &ev, subject) ||
+            unread - rest.len > room) {
+            c->parser = before;
+            break;
+        }
+        *in = rest;
+        items[run.count++] = (struct run_item){ev.pub.reply, ev.pub.payload, ev.pub.size_text};
+        bytes += ev.pub.payload.len;
+    }
+    if (run.count == 0)
+        return 0;
+    count(c, run.count, bytes);
+    size_t reached = delivery_run_publish(d, &c->origin, c->principal.account, run);
+    for (size_t i = reached; i < run.count && c->no_responders; i++) {
+        if (items[i].reply.len > 0)
+            send_no_responders(c, subject, items[i].reply);
+    }
+    return run.count;
 }

@@ -39,9 +39,9 @@ static inline void begin_count(struct outbox *o, struct sub *sub)
 }
 
 /* One with a maximum counts itself; there it ends, and its owner removes it. */
-static inline void end_count(struct client *to, struct sub *sub)
+static inline void end_count(struct client *to, struct sub *sub, size_t count)
 {
-    if (sub->max == 0 || ++sub->delivered < sub->max)
+    if (sub->max == 0 || (sub->delivered += count) < sub->max)
         return;
     sub_close(sub);
     client_expire(to, sub);
@@ -60,8 +60,8 @@ static bool denies(const struct client *to, const struct sub *sub, slice subject
 }
 
 /* What the outbox's state says of this delivery; its lock is held. */
-static enum delivery_verdict judge(const struct client *to, const struct origin *from, const struct sub *sub,
-                                   const struct message *m)
+static inline enum delivery_verdict judge(const struct client *to, const struct origin *from,
+                                          const struct sub *sub, const struct message *m)
 {
     const struct outbox *o = &to->conn.out;
     if (o->state != OUTBOX_OPEN || sub_closed(sub))
@@ -76,15 +76,14 @@ static enum delivery_verdict judge(const struct client *to, const struct origin 
 }
 
 /* On the loop of who publishes. */
-static void count_out(const struct client *to, const struct delivery *d, const struct message *m)
+static inline void count_out(const struct client *to, const struct delivery *d, uint64_t count, uint64_t size)
 {
     struct client_counters *n = &to->host->per_loop[d->slot].counters;
-    size_t size = message_size(m);
-    counter_add(&n->out_msgs, 1);
+    counter_add(&n->out_msgs, count);
     counter_add(&n->out_bytes, size);
     if (d->account == NULL)
         return;
-    counter_add(&d->account->cells[d->slot].out_msgs, 1);
+    counter_add(&d->account->cells[d->slot].out_msgs, count);
     counter_add(&d->account->cells[d->slot].out_bytes, size);
 }
 
@@ -107,16 +106,45 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     begin_count(o, sub);
     message_frame(m, sub_sid(sub), hmsg, o, &d->loop->touched);
     o->last = d->loop->now;
-    end_count(to, sub);
+    end_count(to, sub, 1);
     principal_note_reply(&to->principal, m->reply, d->loop->now);
     outbox_unlock(o);
-    count_out(to, d, m);
+    count_out(to, d, 1, message_size(m));
     if (client_tracing(to))
         client_trace_delivery(to, sub, m, hmsg);
     return DELIVERY_YES;
 }
 
-const struct delivery_ops client_delivery_ops = {.take = client_take};
+static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
+{
+    struct client *to = (struct client *)sub->target;
+    struct outbox *o = &to->conn.out;
+    if ((const void *)to == from->self && from->no_echo)
+        return 0;
+    outbox_lock(o);
+    if (judge(to, from, sub, &(struct message){.subject = run.subject}) != DELIVERY_YES) {
+        outbox_unlock(o);
+        return 0;
+    }
+    if (sub->max > 0 && sub->max - sub->delivered < run.count)
+        run.count = (size_t)(sub->max - sub->delivered);
+    uint64_t msgs = o->msgs, bytes = o->bytes;
+    begin_count(o, sub);
+    message_frame_run(run, sub_sid(sub), o, &d->loop->touched);
+    size_t taken = (size_t)(o->msgs - msgs);
+    bytes = o->bytes - bytes;
+    o->last = d->loop->now;
+    end_count(to, sub, taken);
+    for (size_t i = 0; i < taken; i++)
+        principal_note_reply(&to->principal, run.items[i].reply, d->loop->now);
+    if (o->stalls && !client_settings(to->host)->no_stall)
+        note_stall(from, o);
+    outbox_unlock(o);
+    count_out(to, d, taken, bytes);
+    return taken;
+}
+
+const struct delivery_ops client_delivery_ops = {.take = client_take, .take_run = take_run};
 
 /* ---- of traced messages ---- */
 

@@ -69,6 +69,22 @@ static inline void bytes_copy(uint8_t *to, const uint8_t *from, size_t n)
     }
 }
 
+/* Does what slice_eq does, without a call for texts as short as most subjects. */
+static inline bool bytes_equal(slice x, slice y)
+{
+    const uint8_t *a = x.ptr, *b = y.ptr;
+    size_t n = x.len;
+    if (n != y.len || n > 32)
+        return n == y.len && memcmp(a, b, n) == 0;
+    if (n >= 16) /* two parts that may overlap; the same below */
+        return memcmp(a + n - 16, b + n - 16, 16) == 0 && memcmp(a, b, 16) == 0;
+    if (n >= 8)
+        return memcmp(a + n - 8, b + n - 8, 8) == 0 && memcmp(a, b, 8) == 0;
+    if (n >= 4)
+        return memcmp(a + n - 4, b + n - 4, 4) == 0 && memcmp(a, b, 4) == 0;
+    return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
+}
+
 /* Compares two texts without regard to the case of ASCII letters. No locale affects it. */
 static inline bool bytes_equal_folded(slice a, slice b)
 {

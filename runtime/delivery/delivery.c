@@ -358,13 +358,17 @@ static __attribute__((noinline)) uint32_t cost_of_fan_out(const struct sublist_r
     return r->plain_count / SPREAD_DISCOUNT;
 }
 
+uint32_t delivery_cost(const struct sublist_result *r)
+{
+    return r->group_count + (r->plain_count < SPREAD_MIN ? r->plain_count : cost_of_fan_out(r));
+}
+
 static inline uint32_t deliver_all(struct delivery *d, struct origin *from, struct account *a,
                                    struct message *m)
 {
     struct delivery_level *l = &d->levels[d->depth];
     const struct payload before = payload_of(m);
-    d->offers += l->result.group_count +
-                 (l->result.plain_count < SPREAD_MIN ? l->result.plain_count : cost_of_fan_out(&l->result));
+    d->offers += delivery_cost(&l->result);
     uint32_t n = from->requeued ? 0 : deliver_plain(d, from, &l->result, m);
     if (l->result.group_count > 0)
         n += deliver_groups(d, from, m);
@@ -419,10 +423,15 @@ static inline bool may_answer(const struct delivery *d, slice subject)
             slice_starts(subject, SLICE_LIT("_R_.")));
 }
 
+bool delivery_may_leave_unmatched(const struct delivery *d, const struct origin *from, slice subject)
+{
+    return is_for_gateways(d->host, from) || may_answer(d, subject);
+}
+
 static inline bool is_wanted(struct delivery *d, const struct origin *from, struct account *a, slice subject)
 {
     const struct sublist_result *r = match(d, a, subject);
-    return r->plain_count + r->group_count > 0 || is_for_gateways(d->host, from) || may_answer(d, subject);
+    return r->plain_count + r->group_count > 0 || delivery_may_leave_unmatched(d, from, subject);
 }
 
 bool delivery_has_interest(struct delivery *d, const struct origin *from, struct account *a,

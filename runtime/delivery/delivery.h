@@ -167,6 +167,9 @@ struct delivery_ops {
     /* [any loop] Local kinds: offers the message to `sub`. May set m->body. */
     enum delivery_verdict (*take)(struct delivery *d, struct origin *from, struct sub *sub,
                                   struct message *m);
+    /* [any loop] DELIVERY_CLIENT: offers a run to `sub`, and returns how many of its first messages were
+     * taken. */
+    size_t (*take_run)(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run);
     /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
@@ -308,6 +311,12 @@ static inline enum delivery_verdict delivery_take(struct delivery *d, struct ori
 /* [loop, online] Returns the account's subscriptions that match `subject`, or an empty result on
  * allocation failure. It is valid until the next match or publish at this depth. */
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
+
+/* [loop] Returns whether a message may go to another server although no subscription of that server matches.
+ */
+bool delivery_may_leave_unmatched(const struct delivery *d, const struct origin *from, slice subject);
+/* Returns what one message to these subscriptions counts toward DELIVERY_OFFERS_PER_READ. */
+uint32_t delivery_cost(const struct sublist_result *);
 
 /* [loop, online] Sends the message to this peer only, regardless of its interest. Returns whether the peer
  * accepted it. */

@@ -121,7 +121,8 @@ static inline uint8_t *put_short(uint8_t *p, slice s)
 }
 
 /* The frame of a small message without headers, which most are. */
-static inline void frame_plain(const struct message *m, slice sid, struct outbox *to, struct touched *t)
+static inline __attribute__((always_inline)) void frame_plain(const struct message *m, slice sid,
+                                                              struct outbox *to, struct touched *t)
 {
     static const uint8_t verb[] = {'M', 'S', 'G', ' '};
     const slice shown = message_shown(m);
@@ -158,4 +159,13 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
         frame_plain(m, sid, to, t);
     else
         frame(m, sid, hmsg, to, t);
+}
+
+void message_frame_run(struct message_run run, slice sid, struct outbox *to, struct touched *t)
+{
+    for (const struct run_item *i = run.items; i < run.items + run.count && to->state == OUTBOX_OPEN; i++) {
+        const struct message m = {
+            .subject = run.subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
+        frame_plain(&m, sid, to, t);
+    }
 }

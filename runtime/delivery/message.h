@@ -62,4 +62,16 @@ struct body *message_share(struct message *m);
  * itself. */
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t);
 
+/* Small messages without headers that share a subject (run.h). */
+struct message_run {
+    slice subject;
+    const struct run_item {
+        slice reply, data, size_text;
+    } * items;
+    size_t count;
+};
+
+/* Does what message_frame does for each message of the run. */
+void message_frame_run(struct message_run, slice sid, struct outbox *to, struct touched *t);
+
 #endif

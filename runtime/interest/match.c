@@ -2,6 +2,7 @@
 #include "interest/sublist_private.h"
 
 #include "base/hash.h"
+#include "codec/bytes.h"
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -526,27 +527,11 @@ static inline void count_again(struct sublist_cell *c, uint64_t fanout)
 
 /* ---- a result that is asked for again ---- */
 
-/* memcmp(a, b, n) == 0; without a call for what most subjects are. */
-static inline bool same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
-{
-    if (n > 32)
-        return memcmp(a, b, n) == 0;
-    if (n >= 8) {
-        uint64_t differ = hash_load64(a + n - 8) ^ hash_load64(b + n - 8);
-        for (size_t i = 0; i + 8 < n; i += 8)
-            differ |= hash_load64(a + i) ^ hash_load64(b + i);
-        return differ == 0;
-    }
-    if (n >= 4)
-        return ((hash_load32(a) ^ hash_load32(b)) | (hash_load32(a + n - 4) ^ hash_load32(b + n - 4))) == 0;
-    return n == 0 || (a[0] == b[0] && a[n / 2] == b[n / 2] && a[n - 1] == b[n - 1]);
-}
-
 static inline bool made_for(const struct sublist_result *res, const struct sublist *sl, slice subject)
 {
     return res->made_id == sl->id && res->made_len == subject.len &&
            res->made_changes == atomic_load(&sl->changes) &&
-           same_bytes(res->made_subject, subject.ptr, subject.len);
+           bytes_equal(slice_make(res->made_subject, subject.len), subject);
 }
 
 /* `changes` was read before the match. */

@@ -91,6 +91,11 @@ foreach(function epoch_collect fs_purge fs_pending consumer_store_open net_conn_
     target_link_options(test_turn_work PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# Bursts of messages with one subject.
+midge_warnings_for(test_runs.c)
+midge_test(test_runs test_runs.c)
+target_link_options(test_runs PRIVATE -Wl,--wrap=delivery_run_publish)
+
 # A match during the removal of a pattern.
 midge_warnings_for(test_sublist_race.c)
 midge_test(test_sublist_race test_sublist_race.c)

@@ -1,0 +1,84 @@
+#include "delivery/run.h"
+
+#include <string.h>
+
+/* The clients that have been seen, in an open-addressed table. */
+struct receivers {
+    size_t mask;
+    const void *slots[2 * RUN_RECEIVERS_MAX];
+};
+
+/* Adds the subscriptions' targets. Returns false if one is no client, or is there already. */
+static bool add_clients(struct receivers *seen, struct sub *const *subs, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const void *target = subs[i]->target;
+        size_t at = (size_t)((uintptr_t)target * UINT64_C(0x9e3779b97f4a7c15) >> 40) & seen->mask;
+        while (seen->slots[at] != NULL && seen->slots[at] != target)
+            at = (at + 1) & seen->mask;
+        if (delivery_kind(subs[i]) != DELIVERY_CLIENT || seen->slots[at] != NULL)
+            return false;
+        seen->slots[at] = target;
+    }
+    return true;
+}
+
+bool delivery_run_begin(struct delivery *d, const struct origin *from, struct account *a, slice subject)
+{
+    if (delivery_screens(d, subject) || delivery_may_leave_unmatched(d, from, subject))
+        return false;
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    size_t count = r->plain_count, size = 2;
+    for (uint32_t i = 0; i < r->group_count; i++)
+        count += r->groups[i].count;
+    if (count > RUN_RECEIVERS_MAX)
+        return false;
+    while (size < 2 * count)
+        size *= 2;
+    struct receivers seen;
+    seen.mask = size - 1;
+    memset(seen.slots, 0, size * sizeof seen.slots[0]);
+    bool possible = add_clients(&seen, r->plain, r->plain_count);
+    for (uint32_t i = 0; i < r->group_count && possible; i++)
+        possible = add_clients(&seen, r->groups[i].members, r->groups[i].count);
+    return possible;
+}
+
+static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
+{
+    return d->ops[DELIVERY_CLIENT]->take_run(d, from, sub, run);
+}
+
+/* Returns how many messages the members have taken. */
+static size_t offer_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
+                             struct message_run run)
+{
+    size_t done = 0, share = run.count > g->count ? run.count / g->count : 1;
+    uint32_t at = sublist_queue_start(g->count, delivery_random(d));
+    for (uint32_t refused = 0; done < run.count && refused < g->count;
+         at = sublist_queue_next(at, g->count)) {
+        size_t count = run.count - done < share ? run.count - done : share;
+        size_t taken =
+            offer(d, from, g->members[at], (struct message_run){run.subject, run.items + done, count});
+        done += taken;
+        refused = taken > 0 ? 0 : refused + 1;
+    }
+    return done;
+}
+
+size_t delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
+                            struct message_run run)
+{
+    const struct sublist_result *r = &d->levels[d->depth].result;
+    struct account *before = d->account;
+    size_t reached = 0;
+    d->account = a;
+    d->offers += run.count * delivery_cost(r);
+    for (uint32_t i = 0; i < r->plain_count + r->group_count; i++) {
+        size_t taken = i < r->plain_count ? offer(d, from, r->plain[i], run)
+                                          : offer_to_group(d, from, &r->groups[i - r->plain_count], run);
+        reached = taken > reached ? taken : reached;
+    }
+    d->account = before;
+    return reached;
+}

@@ -1,0 +1,134 @@
+/* Bursts with one subject are delivered as runs (delivery/run.h), with the results of single messages. */
+#include "delivery/run.h"
+#include "sim/sim_frame.h"
+#include "sim/sim_server.h"
+#include "unit.h"
+
+enum { BURST = 300 };
+
+static struct sim_server *server;
+static struct sim_client *publisher;
+static size_t in_runs;
+
+__typeof__(delivery_run_publish) __real_delivery_run_publish, __wrap_delivery_run_publish;
+size_t __wrap_delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
+                                   struct message_run run)
+{
+    in_runs += run.count;
+    return __real_delivery_run_publish(d, from, a, run);
+}
+
+static void start(const char *more)
+{
+    char config[512];
+    snprintf(config, sizeof config, "host: \"10.0.0.1\"\n%s\n", more);
+    server = sim_server_new(1, 2, config);
+    publisher = sim_client_new(server, true);
+    in_runs = 0;
+}
+
+static struct sim_client *subscriber(const char *lines)
+{
+    struct sim_client *c = sim_client_new(server, true);
+    sim_client_send(c, "%s", lines);
+    sim_client_sync(c);
+    return c;
+}
+
+/* Queues messages whose payloads count from 1. */
+static void burst(const char *subject_and_reply)
+{
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB %s 3\r\n%03u\r\n", subject_and_reply, n);
+}
+
+/* Checks that the client's messages are in order, counts each in `seen`, and returns their number. */
+static unsigned take_in_order(struct sim_client *c, unsigned seen[BURST + 1])
+{
+    struct sim_frame f;
+    unsigned count = 0, last = 0;
+    for (const char *text = sim_client_sync(c); sim_frame_next(&text, &f, NULL); count++) {
+        unsigned n = (unsigned)strtoul(f.data, NULL, 10);
+        CU_ASSERT_FATAL(n >= last && n <= BURST);
+        seen[last = n]++;
+    }
+    return count;
+}
+
+static void each_subscriber_and_one_member_get_each_message(void)
+{
+    unsigned plain[BURST + 1] = {0}, queued[BURST + 1] = {0};
+    start("");
+    struct sim_client *all = subscriber("SUB > 1\r\n"), *limited = subscriber("SUB a 1\r\nUNSUB 1 70\r\n");
+    struct sim_client *leaving = subscriber("SUB a q 1\r\nUNSUB 1 5\r\n");
+    struct sim_client *first = subscriber("SUB a q 1\r\n"), *second = subscriber("SUB * q 1\r\n");
+    burst("a");
+    sim_client_sync(publisher);
+    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT_EQUAL(take_in_order(all, plain), BURST);
+    CU_ASSERT_EQUAL(take_in_order(limited, plain), 70);
+    CU_ASSERT_EQUAL(take_in_order(leaving, queued), 5);
+    CU_ASSERT(take_in_order(first, queued) > BURST / 4 && take_in_order(second, queued) > BURST / 4);
+    for (unsigned n = 1; n <= BURST; n++)
+        CU_ASSERT(queued[n] == 1 && plain[n] == (n <= 70 ? 2 : 1));
+    sim_server_free(server);
+}
+
+static void a_client_with_two_subscriptions_sees_the_order_of_publication(void)
+{
+    unsigned seen[BURST + 1] = {0};
+    start("");
+    struct sim_client *c = subscriber("SUB a 1\r\nSUB * q 2\r\n");
+    burst("a");
+    sim_client_sync(publisher);
+    CU_ASSERT_EQUAL(take_in_order(c, seen), 2 * BURST);
+    sim_server_free(server);
+}
+
+static void each_request_without_a_receiver_gets_its_status(void)
+{
+    start("");
+    struct sim_client *c = subscriber("SUB a 1\r\nUNSUB 1 100\r\n");
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    burst("a inbox");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "NATS/1.0 503"), BURST - 100);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG a 1 inbox 3\r\n"), 100);
+    sim_server_free(server);
+}
+
+static void no_message_of_a_burst_passes_a_guard(void)
+{
+    start("max_payload: 3, no_auth_user: u, authorization { users: [{user: u, password: p,"
+          " permissions: {publish: {deny: b}, subscribe: {deny: c}}}] }");
+    struct sim_client *c = subscriber("SUB > 1\r\n");
+    burst("b");
+    burst("c");
+    burst("a");
+    burst("a $JS.ACK.S.c.1.1.1.1.0");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), 2 * BURST);
+    burst("a");
+    sim_client_send(publisher, "PUB a 4\r\nlong\r\n");
+    sim_client_expect(publisher, "Maximum Payload Violation");
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), 2 * BURST);
+    sim_server_free(server);
+}
+
+static void a_weighted_mapping_decides_for_each_message(void)
+{
+    start("mappings { a: [{destination: b, weight: 50%}, {destination: c, weight: 50%}] }");
+    struct sim_client *c = subscriber("SUB b 1\r\n");
+    burst("a");
+    sim_client_sync(publisher);
+    unsigned count = sim_client_count(c, "MSG ");
+    CU_ASSERT(count > BURST / 3 && count < 2 * BURST / 3);
+    sim_server_free(server);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(each_subscriber_and_one_member_get_each_message),
+    UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),
+    UNIT_TEST(each_request_without_a_receiver_gets_its_status),
+    UNIT_TEST(no_message_of_a_burst_passes_a_guard),
+    UNIT_TEST(a_weighted_mapping_decides_for_each_message),
+};
+UNIT_MAIN("runs of messages", tests)
