@@ -327,6 +327,7 @@ await runAll({
         await walk(a, async (stream, name) => {
             await peer.stop();
             await peer.restart();
+            await until('the client has reconnected', async () => Boolean(await a.api('INFO', {}, { timeout: 200 })));
             await a.info(stream, name, () => true);
         });
         await a.api('CONSUMER.CREATE.TWO.good', { stream_name: 'TWO', config: { durable_name: 'good', ack_policy: 'explicit' } });
