@@ -47,7 +47,7 @@ midge_module(websocket DEPENDS midge-net midge-codec LINK PkgConfig::ZLIB)
 midge_module(client  DEPENDS midge-websocket midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_module(fabric  DEPENDS midge-client midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_module(jetstream DEPENDS midge-delivery midge-account midge-raft midge-store midge-interest midge-net midge-codec)
-midge_module(mqtt    DEPENDS midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
+midge_module(mqtt    DEPENDS midge-jetstream midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_program(midge server DEPENDS midge-mqtt midge-jetstream midge-fabric midge-client midge-websocket midge-delivery
     midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB)
 

@@ -19,7 +19,8 @@ import sys
 LAYERS = [
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "raft", "delivery", "websocket",
     "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
-    "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/directory", "jetstream/node", "mqtt",
+    "jetstream/queues", "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/directory",
+    "jetstream/node", "mqtt",
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')
 PRIVATE = "_private.h"

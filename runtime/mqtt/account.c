@@ -113,6 +113,8 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
         a->had_records = a->had_records || strcmp(specs[b->at].name, "$MQTT_sess") == 0;
         a->had_staged = a->had_staged || strcmp(specs[b->at].name, "$MQTT_qos2in") == 0;
     }
+    if (strcmp(specs[b->at].name, QUEUES_STREAM) == 0)
+        mqtt_link_learn(a, &answer);
     free(answer.memory);
     if (error[0] != '\0') {
         end_building(a, error);
@@ -178,7 +180,10 @@ bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_
         return false;
     a->building = (struct mqtt_building){.loop = l};
     log_creating(a);
-    ask_next(a);
+    if (mqtt_link_open(a, &l->reader))
+        ask_next(a);
+    else
+        end_building(a, "out of memory");
     return false;
 }
 

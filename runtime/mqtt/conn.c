@@ -20,6 +20,7 @@ void mqtt_send(struct client *c, const void *bytes, size_t len)
 static size_t connack_properties(const struct client *c, uint8_t *out, size_t size)
 {
     const struct mqtt *m = mqtt_of(c);
+    int64_t expiry = mqtt_expiry_in_force(m->host, m->expiry);
     const struct {
         bool told;
         struct codec_mqtt_property p;
@@ -29,6 +30,10 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
          {.id = CODEC_MQTT_MAXIMUM_PACKET, .value = CODEC_MQTT_U32, .number = client_max_payload(c)}},
         {mqtt_settings_now(m->host).reject_qos2_publish,
          {.id = CODEC_MQTT_MAXIMUM_QOS, .value = CODEC_MQTT_BYTE, .number = 1}},
+        {!m->ends && expiry != m->expiry,
+         {.id = CODEC_MQTT_SESSION_EXPIRY,
+          .value = CODEC_MQTT_U32,
+          .number = (uint32_t)((expiry + MQTT_SECOND - 1) / MQTT_SECOND)}},
         {m->named,
          {.id = CODEC_MQTT_ASSIGNED_CLIENT_ID,
           .value = CODEC_MQTT_STRING,
@@ -230,6 +235,7 @@ static size_t on_bytes(struct client *c, slice all)
         }
         if (rc == CODEC_EVENT && ev.type == CODEC_MQTT_PUBLISH &&
             (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish) ||
+             mqtt_wait_for_stored(c, &ev.publish) ||
              !client_within_rate(c, (uint32_t)(ev.publish.properties.len + ev.publish.size)))) {
             m->parser = parser; /* it is read again from its beginning */
             in = before;
@@ -349,6 +355,8 @@ static void on_free(struct client *c)
 {
     mqtt_free_will(c);
     mqtt_auth_free(c);
+    if (mqtt_of(c)->receiver != NULL)
+        mqtt_session_drop(mqtt_of(c)->receiver);
     free(mqtt_of(c)->staged);
     mqtt_aliases_free(mqtt_of(c)->aliases);
     mqtt_aliases_free(mqtt_of(c)->own_aliases);

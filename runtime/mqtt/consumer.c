@@ -33,8 +33,11 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
     }
     codec_json_object(w);
     codec_json_put_string(w, "durable_name", slice_str(c->durable));
+    if (!brief || c->start != 0)
+        codec_json_put_string(w, "deliver_policy", slice_str(c->start != 0 ? "by_start_sequence" : "new"));
+    if (c->start != 0)
+        codec_json_put_uint(w, "opt_start_seq", c->start);
     if (!brief) {
-        codec_json_put_string(w, "deliver_policy", SLICE_LIT("new"));
         codec_json_put_string(w, "ack_policy", SLICE_LIT("explicit"));
         codec_json_put_int(w, "ack_wait", c->ack_wait);
         put_filter_subject(f, w);
@@ -75,9 +78,9 @@ static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
                    "Unable to add JetStream consumer for subscription on \"%.*s\": err=%s",
                    LOG_SLICE(f->filter->link.key), why);
     else if (!s->closed)
-        log_limited_key(s->client->host->log, LOG_WRN, SLICE_LIT("mqtt consumer"),
-                        "%s - Unable to resume JetStream consumer \"%s\", will retry: %s", s->client->label,
-                        f->consumer.durable, why);
+        log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt consumer"),
+                        "%s - Unable to resume JetStream consumer \"%s\", will retry: %s",
+                        s->client != NULL ? s->client->label : "MQTT", f->consumer.durable, why);
     mqtt_feed_requested(f, false);
 }
 
@@ -90,6 +93,7 @@ static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
         (f->cursor == 0 || f->was_lost))
         f->cursor = f->accepted = info->delivered.stream_seq;
     f->was_lost = false;
+    f->floor = info->num_ack_pending > 0 ? info->ack_floor.stream_seq : info->delivered.stream_seq;
     if (s->uncertain && f->listener == NULL)
         f->maybe_sent = info->delivered.stream_seq;
     f->next_delivery = info->delivered.consumer_seq + 1;
@@ -106,10 +110,13 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
 {
     struct mqtt_feed *f = ctx;
     if (f->state == MQTT_FEED_CHECK && answer->error.err_code == MQTT_JS_NO_CONSUMER) {
-        client_log(s->client, LOG_WRN, "JetStream consumer \"%s\" of the session is gone; creating it again",
-                   f->consumer.durable);
+        if (s->client != NULL && !s->queue_left)
+            client_log(s->client, LOG_WRN,
+                       "JetStream consumer \"%s\" of the session is gone; creating it again",
+                       f->consumer.durable);
         f->state = MQTT_FEED_CREATE;
-        f->was_lost = true;
+        f->was_lost = !s->queue_left; /* Otherwise a conversion has yet to create it. */
+        f->consumer.start = f->was_lost ? 0 : f->consumer.start;
     } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer.max_pending > 1) {
         f->consumer.max_pending /= 2; /* until the limit of the account or the server allows it */
     } else if (!mqtt_response_has(answer, answer->has_config)) {

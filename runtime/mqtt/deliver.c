@@ -1,7 +1,6 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
-#include "mqtt/message.h"
-#include "mqtt/mqtt_private.h"
+#include "mqtt/session_private.h"
 #include "mqtt/sparkplug.h"
 
 #include <midge/headers.h>
@@ -34,6 +33,7 @@ static void put_properties(const struct client *to, const struct mqtt_out *p, st
     mqtt_properties_write(p->hdr, p->reply, p->stored, now_ms(to), out);
     if (id.number != 0)
         mqtt_property_put(out, &id);
+    codec_out_put(out, p->ids);
     if (!codec_out_ok(out))
         out->len = 0; /* without them rather than not at all */
 }
@@ -229,6 +229,24 @@ static bool is_for(const struct sub *sub, const struct origin *from, const struc
     return !(sub->flags & MQTT_SUB_STORED) || mqtt_published_qos(m->hdr) == 0;
 }
 
+/* Returns whether this subscription sends the one copy for all matching filters, and adds their options to
+ * `p`. The outbox's lock is held. */
+static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool own, struct mqtt_out *p,
+                           struct codec_out *ids)
+{
+    struct mqtt_match all = {.count = 0};
+    if (s->matcher.count > 1)
+        mqtt_match_live(s, p->subject, own, &all, ids);
+    if (all.count < 2)
+        return true;
+    slice sid = sub_sid(sub), key = all.parent ? mqtt_parent_of(all.filter->subject) : all.filter->subject;
+    p->options = all.options;
+    p->flags = mqtt_retain_flag(all.options, p->hdr);
+    p->ids = codec_out_ok(ids) ? codec_out_slice(ids) : SLICE_EMPTY;
+    return slice_starts(sid, key) && slice_eq_str(slice_from(sid, key.len), all.parent ? " fwc" : "") &&
+           (!all.stored || mqtt_published_qos(p->hdr) == 0);
+}
+
 static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
                                          struct message *m)
 {
@@ -237,24 +255,31 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
     if (!is_for(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
         return DELIVERY_NO;
     struct body *shared = m->data.len >= SHARE_MIN ? message_share(m) : NULL;
-    const struct mqtt_out p = {.subject = message_shown(m),
-                               .payload = m->data,
-                               .hdr = m->hdr,
-                               .reply = m->reply,
-                               .options = sub->max,
-                               .flags = mqtt_retain_flag(sub->max, m->hdr)};
+    struct mqtt_session *s = sub_queue(sub).len == 0 ? mqtt_of(to)->receiver : NULL;
+    struct codec_out ids = {.grow = delivery_text_grow};
+    struct mqtt_out p = {.subject = message_shown(m),
+                         .payload = m->data,
+                         .hdr = m->hdr,
+                         .reply = m->reply,
+                         .options = sub->max,
+                         .flags = mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(to, sub, p.subject);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;
     }
-    bool sent = open && mqtt_put_publish(to, &p, shared, &d->loop->touched);
+    open = open && (s == NULL || speaks_for_all(s, sub, from->self == (const void *)sub->target, &p, &ids));
+    bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
+    bool sent = waits || (open && mqtt_put_publish(to, &p, shared, &d->loop->touched));
     if (sent) {
         o->last = d->loop->now;
         sub->delivered++;
     }
     outbox_unlock(o);
+    if (waits)
+        sent = mqtt_order_post(s, &p);
+    free(ids.ptr);
     return sent ? DELIVERY_YES : DELIVERY_NO;
 }
 

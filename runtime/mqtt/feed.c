@@ -74,6 +74,7 @@ static struct mqtt_feed **list_of(const struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
     return f->shared                     ? &s->shared
+           : f->kind == MQTT_FEED_QUEUE  ? &s->reader
            : f->kind == MQTT_FEED_PUBREL ? &s->pubrel
            : f->kind == MQTT_FEED_STRAY  ? &s->strays
                                          : NULL;
@@ -96,9 +97,11 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
     f->filter = filter;
     f->shared = filter != NULL && filter->group.len > 0;
     f->state = existing != NULL ? MQTT_FEED_CHECK : MQTT_FEED_CREATE;
-    f->fresh = s->batch != NULL;
+    f->fresh = s->batch != NULL && kind != MQTT_FEED_QUEUE;
     if (existing != NULL)
         f->consumer = *existing;
+    else if (kind == MQTT_FEED_QUEUE)
+        f->consumer.ack_wait = mqtt_settings_now(s->account->host).ack_wait;
     else
         new_consumer(f);
     struct mqtt_feed **list = list_of(f);
@@ -181,7 +184,7 @@ static void start_requests(struct mqtt_session *s)
         s->requests = f->next_request;
         s->open_requests++;
         if (needs_request(f))
-            mqtt_consumer_request(f);
+            (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
         else
             mqtt_feed_requested(f, true);
     }
@@ -214,10 +217,10 @@ static void on_timer(void *ctx)
     mqtt_feed_sync(f);
 }
 
-static void arm(struct mqtt_feed *f, int64_t delay)
+void mqtt_feed_retry(struct mqtt_feed *f, int64_t delay)
 {
     struct mqtt_session *s = f->session;
-    if (!s->closed && !net_arm(s->loop, &f->timer, s->loop->now + delay, on_timer, f))
+    if (!s->closed && s->client != NULL && !net_arm(s->loop, &f->timer, s->loop->now + delay, on_timer, f))
         mqtt_fail(s->client, "out of memory");
 }
 
@@ -231,9 +234,9 @@ void mqtt_feed_requested(struct mqtt_feed *f, bool ok)
     else if (f->fresh)
         f->state = MQTT_FEED_FAILED;
     else if (needs_request(f))
-        arm(f, RETRY_DELAY);
+        mqtt_feed_retry(f, RETRY_DELAY);
     if (f->gap && f->state == MQTT_FEED_READY)
-        arm(f, RETRY_DELAY);
+        mqtt_feed_retry(f, RETRY_DELAY);
     if (s->active && !f->fresh)
         mqtt_feed_listen(f);
     start_requests(s);
@@ -249,7 +252,7 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
     snprintf(subject, sizeof subject, "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s", f->consumer.durable);
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
-    arm(f, PULL_EXPIRY + MQTT_SECOND);
+    mqtt_feed_retry(f, PULL_EXPIRY + MQTT_SECOND);
     mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer.deliver),
                             slice_str(body));
 }
@@ -286,7 +289,7 @@ static bool is_in_order(struct mqtt_feed *f, const struct arrival *a)
 {
     if (a->consumer_seq > f->next_delivery) {
         if (!f->gap && f->state == MQTT_FEED_READY)
-            arm(f, GAP_DELAY);
+            mqtt_feed_retry(f, GAP_DELAY);
         f->gap = true;
         return false;
     }
@@ -303,7 +306,7 @@ static void arrive(struct mqtt_feed *f, const struct arrival *a)
         if (f->listener != NULL && f->shared && a->timed_out)
             use_credit(f, f->credit);
         else if (f->listener != NULL && f->shared)
-            arm(f, RETRY_DELAY);
+            mqtt_feed_retry(f, RETRY_DELAY);
     } else if (f->listener == NULL || (!f->shared && !is_in_order(f, a))) {
         if (f->shared)
             mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, SLICE_LIT("-NAK"));
@@ -375,7 +378,7 @@ static enum delivery_verdict take(struct delivery_service *service, struct deliv
 void mqtt_feed_listen(struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
-    if (f->listener != NULL || f->state != MQTT_FEED_READY || f->suspended || s->closed)
+    if (f->listener != NULL || f->state != MQTT_FEED_READY || f->suspended || s->closed || f == s->reader)
         return;
     struct mqtt_listener *l = malloc(sizeof *l);
     if (l != NULL) {

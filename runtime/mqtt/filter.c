@@ -1,10 +1,11 @@
 /* A session's filters. Each is a NATS subscription of the connection, for messages of QoS 0, and with QoS 1
- * or 2 also a feed. A filter that ends in "#" has a second one of each for its parent. */
+ * or 2 also a part of the session's queue or a feed of its own. A filter that ends in "#" has a second one of
+ * each for its parent. */
 #include "mqtt/session_private.h"
 
 #include <stdlib.h>
 
-enum { FILTER_BYTES = 24 }; /* of the record, beside the subject */
+enum { FILTER_BYTES = 40 }; /* of the record, beside the subject */
 
 /* ---- the connection's subscriptions ---- */
 
@@ -82,6 +83,8 @@ struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key)
     table_put(&s->filters, &f->link, f->subject);
     f->group = mqtt_take_group(&f->subject);
     s->filter_bytes += key.len + FILTER_BYTES;
+    s->reading.outdated = true;
+    mqtt_match_add(s, f);
     return f;
 }
 
@@ -92,17 +95,31 @@ static void free_filter(struct mqtt_session *s, struct mqtt_filter *f, void (*en
             end(f->feeds[i]);
     }
     s->filter_bytes -= f->link.key.len + FILTER_BYTES;
+    s->reading.outdated = true;
+    mqtt_match_remove(s, f);
     free(f->retained_from);
     free(f);
 }
 
 void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)
 {
+    if (mqtt_filter_parts(f) > 0)
+        mqtt_reader_stop(s);
+    mqtt_match_remove(s, f);
     mqtt_unlisten(s->client, f->link.key);
     mqtt_queue_forget_filter(s, f);
     table_drop(&s->filters, &f->link);
     free_filter(s, f, mqtt_feed_delete);
     s->changes++;
+}
+
+void mqtt_delete_left_queue(struct mqtt_session *s)
+{
+    if (s->queue_left && mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL)
+        mqtt_feed_delete(s->reader);
+    else
+        s->abandoned |= s->queue_left;
+    s->queue_left = false;
 }
 
 void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers)
@@ -116,11 +133,18 @@ void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers)
         end(s->pubrel);
     while (s->strays != NULL)
         end(s->strays);
+    if (s->reader != NULL)
+        end(s->reader);
+    if (delete_consumers)
+        mqtt_delete_left_queue(s);
+    s->queued = s->queue_left = false;
 }
 
 bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f)
 {
     bool stored = f->qos > 0 || f->group.len > 0;
+    if (s->queued && f->group.len == 0)
+        return !stored || s->reader != NULL || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL;
     if (f->qos == 2 && s->pubrel == NULL && mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL) == NULL)
         return false;
     for (size_t i = 0; i < 2; i++) {
@@ -136,7 +160,9 @@ bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f)
 
 void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))
 {
-    if (s->pubrel != NULL)
+    if (s->reader != NULL)
+        fn(s->reader);
+    else if (s->pubrel != NULL)
         fn(s->pubrel);
     for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL;
          f = table_item_after(&s->filters, &f->link)) {
@@ -175,8 +201,21 @@ static void resume_if_allowed(struct mqtt_feed *f)
     mqtt_queue_suspend(f);
 }
 
-void mqtt_filter_authorize(struct mqtt_filter *f)
+static void pause_if_forbidden(struct mqtt_session *s, struct mqtt_filter *f)
 {
+    bool paused =
+        s->queued && f->group.len == 0 && !client_may_subscribe_part(s->client, f->subject, f->group);
+    if (paused != f->paused) {
+        mqtt_reader_stop(s);
+        f->paused = paused;
+        mqtt_queue_pause(s, f);
+    }
+    mqtt_match_follow(s, f);
+}
+
+void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    pause_if_forbidden(s, f);
     for (size_t i = 0; i < 2; i++) {
         if (f->feeds[i] != NULL) {
             suspend_if_forbidden(f->feeds[i]);
@@ -188,4 +227,11 @@ void mqtt_filter_authorize(struct mqtt_filter *f)
 void mqtt_filters_authorize(struct mqtt_session *s)
 {
     mqtt_each_feed(s, suspend_if_forbidden);
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (!f->paused)
+            pause_if_forbidden(s, f);
+    }
+    if (s->reader != NULL)
+        mqtt_feed_sync(s->reader);
 }

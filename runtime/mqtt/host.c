@@ -31,6 +31,8 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->clients = clients;
     h->start = env_wall_ns(clients->env);
     h->alone = settings->alone;
+    h->uses_consumers = settings->uses_consumers;
+    atomic_init(&h->session_expiry, settings->session_expiry);
     env_random(clients->env, &h->seed, sizeof h->seed);
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
@@ -97,7 +99,12 @@ static void check_end(void *ctx)
 {
     struct mqtt_host *h = ctx;
     struct mqtt_ending *e = &h->end;
-    if (atomic_load(&h->open_sessions) == 0 || e->loop->now >= e->deadline ||
+    unsigned open = atomic_load(&h->open_sessions);
+    if (open < e->open) {
+        e->open = open;
+        e->deadline = e->loop->now + END_TIMEOUT;
+    }
+    if (open == 0 || e->loop->now >= e->deadline ||
         !net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
         e->done(e->ctx);
 }
@@ -106,9 +113,9 @@ void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *c
 {
     if (atomic_exchange(&h->ending, true))
         return; /* the first call ends the server */
-    h->end = (struct mqtt_ending){.loop = l, .deadline = l->now + END_TIMEOUT, .done = done, .ctx = ctx};
+    h->end = (struct mqtt_ending){.loop = l, .open = UINT32_MAX, .done = done, .ctx = ctx};
     for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
-        mqtt_signal_all(a, MQTT_SIGNAL_SHUTDOWN);
+        mqtt_signal_all(a, MQTT_SIGNAL_SHUTDOWN, 0);
     check_end(h);
 }
 
@@ -125,6 +132,7 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
 {
     pthread_mutex_lock(&h->lock);
     h->settings = *settings;
+    atomic_store(&h->session_expiry, settings->session_expiry);
     atomic_store(&h->api_timeout, settings->api_timeout);
     atomic_store(&h->max_ack_pending, settings->max_ack_pending);
     pthread_mutex_unlock(&h->lock);

@@ -93,7 +93,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
 }
 
 /* ---- the session: open the account, claim the client id, load the record, end an old session, save the
- * record, check the consumers, send CONNACK ---- */
+ * record, convert it, open the queue or check the consumers, send CONNACK ---- */
 
 static void give_up(struct mqtt_session *s, uint8_t reason, const char *why)
 {
@@ -117,7 +117,9 @@ static void resume_filters(struct mqtt_session *s)
 {
     for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL && !s->closed;
          f = table_item_after(&s->filters, &f->link)) {
-        if (!mqtt_listen(s->client, f->link.key, f->qos, f->options) || f->retained_from == NULL)
+        bool listens = mqtt_listen(s->client, f->link.key, f->qos, f->options);
+        mqtt_filter_authorize(s, f);
+        if (!listens || f->retained_from == NULL)
             continue;
         char *from = f->retained_from;
         f->retained_from = NULL;
@@ -134,14 +136,16 @@ static void greet(struct mqtt_session *s)
         return;
     }
     if (s->abandoned) {
-        refuse_record(s, MQTT_UNAVAILABLE, "deleting a consumer failed");
+        refuse_record(s, MQTT_UNAVAILABLE, "converting the session or deleting a consumer failed");
         return;
     }
     mqtt_send_connack(c, s->present, MQTT_OK);
     mqtt_of(c)->greeted = s->active = true;
     client_log(c, LOG_DBG, "Client connected");
-    mqtt_filters_authorize(s); /* again: there may have been a reload */
-    resume_filters(s);
+    mqtt_of(c)->stored_at = s->took_over ? s->loop->now : 0; /* the will of the last connection */
+    mqtt_of(c)->receiver = s->queued ? mqtt_session_ref(s) : NULL;
+    resume_filters(s); /* It authorizes them again: there may have been a reload. */
+    mqtt_each_feed(s, mqtt_feed_sync);
     mqtt_each_feed(s, mqtt_feed_listen);
     if (!s->closed)
         mqtt_queue_pump(s);
@@ -168,6 +172,19 @@ static void load_record(struct mqtt_session *s);
 
 static void check_consumers(struct mqtt_session *s)
 {
+    if (!s->abandoned) {
+        while (s->strays != NULL)
+            mqtt_feed_delete(s->strays);
+        if (mqtt_is_v5(s->client))
+            mqtt_each_feed(s, update_threshold);
+        mqtt_filters_authorize(s);
+        mqtt_each_feed(s, mqtt_feed_sync);
+    }
+    mqtt_session_then(s, greet);
+}
+
+static void convert(struct mqtt_session *s)
+{
     if (!s->bound) { /* another server was faster */
         mqtt_session_unload(s);
         s->tries--;
@@ -176,43 +193,34 @@ static void check_consumers(struct mqtt_session *s)
         return;
     }
     mqtt_reaper_note_record(s->account->reaper, slice_str(s->hash), false);
-    while (s->strays != NULL)
-        mqtt_feed_delete(s->strays);
-    if (mqtt_is_v5(s->client))
-        mqtt_each_feed(s, update_threshold);
-    mqtt_filters_authorize(s);
-    mqtt_each_feed(s, mqtt_feed_sync);
-    mqtt_session_then(s, greet);
+    mqtt_will_settle(s);
+    mqtt_session_convert(s, check_consumers);
 }
 
 static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = env_wall_ns(s->loop->env);
-    bool ok = !s->abandoned;
     s->lifecycle = (struct mqtt_lifecycle){
         .clean = m->ends,
         .expiry = m->expiry,
         .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
         .connected = now};
-    for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); ok && f != NULL;
-         f = table_item_after(&s->filters, &f->link))
-        ok = mqtt_filter_adjust_feeds(s, f);
-    if (!ok) {
+    if (s->abandoned || !mqtt_session_prepare(s)) {
         refuse_record(s, MQTT_UNAVAILABLE,
                       s->abandoned ? "ending the previous session failed" : "out of memory");
         return;
     }
     mqtt_session_save(s, true);
-    mqtt_session_then(s, check_consumers);
+    mqtt_session_then(s, convert);
 }
 
 static bool is_over(const struct mqtt_session *s)
 {
     int64_t now = env_wall_ns(s->loop->env);
     return mqtt_of(s->client)->clean || s->lifecycle.clean ||
-           (s->lifecycle.expiry > 0 &&
-            now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= s->lifecycle.expiry);
+           (mqtt_session_expiry(s) > 0 &&
+            now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= mqtt_session_expiry(s));
 }
 
 /* The other server may have a connection of the session, or may be deleting it. */
@@ -226,7 +234,7 @@ static bool may_be_open_elsewhere(const struct mqtt_session *s)
 static void take_record(struct mqtt_session *s)
 {
     if (s->present && !s->requested_handover && may_be_open_elsewhere(s)) {
-        s->requested_handover = true;
+        s->requested_handover = s->took_over = true;
         mqtt_session_request_handover(s);
         mqtt_session_unload(s);
         mqtt_session_then(s, load_record);
@@ -238,6 +246,9 @@ static void take_record(struct mqtt_session *s)
     if (!s->present || is_over(s)) {
         mqtt_session_empty(s);
         s->present = false;
+    } else { /* The client is back in time. */
+        mqtt_will_free(s->will);
+        s->will = NULL;
     }
     mqtt_session_then(s, save_record);
 }
@@ -274,6 +285,7 @@ static void load_record(struct mqtt_session *s)
 static void claim(struct mqtt_session *s)
 {
     enum mqtt_claim result = mqtt_session_claim(s, true);
+    s->took_over |= result == MQTT_CLAIM_BUSY;
     if (result == MQTT_CLAIM_OTHER_ID)
         refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);
     else if (atomic_load(&s->account->host->ending))

@@ -28,6 +28,8 @@ struct mqtt_settings {
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
     bool consumers_in_memory;
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
+    bool uses_consumers;       /* sessions have the Go server's form even where queues are possible */
+    int64_t session_expiry;    /* the longest that a session lasts without a connection, in ns; 0: any time */
     slice domain;              /* the JetStream domain to use; empty: this server's */
     /* Returns true and sets *domain, which may be empty, if the account has a default domain of its own. It
      * is called with `ctx`, and may be NULL. */
@@ -42,15 +44,15 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
 /* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
 /* [any] Replaces the settings after a reload. Existing consumers keep their configuration, and `alone`,
- * `domain` and `server_reference` keep their initial values. */
+ * `uses_consumers`, `domain` and `server_reference` keep their initial values. */
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings);
 
 /* [each loop] Call this after a reload has replaced the users. The first loop then removes the retained
  * messages that were published on this server by a configured user who may no longer publish them. */
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
-/* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they are saved or two
- * seconds have passed. A second call does nothing. */
+/* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they are saved or none
+ * has been for two seconds. A second call does nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
 /* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. The first

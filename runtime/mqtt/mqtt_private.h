@@ -15,6 +15,7 @@
 #define MQTT_MQTT_PRIVATE_H
 
 #include "client/client_principal.h"
+#include "jetstream/queues/wire.h"
 #include "mqtt/alias.h"
 #include "mqtt/fault.h"
 #include "mqtt/mqtt.h"
@@ -75,6 +76,7 @@ struct mqtt_request {
     slice subject, hdr, body;
     /* The timeout in ns; the request then also fails at once without responders. 0 selects js_api_timeout. */
     int64_t timeout;
+    bool unwatched; /* "SP": the record needs nothing from the reapers of other servers */
 };
 
 /* The outcome of a request, valid during the callback. */
@@ -114,6 +116,8 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
                            struct delivery_service *service);
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
+/* Returns whether this is the reply subject of a request that was `unwatched`. */
+bool mqtt_reply_is_unwatched(slice subject);
 /* [loop] Fails the loop's pending requests, and refuses further ones. */
 void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l);
 /* [loop of `r`] Subscribes to the account's replies. Returns false on allocation failure. */
@@ -137,11 +141,17 @@ struct mqtt_js_response {
     uint64_t num_pending, num_ack_pending; /* of a consumer */
     struct mqtt_js_position {
         uint64_t consumer_seq, stream_seq;
-    } delivered;
+    } delivered, ack_floor;
     struct mqtt_js_state {
         uint64_t messages, last_seq;
-    } state; /* of a stream */
-    bool has_delivered, has_state;
+        struct mqtt_js_queues {
+            slice address;
+        } queues;
+        bool has_queues;
+    } state;               /* of a stream */
+    uint64_t ticket, link; /* of a queue: jetstream/queues/wire.h */
+    struct codec_json_ints positions;
+    bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;
     slice domain;
     struct mqtt_js_config {
@@ -189,6 +199,18 @@ enum mqtt_account_state { MQTT_ACCOUNT_NEW, MQTT_ACCOUNT_BUILDING, MQTT_ACCOUNT_
 /* [any] Runs w->fn on w->loop. */
 void mqtt_wake(struct mqtt_waiter *w);
 
+/* The account's link to the queues of its sessions: link.c. */
+struct mqtt_link {
+    struct delivery_service service; /* receives the deliveries */
+    struct sub *sub;
+    _Atomic uint64_t address; /* the eight characters that end it; 0: the stream has offered no queues */
+    _Atomic uint64_t id;      /* under which all sessions here are known to have opened their queues */
+    atomic_uint readers;      /* sessions that have a ticket */
+    atomic_bool in_doubt;     /* a request got no reply, so the address is to be looked up again */
+    int64_t lookup_at;        /* [first loop] */
+    char inbox[MQTT_NAME];
+};
+
 /* The MQTT state of one account. It is created on first use and lives as long as the host. */
 struct mqtt_account {
     struct delivery_service replies;  /* first; receives replies and the requests of other servers */
@@ -212,8 +234,13 @@ struct mqtt_account {
     struct table sessions;          /* the sessions that are open here, by hash; under the lock */
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
-    atomic_uint subscribing;        /* connections whose `subscribing` is set */
-    atomic_uint reaping;            /* sessions that the reaper has open */
+    struct mqtt_link link;
+    /* What replies have shown of the account's streams: the hash of their domain (0: not known), and
+     * whether they are reached over a leaf link. */
+    _Atomic uint64_t store_domain;
+    atomic_bool store_is_remote;
+    atomic_uint subscribing;      /* connections whose `subscribing` is set */
+    atomic_uint reaping;          /* sessions that the reaper has open */
     bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
     char domain[MQTT_NAME];       /* the JetStream domain of requests; "": the local one */
     bool has_domain;              /* a domain is configured, perhaps as "" */
@@ -233,6 +260,28 @@ bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_
 /* [any] Returns the first account of the host's list. The list grows only at its front, so it can be walked
  * without a lock. */
 struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
+
+/* ---- the link to the queues: link.c. Any loop, unless one is named. ---- */
+
+#define MQTT_LINK_LOOKUP \
+    ((struct mqtt_request){.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
+
+/* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
+bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
+/* Takes the address from the response to MQTT_LINK_LOOKUP. Returns false if the request has failed. */
+bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
+static inline bool mqtt_link_is_known(const struct mqtt_account *a)
+{
+    return atomic_load(&a->link.address) != 0;
+}
+/* Writes the subject of a request and returns it. It is empty if no address is known. */
+slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
+/* [loop] Sends an ack, which may be lost. */
+void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
+/* Notes the link id under which a session has opened its queue. */
+void mqtt_link_opened(struct mqtt_account *a, uint64_t id);
+/* [first loop] Pings the leader, and looks for an address if there is none. Call it every two seconds. */
+void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l);
 
 /* ---- session takeover between servers: takeover.c ---- */
 
@@ -272,7 +321,8 @@ struct mqtt_host {
     pthread_mutex_t lock;
     struct mqtt_settings settings; /* under the lock */
     atomic_uint max_ack_pending;   /* copies of the settings that are read without the lock */
-    _Atomic int64_t api_timeout;
+    _Atomic int64_t api_timeout, session_expiry;
+    bool uses_consumers;
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
     int64_t start;                                  /* the server's start time, in ns of Unix time */
@@ -285,10 +335,22 @@ struct mqtt_host {
         struct net_timer timer;
         struct net_loop *loop;
         int64_t deadline;
+        unsigned open; /* sessions at the last check */
         void (*done)(void *ctx);
         void *ctx;
     } end; /* of mqtt_host_end */
 };
+/* [any] Returns whether the account's sessions are to have queues instead of consumers. */
+static inline bool mqtt_uses_queues(const struct mqtt_account *a)
+{
+    return !a->host->uses_consumers && mqtt_link_is_known(a);
+}
+/* [any] Limits the expiry interval that a client has requested by session_expiry. 0 means never. */
+static inline int64_t mqtt_expiry_in_force(const struct mqtt_host *h, int64_t requested)
+{
+    int64_t most = atomic_load_explicit(&h->session_expiry, memory_order_relaxed);
+    return most > 0 && (requested == 0 || requested > most) ? most : requested;
+}
 /* [any] Returns a copy of the current settings. Takes the host's lock. */
 struct mqtt_settings mqtt_settings_now(struct mqtt_host *h);
 /* [any] Writes the NUL-terminated hash by which subjects name a client id or a server. */
@@ -333,7 +395,11 @@ struct mqtt {
     struct mqtt_host *host;
     struct mqtt_account *account;
     struct mqtt_session *session; /* NULL before authentication and after the close */
+    /* A reference to the session, for publishers on any loop. It is set before the first subscription, and
+     * stays NULL if the session has consumers. */
+    struct mqtt_session *receiver;
     struct mqtt_will *will;
+    int64_t stored_at;  /* when a message of it was last stored, if no flush has followed; otherwise 0 */
     int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
     struct mqtt_ack *acks, **acks_end;
     uint32_t ack_count;
@@ -354,6 +420,8 @@ struct mqtt {
     int64_t waits_since, may_wait_at;
     uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
     bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool flushing;   /* parked until the reply to a flush */
+    bool hurried;    /* it is being taken over, so its packets wait for nothing more */
     bool held_back;  /* parked because MQTT_ACK_WINDOW is exceeded */
     uint8_t reason;  /* the MQTT 5 reason of the close; 0: derived from the close reason */
 };
@@ -401,6 +469,7 @@ struct mqtt_out {
     slice hdr, reply; /* for MQTT 5 */
     bool stored;      /* it comes from one of MQTT's streams */
     uint32_t options; /* of the subscription */
+    slice ids;        /* the identifiers of further subscriptions, as properties */
     uint8_t flags;    /* of the first byte */
     uint16_t id;      /* 0: QoS 0 */
 };
@@ -461,6 +530,10 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 /* Copies the will of a CONNECT; the caller owns it. The subject is mapped in the global account, since the
  * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
+/* Returns a copy of a will whose slices point elsewhere, for this user. NULL: allocation failure. */
+struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
+/* Publishes and frees the will that the session has just removed from its record, if there is one. */
+void mqtt_will_settle(struct mqtt_session *s);
 /* Frees a will. NULL is allowed. */
 void mqtt_will_free(struct mqtt_will *w);
 /* Discards the client's will, if it has one. */
@@ -498,6 +571,10 @@ void mqtt_set_subscribing(struct client *c, bool subscribing);
 /* Returns true, with the connection parked briefly, if the PUBLISH must be read again later because a
  * matching SUBSCRIBE on this server is still creating its consumers. */
 bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p);
+/* Returns true likewise if a PUBLISH of QoS 0 could overtake the client's stored messages. */
+bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p);
+/* Ends that wait for good, and handles the packets that it has held. That may close the connection. */
+void mqtt_hurry(struct client *c);
 /* Handles UNSUBSCRIBE. The connection is parked until UNSUBACK has been sent. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 

@@ -184,7 +184,7 @@ void mqtt_properties_lines(slice hdr, struct codec_out *lines)
         if (!has_prefix(e.name, OWN)) /* earlier versions staged "Nats-" names unescaped */
             put_user_property(lines, e.name, e.value);
         else if (!slice_eq_str(e.name, OWN "Pub") && !slice_eq_str(e.name, OWN "Subject") &&
-                 !slice_eq_str(e.name, OWN "Mapped"))
+                 !slice_eq_str(e.name, OWN "Mapped") && !slice_eq_str(e.name, OWN "Domain"))
             put_line(lines, e.name, e.value);
     }
 }

@@ -131,6 +131,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
+    mqtt_of(a->client)->stored_at = a->client->conn.loop->now;
     if (!mqtt_parse_response(r, &answer) || !mqtt_response_has(&answer, answer.seq > 0))
         mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
@@ -139,6 +140,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
 
 void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q)
 {
+    mqtt_of(a->client)->stored_at = a->client->conn.loop->now;
     ask(a, q, on_stored);
 }
 
@@ -253,6 +255,15 @@ static void put_line(struct codec_out *out, const char *name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
+/* The subject also leads to the streams of other domains, where nobody would delete the message. */
+static void put_domain(struct codec_out *out, const struct mqtt_account *a)
+{
+    uint8_t hash[MQTT_HASH];
+    put_u64(hash, atomic_load(&a->store_domain));
+    if (hash[0] != 0)
+        put_line(out, "Nmqtt-Domain:", slice_make(hash, sizeof hash));
+}
+
 /* Notes whether this connection has staged a packet id, and returns what was noted before. */
 static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
 {
@@ -294,6 +305,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     put_line(&hdr, "Nmqtt-Subject:", subject);
     if (said.ptr != subject.ptr)
         put_line(&hdr, "Nmqtt-Mapped:", said);
+    put_domain(&hdr, mqtt_of(c)->account);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
     const struct mqtt_request q = {

@@ -136,6 +136,16 @@ static slice source_key(const struct mqtt_entry *e)
     return slice_make(&e->source, sizeof e->source);
 }
 
+void mqtt_entry_set_feed(struct mqtt_session *s, struct mqtt_entry *e, struct mqtt_feed *f)
+{
+    clear_source(&s->queue, e);
+    e->source.feed = f;
+    if (f == NULL || table_get(&s->queue.by_source, source_key(e)) != NULL)
+        e->source.feed = NULL;
+    else
+        table_put(&s->queue.by_source, &e->by_source, source_key(e));
+}
+
 void mqtt_entry_set_message(struct mqtt_queue *q, struct mqtt_entry *e, struct mqtt_message *m)
 {
     if (!e->retained && e->message != NULL)
@@ -309,12 +319,14 @@ static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_r
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
-    if (!mqtt_response_has(answer, answer->seq > 0))
+    if (mqtt_response_has(answer, answer->seq > 0))
+        return;
+    s->abandoned |= !s->active; /* A conversion must not go on without it. */
+    if (s->client != NULL)
         mqtt_fail(s->client, "unable to store PUBREL: %s", mqtt_error_text(&answer->error, why));
 }
 
-/* The Go server looks for open PUBRELs in $MQTT_out, so they are stored there too. */
-static void store_pubrel(struct mqtt_session *s, uint16_t id)
+void mqtt_queue_store_pubrel(struct mqtt_session *s, uint16_t id)
 {
     char subject[MQTT_NAME], hdr[MQTT_NAME];
     snprintf(subject, sizeof subject, "$MQTT.out.pubrel.%s", s->hash);
@@ -333,7 +345,7 @@ void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
         release(s, e);
         e->restored = s->pubrel == NULL || s->pubrel->listener == NULL;
         if (!e->restored)
-            store_pubrel(s, id);
+            mqtt_queue_store_pubrel(s, id);
     } else if (known == NULL || known->sent_at != 0) {
         mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, known != NULL ? MQTT_OK : MQTT_NO_SUCH_ID);
     }
@@ -341,10 +353,12 @@ void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
 
 /* ---- deliveries of consumers ---- */
 
-/* MQTT 3.1.1 gets a packet again after ack_wait. MQTT 5 forbids that on the same connection. */
+/* MQTT 3.1.1 gets a packet again after ack_wait. MQTT 5 forbids that on the same connection. While the
+ * connection is parked, the acknowledgement may have come and be unread. */
 static bool is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_feed *f)
 {
-    return !mqtt_is_v5(s->client) && e->sent_at != 0 && s->loop->now - e->sent_at >= f->consumer.ack_wait / 2;
+    return !mqtt_is_v5(s->client) && s->client->conn.parked == 0 && e->sent_at != 0 &&
+           s->loop->now - e->sent_at >= f->consumer.ack_wait / 2;
 }
 
 static void take_ack_subject(struct mqtt_entry *known, struct mqtt_entry *delivery)
@@ -422,6 +436,10 @@ static void on_hold_timer(void *ctx)
     }
     if (wait > 0)
         net_arm(s->loop, &q->hold_timer, s->loop->now + wait / 2, on_hold_timer, s);
+    /* This server may have missed a takeover while it was cut off. The save then fails and closes the
+     * session. */
+    if (wait > 0 && !s->account->host->alone)
+        mqtt_session_save(s, false);
 }
 
 static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
@@ -435,6 +453,7 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
     }
     table_put(&q->by_source, &e->by_source, source_key(e));
     e->filter = f->filter;
+    e->parent = f->kind == MQTT_FEED_PARENT;
     e->dup = f->shared ? delivered > 1 : e->source.seq <= f->maybe_sent;
     f->accepted = e->source.seq;
     f->waiting++;
@@ -502,7 +521,7 @@ bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, 
 
 /* Drops the feed's waiting entries. Its consumer delivers them again, to this session or another of the
  * group. */
-static void drop_waiting(struct mqtt_feed *f)
+void mqtt_queue_drop_waiting(struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
     struct mqtt_queue *q = &s->queue;
@@ -560,12 +579,23 @@ static void unpark(struct mqtt_session *s, struct mqtt_entry *e)
 void mqtt_queue_suspend(struct mqtt_feed *f)
 {
     struct mqtt_queue *q = &f->session->queue;
-    drop_waiting(f);
+    mqtt_queue_drop_waiting(f);
     if (f->suspended)
         each_of(&q->publishes, f, f->shared ? give_back : park);
     else
         each_of(&q->parked, f, unpark);
     mqtt_session_wake(f->session);
+}
+
+void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    for (struct mqtt_entry *e = f->paused ? s->queue.publishes.first : s->queue.parked.first, *next;
+         e != NULL; e = next) {
+        next = e->next;
+        if (e->filter == f && e->source.feed != NULL)
+            (f->paused ? park : unpark)(s, e);
+    }
+    mqtt_session_wake(s);
 }
 
 /* An exchange that has begun is completed after an UNSUBSCRIBE. Only QoS 1 of MQTT 3.1.1 can be forgotten,
@@ -589,7 +619,7 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
 
 void mqtt_queue_forget_feed(struct mqtt_feed *f)
 {
-    drop_waiting(f);
+    mqtt_queue_drop_waiting(f);
     each_of(&f->session->queue.publishes, f, orphan);
     each_of(&f->session->queue.parked, f, orphan);
 }
@@ -607,18 +637,27 @@ void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f)
 void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
 {
     mqtt_queue_drop_retained(s, f);
-    for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
-        next = e->next;
-        if (e->filter == f && e->source.feed == NULL)
-            orphan(s, e);
+    for (int parked = 0; parked < 2; parked++) {
+        for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
+             e != NULL; e = next) {
+            next = e->next;
+            if (e->filter != f || (e->source.feed != NULL && e->source.feed != s->reader))
+                continue;
+            if (e->overlaps && !parked) /* It is the one copy for the other filters too. */
+                e->filter = NULL;
+            else
+                orphan(s, e);
+        }
     }
 }
 
 void mqtt_queue_close(struct mqtt_session *s)
 {
+    mqtt_reader_leave(s);
+    mqtt_order_send(s);
     for (struct mqtt_feed *f = s->shared; f != NULL; f = f->next) {
         each_of(&s->queue.publishes, f, give_back);
-        drop_waiting(f);
+        mqtt_queue_drop_waiting(f);
     }
 }
 
@@ -642,4 +681,5 @@ void mqtt_queue_clear(struct mqtt_session *s)
     net_disarm(s->loop, &q->wake_timer);
     net_disarm(s->loop, &q->save_timer);
     net_disarm(s->loop, &q->hold_timer);
+    net_disarm(s->loop, &q->resend_timer);
 }

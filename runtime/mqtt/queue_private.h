@@ -32,6 +32,13 @@ void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
 /* Sends an unacknowledged PUBLISH again, unless the outbox is full. */
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m);
 
+/* Moves an entry that has a packet id to another feed, or to none if that has the same message already. */
+void mqtt_entry_set_feed(struct mqtt_session *s, struct mqtt_entry *e, struct mqtt_feed *f);
+/* Stores an open PUBREL in $MQTT_out, where the Go server looks for it. */
+void mqtt_queue_store_pubrel(struct mqtt_session *s, uint16_t id);
+/* Returns how many more messages may be unacknowledged, given that `publishes` are. */
+uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes);
+
 /* Returns whether the entry comes from a shared subscription. */
 static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
 {

@@ -49,6 +49,9 @@ struct mqtt_reaper {
     uint64_t scanned;    /* the sequence of the last record that the scan has read */
     unsigned busy;       /* watches that are being read */
     bool scanning, rescan, stopped;
+    /* What the scan has judged the records by. */
+    bool uses_queues;
+    int64_t session_expiry;
 };
 
 static int64_t wall_now(const struct mqtt_reaper *r)
@@ -147,15 +150,33 @@ static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
 static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
     const struct mqtt_host *h = r->account->host;
-    if (!lifecycle->clean && lifecycle->expiry == 0)
+    int64_t expiry = mqtt_expiry_in_force(h, lifecycle->expiry);
+    bool is_ours = h->alone || strcmp(lifecycle->origin, h->node) == 0;
+    /* The server that wrote the record may be one that cannot use a queue. */
+    bool converts = !mqtt_form_is_wanted(r->account, lifecycle->form) &&
+                    (h->uses_consumers || (is_ours && r->uses_queues));
+    if (lifecycle->left != 0) {
+        int64_t at = expiry > 0 ? lifecycle->left + expiry : NEVER;
+        at = lifecycle->will_due != 0 && lifecycle->will_due < at ? lifecycle->will_due : at;
+        return lifecycle->clean || converts ? 0 : at == NEVER ? NEVER : at - wall_now(r);
+    }
+    if (!lifecycle->clean && expiry == 0 && !converts)
         return NEVER;
-    if (lifecycle->left != 0)
-        return lifecycle->clean ? 0 : lifecycle->left + lifecycle->expiry - wall_now(r);
-    if (h->alone || strcmp(lifecycle->origin, h->node) == 0)
+    if (is_ours)
         return 0;
     const struct peer *p =
         lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
     return p != NULL && p->dead ? 0 : NEVER;
+}
+
+static void convert(struct mqtt_session *s)
+{
+    if (s->bound)
+        mqtt_will_settle(s);
+    if (s->lifecycle.clean)
+        mqtt_session_close(s);
+    else
+        mqtt_session_convert(s, mqtt_session_close);
 }
 
 /* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
@@ -170,17 +191,24 @@ static void reap(struct watch *w, slice id, const struct mqtt_js_message *record
     }
     /* An open session watches itself when it closes; the write below fails if it has closed since the read.
      */
-    if (mqtt_session_claim(s, false) == MQTT_CLAIMED && mqtt_record_read(s, record->data) == NULL) {
-        s->seq = record->seq;
-        s->has_staged = true;
-        s->lifecycle.created = s->lifecycle.created != 0 ? s->lifecycle.created : wall_now(r);
-        s->lifecycle.left = mqtt_disconnect_time(&s->lifecycle, r->account->host, wall_now(r));
-        s->lifecycle.clean = s->lifecycle.clean || s->lifecycle.left + s->lifecycle.expiry <= wall_now(r);
-        if (s->lifecycle.clean)
-            publish_will(w);
-        mqtt_session_save(s, true);
+    if (mqtt_session_claim(s, false) != MQTT_CLAIMED || mqtt_record_read(s, record->data) != NULL) {
+        mqtt_session_close(s);
+        return;
     }
-    mqtt_session_close(s);
+    struct mqtt_lifecycle *life = &s->lifecycle;
+    int64_t now = wall_now(r), expiry = mqtt_session_expiry(s);
+    s->seq = record->seq;
+    s->has_staged = true;
+    life->created = life->created != 0 ? life->created : now;
+    life->left = mqtt_disconnect_time(life, r->account->host, now);
+    life->clean = life->clean || (expiry > 0 && life->left + expiry <= now);
+    life->will_due = life->clean || life->will_due <= now ? 0 : life->will_due;
+    if (life->clean)
+        publish_will(w);
+    else if (!mqtt_form_is_wanted(r->account, life->form))
+        s->abandoned = !mqtt_session_prepare(s);
+    mqtt_session_save(s, true);
+    mqtt_session_then(s, convert);
 }
 
 static void on_record(void *ctx, const struct mqtt_reply *reply)
@@ -309,9 +337,22 @@ static void probe_peers(struct mqtt_reaper *r)
     }
 }
 
+/* Returns whether the records have to be judged again. */
+static bool follow_settings(struct mqtt_reaper *r)
+{
+    bool uses_queues = mqtt_uses_queues(r->account);
+    int64_t session_expiry = mqtt_expiry_in_force(r->account->host, 0);
+    bool changed = uses_queues != r->uses_queues || session_expiry != r->session_expiry;
+    r->uses_queues = uses_queues;
+    r->session_expiry = session_expiry;
+    return changed;
+}
+
 static void on_tick(void *ctx)
 {
     struct mqtt_reaper *r = ctx;
+    r->rescan |= follow_settings(r);
+    mqtt_link_tick(r->account, r->loop);
     if (!r->scanning && (atomic_exchange(&r->changed, false) || r->rescan)) {
         r->scanned = r->rescan ? 0 : r->scanned;
         r->rescan = false;
@@ -374,9 +415,9 @@ void mqtt_reaper_watch(struct mqtt_reaper *r, const char *hash, int64_t delay)
         r->changed = true;
 }
 
-void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote)
+void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool scan)
 {
-    if (remote)
+    if (scan)
         r->changed = true;
     if (atomic_load(&r->wills) > 0)
         post_note(r, hash, &(struct note){.only_with_will = true});
@@ -407,6 +448,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct mqtt_reaper *r = CONTAINER_OF(task, struct mqtt_reaper, start);
     r->stopped = r->stopped || l->stopping;
+    follow_settings(r);
     if (r->account->had_records)
         r->changed = true;
     if (!r->stopped)

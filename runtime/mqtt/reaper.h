@@ -1,5 +1,6 @@
 /* reaper.h: ends the sessions of an account that have no connection: those whose expiry has passed, and clean
- * ones whose server has crashed. It also publishes delayed wills and deletes expired retained messages.
+ * ones whose server has crashed. It also converts them to the wanted form, publishes delayed wills and
+ * deletes expired retained messages.
  *
  * The reaper reads all session records when the account is opened, and in a cluster the changed ones every
  * few seconds. It decides from a fresh copy of a record only, and marks the record with a conditional write
@@ -22,9 +23,8 @@ void mqtt_reaper_free(struct mqtt_reaper *r);
 
 /* Makes the reaper inspect the session record with this hash within `delay` ns. */
 void mqtt_reaper_watch(struct mqtt_reaper *r, const char *hash, int64_t delay);
-/* Reports that a login on this server, or a `remote` server, has written the record. That may cancel a
- * delayed will. */
-void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool remote);
+/* Reports that the record was written, which may cancel a delayed will. With `scan` the reaper reads it. */
+void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool scan);
 /* [the session's loop] Takes ownership of the will of a closed connection, and publishes it after its delay
  * unless the record shows a newer connection. Returns false on
  * allocation failure; the caller then keeps the will. */

@@ -8,9 +8,12 @@
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
  * | delivery.last_id | the packet id that was given out last |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
- * | delivery.flight | four numbers for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the
- * filter | | delivery.topics | the subjects of the retained messages among those, in their order | |
- * delivery.retained | for each filter with retained messages left to send: where they go on | */
+ * | delivery.flight | for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the filter |
+ * | delivery.topics | the subjects of the retained messages among those, in their order |
+ * | delivery.retained | for each filter with retained messages left to send: where they go on |
+ * | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) |
+ * | queue_left | the name of a queue that is a leftover |
+ * | will | a delayed will whose server has shut down | */
 #include "mqtt/queue_private.h"
 
 #include <midge/json.h>
@@ -24,13 +27,31 @@ enum {
     FLIGHT_RETAINED = 8,
     FLIGHT_FEED = 16,   /* it comes from the filter's feed */
     FLIGHT_PARENT = 32, /* ... from that of the parent */
+    FLIGHT_OVERLAPS = 64,
     FLIGHT_NUMBERS = 4,
     FULL_CONFIGS_MAX = 64, /* with more consumers the record has only their names */
 };
 
-#define EACH_FILTER(s, f)                                                               \
-    for (struct mqtt_filter * (f) = table_item_after(&(s)->filters, NULL); (f) != NULL; \
-         (f) = table_item_after(&(s)->filters, &(f)->link))
+#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_##kind, 0)
+
+struct stored_will {
+    slice subject, payload, properties, user;
+    uint8_t qos;
+    bool retain, configured;
+    int64_t due;
+};
+
+static const struct codec_json_field will_fields[] = {
+    ROW(struct stored_will, due, "due", INT),
+    ROW(struct stored_will, subject, "subject", STRING),
+    ROW(struct stored_will, payload, "payload", BYTES),
+    ROW(struct stored_will, properties, "properties", BYTES),
+    ROW(struct stored_will, qos, "qos", UINT),
+    ROW(struct stored_will, retain, "retain", BOOL),
+    ROW(struct stored_will, user, "user", STRING),
+    ROW(struct stored_will, configured, "configured", BOOL),
+};
+static const struct codec_json_table will_table = CODEC_JSON_TABLE("will", struct stored_will, will_fields);
 
 /* ---- writing ---- */
 
@@ -61,14 +82,14 @@ static void write_filters(struct mqtt_session *s, struct codec_json_writer *w)
 {
     struct members subs = {.w = w, .name = "subs"}, options = {.w = w, .name = "options"};
     uint32_t index = 0;
-    EACH_FILTER(s, f)
+    MQTT_EACH_FILTER(s, f)
     {
         f->index = index++;
         put_key(&subs, f->link.key);
         codec_json_int(w, f->qos);
     }
     end_members(&subs);
-    EACH_FILTER(s, f)
+    MQTT_EACH_FILTER(s, f)
     {
         if (f->options == 0)
             continue;
@@ -84,7 +105,7 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
     struct members cons = {.w = w, .name = "cons"};
     struct codec_out id = {.grow = delivery_text_grow};
     bool ok = true;
-    EACH_FILTER(s, f)
+    MQTT_EACH_FILTER(s, f)
     {
         for (size_t i = 0; i < 2 && f->group.len == 0; i++) {
             if (f->feeds[i] == NULL)
@@ -96,7 +117,15 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
             mqtt_feed_write_config(f->feeds[i], s->feed_count > FULL_CONFIGS_MAX, w);
         }
     }
+    for (const struct mqtt_feed *f = s->strays; f != NULL; f = f->next) {
+        char key[2 * MQTT_NAME]; /* No filter has a space. */
+        snprintf(key, sizeof key, "unused %s", f->consumer.durable);
+        put_key(&cons, slice_str(key));
+        mqtt_feed_write_config(f, true, w);
+    }
     end_members(&cons);
+    if (s->reader != NULL || s->queue_left)
+        codec_json_put_string(w, s->queue_left ? "queue_left" : "queue", slice_str(s->hash));
     free(id.ptr);
     if (s->pubrel != NULL) {
         codec_json_key(w, SLICE_LIT("pubrel"));
@@ -114,7 +143,7 @@ static void write_flight(const struct mqtt_entries *list, struct codec_json_writ
         codec_json_int(w, e->id);
         codec_json_int(w, e->qos | (e->state == MQTT_ENTRY_RELEASED ? FLIGHT_RELEASED : 0) |
                               (e->retained ? FLIGHT_RETAINED : 0) | (feed != NULL ? FLIGHT_FEED : 0) |
-                              (feed != NULL && feed->kind == MQTT_FEED_PARENT ? FLIGHT_PARENT : 0));
+                              (e->parent ? FLIGHT_PARENT : 0) | (e->overlaps ? FLIGHT_OVERLAPS : 0));
         codec_json_uint(w, e->source.seq);
         codec_json_int(w, e->filter == NULL ? 0 : e->filter->index + 1);
     }
@@ -145,7 +174,7 @@ static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
         if (e->filter != last && e->filter->qos > 0)
             put_rest(e->filter, e->message->subject, w);
     }
-    EACH_FILTER(s, f)
+    MQTT_EACH_FILTER(s, f)
     {
         if (f->retained_from != NULL)
             put_rest(f, slice_str(f->retained_from), w);
@@ -161,10 +190,12 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_key(w, SLICE_LIT("cursors"));
     codec_json_array(w);
     codec_json_uint(w, s->pubrel == NULL ? 0 : s->pubrel->cursor);
-    EACH_FILTER(s, f)
+    MQTT_EACH_FILTER(s, f)
     {
         for (size_t i = 0; i < 2; i++)
-            codec_json_uint(w, f->feeds[i] == NULL ? 0 : f->feeds[i]->cursor);
+            codec_json_uint(w, f->feeds[i] != NULL        ? f->feeds[i]->cursor
+                               : i < mqtt_filter_parts(f) ? mqtt_filter_position(s, f, i)
+                                                          : 0);
     }
     codec_json_array_end(w);
     codec_json_key(w, SLICE_LIT("flight"));
@@ -183,6 +214,17 @@ static void put_unless_zero(struct codec_json_writer *w, const char *key, int64_
         codec_json_put_int(w, key, value);
 }
 
+static void write_will(const struct mqtt_session *s, struct codec_json_writer *w)
+{
+    const struct mqtt_will *will = s->will;
+    if (will == NULL || s->lifecycle.will_due == 0)
+        return;
+    const struct stored_will stored = {will->subject, will->payload, will->properties, slice_str(will->user),
+                                       will->qos,     will->retain,  will->configured, s->lifecycle.will_due};
+    codec_json_key(w, SLICE_LIT("will"));
+    codec_json_write(w, &will_table, &stored);
+}
+
 bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -194,12 +236,14 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     codec_json_put_string(&w, "id", slice_str(s->id));
     if (s->lifecycle.clean)
         codec_json_put_bool(&w, "clean", true);
-    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client) || s->has_will) {
+    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client) || s->has_will ||
+        mqtt_session_expiry(s) > 0) {
         put_unless_zero(&w, "expiry", s->lifecycle.expiry);
         put_unless_zero(&w, "created", s->lifecycle.created);
         put_unless_zero(&w, "connected", s->lifecycle.connected);
         put_unless_zero(&w, "left", s->lifecycle.left);
     }
+    write_will(s, &w);
     write_filters(s, &w);
     bool ok = write_consumers(s, &w);
     if (delivers && !s->lifecycle.clean && (complete || s->queue.by_id.count > 0))
@@ -216,7 +260,9 @@ struct rest {
 };
 
 struct record {
-    slice origin, id, subs, cons, pubrel, options;
+    slice origin, id, subs, cons, pubrel, options, queue, queue_left;
+    struct stored_will will;
+    bool has_will;
     struct mqtt_lifecycle lifecycle;
     struct delivery_state {
         uint16_t last_id;
@@ -236,8 +282,6 @@ struct consumer_config {
     slice durable, deliver;
     struct mqtt_consumer consumer;
 };
-
-#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, CODEC_JSON_T_##kind, 0)
 
 static const struct codec_json_field rest_fields[] = {
     ROW(struct rest, filter, "filter", UINT),
@@ -268,6 +312,9 @@ static const struct codec_json_field record_fields[] = {
     ROW(struct record, cons, "cons", RAW),
     ROW(struct record, pubrel, "pubrel", RAW),
     ROW(struct record, options, "options", RAW),
+    ROW(struct record, queue, "queue", STRING),
+    ROW(struct record, queue_left, "queue_left", STRING),
+    CODEC_JSON_FIELD_OBJECT(struct record, will, has_will, "will", 0, &will_table),
     CODEC_JSON_FIELD_OBJECT(struct record, delivery, has_delivery, "delivery", 0, &delivery_table),
 };
 static const struct codec_json_table record_table =
@@ -280,6 +327,7 @@ static const struct codec_json_field consumer_fields[] = {
     ROW(struct consumer_config, consumer.max_pending, "max_ack_pending", INT),
     ROW(struct consumer_config, consumer.inactive, "inactive_threshold", INT),
     ROW(struct consumer_config, consumer.in_memory, "mem_storage", BOOL),
+    ROW(struct consumer_config, consumer.start, "opt_start_seq", UINT),
 };
 static const struct codec_json_table consumer_table =
     CODEC_JSON_TABLE("server.ConsumerConfig", struct consumer_config, consumer_fields);
@@ -287,6 +335,14 @@ static const struct codec_json_table consumer_table =
 static bool is_name(slice text)
 {
     return text.len < MQTT_NAME && codec_subject_is_literal(text);
+}
+
+static enum mqtt_form form_of(const struct record *r)
+{
+    bool consumers = r->cons.len > sizeof "null" || r->pubrel.len > sizeof "null";
+    if (r->queue_left.len > 0 || (r->queue.len > 0 && consumers))
+        return MQTT_FORM_BOTH;
+    return r->queue.len > 0 ? MQTT_FORM_QUEUE : consumers ? MQTT_FORM_CONSUMERS : MQTT_FORM_NONE;
 }
 
 /* The caller frees r->memory in any case. */
@@ -305,6 +361,8 @@ static bool parse(slice json, struct record *r)
     else
         lifecycle->created = 0; /* there is no server to ask about it */
     lifecycle->expiry = lifecycle->expiry > 0 ? lifecycle->expiry : 0;
+    lifecycle->form = form_of(r);
+    lifecycle->will_due = r->will.due > 0 ? r->will.due : 0;
     return lifecycle->expiry <= mqtt_expiry(UINT32_MAX - 1) && lifecycle->left >= 0 &&
            lifecycle->left <= INT64_MAX / 2;
 }
@@ -396,7 +454,7 @@ static bool read_cons(struct record *r, uint8_t *key, size_t len, slice value)
         key[len - 1] = '>';
     }
     struct mqtt_filter *f = table_get(&r->session->filters, slice_make(key, len));
-    if (f == NULL || f->group.len > 0 || f->feeds[parent] != NULL)
+    if (f == NULL || f->group.len > 0 || f->feeds[parent] != NULL || r->session->queued)
         return read_consumer(r, value, MQTT_FEED_STRAY, NULL);
     return read_consumer(r, value, parent ? MQTT_FEED_PARENT : MQTT_FEED_FILTER, f);
 }
@@ -418,10 +476,14 @@ static bool read_entry(struct record *r, size_t at, size_t *topics)
     struct mqtt_filter *f = n[3] == 0 || released ? NULL : r->filters[n[3] - 1];
     struct mqtt_feed *feed =
         f != NULL && !retained && (flags & FLIGHT_FEED) ? f->feeds[(flags & FLIGHT_PARENT) != 0] : NULL;
+    if (r->session->queued && !retained && !released && (flags & FLIGHT_FEED) && n[2] > 0)
+        feed = r->session->reader;
     const struct mqtt_entry e = {.id = (uint16_t)n[0],
                                  .qos = flags & FLIGHT_QOS,
                                  .state = released ? MQTT_ENTRY_RELEASED : MQTT_ENTRY_PUBLISH,
                                  .retained = retained,
+                                 .parent = flags & FLIGHT_PARENT,
+                                 .overlaps = !retained && (flags & FLIGHT_OVERLAPS),
                                  .source = {.feed = feed, .seq = (uint64_t)n[2]},
                                  .filter = f,
                                  .options = f == NULL ? 0 : f->options};
@@ -436,8 +498,11 @@ static bool read_delivery(struct record *r)
         return false;
     r->session->queue.last_id = d->last_id;
     set_cursor(r->session->pubrel, d->cursors.items[0]);
-    for (size_t i = 0; i < 2 * r->filter_count; i++)
-        set_cursor(r->filters[i / 2]->feeds[i % 2], d->cursors.items[1 + i]);
+    for (size_t i = 0; i < 2 * r->filter_count; i++) {
+        int64_t cursor = d->cursors.items[1 + i];
+        set_cursor(r->filters[i / 2]->feeds[i % 2], cursor);
+        r->filters[i / 2]->positions[i % 2] = r->session->queued && cursor > 0 ? (uint64_t)cursor : 0;
+    }
     for (size_t i = 0; i < d->flight.count; i += FLIGHT_NUMBERS) {
         if (!read_entry(r, i, &topics))
             return false;
@@ -455,19 +520,39 @@ static bool read_delivery(struct record *r)
     return true;
 }
 
+static bool read_will(const struct record *r)
+{
+    const struct stored_will *w = &r->will;
+    if (r->lifecycle.will_due == 0)
+        return true;
+    if (w->qos > 2 || !codec_subject_is_literal(w->subject))
+        return false;
+    const struct mqtt_will will = {.qos = w->qos,
+                                   .retain = w->retain,
+                                   .configured = w->configured,
+                                   .subject = w->subject,
+                                   .payload = w->payload,
+                                   .properties = w->properties};
+    r->session->will = mqtt_will_copy(&will, w->user);
+    return r->session->will != NULL;
+}
+
 static bool apply(struct record *r, struct mqtt_session *s)
 {
     s->lifecycle = r->lifecycle;
-    s->adopted = !r->has_delivery;
+    s->queued = r->queue.len > 0;
+    s->queue_left = !s->queued && r->queue_left.len > 0;
+    s->adopted = !r->has_delivery && !s->queued;
     s->uncertain = r->lifecycle.left == 0;
     r->session = s;
     r->filter_count = 0;
     r->filters =
         calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *)); /* a member takes more than four bytes */
-    bool ok = r->filters != NULL && read_members(r, r->subs, read_sub) &&
-              read_members(r, r->options, read_options) && read_members(r, r->cons, read_cons) &&
-              read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
-    EACH_FILTER(s, f)
+    bool ok = r->filters != NULL && read_will(r) &&
+              (!s->queued || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL) &&
+              read_members(r, r->subs, read_sub) && read_members(r, r->options, read_options) &&
+              read_members(r, r->cons, read_cons) && read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
+    MQTT_EACH_FILTER(s, f)
     {
         if (f->group.len > 0)
             ok = ok && mqtt_filter_adjust_feeds(s, f);

@@ -25,6 +25,8 @@ struct mqtt_pending_request {
     struct net_timer timer;
     struct mqtt_lane *lane; /* NULL: it needs no admission */
     size_t weight;
+    bool is_record, is_message;               /* it stores one */
+    bool finds_store;                         /* only the streams of the account reply to it */
     struct mqtt_pending_request *prev, *next; /* in the lane, while it waits */
     struct waiting_message *waiting;          /* NULL: it has been sent */
     char about[]; /* for the log, when no answer comes; "": it was a message to be stored */
@@ -40,6 +42,7 @@ struct came {
     struct net_task task;
     struct mqtt_host *host;
     uint64_t id;
+    bool over_leaf;
     size_t len;
     uint8_t data[];
 };
@@ -159,13 +162,54 @@ void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l)
 
 /* ---- answers ---- */
 
+static uint64_t domain_hash(slice domain)
+{
+    char hash[MQTT_HASH + 1];
+    mqtt_hash(domain, hash);
+    return get_u64((const uint8_t *)hash);
+}
+
+/* Returns the domain that a PubAck names. A domain has no character that JSON would escape. */
+static slice domain_of(slice ack)
+{
+    static const char key[] = "\"domain\":\"";
+    const uint8_t *at = memmem(ack.ptr, ack.len, key, sizeof key - 1);
+    slice rest = at == NULL ? SLICE_EMPTY : slice_from(ack, (size_t)(at - ack.ptr) + sizeof key - 1);
+    const uint8_t *end = rest.len == 0 ? NULL : memchr(rest.ptr, '"', rest.len);
+    return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
+}
+
+/* The subjects of stored messages name no domain, so the streams beyond a leaf link reply too. Only the reply
+ * of the account's own stream counts. An error names no domain either, and is judged by its way. */
+static bool is_from_other_store(const struct mqtt_pending_request *call, const struct came *k)
+{
+    struct mqtt_account *a = call->account;
+    slice ack = slice_make(k->data, k->len);
+    if (a->host->alone || (!call->is_record && !call->is_message))
+        return false;
+    if (!slice_starts(ack, SLICE_LIT("{\"stream\"")))
+        return k->over_leaf && !a->store_is_remote;
+    if (call->is_record && k->over_leaf == a->store_is_remote)
+        a->store_domain = domain_hash(domain_of(ack));
+    if (!k->over_leaf && !a->store_is_remote)
+        return false;
+    if (a->store_domain == 0)
+        return call->is_record && domain_of(ack).len == 0 && a->token[0] != '\0';
+    return domain_hash(domain_of(ack)) != a->store_domain;
+}
+
 static void on_came(struct net_task *task, struct net_loop *l)
 {
     struct came *k = CONTAINER_OF(task, struct came, task);
-    struct mqtt_pending_request *call = take_out(&k->host->calls[l->index], k->id);
+    struct mqtt_pending_request *call =
+        table_get(&k->host->calls[l->index].open, slice_make(&k->id, sizeof k->id));
     const struct mqtt_reply r = {.data = slice_make(k->data, k->len)};
-    if (call != NULL)
+    if (call != NULL && call->finds_store)
+        call->account->store_is_remote = k->over_leaf;
+    if (call != NULL && !is_from_other_store(call, k)) {
+        table_drop(&k->host->calls[l->index].open, &call->link);
         answer(call, &r);
+    }
     free(k);
 }
 
@@ -188,7 +232,6 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, replies);
     uint64_t loop, id;
-    (void)from;
     if (mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
         return DELIVERY_YES;
     if (m->subject.len < MQTT_TOKEN)
@@ -201,6 +244,7 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
     if (k == NULL)
         return DELIVERY_NO;
     *k = (struct came){.task = {.fn = on_came}, .host = a->host, .id = id, .len = m->data.len};
+    k->over_leaf = from->from == FROM_LEAF || from->from == FROM_SPOKE || from->cluster.len > 0;
     if (m->data.len > 0)
         memcpy(k->data, m->data.ptr, m->data.len);
     net_post(&a->host->clients->loops->loops[loop], &k->task);
@@ -302,12 +346,14 @@ slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])
 static struct mqtt_pending_request *new_call(const struct mqtt_request *q, slice reply)
 {
     static const char format[] = "request type \"%s\" on \"%.*s\" (reply=\"%.*s\")";
-    bool pipelined = strcmp(q->kind, "MS") == 0 || strcmp(q->kind, "MD") == 0;
+    bool pipelined = strcmp(q->kind, "MS") == 0 || strcmp(q->kind, "MD") == 0 || q->kind[0] == 'Q';
     size_t room = pipelined ? 1 : sizeof format + q->subject.len + reply.len;
     struct mqtt_pending_request *call = malloc(sizeof *call + room);
     if (call == NULL)
         return NULL;
-    *call = (struct mqtt_pending_request){.id = 0};
+    *call = (struct mqtt_pending_request){.is_record = strcmp(q->kind, "SP") == 0,
+                                          .is_message = strcmp(q->kind, "MS") == 0,
+                                          .finds_store = strcmp(q->kind, "ML") == 0};
     call->about[0] = '\0';
     if (!pipelined)
         snprintf(call->about, room, format, q->kind, LOG_SLICE(q->subject), LOG_SLICE(reply));
@@ -354,8 +400,15 @@ static slice reply_subject(const struct mqtt_host *h, const struct mqtt_request 
         codec_out_byte(out, '.');
     put_hex(out, loop, 2);
     put_hex(out, id, 16);
-    put_hex(out, chance, 4);
+    put_hex(out, chance, 3);
+    codec_out_byte(out, (char)((q->unwatched ? 'g' : 'G') + (chance >> 12)));
     return codec_out_slice(out);
+}
+
+/* Earlier releases end the subject with a hex digit. The records of Go servers never need a reaper. */
+bool mqtt_reply_is_unwatched(slice subject)
+{
+    return subject.ptr[subject.len - 1] >= 'g';
 }
 
 static void open_call(struct mqtt_pending_request *call, int64_t timeout)
@@ -377,7 +430,8 @@ static bool submit(struct mqtt_pending_request *call, const struct mqtt_request 
     bool changes_consumer = strcmp(q->kind, "CC") == 0 || strcmp(q->kind, "CD") == 0;
     call->lane =
         &call->account
-             ->lanes[call->loop->index][strcmp(q->kind, "MS") == 0 ? MQTT_LANE_WRITES : MQTT_LANE_API];
+             ->lanes[call->loop->index]
+                    [call->is_message || strcmp(q->kind, "QF") == 0 ? MQTT_LANE_WRITES : MQTT_LANE_API];
     call->weight = changes_consumer ? CONSUMER_WEIGHT : 1 + message_size(m) / BYTES_PER_WEIGHT;
     if (call->lane->first == NULL && has_room(call)) {
         call->lane->open += call->weight;
@@ -401,7 +455,7 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
     uint64_t id = ++list->last_id;
     struct message m = {.subject = subject,
                         .reply = reply_subject(a->host, q, l->index, id, &on_stack),
-                        .hdr = q->hdr.len > 0 ? q->hdr : who_asks(a, &hdr),
+                        .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : who_asks(a, &hdr),
                         .data = q->body};
     struct mqtt_pending_request *call = subject.len == 0 ? NULL : new_call(q, m.reply);
     if (call != NULL) {
@@ -469,7 +523,14 @@ static const struct codec_json_field position_fields[] = {
 static const struct codec_json_table position_table =
     CODEC_JSON_TABLE("server.SequenceInfo", struct mqtt_js_position, position_fields);
 
+static const struct codec_json_field queues_fields[] = {
+    ROW(struct mqtt_js_queues, address, "address", CODEC_JSON_T_STRING),
+};
+static const struct codec_json_table queues_table =
+    CODEC_JSON_TABLE("queues", struct mqtt_js_queues, queues_fields);
+
 static const struct codec_json_field state_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_state, queues, has_queues, "midge_queues", 0, &queues_table),
     ROW(struct mqtt_js_state, messages, "messages", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_state, last_seq, "last_seq", CODEC_JSON_T_UINT),
 };
@@ -490,6 +551,11 @@ static const struct codec_json_field answer_fields[] = {
     ROW(struct mqtt_js_response, did_create, "did_create", CODEC_JSON_T_BOOL),
     ROW(struct mqtt_js_response, success, "success", CODEC_JSON_T_BOOL),
     ROW(struct mqtt_js_response, domain, "domain", CODEC_JSON_T_STRING),
+    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, ack_floor, has_ack_floor, "ack_floor", 0,
+                            &position_table),
+    ROW(struct mqtt_js_response, ticket, "ticket", CODEC_JSON_T_UINT),
+    ROW(struct mqtt_js_response, link, "link", CODEC_JSON_T_UINT),
+    ROW(struct mqtt_js_response, positions, "positions", CODEC_JSON_T_INTS),
 };
 static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.ApiResponse", struct mqtt_js_response, answer_fields);
@@ -536,7 +602,8 @@ bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
         a->memory = strdup(r->failed);
         return fail(a, a->memory != NULL ? a->memory : "out of memory");
     }
-    size_t room = 3 * r->data.len + 1024;
+    /* A position of two bytes takes eight, and arrays grow by doubling. */
+    size_t room = (slice_starts(r->data, SLICE_LIT("{\"success\"")) ? 16 : 3) * r->data.len + 1024;
     a->memory = malloc(room);
     if (a->memory == NULL)
         return fail(a, "out of memory");

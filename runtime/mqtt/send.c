@@ -27,8 +27,7 @@ static void wake_at(struct mqtt_session *s, int64_t at)
         mqtt_fail(s->client, "out of memory");
 }
 
-/* Returns how many more messages may be unacknowledged, given that `publishes` are. */
-static uint32_t room_for(const struct mqtt_session *s, size_t publishes)
+uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes)
 {
     uint32_t window = atomic_load_explicit(&s->account->host->max_ack_pending, memory_order_relaxed);
     uint32_t receive_max = mqtt_of(s->client)->receive_max;
@@ -191,19 +190,26 @@ static bool is_allowed(const struct mqtt_session *s, const struct mqtt_entry *e,
 static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_message *m, bool dup)
 {
     struct client *c = s->client;
+    struct codec_out ids = {.grow = delivery_text_grow};
+    struct mqtt_match all = {.options = e->options};
+    if (!is_allowed(s, e, m->subject))
+        return false;
+    if (e->overlaps)
+        mqtt_match_stored(s, e->source.seq, m, &all, &ids);
     const struct mqtt_out out = {.subject = m->subject,
                                  .payload = m->payload,
                                  .hdr = m->hdr,
                                  .stored = true,
-                                 .options = e->options,
-                                 .flags = (uint8_t)((dup && e->qos > 0 ? 8 : 0) | e->qos << 1 |
-                                                    (e->retained ? 1 : mqtt_retain_flag(e->options, m->hdr))),
+                                 .options = all.options,
+                                 .ids = codec_out_ok(&ids) ? codec_out_slice(&ids) : SLICE_EMPTY,
+                                 .flags =
+                                     (uint8_t)((dup && e->qos > 0 ? 8 : 0) | e->qos << 1 |
+                                               (e->retained ? 1 : mqtt_retain_flag(all.options, m->hdr))),
                                  .id = e->id};
-    if (!is_allowed(s, e, m->subject))
-        return false;
     outbox_lock(&c->conn.out);
     bool sent = c->conn.out.state != OUTBOX_OPEN || mqtt_put_publish(c, &out, NULL, &s->loop->touched);
     outbox_unlock(&c->conn.out);
+    free(ids.ptr);
     return sent;
 }
 
@@ -242,12 +248,13 @@ static bool send_next(struct mqtt_session *s)
     struct mqtt_entries *list = &s->queue.publishes;
     struct mqtt_entry *e = list->unsent;
     /* The window of a new connection may be smaller than that of the last one. */
-    if (e == NULL || must_wait_for_save(s, e) || room_for(s, list->count - list->unsent_count) == 0)
+    if (e == NULL || must_wait_for_save(s, e) || mqtt_window_room(s, list->count - list->unsent_count) == 0)
         return false;
     if (needs_load(e))
         return load(s, e);
     if (put(s, e, e->message, e->dup)) {
         mqtt_entries_sent(list, s->loop->now);
+        s->order.progress_at = s->loop->now;
         drop_payload(s, e);
     } else {
         decline(s, e, e->message);
@@ -288,7 +295,18 @@ static bool waits_for_feeds(struct mqtt_session *s)
     return false;
 }
 
-static bool is_wanted(const struct mqtt_session *s, const struct mqtt_entry *e)
+/* Finds the filter of a message from the reader. Returns false if all its filters are past it. */
+static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    struct mqtt_match found;
+    mqtt_match_stored(s, e->source.seq, e->message, &found, NULL);
+    e->filter = found.filter;
+    e->parent = found.parent;
+    e->overlaps = found.count > 1;
+    return e->filter != NULL;
+}
+
+static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
 {
     const struct mqtt_message *m = e->message;
     slice publisher;
@@ -296,6 +314,8 @@ static bool is_wanted(const struct mqtt_session *s, const struct mqtt_entry *e)
         return false;
     if (e->retained) /* the client has got the newer message live, perhaps ahead of this queue */
         return !m->replaced;
+    if (e->source.feed == s->reader)
+        return m->qos > 0 && choose_filter(s, e);
     if ((e->filter->options & MQTT_NO_LOCAL) &&
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash))
         return false;
@@ -309,10 +329,13 @@ static bool admit_next(struct mqtt_session *s)
     struct mqtt_entry *e = q->retained.first != NULL ? q->retained.first
                            : q->heap.count > 0       ? q->heap.items[0]
                                                      : NULL;
-    bool has_room = room_for(s, q->publishes.count) > 0;
+    bool has_room = mqtt_window_room(s, q->publishes.count) > 0;
     /* While the PUBRELs of a Go server's session arrive, their packet ids are not known. */
     bool merges = e != NULL && (!e->retained || (s->pubrel != NULL && s->pubrel->behind));
     if (e == NULL || (merges && (!has_room || waits_for_feeds(s))))
+        return false;
+    /* The messages of a new filter follow its SUBACK and its retained messages. */
+    if (!e->retained && e->source.feed == s->reader && (s->batch != NULL || mqtt_order_is_next(s)))
         return false;
     if (needs_load(e))
         return has_room && q->publishes.unsent == NULL && load(s, e);
@@ -353,12 +376,19 @@ void mqtt_queue_pump(struct mqtt_session *s)
             wake_at(s, s->loop->now + (budget == 0 ? 0 : OUTBOX_POLL));
             break;
         }
+        mqtt_order_send(s);
         if (!send_next(s) && !admit_next(s))
             break;
     }
     if (s->closed)
         return;
+    int64_t live_due = mqtt_order_send(s);
+    if (live_due != 0 && q->wake_timer.slot == 0)
+        wake_at(s, live_due);
+    mqtt_order_update(s);
+    mqtt_reader_acknowledge(s);
+    mqtt_reader_plan_resend(s);
     if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);
-    mqtt_feeds_pull(s, room_for(s, q->publishes.count + q->heap.count));
+    mqtt_feeds_pull(s, mqtt_window_room(s, q->publishes.count + q->heap.count));
 }

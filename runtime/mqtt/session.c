@@ -49,6 +49,8 @@ void mqtt_session_unload(struct mqtt_session *s)
     mqtt_queue_clear(s);
     mqtt_filters_clear(s, false);
     s->lifecycle = (struct mqtt_lifecycle){.clean = false};
+    mqtt_will_free(s->will);
+    s->will = NULL;
     s->seq = 0;
     s->present = s->adopted = s->uncertain = s->abandoned = false;
 }
@@ -242,8 +244,11 @@ static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *e
     mqtt_error_text(error, why);
     if (s->closed)
         client_log(s->client, conflict ? LOG_DBG : LOG_WRN, "unable to persist session %s: %s", id, why);
-    mqtt_fail(s->client, "%sunable to persist session %s (seq=%llu): %s",
-              s->active ? "" : "unable to connect: ", id, (unsigned long long)s->seq, why);
+    uint8_t reason = conflict ? MQTT_TAKEN_OVER : mqtt_store_is_full(error) ? MQTT_QUOTA : MQTT_BUSY;
+    if (!s->closed && !s->active && mqtt_is_v5(s->client))
+        mqtt_send_connack(s->client, false, conflict ? MQTT_BUSY : reason);
+    mqtt_fail_for(s->client, reason, "%sunable to persist session %s (seq=%llu): %s",
+                  s->active ? "" : "unable to connect: ", id, (unsigned long long)s->seq, why);
 }
 
 static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
@@ -252,6 +257,7 @@ static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_resp
     if (mqtt_response_has(answer, answer->seq > 0)) {
         s->seq = answer->seq;
         s->saved = s->saving_changes;
+        s->saved_at = s->loop->now;
         s->bound = true;
         s->save_retries = 0;
         mqtt_session_check_takeover(s);
@@ -283,6 +289,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
                  (unsigned long long)s->seq);
     struct codec_out body = {.grow = delivery_text_grow};
     struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
+    q.unwatched = !s->lifecycle.clean && mqtt_session_expiry(s) == 0 && s->will == NULL;
     if (mqtt_record_write(s, &body)) { /* a request without a subject fails */
         q.subject = mqtt_record_subject(s->account, s->hash, subject);
         q.body = codec_out_slice(&body);
@@ -332,13 +339,18 @@ void mqtt_session_empty(struct mqtt_session *s)
 
 static void end_close(struct mqtt_session *s)
 {
-    bool in_doubt = s->abandoned ? s->lifecycle.clean || s->lifecycle.expiry > 0
+    struct mqtt_reaper *reaper = s->account->reaper;
+    int64_t expiry = mqtt_session_expiry(s), now = env_wall_ns(s->loop->env);
+    bool in_doubt = s->abandoned ? s->lifecycle.clean || expiry > 0 || s->client == NULL
                                  : !s->bound && s->client != NULL && s->claimed;
-    if (in_doubt)
-        mqtt_reaper_watch(s->account->reaper, s->hash, REAPER_RETRY);
-    else if (s->bound && !s->lifecycle.clean && s->lifecycle.expiry > 0)
-        mqtt_reaper_watch(s->account->reaper, s->hash,
-                          s->lifecycle.left + s->lifecycle.expiry - env_wall_ns(s->loop->env));
+    if (in_doubt || (s->active && !mqtt_form_is_wanted(s->account, mqtt_session_form(s))))
+        mqtt_reaper_watch(reaper, s->hash, REAPER_RETRY);
+    else if (s->bound && !s->lifecycle.clean && expiry > 0)
+        mqtt_reaper_watch(reaper, s->hash, s->lifecycle.left + expiry - now);
+    if (s->will != NULL && s->active && s->abandoned && s->remote_seq <= s->seq) /* No other server has it. */
+        mqtt_will_publish(s->account, s->loop, s->hash, s->will);
+    else if (s->lifecycle.will_due > now)
+        mqtt_reaper_watch(reaper, s->hash, s->lifecycle.will_due - now);
     mqtt_session_finish(s);
 }
 
@@ -364,7 +376,7 @@ static void begin_close(struct mqtt_session *s)
     }
     if (s->lifecycle.left == 0)
         s->lifecycle.left = env_wall_ns(s->loop->env);
-    if (owned && s->client != NULL && (s->changes != s->saved || s->lifecycle.expiry > 0))
+    if (owned && s->client != NULL && (s->changes != s->saved || mqtt_session_expiry(s) > 0))
         mqtt_session_save(s, true);
     set_next(s, end_close);
 }

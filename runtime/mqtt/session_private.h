@@ -1,9 +1,10 @@
 /* session_private.h: an open MQTT session with its filters, feeds and delivery queue. Private to this
  * directory.
  *
- * A filter is one topic filter that the client has subscribed to. A feed is the session's end of a JetStream
- * consumer, which delivers a filter's messages of QoS 1 and 2. An entry is one message in the delivery queue.
- * The window is the number of messages that may be unacknowledged.
+ * A filter is one topic filter that the client has subscribed to. A feed brings messages of QoS 1 and 2. It
+ * is the session's end of its queue in $MQTT_msgs (the *reader*, one for all filters), or of the JetStream
+ * consumer of one filter. An entry is one message in the delivery queue. The window is the number of messages
+ * that may be unacknowledged.
  *
  * The record in $MQTT_sess is the authority for a session. A server opens the session when its client
  * connects, by claiming the client id and loading the record, and keeps nothing in memory after the
@@ -11,14 +12,14 @@
  * therefore take the same path.
  *
  * Owner thread: the connection's loop, unless a function is marked "[any]". Other loops only post tasks:
- * deliveries (feed.c) and signals.
+ * deliveries (link.c, feed.c, order.c) and signals. They also search the filters, as match.c describes.
  *
  * Invariants:
  *
  *   1. At most one session per client id is open on a server. Between servers, a save succeeds only if the
  *      record is the one that was loaded, so a server that lost the session cannot record or send more QoS 2
  *      messages.
- *   2. A consumer is in the record before it is created, and is deleted before it leaves the record.
+ *   2. A queue or consumer is in the record before it is created, and is deleted before it leaves the record.
  *   3. A feed accepts messages in stream order without gaps. Its cursor is the last one that got a packet id,
  *      so a message up to the cursor that has no entry in the queue is complete.
  *   4. In a persistent session, the packet id of a QoS 2 message is saved before its PUBLISH is sent, and its
@@ -40,6 +41,7 @@ enum mqtt_feed_kind {
     MQTT_FEED_PARENT, /* of a filter that ends in "#" */
     MQTT_FEED_PUBREL,
     MQTT_FEED_STRAY, /* a consumer in the record that no filter uses */
+    MQTT_FEED_QUEUE, /* the reader; CREATE and CHECK both open its queue */
 };
 
 /* What a feed's consumer needs next. */
@@ -53,7 +55,7 @@ enum mqtt_feed_state {
     MQTT_FEED_DELETED,
 };
 
-/* The session's end of one JetStream consumer. */
+/* The session's end of one JetStream consumer, or of its queue. */
 struct mqtt_feed {
     atomic_uint refs;
     struct mqtt_session *session;   /* a reference */
@@ -77,10 +79,12 @@ struct mqtt_feed {
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* the last one that left the waiting part of the queue */
+    uint64_t floor;         /* the ack floor of the consumer when it was last checked */
     uint64_t maybe_sent;    /* messages up to here may have been sent by a server that could not record it */
     char *config;           /* the consumer's JSON as the record had it; NULL: write it from `consumer` */
     struct mqtt_consumer {
         int64_t ack_wait, inactive, max_pending;
+        uint64_t start; /* the first sequence; 0: the end of the stream */
         bool in_memory;
         char durable[MQTT_NAME], deliver[MQTT_NAME];
     } consumer;
@@ -94,6 +98,8 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
 slice mqtt_feed_subject(const struct mqtt_feed *f);
 /* Starts the requests that the feed's state needs. The session's next step waits for them. */
 void mqtt_feed_sync(struct mqtt_feed *f);
+/* Does that after a delay in ns. */
+void mqtt_feed_retry(struct mqtt_feed *f, int64_t delay);
 /* Subscribes to the feed's deliveries if it is ready and not suspended. */
 void mqtt_feed_listen(struct mqtt_feed *f);
 /* Unsubscribes from the feed's deliveries and stops its timer. */
@@ -124,8 +130,27 @@ struct mqtt_filter {
     uint32_t index;            /* while the record is written */
     uint64_t retained_seq;     /* of the retained stream at the last SUBSCRIBE */
     char *retained_from; /* from the record: the first retained subject that was not sent; NULL: all were */
+    /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
+     * they are paused. */
+    uint64_t positions[2];
+    bool paused; /* the present user may not subscribe to it */
+    /* The rest belongs to match.c. `live` and the two after it describe the connection's subscription. */
+    bool live, live_stored;
+    uint32_t live_options;
+    uint64_t serial;
+    struct mqtt_filter *next_matched, **matched_at;
     uint8_t bytes[];
 };
+
+#define MQTT_EACH_FILTER(s, f)                                                          \
+    for (struct mqtt_filter * (f) = table_item_after(&(s)->filters, NULL); (f) != NULL; \
+         (f) = table_item_after(&(s)->filters, &(f)->link))
+
+/* Returns how many subjects the filter needs in a queue: none, its own, or also that of its parent. */
+static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
+{
+    return f->qos == 0 || f->matched_at == NULL ? 0 : mqtt_parent_of(f->subject).len > 0 ? 2 : 1;
+}
 
 /* Adds a filter without feeds. Returns NULL on allocation failure. */
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
@@ -142,13 +167,106 @@ void mqtt_unlisten(struct client *c, slice key);
  * allocation failure. */
 slice mqtt_parent_id(slice key, struct codec_out *out);
 /* Suspends or resumes the filter's feeds, as the connection's permissions say. */
-void mqtt_filter_authorize(struct mqtt_filter *f);
+void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f);
 /* Suspends the feeds that new permissions forbid. */
 void mqtt_filters_authorize(struct mqtt_session *s);
 /* Calls `fn` for each feed of the session. */
 void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f));
 /* Frees all filters and feeds; `delete_consumers` says whether their consumers go too. The queue is empty. */
 void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers);
+
+/* Deletes the queue that a conversion has left, if there is one. The next step waits for that. */
+void mqtt_delete_left_queue(struct mqtt_session *s);
+
+/* ---- one copy for all matching filters: match.c ---- */
+
+/* The filters that are not shared. */
+struct mqtt_matcher {
+    struct mqtt_filter *first;
+    struct filter_index *index; /* NULL while there are few */
+    size_t count;
+    uint64_t serial;
+};
+
+struct mqtt_match {
+    struct mqtt_filter *filter; /* that delivers the message; NULL: none */
+    bool parent;                /* the subject is that of its parent */
+    bool stored;                /* live: one of the filters gets stored messages from the queue */
+    uint32_t count;             /* of the filters that match */
+    uint32_t options;           /* MQTT_AS_PUBLISHED if any of them has that */
+};
+
+void mqtt_match_add(struct mqtt_session *s, struct mqtt_filter *f);
+void mqtt_match_remove(struct mqtt_session *s, struct mqtt_filter *f);
+/* Call this after the filter's subscription has changed. */
+void mqtt_match_follow(struct mqtt_session *s, struct mqtt_filter *f);
+/* Both append the subscription identifiers to `ids`, as properties, unless that is NULL. The first runs on
+ * any loop that holds the outbox lock. The second chooses the highest QoS among the filters before `seq`. */
+void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found,
+                     struct codec_out *ids);
+void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_message *m,
+                       struct mqtt_match *found, struct codec_out *ids);
+
+/* ---- the reader: reader.c ---- */
+
+struct mqtt_reading {
+    uint64_t ticket, link; /* from the last reply to `open`; 0: none */
+    /* Under that ticket: */
+    struct queue_credit received, granted;
+    uint64_t last, floor; /* the sequences that were last delivered and last acknowledged */
+    uint64_t newest;      /* of the queue, as of the last delivery */
+    uint64_t opened;      /* the session's count of changes at the reply */
+    /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
+    uint64_t refused_at, fence;
+    unsigned failures; /* in a row */
+    bool outdated;     /* the filters have changed since the request was sent */
+    bool resends;      /* the queue was opened for packets that are overdue */
+};
+
+/* A delivery or a probe: jetstream/queues/wire.h. */
+struct mqtt_delivery {
+    uint64_t ticket, seq, number, newest;
+    struct mqtt_message *message; /* NULL: there is none */
+};
+
+/* Like mqtt_consumer_request, for the reader. */
+void mqtt_reader_request(struct mqtt_feed *f);
+/* Drops the reader's waiting messages and ignores its deliveries, until mqtt_feed_sync has opened the queue
+ * again. Call it before a filter of QoS 1 or 2 changes. */
+void mqtt_reader_stop(struct mqtt_session *s);
+/* Stops the reader and opens the queue again. */
+void mqtt_reader_reopen(struct mqtt_session *s);
+void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
+/* Reports progress and room to the queue, if there is news. */
+void mqtt_reader_acknowledge(struct mqtt_session *s);
+/* Reports that the session is offline. */
+void mqtt_reader_leave(struct mqtt_session *s);
+/* Has the packets that an MQTT 3.1.1 client does not acknowledge within ack_wait sent again. */
+void mqtt_reader_plan_resend(struct mqtt_session *s);
+/* For part 0 (the filter) or 1 (its parent), these return the sequence up to which all messages have got a
+ * packet id, and that up to which all are complete. */
+uint64_t mqtt_filter_position(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part);
+uint64_t mqtt_filter_floor(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part);
+
+/* ---- live messages that wait for stored ones: order.c ---- */
+
+struct mqtt_order {
+    atomic_uint ahead; /* [any] the messages that are posted to the session, and 1 for `behind` */
+    bool behind;       /* the session has messages to send */
+    struct mqtt_live *first, *last;
+    size_t bytes;
+    int64_t progress_at; /* when it fell behind, or last sent a stored message */
+};
+
+/* [any] Posts a copy of a live message to the session. Returns false on allocation failure. */
+bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p);
+/* Sends the live messages that are due, or frees all after the close. Returns when to call it again at the
+ * latest; 0: none waits. */
+int64_t mqtt_order_send(struct mqtt_session *s);
+/* Returns whether a live message goes before the next stored one. */
+bool mqtt_order_is_next(const struct mqtt_session *s);
+/* Brings `behind` up to date. */
+void mqtt_order_update(struct mqtt_session *s);
 
 /* ---- the delivery queue: queue.c ---- */
 
@@ -176,6 +294,8 @@ struct mqtt_entry {
     uint8_t qos;
     uint8_t state; /* enum mqtt_entry_state */
     bool retained, dup;
+    bool parent;   /* its subject is that of the parent of `filter` */
+    bool overlaps; /* other filters match it too */
     bool restored; /* the client may have got it over an earlier connection */
     bool is_gone;  /* the stream does not have its message any more */
 };
@@ -201,7 +321,7 @@ struct mqtt_queue {
     uint64_t must_save;  /* the last change that QoS 2 waits for */
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     uint64_t outdated;   /* the change at which an entry last left that the record still lists */
-    struct net_timer wake_timer, save_timer, hold_timer;
+    struct net_timer wake_timer, save_timer, hold_timer, resend_timer;
 };
 
 /* Takes ownership of an entry that a consumer has delivered in order. `delivered` is the message's delivery
@@ -227,6 +347,10 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
+/* Does the same after a filter's `paused` has changed. */
+void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f);
+/* Drops the feed's entries that have no packet id. */
+void mqtt_queue_drop_waiting(struct mqtt_feed *f);
 /* Detaches the entries of a feed that is deleted, and the retained ones of a filter that is removed. */
 void mqtt_queue_forget_feed(struct mqtt_feed *f);
 void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f);
@@ -244,6 +368,9 @@ uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
 
 /* ---- sessions: session.c ---- */
 
+/* What holds the messages of a session's filters that are not shared. BOTH: a conversion is under way. */
+enum mqtt_form { MQTT_FORM_NONE, MQTT_FORM_CONSUMERS, MQTT_FORM_QUEUE, MQTT_FORM_BOTH };
+
 /* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
 struct mqtt_lifecycle {
     char origin[MQTT_HASH + 1]; /* the server that wrote the record */
@@ -252,6 +379,8 @@ struct mqtt_lifecycle {
     int64_t created;            /* 0: the record has no lifecycle, like those of the Go server */
     int64_t connected;          /* when a client last connected */
     int64_t left;               /* when that client disconnected; 0: it has not, or its server crashed */
+    int64_t will_due;           /* when the will in the record is to be published; 0: there is none */
+    enum mqtt_form form;        /* as it was read */
 };
 
 typedef void mqtt_step(struct mqtt_session *s);
@@ -269,7 +398,8 @@ struct mqtt_session {
     struct net_task task;
     struct net_timer timer;
     mqtt_step *next;
-    uint32_t awaited; /* requests that the next step waits for */
+    mqtt_step *converted; /* the step that follows mqtt_session_convert */
+    uint32_t awaited;     /* requests that the next step waits for */
     unsigned save_retries;
     unsigned tries; /* that the login has left */
     bool scheduled, claimed, finished, requested_handover, starting_requests;
@@ -281,17 +411,25 @@ struct mqtt_session {
     bool adopted;    /* the record had no delivery state */
     bool uncertain;  /* the last connection ended without a save */
     bool has_staged; /* $MQTT_qos2in may have messages of it */
+    bool took_over;  /* it may have closed another connection */
     bool has_will;   /* the connection began with a will */
+    bool queued;     /* its filters use the reader, and no consumers */
+    bool queue_left; /* a conversion has yet to delete its queue */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* of the record; 0: there is none */
+    int64_t saved_at;    /* when the record was last saved; monotonic */
     uint64_t remote_seq; /* of the newest record that another server is known to have written */
     uint64_t changes, saving_changes,
         saved; /* counts changes; the count that is being saved, and that is saved */
     struct table filters;
     size_t filter_bytes; /* an estimate of their size in the record */
     size_t feed_count;
-    struct mqtt_feed *pubrel, *shared, *strays;
+    struct mqtt_feed *reader, *pubrel, *shared, *strays;
+    struct mqtt_reading reading;
+    struct mqtt_matcher matcher;
+    struct mqtt_order order;
+    struct mqtt_will *will;                     /* of the record; NULL: none */
     struct mqtt_feed *requests, **requests_end; /* feeds that wait to send a request */
     uint32_t open_requests;
     struct mqtt_queue queue;
@@ -349,7 +487,23 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id: publish.c. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 
+/* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. Returns
+ * false on allocation failure. */
+bool mqtt_session_prepare(struct mqtt_session *s);
+/* Brings a session that is bound, and not active, into the wanted form if it can. `next` runs afterwards,
+ * perhaps at once, and must check `abandoned`. */
+void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next);
+enum mqtt_form mqtt_session_form(const struct mqtt_session *s);
+bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form);
+
+/* Returns how long the session lasts without a connection, in ns; 0: for ever, unless it is clean. */
+static inline int64_t mqtt_session_expiry(const struct mqtt_session *s)
+{
+    return mqtt_expiry_in_force(s->account->host, s->lifecycle.expiry);
+}
+
 enum mqtt_signal {
+    MQTT_SIGNAL_LINK,            /* the queues' leader knows this server by this link id */
     MQTT_SIGNAL_TAKEOVER,        /* a new connection on this server wants the session */
     MQTT_SIGNAL_REMOTE_TAKEOVER, /* one on another server does */
     MQTT_SIGNAL_REMOTE_SAVE,     /* another server has written the record with this sequence */
@@ -361,7 +515,7 @@ enum mqtt_signal {
 bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
                  struct mqtt_waiter *w);
 /* [any] Posts a signal to every open session of the account. */
-void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal);
+void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t seq);
 /* Closes the session if another server has written a newer record. */
 void mqtt_session_check_takeover(struct mqtt_session *s);
 /* Asks the server that wrote the record to close and save the session. The next step waits for that. */

@@ -1,8 +1,8 @@
 /* SUBSCRIBE and UNSUBSCRIBE. The connection is not read until the packet is answered.
  *
- * SUBSCRIBE: add the filters, save the record, create the consumers, take back what failed, wait for the
- * index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete the consumers,
- * save the record, send UNSUBACK. */
+ * SUBSCRIBE: add the filters, save the record, create the consumers or open the queue, take back what failed,
+ * wait for the index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete
+ * the consumers, save the record, open the queue, send UNSUBACK. */
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
 
@@ -11,7 +11,10 @@
 #define RECORD_MAX    ((size_t)1 << 20) /* or max_payload, if that is more */
 #define RETAINED_POLL (MQTT_SECOND / 200)
 
+#define READER_POLL (MQTT_SECOND / 10)
+
 enum {
+    READER_TRIES = 4,
     FILTER_COST =
         400, /* the most bytes that a filter adds to the record, beside three copies of its subject */
     FILTERS_SAVED = 64, /* a clean session with more filters is saved only when its consumers change */
@@ -119,6 +122,24 @@ static bool is_intact(struct mqtt_session *s)
     return !s->abandoned;
 }
 
+/* Returns whether the session's queue has its present filters. Otherwise `again` runs later, or the
+ * connection is closed: a client then subscribes anew, while most take a refusal as final. */
+static bool queue_is_current(struct mqtt_session *s, mqtt_step *again)
+{
+    if (s->reader == NULL || s->reader->state == MQTT_FEED_READY)
+        return true;
+    if (s->reading.failures >= READER_TRIES) {
+        mqtt_fail_for(s->client, MQTT_BUSY, "unable to store the filters of the session");
+    } else if (s->reader->timer.slot != 0 || s->reader->state == MQTT_FEED_FAILED) {
+        s->reading.failures += s->reader->state == MQTT_FEED_FAILED;
+        mqtt_session_after(s, READER_POLL, again);
+    } else {
+        mqtt_feed_sync(s->reader);
+        mqtt_session_then(s, again);
+    }
+    return false;
+}
+
 /* ---- SUBSCRIBE ---- */
 
 static struct mqtt_filter *filter_of(const struct mqtt_session *s, const struct item *item)
@@ -137,6 +158,8 @@ static void start_feed(struct mqtt_feed *f)
 static void answer_subscribe(struct mqtt_session *s)
 {
     struct mqtt_batch *b = s->batch;
+    if (!queue_is_current(s, answer_subscribe))
+        return;
     if (mqtt_retained_loading(s->account->retained, s->loop->now)) {
         mqtt_session_after(s, RETAINED_POLL, answer_subscribe);
         return;
@@ -180,6 +203,8 @@ static bool has_failed(const struct mqtt_feed *f)
 static void check_consumers(struct mqtt_session *s)
 {
     struct mqtt_batch *b = s->batch;
+    if (!queue_is_current(s, check_consumers))
+        return;
     for (size_t i = 0; i < b->count; i++) {
         struct item *item = &b->items[i];
         struct mqtt_filter *f = filter_of(s, item);
@@ -189,6 +214,8 @@ static void check_consumers(struct mqtt_session *s)
             f = NULL;
             b->must_save = true;
         }
+        if (f != NULL)
+            mqtt_match_follow(s, f);
         if (f == NULL && item->code <= 2)
             item->code = MQTT_UNSPECIFIED;
         if (f != NULL && item->code == 2 && has_failed(s->pubrel)) {
@@ -273,13 +300,18 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     }
     bool changed = item->is_new || f->qos != item->qos || f->options != item->options;
     size_t feeds = s->feed_count;
+    bool changes_queue = s->queued && f->group.len == 0 && (f->qos > 0) != (item->qos > 0);
+    if (changes_queue)
+        mqtt_reader_stop(s);
+    if (changes_queue && item->qos == 0)
+        mqtt_queue_forget_filter(s, f);
     f->qos = item->qos;
     f->options = item->options;
     if (!mqtt_filter_adjust_feeds(s, f))
         mqtt_fail(s->client, "out of memory");
     if (!s->closed)
-        mqtt_filter_authorize(f);
-    if (!s->closed && s->feed_count > feeds)
+        mqtt_filter_authorize(s, f);
+    if (!s->closed && (s->feed_count > feeds || changes_queue))
         mqtt_set_subscribing(s->client, true);
     s->changes += changed;
     if (s->feed_count != feeds || (changed && (!s->lifecycle.clean || s->filters.count <= FILTERS_SAVED)))
@@ -300,6 +332,8 @@ void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p)
 
 static void answer_unsubscribe(struct mqtt_session *s)
 {
+    if (!queue_is_current(s, answer_unsubscribe))
+        return;
     if (mqtt_is_v5(s->client))
         send_codes(s->client, s->batch, CODEC_MQTT_UNSUBACK);
     else

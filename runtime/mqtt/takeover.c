@@ -25,6 +25,8 @@ static void evict(struct mqtt_session *s, bool remote)
 {
     struct client *c = s->client;
     char id[MQTT_FAULT_MAX];
+    if (c != NULL && !s->closed && !s->abandoned)
+        mqtt_hurry(c);
     if (c == NULL || s->closed)
         return;
     /* A rate limit may hold its last messages and its DISCONNECT. The new connection waits for them. */
@@ -55,6 +57,11 @@ static void run_signal(struct net_task *task, struct net_loop *l)
     struct mqtt_session *s = signal->session;
     (void)l;
     switch (signal->kind) {
+    case MQTT_SIGNAL_LINK:
+        if (s->reading.ticket != 0 && s->reading.link != signal->seq && s->reader != NULL &&
+            s->reader->state == MQTT_FEED_READY)
+            mqtt_reader_reopen(s);
+        break;
     case MQTT_SIGNAL_TAKEOVER:
     case MQTT_SIGNAL_REMOTE_TAKEOVER:
         evict(s, signal->kind == MQTT_SIGNAL_REMOTE_TAKEOVER);
@@ -64,7 +71,7 @@ static void run_signal(struct net_task *task, struct net_loop *l)
         mqtt_session_check_takeover(s);
         break;
     case MQTT_SIGNAL_VERIFY:
-        if (s->active && !s->closed && (s->lifecycle.clean || s->lifecycle.expiry > 0))
+        if (s->active && !s->closed && (s->lifecycle.clean || mqtt_session_expiry(s) > 0))
             mqtt_session_save(s, true);
         break;
     case MQTT_SIGNAL_SHUTDOWN:
@@ -105,12 +112,12 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
     return posted;
 }
 
-void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal)
+void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t seq)
 {
     pthread_mutex_lock(&a->lock);
     for (struct mqtt_session *s = table_item_after(&a->sessions, NULL); s != NULL;
          s = table_item_after(&a->sessions, &s->link))
-        post_signal(s, signal, 0);
+        post_signal(s, signal, seq);
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -169,7 +176,7 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
     r->account = a;
     memcpy(r->subject, m->reply.ptr, m->reply.len);
     if (slice_eq_str(request, "PR.verify"))
-        mqtt_signal_all(a, MQTT_SIGNAL_VERIFY);
+        mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
     if (!handover || !slice_eq_str(m->data, a->token) ||
         !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter))
         mqtt_wake(&r->waiter);
@@ -200,7 +207,7 @@ static enum delivery_verdict take_ack(struct delivery_service *s, struct deliver
         return DELIVERY_YES;
     if (mqtt_parse_response(&reply, &answer) && answer.seq > 0 && is_our_domain(a, answer.domain)) {
         mqtt_signal(a, hash, MQTT_SIGNAL_REMOTE_SAVE, answer.seq, NULL);
-        mqtt_reaper_note_record(a->reaper, hash, true);
+        mqtt_reaper_note_record(a->reaper, hash, !mqtt_reply_is_unwatched(m->subject));
     }
     free(answer.memory);
     return DELIVERY_YES;

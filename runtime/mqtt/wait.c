@@ -1,8 +1,9 @@
-/* Orders a PUBLISH after a SUBSCRIBE that the server has read before it.
+/* Orders a PUBLISH after a SUBSCRIBE that the server has read before it, and one of QoS 0 after the stored
+ * messages of its publisher.
  *
- * A filter of QoS 1 or 2 misses stored messages until its consumer exists. The standard allows that before
- * SUBACK, but programs that subscribe on one connection and publish on another rely on the order. A publisher
- * on the same server therefore waits for the consumer: for a second at most, and for a fifth of its time at
+ * A filter of QoS 1 or 2 misses stored messages until its queue or consumer has it. The standard allows that
+ * before SUBACK, but programs that subscribe on one connection and publish on another rely on the order. A
+ * publisher on the same server therefore waits for that: for a second at most, and for a fifth of its time at
  * most. */
 #include "mqtt/mqtt_private.h"
 
@@ -22,7 +23,21 @@ void mqtt_set_subscribing(struct client *c, bool subscribing)
         atomic_fetch_sub(&m->account->subscribing, 1);
 }
 
-static bool has_unready_subscriber(struct client *c, slice topic)
+static bool is_subscribing(const struct mqtt_host *h, const struct sub *sub)
+{
+    (void)h;
+    return delivery_kind(sub) == DELIVERY_MQTT &&
+           atomic_load(&mqtt_of((const struct client *)sub->target)->subscribing);
+}
+
+/* Nothing is known about the subscribers of other servers. */
+static bool may_have_queue(const struct mqtt_host *h, const struct sub *sub)
+{
+    return delivery_kind(sub) == DELIVERY_MQTT ? (sub->flags & MQTT_SUB_STORED) != 0 : !h->alone;
+}
+
+static bool has_subscriber(struct client *c, slice topic,
+                           bool (*is_one)(const struct mqtt_host *, const struct sub *))
 {
     uint8_t *subject = topic.len == 0 ? NULL : malloc(MQTT_SUBJECT_ROOM(topic.len));
     bool found = false;
@@ -30,11 +45,8 @@ static bool has_unready_subscriber(struct client *c, slice topic)
         return false;
     const struct sublist_result *r = delivery_match(
         client_delivery(c), client_account(c), slice_make(subject, mqtt_subject_of(topic, false, subject)));
-    for (uint32_t i = 0; i < r->plain_count && !found; i++) {
-        const struct sub *sub = r->plain[i];
-        found = delivery_kind(sub) == DELIVERY_MQTT &&
-                atomic_load(&mqtt_of((const struct client *)sub->target)->subscribing);
-    }
+    for (uint32_t i = 0; i < r->plain_count && !found; i++)
+        found = is_one(mqtt_of(c)->host, r->plain[i]);
     free(subject);
     return found;
 }
@@ -50,11 +62,69 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
         return false;
     int64_t waited = m->waits_since == 0 ? 0 : now - m->waits_since;
     if (atomic_load_explicit(&m->account->subscribing, memory_order_relaxed) > 0 && waited < WAIT_MAX &&
-        has_unready_subscriber(c, p->topic) && net_conn_pause(&c->conn, now + WAIT_POLL)) {
+        has_subscriber(c, p->topic, is_subscribing) && net_conn_pause(&c->conn, now + WAIT_POLL)) {
         m->waits_since = now - waited;
         return true;
     }
     m->waits_since = 0;
     m->may_wait_at = now + 4 * waited;
     return false;
+}
+
+/* ---- QoS 0 after QoS 1 or 2 ---- */
+
+static void end_flush(struct client *c)
+{
+    bool parked = mqtt_of(c)->flushing;
+    mqtt_of(c)->flushing = false;
+    mqtt_of(c)->stored_at = 0;
+    if (parked && !c->conn.closing)
+        net_conn_resume(&c->conn);
+}
+
+/* After a failure the message goes out all the same: QoS 0 does not depend on the store. */
+static void on_flushed(void *ctx, const struct mqtt_reply *reply)
+{
+    struct client *c = ctx;
+    (void)reply;
+    end_flush(c);
+    net_conn_unhold(&c->conn);
+}
+
+static bool is_releasing(const struct mqtt *m)
+{
+    const struct mqtt_ack *a = m->acks;
+    while (a != NULL && a->type != CODEC_MQTT_PUBCOMP)
+        a = a->next;
+    return a != NULL;
+}
+
+void mqtt_hurry(struct client *c)
+{
+    mqtt_of(c)->hurried = true;
+    end_flush(c);
+    if (!c->conn.closing && is_releasing(mqtt_of(c)))
+        net_conn_end_pause(&c->conn);
+}
+
+/* The reply to a flush follows the deliveries of all earlier messages, and order.c does the rest. */
+bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
+{
+    struct mqtt *m = mqtt_of(c);
+    struct net_loop *l = c->conn.loop;
+    char subject[MQTT_NAME];
+    bool recent = m->stored_at != 0 && (m->acks != NULL || l->now - m->stored_at < WAIT_MAX);
+    if (p->qos > 0 || m->hurried || (!recent && m->acks == NULL) || !mqtt_uses_queues(m->account) ||
+        (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
+        return false;
+    if (is_releasing(m))
+        return net_conn_pause(&c->conn, l->now + WAIT_POLL);
+    const struct mqtt_request flush = {.kind = "QF",
+                                       .subject = mqtt_link_subject(m->account, "flush", subject)};
+    if (!recent || !mqtt_send_request(m->account, l, &flush, on_flushed, c))
+        return false;
+    m->flushing = true;
+    net_conn_hold(&c->conn);
+    net_conn_park(&c->conn);
+    return true;
 }

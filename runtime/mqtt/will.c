@@ -1,9 +1,11 @@
-/* Wills. One with a delay waits in reaper.c. */
+/* Wills. One with a delay waits in reaper.c, or in the record if its server leaves a cluster. */
 #include "codec/bytes.h"
 #include "mqtt/reaper.h"
 #include "mqtt/session_private.h"
 
 #include <stdlib.h>
+
+enum { STORED_WILL_MAX = 1 << 17 };
 
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p)
 {
@@ -26,6 +28,23 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
     }
     free(text);
     return w;
+}
+
+struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
+{
+    struct mqtt_will *copy = malloc(sizeof *w + w->subject.len + w->payload.len + w->properties.len);
+    if (copy == NULL)
+        return NULL;
+    uint8_t *at = copy->bytes;
+    *copy = *w;
+    copy->subject = bytes_keep(&at, w->subject);
+    copy->payload = bytes_keep(&at, w->payload);
+    copy->properties = bytes_keep(&at, w->properties);
+    copy->user = strndup((const char *)slice_ptr(user), user.len);
+    if (copy->user != NULL)
+        return copy;
+    free(copy);
+    return NULL;
 }
 
 void mqtt_will_free(struct mqtt_will *w)
@@ -78,6 +97,22 @@ void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *s
         publish_as(&publisher, w);
 }
 
+/* Whoever may write records could otherwise reach the server's own subjects through one. */
+static bool is_storable(const struct mqtt_will *w)
+{
+    return w->subject.ptr[0] != '$' && w->subject.len + w->payload.len + w->properties.len <= STORED_WILL_MAX;
+}
+
+void mqtt_will_settle(struct mqtt_session *s)
+{
+    if (s->will == NULL || s->lifecycle.will_due != 0)
+        return;
+    if (is_storable(s->will))
+        mqtt_will_publish(s->account, s->loop, s->hash, s->will);
+    mqtt_will_free(s->will);
+    s->will = NULL;
+}
+
 /* A user that was removed or revoked publishes nothing more. */
 static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_reason why)
 {
@@ -114,7 +149,8 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     if (w == NULL || !may_publish(c, w, why))
         return;
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
-    if (s->lifecycle.clean || why == CLOSE_SHUTDOWN)
+    bool outlasts = !s->abandoned && is_storable(w) && mqtt_settings_now(m->host).replicas > 1;
+    if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))
         w->delay = 0;
     bool waits = w->delay > 0 || (!m->host->alone && (why != CLOSE_SHUTDOWN || s->abandoned));
     w->user = waits ? strndup((const char *)slice_ptr(publisher.user), publisher.user.len) : NULL;
@@ -124,6 +160,11 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     }
     w->configured = configured_user(m->account, w) != NULL;
     m->will = NULL;
-    if (w->delay == 0 || !mqtt_reaper_keep_will(s, w))
+    if (w->delay > 0 && why == CLOSE_SHUTDOWN) {
+        s->will = w;
+        s->lifecycle.will_due = env_wall_ns(s->loop->env) + w->delay * MQTT_SECOND;
+        s->changes++;
+    } else if (w->delay == 0 || !mqtt_reaper_keep_will(s, w)) {
         mqtt_session_load(s, on_record, w);
+    }
 }

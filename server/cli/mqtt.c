@@ -32,6 +32,35 @@ static slice filters_of(slice record)
     return filters;
 }
 
+/* Sends a request about the session's queue (jetstream/queues/wire.h). Returns "{}" if there is no queue. */
+static slice ask_queue(slice record, const char *member, const char *verb)
+{
+    static slice address;
+    slice name = json_get_text(record, member);
+    struct nats_message m;
+    if (name.len > 0 && address.len == 0)
+        address = json_get_text(
+            api_call(SLICE_LIT("MQTT messages"), SLICE_LIT("STREAM.INFO.$MQTT_msgs"), SLICE_EMPTY),
+            "state.midge_queues.address");
+    if (name.len == 0 || address.len == 0)
+        return SLICE_LIT("{}");
+    slice inbox = connection_inbox();
+    connection_publish(cli_format("%.*s.%s", CLI_S(address), verb), inbox, SLICE_EMPTY, name);
+    if (!connection_await(inbox, &m, connection_deadline()) || m.status != 0)
+        cli_fail(CLI_FAILED, "no reply on %.*s.%s", CLI_S(address), verb);
+    slice reply = cli_format("%.*s", CLI_S(m.payload));
+    return api_error(reply) == API_CONSUMER_NOT_FOUND ? SLICE_LIT("{}")
+                                                      : api_check(reply, SLICE_LIT("the session's queue"));
+}
+
+static const char *form_of(slice record)
+{
+    bool queue = json_get_text(record, "queue").len > 0, consumers = json_get(record, "cons").len > 0;
+    if (json_get_text(record, "queue_left").len > 0 || (queue && consumers))
+        return "converting";
+    return queue ? "queue" : consumers ? "consumers" : "none";
+}
+
 static int64_t queued_for(slice record)
 {
     int64_t queued = 0;
@@ -48,7 +77,7 @@ static int64_t queued_for(slice record)
 
 static void run_ls(void)
 {
-    struct output_table t = output_table_of("CLIENT ID,QUEUED,FILTERS");
+    struct output_table t = output_table_of("CLIENT ID,QUEUED,DROPPED,FORM,FILTERS");
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
     slice record;
@@ -57,10 +86,16 @@ static void run_ls(void)
         slice id = json_get_text(record, "id"), filters = filters_of(record);
         if (id.len == 0)
             continue;
-        int64_t queued = queued_for(record);
-        output_table_add(&t, (slice[]){id, output_count(queued), json_get_list(filters, "")});
-        codec_json_raw(&all, cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s}",
-                                        CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters)));
+        slice queue = ask_queue(record, "queue", "info");
+        int64_t queued = queued_for(record) + json_get_int(queue, "num_pending"),
+                dropped = json_get_int(queue, "dropped");
+        output_table_add(&t, (slice[]){id, output_count(queued), output_count(dropped),
+                                       slice_str(form_of(record)), json_get_list(filters, "")});
+        codec_json_raw(
+            &all,
+            cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s,\"dropped\":%lld,\"form\":\"%s\"}",
+                       CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped,
+                       form_of(record)));
     }
     codec_json_array_end(&all);
     if (flag_on("json"))
@@ -112,6 +147,8 @@ static void run_rm(void)
                  operand(0));
     for (struct json_walk w = json_walk_of(json_get(record, "cons")); json_next(&w);)
         delete_consumer("$MQTT_msgs", w.value);
+    ask_queue(record, "queue", "delete");
+    ask_queue(record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get(record, "pubrel"));
     api_call(SLICE_LIT("the session's record"), SLICE_LIT("STREAM.MSG.DELETE." SESSIONS),
              cli_format("{\"seq\":%lld,\"no_erase\":true}", (long long)seq));

@@ -642,11 +642,19 @@ static void compare_websocket(struct compare *c)
 static void compare_mqtt(struct compare *c)
 {
     const struct opt_mqtt *a = &c->a->mqtt, *b = &c->b->mqtt;
-    char wait[CODEC_DURATION_TEXT], inactive[CODEC_DURATION_TEXT];
+    char wait[CODEC_DURATION_TEXT], inactive[CODEC_DURATION_TEXT], expiry[CODEC_DURATION_TEXT];
     fixed_text(c, "MQTT", opt_mqtt_text(c->a, c->bound.mqtt, c->arena),
                opt_mqtt_text(c->b, c->bound.mqtt, c->arena));
     if (!opt_same_secrets(&a->l, &b->l))
         fixed(c, "MQTT", SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
+    if (a->max_queued_messages != b->max_queued_messages)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT max_queued_messages = %" PRId64,
+                b->max_queued_messages);
+    if (a->max_queued_bytes != b->max_queued_bytes)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT max_queued_bytes = %" PRId64, b->max_queued_bytes);
+    codec_duration_text(b->session_expiry_ns, expiry);
+    if (a->session_expiry_ns != b->session_expiry_ns)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT session_expiry = %s", expiry);
     if (a->ack_wait_ns == b->ack_wait_ns && a->max_ack_pending == b->max_ack_pending &&
         a->stream_replicas == b->stream_replicas &&
         a->consumer_memory_storage == b->consumer_memory_storage &&

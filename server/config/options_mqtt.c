@@ -69,6 +69,23 @@ static bool set_server_reference(struct opt_reader *r, void *into, const struct 
     return true;
 }
 
+static bool set_session_expiry(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_duration(r, e->value, "session_expiry", &of(into)->session_expiry_ns);
+}
+
+static bool set_session_form(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    slice text;
+    if (!opt_string(r, e->value, &text))
+        return false;
+    if (!slice_eq_str(text, "queues") && !slice_eq_str(text, "consumers"))
+        opt_error(r, e->value, "session_form must be queues or consumers");
+    else
+        of(into)->session_form = text;
+    return true;
+}
+
 #define OPT_OWNER struct opt_mqtt
 static const struct opt_key keys[] = {
     OPT_KEY("listen", OPT_SET("address", opt_set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
@@ -95,6 +112,17 @@ static const struct opt_key keys[] = {
             "Unacknowledged QoS 1 and 2 messages of a session, at most 65535."),
     OPT_KEY("max_filters", OPT_FIELD(OPT_INTEGER, max_filters), OPT_UNSET("10000"), OPT_LIVE,
             "midge only. Topic filters of a session."),
+    OPT_KEY("max_queued_messages", OPT_FIELD(OPT_INTEGER, max_queued_messages), OPT_UNSET("no limit"),
+            OPT_LIVE, "midge only. Messages that may wait for one session. Beyond that it drops its oldest."),
+    OPT_KEY("max_queued_bytes", OPT_FIELD(OPT_SIZE, max_queued_bytes), OPT_UNSET("no limit"), OPT_LIVE,
+            "midge only. The same limit in stored bytes."),
+    OPT_KEY("session_expiry", OPT_FIELD_SET(OPT_DURATION, session_expiry_ns, set_session_expiry),
+            OPT_UNSET("never"), OPT_LIVE,
+            "midge only. Time without a connection after which any session ends."),
+    OPT_KEY("session_form", OPT_FIELD_SET(OPT_STRING, session_form, set_session_form), OPT_UNSET("`queues`"),
+            OPT_RESTART("MQTT"),
+            "midge only. `consumers` stores sessions as the Go server does, and converts the existing ones. "
+            "That is the default if `consumer_inactive_threshold` is set."),
     OPT_KEY("js_domain", OPT_FIELD(OPT_STRING, js_domain), OPT_UNSET("the server's"), OPT_RESTART("MQTT"),
             "JetStream domain that stores sessions and messages."),
     OPT_KEY("js_api_timeout api_timeout", OPT_FIELD_SET(OPT_DURATION, api_timeout_ns, set_api_timeout),
@@ -126,6 +154,10 @@ bool opt_read_mqtt(struct opt_reader *r, void *into, const struct cfg_entry *e)
 const char *opt_check_mqtt(const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
+    if (m->max_queued_messages < 0 || m->max_queued_bytes < 0)
+        return "mqtt max_queued_messages and max_queued_bytes must not be negative";
+    if (m->session_expiry_ns < 0 || m->session_expiry_ns > OPT_SECONDS((int64_t)UINT32_MAX - 1))
+        return "mqtt session_expiry must be between 0 and 136 years";
     if (m->l.port == 0)
         return NULL;
     if (o->server_name.len == 0 && (o->cluster.port != 0 || o->gateway.name.len > 0))

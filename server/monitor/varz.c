@@ -119,6 +119,7 @@ static void put_identity(struct view_request *a, const struct options *o)
         const struct js_set_aside_totals aside = js_view_set_aside(jetstream);
         codec_json_put_uint(w, "midge_set_aside_items", aside.items);
         codec_json_put_uint(w, "midge_set_aside_bytes", aside.bytes);
+        codec_json_put_uint(w, "midge_mqtt_dropped_msgs", js_view_mqtt_dropped(jetstream));
     }
     codec_json_put_string(w, "host", o->host);
     codec_json_put_int(w, "port", atomic_load(a->monitor->config.port));

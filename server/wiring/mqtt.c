@@ -59,6 +59,9 @@ static struct mqtt_settings settings_of(const struct options *o)
         .ctx = o,
         .consumers_in_memory = m->consumer_memory_storage,
         .consumer_inactive = m->consumer_inactive_ns,
+        .uses_consumers = m->session_form.len > 0 ? slice_eq_str(m->session_form, "consumers")
+                                                  : m->consumer_inactive_ns > 0,
+        .session_expiry = m->session_expiry_ns,
         .server_reference = m->server_reference,
     };
 }

@@ -47,7 +47,8 @@ add_executable(mqtt-sim main_mqtt_sim.c)
 target_link_libraries(mqtt-sim PRIVATE midge-sim)
 set_target_properties(mqtt-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_mqtt_sim test_mqtt_sim.c)
-target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec)
+target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
+                    -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own)
 
 # The planted bugs of store-crash, whose other tests are in tests/unit/test_store_crash.c.
 midge_warnings_for(test_store_crash_bugs.c)

@@ -38,6 +38,7 @@ struct peer {
     struct open open[OPEN_MAX];
     unsigned open_count;
     unsigned last[TOPICS]; /* the highest number received */
+    unsigned last_place;   /* of the newest message received, among all that were published */
 };
 
 struct simulation {
@@ -45,7 +46,11 @@ struct simulation {
     FILE *log;
     struct sim_server *servers[SERVERS];
     char configs[SERVERS][512];
-    unsigned server_count, failures;
+    uint64_t seed;
+    bool leaves;   /* the other servers are leaf nodes of the first, and use its JetStream */
+    bool converts; /* each start of a server chooses the form of its sessions anew */
+    unsigned server_count, failures, steps;
+    unsigned places[TOPICS][MESSAGES_MAX], last_place;
     struct peer peers[PEERS]; /* the last one publishes */
     unsigned published[TOPICS];
     struct {
@@ -130,6 +135,17 @@ static void subscribe(struct peer *p)
                                              .filters = {.packet_id = 1, .filters = filters}});
 }
 
+/* Adds or removes a filter. With queues it overlaps the others, which must bring no second copy. */
+static void change_filters(struct simulation *g, struct peer *p)
+{
+    slice filter = g->converts ? SLICE_LIT("\0\3c/#\1") : SLICE_LIT("\0\3+/+\1");
+    bool adds = sched_chance(g->sched, 0.5);
+    note(g, p, "changes its filters", adds, 0);
+    send_packet(p, (struct codec_mqtt_event){
+                       .type = adds ? CODEC_MQTT_SUBSCRIBE : CODEC_MQTT_UNSUBSCRIBE,
+                       .filters = {.packet_id = 2, .filters = slice_first(filter, filter.len - !adds)}});
+}
+
 static void send_open_publish(struct simulation *g, bool dup)
 {
     struct peer *p = &g->peers[PEERS - 1];
@@ -156,7 +172,7 @@ static void publish_next(struct simulation *g)
     g->out.id = (uint16_t)(1 + g->last_id++ % 3); /* few ids, as small devices use */
     g->out.topic = (unsigned)sched_below(g->sched, TOPICS);
     g->out.released = false;
-    g->published[g->out.topic]++;
+    g->places[g->out.topic][++g->published[g->out.topic]] = ++g->last_place;
     send_open_publish(g, false);
 }
 
@@ -205,6 +221,10 @@ static void check_new(struct simulation *g, struct peer *p, const struct open *m
     }
     if (m->number > p->last[m->topic] + 1 || (topics[m->topic].qos == 2 && m->number <= p->last[m->topic]))
         violate(p, "%s brought %u after %u", topics[m->topic].name, m->number, p->last[m->topic]);
+    if (m->number > p->last[m->topic] && !g->converts && g->places[m->topic][m->number] < p->last_place)
+        violate(p, "%s %u came after a later message of another topic", topics[m->topic].name, m->number);
+    if (m->number > p->last[m->topic])
+        p->last_place = g->places[m->topic][m->number];
     p->last[m->topic] = m->number > p->last[m->topic] ? m->number : p->last[m->topic];
 }
 
@@ -271,7 +291,8 @@ static void on_packet(struct simulation *g, struct peer *p, const struct codec_m
         on_connack(g, p, &e->connack);
         break;
     case CODEC_MQTT_SUBACK:
-        p->subscribed = slice_eq(e->codes.codes, p->worker ? SLICE_LIT("\1") : SLICE_LIT("\1\2"));
+        p->subscribed |= e->codes.packet_id == 1 &&
+                         slice_eq(e->codes.codes, p->worker ? SLICE_LIT("\1") : SLICE_LIT("\1\2"));
         break;
     case CODEC_MQTT_PUBLISH:
         on_publish(g, p, &e->publish);
@@ -331,12 +352,37 @@ static unsigned any_server(struct simulation *g)
     return (unsigned)sched_below(g->sched, g->server_count);
 }
 
+static void configure(struct simulation *g, unsigned i, bool consumers)
+{
+    char *out = g->configs[i];
+    size_t room = sizeof g->configs[i];
+    bool is_leaf = g->leaves && i > 0;
+    int n = snprintf(
+        out, room,
+        "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\n"
+        "mqtt { listen: \"10.0.0.%u:%d\", max_ack_pending: %d, ack_wait: \"%ds\", session_form: %s %s}\n",
+        i + 1, i + 1, i + 1, MQTT_PORT, g->seed % 3 == 0 ? 4 : 1024, g->seed % 5 == 0 ? 2 : 30,
+        consumers ? "consumers" : "queues", is_leaf ? ", js_domain: hub " : "");
+    if (!is_leaf)
+        n += snprintf(out + n, room - (size_t)n, "jetstream { store_dir: \"/js\" %s}\n",
+                      g->leaves ? ", domain: hub " : "");
+    if (g->leaves)
+        snprintf(out + n, room - (size_t)n, "ping_interval: \"1s\"\nleafnodes { %s }\n",
+                 is_leaf ? "remotes: [ { url: \"nats://10.0.0.1:7422\" } ]" : "listen: \"10.0.0.1:7422\"");
+    else if (g->server_count > 1)
+        snprintf(out + n, room - (size_t)n,
+                 "cluster { name: c, ping_interval: \"1s\", listen: \"10.0.0.%u:6222\", routes: [\n"
+                 "\"nats://10.0.0.1:6222\", \"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\" ] }\n",
+                 i + 1);
+}
+
 static void restart(struct simulation *g, unsigned server, enum sim_end how)
 {
     note(g, NULL, "restarts", server + 1, how);
     sum.restarts++;
     g->failures++;
     sim_server_end(g->servers[server], how);
+    configure(g, server, g->converts && sched_chance(g->sched, 0.5));
     sim_server_again(g->servers[server], g->configs[server]);
     for (unsigned i = 0; i < PEERS; i++) {
         read_all(g, &g->peers[i]);
@@ -391,11 +437,15 @@ static void step(struct simulation *g, bool with_failures)
     struct peer *p = &g->peers[sched_below(g->sched, PEERS)];
     uint64_t dice = sched_below(g->sched, 1000);
     bool is_publisher = p == &g->peers[PEERS - 1];
-    if (p->conn == NULL ? dice < 400 || is_publisher : dice < 60 && p->greeted) {
+    /* One reader stays away until its backlog is longer than what its queue lists in memory. */
+    bool is_away = g->steps++ > STEPS / 4 && p == &g->peers[1] && g->seed % 11 < 5;
+    if (p->conn == NULL ? (dice < 400 && !is_away) || is_publisher : dice < 60 && p->greeted) {
         connect_to(g, p, any_server(g));
     } else if (dice < 120 && p->greeted) {
         note(g, p, "hangs up", 0, 0);
         hang_up(p);
+    } else if (dice < 170 && p->greeted && p < &g->peers[READERS]) {
+        change_filters(g, p);
     } else {
         acknowledge(p, (unsigned)sched_below(g->sched, 6));
     }
@@ -476,17 +526,12 @@ static void check_nothing_is_left(struct simulation *g, bool crash)
 
 static void open_world(struct simulation *g, uint64_t seed)
 {
-    g->server_count = seed % 2 == 0 ? SERVERS : 1;
+    g->seed = seed;
+    g->leaves = (seed + seed / 8) % 3 == 0 && seed % 2 == 1;
+    g->converts = seed % 7 > 4;
+    g->server_count = seed % 2 == 0 || g->leaves ? SERVERS : 1;
     for (unsigned i = 0; i < g->server_count; i++) {
-        int n = snprintf(g->configs[i], sizeof g->configs[i],
-                         "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\njetstream { store_dir: \"/js\" }\n"
-                         "mqtt { listen: \"10.0.0.%u:%d\", max_ack_pending: %d, ack_wait: \"%ds\" }\n",
-                         i + 1, i + 1, i + 1, MQTT_PORT, seed % 3 == 0 ? 4 : 1024, seed % 5 == 0 ? 2 : 30);
-        if (g->server_count > 1)
-            snprintf(g->configs[i] + n, sizeof g->configs[i] - (size_t)n,
-                     "cluster { name: c, ping_interval: \"1s\", listen: \"10.0.0.%u:6222\", routes: [\n"
-                     "\"nats://10.0.0.1:6222\", \"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\" ] }\n",
-                     i + 1);
+        configure(g, i, g->converts && i == 0);
         unsigned loops = 1 + (unsigned)(seed / 2 % 3);
         g->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, g->configs[i])
                                : sim_server_beside(g->servers[0], loops, g->configs[i]);

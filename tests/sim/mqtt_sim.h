@@ -1,14 +1,16 @@
-/* mqtt_sim.h: random histories of MQTT sessions on one server and in a cluster, checked against a model of
- * the standard.
+/* mqtt_sim.h: random histories of MQTT sessions on one server, in a cluster and on leaf nodes, checked
+ * against a model of the standard.
  *
  * A publisher sends numbered messages to five topics and retransmits as MQTT prescribes. Persistent
  * subscribers of both versions, with small windows, acknowledge late, drop their connections, take their own
- * sessions over and move between servers, which are stopped, killed and cut off. Each subscriber checks every
- * packet:
+ * sessions over and move between servers, which are stopped, killed and cut off. They add and remove filters,
+ * and in two seeds of seven the servers convert the sessions between queues and consumers. Each subscriber
+ * checks every packet:
  *
  * - QoS 2 arrives exactly once and in order. QoS 1 arrives in order without gaps.
  * - A message that is sent again has DUP and its first packet id, for QoS 1 unless a server has failed
  *   meanwhile.
+ * - With queues, overlapping filters bring one copy, and the order holds across topics and QoS.
  * - The window is never exceeded, and the session is always present.
  *
  * At the end everything has arrived, a shared subscription's messages at one of its members at least, and

@@ -1,5 +1,6 @@
 /* MQTT sessions keep the standard's guarantees (sim/mqtt_sim.h), and the simulation finds planted bugs. The
  * linker puts the __wrap_ functions in the place of the server's own (--wrap in CMakeLists.txt). */
+#include "jetstream/stream/holder.h"
 #include "mqtt/session_private.h"
 #include "sim/mqtt_sim.h"
 #include "unit.h"
@@ -10,7 +11,35 @@ static enum bug {
     NO_BUG,
     IN_FLIGHT_FORGOTTEN, /* a session that is loaded from its record has no messages in flight */
     PUBREC_COMPLETES,    /* the server treats a PUBREC as the end of a QoS 2 delivery, and sends no PUBREL */
+    ACK_TOO_FAR,         /* a session acknowledges to its queue what it has only received */
+    POSITION_LOST, /* entries and conversions carry no positions, so a queue starts at the stream's end */
+    ENTRIES_STAY,  /* entries that are out of date are not removed */
 } bug;
+
+void __real_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack);
+void __wrap_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack);
+void __wrap_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack)
+{
+    struct queue_ack sent = *ack;
+    sent.floor = bug == ACK_TOO_FAR ? UINT64_MAX : ack->floor;
+    __real_queue_ack_write(b, &sent);
+}
+
+void __real_queue_filter_write(struct byte_buf *b, const struct queue_filter_spec *f);
+void __wrap_queue_filter_write(struct byte_buf *b, const struct queue_filter_spec *f);
+void __wrap_queue_filter_write(struct byte_buf *b, const struct queue_filter_spec *f)
+{
+    struct queue_filter_spec written = *f;
+    written.has_position = f->has_position && bug != POSITION_LOST;
+    __real_queue_filter_write(b, &written);
+}
+
+bool __real_stream_remove_own(struct stream *s, uint64_t seq);
+bool __wrap_stream_remove_own(struct stream *s, uint64_t seq);
+bool __wrap_stream_remove_own(struct stream *s, uint64_t seq)
+{
+    return bug == ENTRIES_STAY || __real_stream_remove_own(s, seq);
+}
 
 bool __real_mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *e, slice subject);
 bool __wrap_mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *e, slice subject);
@@ -56,9 +85,17 @@ static void a_missing_pubrel_is_found(void)
     is_found(PUBREC_COMPLETES);
 }
 
+static void faults_of_queues_are_found(void)
+{
+    is_found(ACK_TOO_FAR);
+    is_found(POSITION_LOST);
+    is_found(ENTRIES_STAY);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_histories),
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),
+    UNIT_TEST(faults_of_queues_are_found),
 };
 UNIT_MAIN("MQTT sessions, simulated", tests)

@@ -378,13 +378,15 @@ def test_mqtt_sessions(p):
     with connect(b"d2", 0) as device:
         device.sendall(b"\x32\x08\0\x03a/b\0\x01x")
         assert device.recv(4) == b"\x40\x02\0\x01"
-    while {"id": "d1", "queued": 1, "filters": ["a.b"]} not in p.json("mqtt", "ls"):
+    form = "consumers" if p.program == GO else "queue"
+    while {"id": "d1", "queued": 1, "filters": ["a.b"], "dropped": 0, "form": form} not in p.json("mqtt", "ls"):
         time.sleep(0.1)
     if p.program == GO:
         return
     p.run("mqtt", "rm", "d1", "-f")
     p.run("mqtt", "rm", "d1", "-f", code=NOT_FOUND)
     assert p.json("consumer", "ls", "$MQTT_msgs") == []
+    assert p.json("stream", "info", "$MQTT_msgs")["state"]["midge_queues"]["count"] == 0
     connect(b"d1", 0).close()
 
 

@@ -284,6 +284,7 @@ static bool try_policy(const struct opt_block *block, const struct opt_key *key)
         {"address", "\"h:1\"", "\"h:2\""},
         {"string", "a", "b"},
         {"string", "chacha", "aes"},
+        {"string", "queues", "consumers"},
         {"string", "\"2.9.0\"", "\"2.10.0\""},
         {"map of strings", "{a: b}", "{a: c}"},
         {"map of booleans", "{a: true}", "{a: false}"},

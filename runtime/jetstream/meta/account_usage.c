@@ -104,3 +104,13 @@ int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
 {
     return get(&u->limit[USAGE_ALL][kind]);
 }
+
+uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum store_kind kind,
+                            uint64_t *limit)
+{
+    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
+    bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
+    *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
+    uint64_t used = *limit == 0 ? 0 : in_cluster(u, tiered ? tier : USAGE_ALL, kind) / tier;
+    return used < *limit ? *limit - used : 0;
+}

@@ -50,6 +50,10 @@ uint64_t account_usage_local(const struct account_usage *, unsigned tier, enum s
 /* Returns the limit of all tiers together, or -1 if there is none. */
 int64_t account_usage_limit(const struct account_usage *, enum store_kind);
 
+/* Returns the bytes that each replica of a stream in this tier may still add, and sets *limit to the most
+ * that one may have. *limit is 0 if there is no such limit. */
+uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
+
 /* Returns a + b, or INT64_MAX if that is less. */
 static inline uint64_t usage_sum(uint64_t a, uint64_t b)
 {

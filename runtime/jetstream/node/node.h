@@ -54,6 +54,7 @@ struct js_node_options {
     size_t cache;             /* bytes of the read caches of all shards together; 0: 64 MiB */
     struct store_keys keys;   /* the node sets `info` for each account */
     struct js_server_limits limits;
+    uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     struct js_batch_limits batches;
     int64_t max_payload;
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */
@@ -87,6 +88,7 @@ struct js_node_limits {
     bool on; /* false closes all streams, keeps their files and leaves requests unanswered */
     int64_t max_memory, max_storage;
     struct js_server_limits server;
+    uint64_t max_queued_messages, max_queued_bytes;
     struct js_batch_limits batches;
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
     bool no_stale_reads;

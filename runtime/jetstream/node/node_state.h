@@ -65,6 +65,9 @@ struct js_node {
     _Atomic size_t batch_per_stream, batch_msgs;
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     atomic_bool no_stale_reads;
+    _Atomic uint64_t max_queued_messages, max_queued_bytes;
+
+    _Atomic uint64_t mqtt_dropped; /* by the queues of sessions, since the start */
 
     atomic_bool lame_duck; /* js_node_lame_duck was called */
 

@@ -380,3 +380,8 @@ size_t js_view_meta_members(const struct js_node *n, raft_id *ids, size_t room)
         ids[count] = status.peers.ids[count];
     return count;
 }
+
+uint64_t js_view_mqtt_dropped(const struct js_node *n)
+{
+    return atomic_load_explicit(&n->mqtt_dropped, memory_order_relaxed);
+}

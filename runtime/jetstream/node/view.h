@@ -104,6 +104,9 @@ struct js_set_aside_totals {
 /* [any] Returns how much is set aside in the store (set_aside.h). */
 struct js_set_aside_totals js_view_set_aside(const struct js_node *);
 
+/* [any] Returns how many messages the queues of MQTT sessions have dropped here since the start. */
+uint64_t js_view_mqtt_dropped(const struct js_node *);
+
 /* [any] Returns the directory that holds the accounts' streams. */
 const char *js_view_dir(const struct js_node *);
 /* [any] Returns the server's current limit for memory or file storage in bytes, or -1 for none. */

@@ -251,6 +251,8 @@ void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
 {
     struct with_matches n = {m, seq};
     bool failed = false;
+    if (m->holder != NULL)
+        m->holder->stored(m->holder, seq, subject);
     if (m->count > 0)
         filter_index_each(m->filters, subject, note_new, &n, &failed);
     if (failed)
@@ -267,6 +269,8 @@ static bool stop(void *ctx, void *who)
 bool registry_has_interest(struct consumer_registry *m, slice subject)
 {
     bool failed = false;
+    if (m->holder != NULL && m->holder->needs(m->holder, HOLDER_NEW_MESSAGE, subject))
+        return true;
     return m->count > 0 && (!filter_index_each(m->filters, subject, stop, NULL, &failed) || failed);
 }
 
@@ -296,6 +300,8 @@ static void wake(struct consumer_registry *m, uint64_t visible)
 
 void registry_removed(struct consumer_registry *m, uint64_t seq, slice subject)
 {
+    if (m->holder != NULL)
+        m->holder->removed(m->holder, seq, subject);
     if (m->count == 0 || m->many_gone)
         return;
     m->many_gone = seq == 0 || m->gone.len > GONE_MAX;
@@ -343,6 +349,8 @@ static void report_removed(struct stream *s, int64_t now)
 void registry_report_purge(struct stream *s, struct purge_report report, int64_t now)
 {
     const struct consumer_registry *m = &s->consumer_registry;
+    if (m->holder != NULL)
+        m->holder->removed(m->holder, 0, SLICE_EMPTY);
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;
     stream_report_removals(s, now);
@@ -368,6 +376,12 @@ void registry_retention_changed(struct stream *s)
         m->list[i]->ops->wake(m->list[i]->consumer);
     if (s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
+}
+
+void registry_interrupted(const struct consumer_registry *m)
+{
+    if (m->holder != NULL)
+        m->holder->interrupted(m->holder);
 }
 
 void registry_rewound(struct stream *s, uint64_t last, int64_t now)

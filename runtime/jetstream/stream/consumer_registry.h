@@ -10,7 +10,7 @@
 #define JETSTREAM_CONSUMER_REGISTRY_H
 
 #include "jetstream/consumer/filter_index.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/stream/holder.h"
 #include "store/format/bytes.h"
 
 /* One registered consumer. */
@@ -32,6 +32,7 @@ struct consumer_registry {
     size_t count;
     size_t internal; /* how many are direct consumers of mirrors and sources */
     struct filter_index *filters;
+    struct stream_holder *holder; /* NULL: none */
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;
     struct stream_consumer *with_dead_letters; /* the consumers that have midge.dead_letter */
@@ -57,6 +58,9 @@ void registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
 void registry_removed(struct consumer_registry *, uint64_t seq, slice subject);
 /* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
 bool registry_has_interest(struct consumer_registry *, slice subject);
+
+/* Calls `interrupted` of the holder, if there is one. */
+void registry_interrupted(const struct consumer_registry *);
 
 /* Reports the queued removals, then wakes the consumers that have new visible messages. */
 void registry_notify(struct stream *, int64_t now);

@@ -53,6 +53,8 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     if (o->lists != NULL)
         write_list(w, "deleted", o->lists->deleted);
     write_lost(s, w);
+    if (s->consumer_registry.holder != NULL)
+        s->consumer_registry.holder->write_state(s->consumer_registry.holder, w);
     codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : stream_consumer_count(s));
     codec_json_object_end(w);
 }

@@ -116,6 +116,7 @@ void inflight_resolved(struct incoming *d)
 void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
 {
     struct incoming d = {.s = s, .entry = e};
+    registry_interrupted(&s->consumer_registry);
     if (e->kind != STREAM_STORE || !incoming_begin(&d))
         return;
     inflight_resolved(&d);
@@ -127,6 +128,7 @@ void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
 void stream_set_leader(struct stream *s, bool leads, int64_t now)
 {
     s->leads = leads;
+    registry_interrupted(&s->consumer_registry);
     inflight_free(&s->inflight);
     atomic_batches_drop(s);
     fast_batches_lead(s, now);

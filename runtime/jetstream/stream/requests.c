@@ -56,7 +56,7 @@ static void purge_free(struct purge *p)
 static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64_t now)
 {
     struct js_failure why = {0};
-    if (s->consumer_registry.count > 0) {
+    if (s->consumer_registry.count > 0 || s->consumer_registry.holder != NULL) {
         const struct stream_purged gone = purge_result(s, slice_make(p->filter, p->filter_len));
         bool listed = rc == STORE_OK && !p->unlisted && p->list.count == p->cursor.count;
         registry_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);

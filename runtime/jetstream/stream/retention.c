@@ -43,7 +43,10 @@ static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
     struct need n = {.seq = seq, .consumed = consumed};
+    struct stream_holder *holder = s->consumer_registry.holder;
     bool failed = false;
+    if (holder != NULL && holder->needs(holder, seq, subject))
+        return true;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
     if (s->config.retention == RETENTION_WORKQUEUE)

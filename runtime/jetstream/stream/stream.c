@@ -70,6 +70,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         reply_queue_fail(&s->waiting, p.durable, rc);
         msg_ids_undo(&s->ids, p.durable_seq);
         s->rewound = s->schedules_void = true;
+        registry_interrupted(&s->consumer_registry);
     }
     if (!s->in_turn)
         stream_wake(s, STREAM_NOW);
@@ -357,6 +358,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     s->rewound = false;
     s->losses++;
+    registry_interrupted(&s->consumer_registry);
     if (is_replicated(s)) /* the log brings the lost messages again, so consumers keep their positions */
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
     else

@@ -140,6 +140,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
+        .mqtt_queues = (s->flags & JS_PEER_MQTT_QUEUES) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
         .has_clock = has_clock,
         .clock = has_clock ? wall - now : 0,

@@ -255,6 +255,7 @@ static bool add_self(struct peer_table *b)
                                .online = true,
                                .jetstream = true,
                                .account_nrg = true,
+                               .mqtt_queues = true,
                                .consumer_settings = true};
     k->heard = env_mono_ns(o->env);
     return true;

@@ -8,6 +8,7 @@
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_ids.c         ids.db                           confirm.c      replies after an fsync
  *   hosted_schedules.c   sched.db                         events.c       events for the API loop
+ *   hosted_mqtt.c        the queues of MQTT sessions
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_HOSTED_H
@@ -15,6 +16,22 @@
 
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
+
+/* ==== hosted_mqtt.c: runs the queues of MQTT sessions (queues/queues.h) in $MQTT_msgs. For any other stream
+ * the functions do nothing and succeed. */
+
+/* Call it for a new engine. It and the next return false on allocation failure. */
+bool hosted_queues_open(struct hosted_stream *);
+/* Subscribes the stream's queue to the requests while it leads. */
+bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
+/* Serves a request. Returns false if it must be offered again after a turn. */
+bool hosted_queues_take(struct hosted_stream *, const struct stream_message *, int64_t now);
+void hosted_queues_turn(struct hosted_stream *, int64_t now);
+/* Returns false if the stream must refuse messages, because the rest of the store is kept for logins. */
+bool hosted_queues_admit(const struct hosted_stream *);
+void hosted_queues_close(struct hosted_stream *);
+/* [any] Returns whether a message with these headers is a QoS 2 message that another domain stages. */
+bool hosted_is_staged_elsewhere(const struct hosted_stream *, slice hdr);
 
 /* ==== task_queue.c: the order of the tasks that create, change or delete a stream and its consumers.
  *

@@ -15,7 +15,7 @@
 
 enum { PREFETCH_BATCH = 16 };
 
-enum tag { TAG_PUBLISH, TAG_DIRECT, TAG_REDRIVE };
+enum tag { TAG_PUBLISH, TAG_DIRECT, TAG_QUEUES, TAG_REDRIVE };
 
 /* NEW leads to CLOSED when the engine cannot be allocated, and PREPARED to CLOSING when the store cannot be
  * opened or the shard stops. */
@@ -102,6 +102,7 @@ void hosted_stream_run(struct hosted_stream *h)
     hosted_source_save(h, false);
     js_confirm_turn(h);
     storage_unplug(h->shard->host.port);
+    hosted_queues_turn(h, now);
     hosted_ids_turn(h, now);
     hosted_schedules_turn(h, now);
     if (atomic_load(&h->leads))
@@ -226,6 +227,9 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         } else if (!replica_get(h, &m)) {
             return false;
         }
+    } else if (l->tag == TAG_QUEUES) {
+        if (!hosted_queues_take(h, &m, now))
+            return false;
     } else if (l->tag == TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
@@ -321,6 +325,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     h->subs = subs;
     h->sub_count = count;
     atomic_store(&h->accepts_publishes, leads);
+    ok = hosted_queues_listen(h, leads, TAG_QUEUES) && ok;
     ok = hosted_redrive_listen(h, leads, TAG_REDRIVE) && ok;
     if (c->allow_direct && !replica_is_behind(h->replica) && (h->replica == NULL || hosted_stream_is_open(h)))
         return hosted_direct_subscribe(h, &h->box, h->direct, slice_str(h->name), TAG_DIRECT) && ok;
@@ -560,7 +565,8 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
         h->dir =
             (char *)js_format("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name)
                 .ptr;
-    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL) && hosted_stream_subscribe(h))
+    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL) && hosted_queues_open(h) &&
+        hosted_stream_subscribe(h))
         return true;
     return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
@@ -673,6 +679,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
         rc = destroy ? store_destroy_later(store) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
     hosted_schedules_write(h, &schedules);
+    hosted_queues_close(h);
     stream_free(h->engine);
     h->engine = NULL;
     set_state(h, HOSTED_STREAM_CLOSED);

@@ -89,6 +89,7 @@ struct hosted_stream {
     struct work *works;                                                /* the running tasks; task.c */
     struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
     struct hosted_source *source;  /* NULL unless it runs a mirror or sources here */
+    struct hosted_queues *queues;  /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
     struct msg_trace_part *traced; /* of the message that is being published; ingest.c */
     struct js_snapshot *snapshots; /* the backups that are being sent; snapshot.c */
 

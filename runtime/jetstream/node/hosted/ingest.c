@@ -58,7 +58,8 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!atomic_load_explicit(&h->accepts_publishes, memory_order_relaxed))
+    if (!atomic_load_explicit(&h->accepts_publishes, memory_order_relaxed) ||
+        (h->name[0] == '$' && hosted_is_staged_elsewhere(h, m->hdr)))
         return DELIVERY_NO;
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->waiting_bytes, memory_order_relaxed);

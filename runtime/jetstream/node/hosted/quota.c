@@ -21,7 +21,7 @@ static bool server_has_room(void *ctx)
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     if (limit < 0 || atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed) < limit)
-        return true;
+        return hosted_queues_admit(h);
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
                 memory ? "memory" : "file", memory ? "max_memory_store" : "max_file_store", (long long)limit);

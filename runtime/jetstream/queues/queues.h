@@ -1,0 +1,59 @@
+/* queues.h: the queues of an account's MQTT sessions, as positions in the stream $MQTT_msgs.
+ *
+ * A queue is a set of filters, each with a position. It holds the stream's messages that match a filter and
+ * come after its position. Its only stored state is its *entry*, a message in the same stream, so it has no
+ * file and no Raft group. The stream's leader reads the entries, keeps the messages from interest retention,
+ * sends them to the connected sessions, and enforces the limits. docs/internals/mqtt.md has the design, and
+ * wire.h the requests.
+ *
+ * This is an engine without I/O. Owner thread: the stream's. `now` is the monotonic clock in ns. After an
+ * allocation failure or a lost write the engine reads its state from the stream again. */
+#ifndef JETSTREAM_QUEUES_H
+#define JETSTREAM_QUEUES_H
+
+#include "jetstream/stream/stream.h"
+
+struct queues;
+
+/* What may wait in one queue without having been sent; 0: any amount. */
+struct queue_limits {
+    uint64_t messages, bytes;
+};
+
+/* The storage limit that is nearest, and the bytes that one replica may still add. Limit 0: there is none. */
+struct queues_room {
+    uint64_t limit, free;
+};
+
+/* All functions are required. */
+struct queues_sink {
+    void *ctx;
+    void (*reply)(void *ctx, slice to, slice data);
+    /* Sends a delivery. Returns false, and sends nothing, if the way to the inbox is congested. */
+    bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
+    struct queues_room (*room)(void *ctx);
+    /* Returns whether all servers of the JetStream domain know queues. */
+    bool (*is_supported)(void *ctx);
+    /* Counts one message that a queue has dropped. */
+    void (*dropped)(void *ctx);
+    void (*warn)(void *ctx, const char *line);
+};
+
+/* Becomes the holder of a stream that is not open yet. `seed` is random. Returns NULL on allocation
+ * failure. */
+struct queues *queues_new(struct stream *, slice domain, uint64_t seed, const struct queues_sink *);
+/* Frees the engine before its stream. Waiting requests get no reply. */
+void queues_free(struct queues *);
+
+/* Returns the subject under which the leader takes requests, without the verb. */
+const char *queues_address(const struct queues *);
+/* Serves a request on the leader. Returns false while the entries are being read; the caller then offers it
+ * again after a turn. A turn must follow in any case. */
+bool queues_request(struct queues *, const struct stream_message *, int64_t now);
+/* Takes a bounded step. Call it after each turn of a stream that is ready. Returns when the next turn is due:
+ * STREAM_NOW, a time, or STORE_TIME_NONE. */
+int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t now);
+/* Returns false if the stream must refuse messages, to leave the rest of the store to session records. */
+bool queues_admit(const struct queues *);
+
+#endif

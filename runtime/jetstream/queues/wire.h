@@ -1,0 +1,87 @@
+/* wire.h: the messages between MQTT sessions and their queues (queues.h), and a queue's stored entry. The
+ * functions are pure.
+ *
+ * A request goes to "<address>.<verb>". The address is `state.midge_queues.address` in the stream's info.
+ *
+ *   verb    body               reply, in JSON
+ *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters), and
+ *                              delivered.stream_seq, the newest message that this leader has sent
+ *   ack     struct queue_ack   none
+ *   delete  name [uv fence]    success
+ *   info    name               num_pending, bytes, dropped
+ *   ping    inbox              link
+ *   flush   nothing            success, after the messages that were published before it have been sent
+ *
+ * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
+ * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
+ * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery. */
+#ifndef JETSTREAM_QUEUES_WIRE_H
+#define JETSTREAM_QUEUES_WIRE_H
+
+#include "store/format/bytes.h"
+
+#define QUEUES_STREAM  "$MQTT_msgs"
+#define QUEUES_ADDRESS "$MQTT.queues." /* and the hash of the domain */
+#define QUEUES_INBOX   "$MQTT.sub."    /* and a token */
+#define QUEUES_TOPICS  "$MQTT.msgs."   /* and the subject of a topic */
+#define QUEUES_ENTRIES "$MQTT.queue."  /* and a queue's name */
+
+enum {
+    QUEUE_NAME = 8,        /* letters and digits of a name: the hash of the client id */
+    QUEUE_LABEL_MAX = 200, /* bytes of the client id that the log shows */
+    QUEUE_INBOX_MAX = 64,
+    QUEUE_MISSING = 10014, /* error: there is no such queue */
+    QUEUE_FENCED = 10071,  /* error: the queue has seen a higher fence, which is `seq` of the reply */
+};
+
+/* How much a session accepts under one ticket, counted from its first delivery. Bytes are those of headers
+ * and payloads, and the last message may exceed them. */
+struct queue_credit {
+    uint64_t messages, bytes;
+};
+
+struct queue_filter_spec {
+    slice subject;     /* without QUEUES_TOPICS */
+    bool parent;       /* it stands for the parent of a filter that ends in "#" */
+    bool paused;       /* it keeps its messages and delivers none, until the session leaves */
+    bool has_position; /* otherwise a filter that the queue lacks starts at the stream's end */
+    uint64_t position;
+};
+
+/* The body of `open`, and of a stored entry. */
+struct queue_spec {
+    slice name, label;
+    uint64_t session; /* tells the sessions of one client id apart */
+    uint64_t fence;   /* the sequence of the session's record */
+    uint64_t dropped; /* only in an entry */
+    bool may_create;
+    slice inbox; /* empty: nothing is to be delivered */
+    struct queue_credit credit;
+    /* queue_spec_read sets these. */
+    slice filters;
+    size_t filter_count;
+};
+
+struct queue_ack {
+    slice name;
+    uint64_t ticket;
+    uint64_t floor; /* the session needs no delivered message up to this sequence any more */
+    struct queue_credit credit;
+    bool leaves;
+};
+
+/* A spec is written by one call of the first function, and one of the second for each filter. */
+void queue_spec_write(struct byte_buf *, const struct queue_spec *);
+void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
+void queue_ack_write(struct byte_buf *, const struct queue_ack *);
+
+/* These return false if the bytes are malformed. The results point into the bytes. */
+bool queue_spec_read(slice bytes, struct queue_spec *);
+bool queue_ack_read(slice bytes, struct queue_ack *);
+/* Takes the next of `filters`. Returns false at their end. */
+bool queue_filter_next(struct byte_reader *, struct queue_filter_spec *);
+
+bool queue_name_is_valid(slice name);
+bool queue_inbox_is_valid(slice inbox);
+
+#endif

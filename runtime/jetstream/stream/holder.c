@@ -1,0 +1,45 @@
+#include "jetstream/stream/holder.h"
+
+#include "jetstream/stream/stream_private.h"
+
+void stream_set_holder(struct stream *s, struct stream_holder *holder)
+{
+    s->consumer_registry.holder = holder;
+}
+
+void stream_check_interest_from(struct stream *s, uint64_t seq)
+{
+    if (s->config.retention != RETENTION_LIMITS)
+        retention_sweep(s, seq);
+}
+
+bool stream_is_releasing(const struct stream *s)
+{
+    return s->consumer_registry.settled.len > 0 || s->consumer_registry.sweep_from != 0 ||
+           s->policy.uninformed;
+}
+
+bool stream_store_own(struct stream *s, slice subject, slice data, int64_t now)
+{
+    const struct stream_entry e = {.kind = STREAM_STORE,
+                                   .sourced = true,
+                                   .as_stored = true,
+                                   .admitted = true,
+                                   .ts = stream_wall(s, now),
+                                   .message = {.subject = subject, .data = data}};
+    if (!s->leads || s->config.sealed)
+        return false;
+    stream_wake(s, STREAM_NOW);
+    return is_replicated(s) ? stream_submit(s, &e, now) : stream_apply(s, &e, now, NULL) == STREAM_APPLIED;
+}
+
+bool stream_remove_own(struct stream *s, uint64_t seq)
+{
+    bool removed;
+    stream_wake(s, STREAM_NOW);
+    if (is_replicated(s))
+        return s->options.log.propose(s->options.log.ctx,
+                                      &(struct stream_entry){.kind = STREAM_REMOVE, .seq = seq});
+    enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
+    return rc == STORE_OK || rc == STORE_NOT_FOUND;
+}

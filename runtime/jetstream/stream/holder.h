@@ -1,0 +1,34 @@
+/* holder.h: lets code other than a consumer keep the messages of an interest stream. The queues of MQTT
+ * sessions do that (queues/queues.h). A stream has at most one holder. Owner thread: the stream's. */
+#ifndef JETSTREAM_STREAM_HOLDER_H
+#define JETSTREAM_STREAM_HOLDER_H
+
+#include "jetstream/stream/stream.h"
+
+#define HOLDER_NEW_MESSAGE UINT64_MAX
+
+/* All functions are required. Only `write_state` may call the stream or its store. */
+struct stream_holder {
+    /* Returns whether the message must be kept. `seq` is HOLDER_NEW_MESSAGE before it is stored. */
+    bool (*needs)(struct stream_holder *, uint64_t seq, slice subject);
+    void (*stored)(struct stream_holder *, uint64_t seq, slice subject);
+    /* Sequence 0 stands for a bulk removal. */
+    void (*removed)(struct stream_holder *, uint64_t seq, slice subject);
+    /* Reports that writes may be lost: the leader has changed, a proposal was dropped or the disk failed. */
+    void (*interrupted)(struct stream_holder *);
+    /* Adds members to the `state` of the stream's info. */
+    void (*write_state)(struct stream_holder *, struct codec_json_writer *);
+};
+
+/* Sets the holder, which the stream borrows, before stream_open. NULL removes it. */
+void stream_set_holder(struct stream *, struct stream_holder *);
+/* Starts to remove the messages from this sequence on that are no longer needed. */
+void stream_check_interest_from(struct stream *, uint64_t seq);
+/* Returns whether retention still has removals to carry out or to propose. */
+bool stream_is_releasing(const struct stream *);
+/* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
+bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
+/* Removes such a message, or proposes that. Returns false if that failed. */
+bool stream_remove_own(struct stream *, uint64_t seq);
+
+#endif

@@ -1,0 +1,386 @@
+/* The session's end of its queue in $MQTT_msgs (jetstream/queues/queues.h): one feed for all its filters that
+ * are not shared.
+ *
+ * Opening the queue is the answer to everything: a login, a change of filters, a lost delivery, a new leader
+ * and an overdue packet. The queue then sends again from its positions, and the session skips what its own
+ * positions and its packets in flight show to be known. */
+#include "mqtt/queue_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define READ_AHEAD_BYTES ((size_t)4 << 20)
+#define PROOF_LIFETIME   (2 * MQTT_SECOND) /* for which a save shows that this server has the session */
+#define GAP_DELAY        (MQTT_SECOND / 10)
+
+enum { READ_AHEAD = 64 }; /* messages beyond the window */
+
+static void ask(struct mqtt_feed *f, const char *verb, const struct byte_buf *body, mqtt_session_reply_fn *fn)
+{
+    char subject[MQTT_NAME];
+    struct mqtt_request q = {.kind = "QR", .body = buf_view(body)};
+    if (!body->failed) /* A request without a subject fails. */
+        q.subject = mqtt_link_subject(f->session->account, verb, subject);
+    mqtt_session_request(f->session, &q, fn, f);
+}
+
+static uint64_t fence_of(const struct mqtt_session *s)
+{
+    const struct mqtt_reading *r = &s->reading;
+    return s->seq > r->refused_at && r->fence > s->seq ? r->fence : s->seq;
+}
+
+/* ---- acknowledgements ---- */
+
+static struct queue_credit credit_of(const struct mqtt_session *s)
+{
+    const struct mqtt_queue *q = &s->queue;
+    size_t bytes = atomic_load_explicit(&q->bytes, memory_order_relaxed), waiting = s->reader->waiting;
+    size_t messages = READ_AHEAD + mqtt_window_room(s, q->publishes.count);
+    struct queue_credit credit = s->reading.received;
+    credit.messages += messages > waiting ? messages - waiting : 0;
+    credit.bytes += bytes < READ_AHEAD_BYTES ? READ_AHEAD_BYTES - bytes : waiting == 0;
+    return credit;
+}
+
+/* Returns the sequence up to which all deliveries under this ticket are complete. */
+static uint64_t floor_of(const struct mqtt_session *s)
+{
+    uint64_t floor = s->reader->waiting > 0 ? s->reader->cursor : s->reading.last;
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
+        if (e->source.feed != s->reader)
+            continue;
+        floor = e->source.seq <= floor ? e->source.seq - 1 : floor;
+        if (e->change > s->reading.opened) /* The entries from here on are in the order of the stream. */
+            break;
+    }
+    return floor;
+}
+
+static void send_ack(struct mqtt_session *s, uint64_t floor, bool leaves)
+{
+    struct mqtt_reading *r = &s->reading;
+    r->floor = floor;
+    r->granted = leaves ? r->received : credit_of(s);
+    mqtt_link_ack(s->account, s->loop,
+                  &(struct queue_ack){slice_str(s->hash), r->ticket, floor, r->granted, leaves});
+}
+
+static bool is_reading(const struct mqtt_session *s)
+{
+    return s->reader != NULL && s->reader->state == MQTT_FEED_READY && s->reading.ticket != 0;
+}
+
+/* Returns whether the session could more than double what the queue may still send. */
+static bool runs_low(uint64_t received, uint64_t granted, uint64_t possible)
+{
+    return possible - received > 2 * (granted > received ? granted - received : 0);
+}
+
+void mqtt_reader_acknowledge(struct mqtt_session *s)
+{
+    const struct mqtt_reading *r = &s->reading;
+    if (!is_reading(s))
+        return;
+    uint64_t floor = floor_of(s);
+    const struct queue_credit credit = credit_of(s);
+    if (floor > r->floor || runs_low(r->received.messages, r->granted.messages, credit.messages) ||
+        runs_low(r->received.bytes, r->granted.bytes, credit.bytes))
+        send_ack(s, floor, false);
+}
+
+void mqtt_reader_leave(struct mqtt_session *s)
+{
+    if (s->reading.ticket == 0)
+        return;
+    send_ack(s, is_reading(s) ? floor_of(s) : 0, true);
+    s->reading.ticket = 0;
+    atomic_fetch_sub(&s->account->link.readers, 1);
+}
+
+/* ---- opening ---- */
+
+uint64_t mqtt_filter_position(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part)
+{
+    uint64_t cursor = s->reader != NULL && !f->paused ? s->reader->cursor : 0;
+    return f->positions[part] > cursor ? f->positions[part] : cursor;
+}
+
+uint64_t mqtt_filter_floor(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part)
+{
+    uint64_t floor = mqtt_filter_position(s, f, part);
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
+        if (e->filter == f && e->source.feed != NULL && e->parent == part && e->source.seq - 1 < floor)
+            floor = e->source.seq - 1;
+    }
+    return floor;
+}
+
+void mqtt_reader_stop(struct mqtt_session *s)
+{
+    struct mqtt_feed *reader = s->reader;
+    s->reading.outdated = true;
+    s->reading.resends = false;
+    if (reader == NULL || reader->state != MQTT_FEED_READY)
+        return;
+    mqtt_reader_acknowledge(s);
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++)
+            f->positions[part] = mqtt_filter_position(s, f, part);
+    }
+    reader->state = MQTT_FEED_CHECK;
+    reader->cursor = 0;
+    mqtt_queue_drop_waiting(reader);
+    s->reading.received = (struct queue_credit){.messages = 0};
+    s->reading.last = s->reading.floor = 0;
+}
+
+void mqtt_reader_reopen(struct mqtt_session *s)
+{
+    if (s->reader == NULL || s->closed)
+        return;
+    mqtt_reader_stop(s);
+    mqtt_feed_sync(s->reader);
+}
+
+/* The positions of a queue that was lost may be those of another stream, and a server that does not sync each
+ * write can lose the end of its stream. */
+static bool take_positions(struct mqtt_session *s, const struct mqtt_js_response *answer)
+{
+    size_t at = 0;
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            if (at == answer->positions.count || answer->positions.items[at] < 0)
+                return false;
+            uint64_t position = (uint64_t)answer->positions.items[at++];
+            bool is_void =
+                f->positions[part] > answer->seq && (answer->did_create || s->account->host->alone);
+            if (is_void || position > f->positions[part])
+                f->positions[part] = position;
+        }
+    }
+    return true;
+}
+
+static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *answer)
+{
+    if (answer->ticket == 0)
+        return;
+    if (s->reading.ticket == 0)
+        atomic_fetch_add(&s->account->link.readers, 1);
+    s->reading.ticket = answer->ticket;
+    s->reading.link = answer->link;
+    mqtt_link_opened(s->account, answer->link);
+}
+
+/* A save either closes a session that was taken over, or lets its next request create or take the queue. */
+static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    s->reading.failures++;
+    if (answer->error.err_code == 0)
+        s->account->link.in_doubt = true;
+    if (s->closed)
+        return;
+    if (answer->error.err_code == QUEUE_FENCED) {
+        s->reading.refused_at = s->seq;
+        s->reading.fence = answer->seq + 1;
+    }
+    if (answer->error.err_code == QUEUE_FENCED || answer->error.err_code == QUEUE_MISSING)
+        mqtt_session_save(s, true);
+    else
+        log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt queue"),
+                        "Unable to open the queue of an MQTT session, will retry: %s",
+                        mqtt_error_text(&answer->error, why));
+}
+
+static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_feed *f = ctx;
+    bool current = f == s->reader && !s->reading.outdated;
+    bool ok = mqtt_response_has(answer, answer->success && (!current || take_positions(s, answer)));
+    if (ok)
+        set_ticket(s, answer);
+    else
+        on_refused(s, answer);
+    if (ok && current) {
+        if (s->uncertain && !s->active && answer->delivered.stream_seq > f->maybe_sent)
+            f->maybe_sent = answer->delivered.stream_seq;
+        f->state = MQTT_FEED_READY;
+        s->reading.opened = s->changes;
+        s->reading.newest = 0;
+        s->reading.failures = 0;
+    }
+    mqtt_feed_requested(f, ok);
+}
+
+/* While the session still has the consumers that its queue replaces, the queue starts where they stood. */
+static void open_queue(struct mqtt_session *s)
+{
+    struct byte_buf body = {0};
+    struct queue_spec spec = {.name = slice_str(s->hash),
+                              .label = slice_str(s->id),
+                              .session = (uint64_t)s->lifecycle.created,
+                              .fence = fence_of(s),
+                              .may_create = s->loop->now - s->saved_at < PROOF_LIFETIME};
+    if (s->client != NULL) {
+        spec.inbox = slice_str(s->account->link.inbox);
+        spec.credit = s->reading.granted = credit_of(s);
+    }
+    queue_spec_write(&body, &spec);
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            const struct queue_filter_spec filter = {
+                .subject = part == 0 ? f->subject : mqtt_parent_of(f->subject),
+                .parent = part == 1,
+                .paused = f->paused,
+                .has_position = s->strays != NULL,
+                .position = s->strays != NULL ? mqtt_filter_floor(s, f, part) : 0};
+            queue_filter_write(&body, &filter);
+        }
+    }
+    s->reading.outdated = false;
+    ask(s->reader, "open", &body, on_opened);
+    buf_free(&body);
+}
+
+/* ---- deleting ---- */
+
+static void end_delete(struct mqtt_feed *f)
+{
+    f->state = MQTT_FEED_DELETED;
+    mqtt_feed_requested(f, true);
+}
+
+/* A queue with a higher fence belongs to a later session. */
+static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    if (!mqtt_response_has(answer, answer->success) && answer->error.err_code != QUEUE_FENCED) {
+        s->abandoned = s->account->link.in_doubt = true;
+        if (!s->loop->stopping)
+            log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
+                            "Unable to delete the queue of an MQTT session: %s",
+                            mqtt_error_text(&answer->error, why));
+    }
+    end_delete(ctx);
+}
+
+static void delete_queue(struct mqtt_feed *f)
+{
+    struct byte_buf body = {0};
+    buf_slice(&body, slice_str(f->session->hash));
+    buf_uv(&body, fence_of(f->session));
+    ask(f, "delete", &body, on_deleted);
+    buf_free(&body);
+}
+
+/* A stream without an address has no queues. The next login then gives the session consumers. */
+static void on_stream_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_feed *f = ctx;
+    bool known = mqtt_link_learn(s->account, answer);
+    if (mqtt_link_is_known(s->account)) {
+        mqtt_feed_requested(f, true);
+    } else if (f->state == MQTT_FEED_DELETE) {
+        s->abandoned |= !known;
+        end_delete(f);
+    } else {
+        f->state = known ? MQTT_FEED_FAILED : f->state;
+        s->reading.failures++;
+        if (known && s->active)
+            mqtt_fail_for(s->client, MQTT_BUSY, "the stream of MQTT messages no longer serves queues");
+        mqtt_feed_requested(f, false);
+    }
+}
+
+void mqtt_reader_request(struct mqtt_feed *f)
+{
+    if (!mqtt_link_is_known(f->session->account))
+        mqtt_session_request(f->session, &MQTT_LINK_LOOKUP, on_stream_info, f);
+    else if (f->state == MQTT_FEED_DELETE)
+        delete_queue(f);
+    else
+        open_queue(f->session);
+}
+
+/* ---- deliveries ---- */
+
+static void accept_message(struct mqtt_session *s, uint64_t seq, struct mqtt_message *m)
+{
+    struct mqtt_entry *e = calloc(1, sizeof *e);
+    if (e == NULL) {
+        mqtt_fail(s->client, "out of memory");
+        return;
+    }
+    e->source = (struct mqtt_source){.feed = s->reader, .seq = seq};
+    mqtt_entry_set_message(&s->queue, e, mqtt_message_ref(m));
+    mqtt_queue_accept(s, e, s->reading.resends ? 2 : 1);
+}
+
+void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d)
+{
+    struct mqtt_reading *r = &s->reading;
+    bool probe = d->seq == 0;
+    if (s->closed || !is_reading(s) || (d->ticket != r->ticket && !probe))
+        return;
+    if (d->ticket != r->ticket || d->number != r->received.messages + !probe) {
+        mqtt_reader_stop(s);
+        mqtt_feed_retry(s->reader, GAP_DELAY);
+    } else if (probe) {
+        send_ack(s, floor_of(s), false);
+    } else {
+        if (d->message != NULL)
+            accept_message(s, d->seq, d->message);
+        if (s->closed)
+            return;
+        r->received.messages++;
+        r->received.bytes += d->message != NULL ? mqtt_message_size(d->message) : 0;
+        r->last = d->seq;
+        r->newest = d->newest;
+        mqtt_order_update(s);
+        mqtt_session_wake(s);
+    }
+}
+
+/* ---- packets that are overdue ---- */
+
+static void on_resend_timer(void *ctx)
+{
+    struct mqtt_session *s = ctx;
+    int64_t wait = s->reader->consumer.ack_wait, now = s->loop->now, oldest = now;
+    bool overdue = false;
+    if (s->closed)
+        return;
+    for (struct mqtt_entry *e = s->queue.releases.first; e != s->queue.releases.unsent; e = e->next) {
+        if (now - e->sent_at >= wait) {
+            mqtt_send_id(s->client, CODEC_MQTT_PUBREL, e->id, MQTT_OK);
+            e->sent_at = now;
+        }
+        oldest = e->sent_at < oldest ? e->sent_at : oldest;
+    }
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != s->queue.publishes.unsent; e = e->next) {
+        if (e->source.feed == s->reader && now - e->sent_at >= wait)
+            overdue = true;
+        else if (e->source.feed == s->reader && e->sent_at < oldest)
+            oldest = e->sent_at;
+    }
+    int64_t at = oldest + wait > now + wait / 4 ? oldest + wait : now + wait / 4;
+    if (s->queue.by_id.count > 0)
+        net_arm(s->loop, &s->queue.resend_timer, at, on_resend_timer, s);
+    if (overdue && is_reading(s)) {
+        mqtt_reader_reopen(s);
+        s->reading.resends = true;
+    }
+}
+
+void mqtt_reader_plan_resend(struct mqtt_session *s)
+{
+    if (s->reader != NULL && s->queue.by_id.count > 0 && s->queue.resend_timer.slot == 0 &&
+        !mqtt_is_v5(s->client))
+        net_arm(s->loop, &s->queue.resend_timer, s->loop->now + s->reader->consumer.ack_wait, on_resend_timer,
+                s);
+}
