@@ -420,7 +420,7 @@ struct mqtt {
     int64_t waits_since, may_wait_at;
     uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
     bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool flushing;   /* parked until the reply to a flush */
+    bool flushing;   /* parked by mqtt_wait_for_stored */
     bool hurried;    /* it is being taken over, so its packets wait for nothing more */
     bool held_back;  /* parked because MQTT_ACK_WINDOW is exceeded */
     uint8_t reason;  /* the MQTT 5 reason of the close; 0: derived from the close reason */

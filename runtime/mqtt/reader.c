@@ -260,7 +260,8 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 {
     char why[MQTT_ERROR_MAX];
     if (!mqtt_response_has(answer, answer->success) && answer->error.err_code != QUEUE_FENCED) {
-        s->abandoned = s->account->link.in_doubt = true;
+        s->abandoned = true;
+        s->account->link.in_doubt = true;
         if (!s->loop->stopping)
             log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
                             "Unable to delete the queue of an MQTT session: %s",

@@ -73,22 +73,27 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 
 /* ---- QoS 0 after QoS 1 or 2 ---- */
 
-static void end_flush(struct client *c)
+static void end_wait(struct client *c)
 {
     bool parked = mqtt_of(c)->flushing;
     mqtt_of(c)->flushing = false;
-    mqtt_of(c)->stored_at = 0;
     if (parked && !c->conn.closing)
         net_conn_resume(&c->conn);
+}
+
+static void on_waited(void *ctx, const struct mqtt_reply *reply)
+{
+    struct client *c = ctx;
+    (void)reply;
+    end_wait(c);
+    net_conn_unhold(&c->conn);
 }
 
 /* After a failure the message goes out all the same: QoS 0 does not depend on the store. */
 static void on_flushed(void *ctx, const struct mqtt_reply *reply)
 {
-    struct client *c = ctx;
-    (void)reply;
-    end_flush(c);
-    net_conn_unhold(&c->conn);
+    mqtt_of(ctx)->stored_at = 0;
+    on_waited(ctx, reply);
 }
 
 static bool is_releasing(const struct mqtt *m)
@@ -102,9 +107,7 @@ static bool is_releasing(const struct mqtt *m)
 void mqtt_hurry(struct client *c)
 {
     mqtt_of(c)->hurried = true;
-    end_flush(c);
-    if (!c->conn.closing && is_releasing(mqtt_of(c)))
-        net_conn_end_pause(&c->conn);
+    end_wait(c);
 }
 
 /* The reply to a flush follows the deliveries of all earlier messages, and order.c does the rest. */
@@ -117,13 +120,13 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
     if (p->qos > 0 || m->hurried || (!recent && m->acks == NULL) || !mqtt_uses_queues(m->account) ||
         (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
         return false;
-    if (is_releasing(m))
-        return net_conn_pause(&c->conn, l->now + WAIT_POLL);
     const struct mqtt_request flush = {.kind = "QF",
                                        .subject = mqtt_link_subject(m->account, "flush", subject)};
-    if (!recent || !mqtt_send_request(m->account, l, &flush, on_flushed, c))
+    /* A released QoS 2 message is loaded before it is stored, so a flush would come too early. */
+    m->flushing = is_releasing(m) ? mqtt_pause(m->account, l, WAIT_POLL, on_waited, c)
+                                  : recent && mqtt_send_request(m->account, l, &flush, on_flushed, c);
+    if (!m->flushing)
         return false;
-    m->flushing = true;
     net_conn_hold(&c->conn);
     net_conn_park(&c->conn);
     return true;
