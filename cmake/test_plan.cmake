@@ -9,6 +9,7 @@ set(MIDGE_SOAK_TESTS
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)"
     "differential_(client_lines|json_texts|permissions)"
     "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard)" "client_browser"
+    "client_tier_(garage|cluster_.*)"
     "deb" "dist" "image" "install_from_git" "portable" "codec_alone")
 
 # Tests of the gate that get the pinned Go server.
@@ -26,7 +27,7 @@ set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "certs" "scenarios_sanitized")
 set(MIDGE_TSAN_TESTS
     "test_(auth|blocking|delivery|embed|epoch|http_client|mailbox|node_checks|profile|program|raft_shard|sublist)"
     "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_storage)"
-    "client_libnats(_js)?" "certs" "scenarios_sanitized")
+    "client_libnats(_js)?" "client_tier_directory" "certs" "scenarios_sanitized")
 
 # The budget of a run is so many server processes for each processor. A server mostly waits for timers, whereas a
 # test that computes takes a whole processor's share. tools/run_tests.py passes the same number to CTest.

@@ -6,6 +6,7 @@
 #                            the Debian archive that this machine is configured for, and stays in the user's cache.
 #                            NATS_SERVER names another program, of version 2.15 or later.
 #   build/peer/promtool      the checker of metrics, unpacked from the package prometheus, which would start a server
+#   build/peer/s3            MinIO and Garage from conda-forge, for the tests of tiered storage; they need micromamba
 #   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json
 #
 # `./build.sh test` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
@@ -15,6 +16,7 @@ cd "$(dirname "$0")/.." || exit
 
 top=$PWD
 go_version=2.15.1
+s3_servers=(minio-server=2025.01.20.14.49.07 garage=2.2.0)
 oldest=2.15
 suites=(sid testing)
 peer=build/peer
@@ -137,6 +139,13 @@ prepare_promtool() {
     rm "$peer"/prometheus_*.deb
 }
 
+prepare_s3() {
+    [ ! -x "$peer/s3/bin/minio" ] || [ ! -x "$peer/s3/bin/garage" ] || return 0
+    command -v micromamba >/dev/null || return 1
+    say "downloading MinIO and Garage"
+    micromamba create -q -y -p "$top/$peer/s3" --override-channels -c conda-forge "${s3_servers[@]}" >&2
+}
+
 prepare_npm() {
     ! cmp -s tests/clients/package-lock.json "$npm_dir/installed.json" || return 0
     command -v npm >/dev/null || return 1
@@ -155,5 +164,6 @@ prepare_peer || missing "the Go server $go_version is missing: get it from https
     "and set NATS_SERVER to its path"
 [ "${1:-}" != go ] || exit $rc
 prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
+prepare_s3 || missing "MinIO and Garage are missing: install micromamba, or put both programs into $peer/s3/bin"
 prepare_npm || missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
 exit $rc

@@ -17,8 +17,8 @@ import sys
 
 # Lowest first. A subdirectory that is not listed belongs to its parent.
 LAYERS = [
-    "include", "codec", "base", "net", "interest", "identity", "account", "store", "raft", "delivery", "websocket",
-    "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
+    "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
+    "websocket", "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
     "jetstream/queues", "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/directory",
     "jetstream/node", "mqtt",
 ]

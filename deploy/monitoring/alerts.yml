@@ -147,6 +147,20 @@ groups:
         annotations:
           summary: "Stream {{ $labels.stream_name }} has lost up to {{ $value }} damaged messages."
 
+      - alert: MidgeTierFailing
+        expr: max by (job, instance) (jetstream_server_tier_failing_streams) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has streams that cannot use their tier, or are behind with their uploads."
+
+      - alert: MidgeTierUnusable
+        expr: max by (job, instance) (jetstream_server_tier_unusable) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not reached its tier since its last start or reload."
+
       - alert: MidgeConsumerStalled
         expr: >-
           max by (job, cluster, account_name, stream_name, consumer_name) (

@@ -23,6 +23,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+struct bucket;
 struct env;
 struct env_loop;
 struct env_listener;
@@ -106,7 +107,8 @@ struct env_ops {
 struct env {
     const struct env_ops *ops;
     struct disk *disk;
-    bool one_thread; /* all loops run in the caller's: nobody may wait for another one */
+    struct bucket *bucket; /* stands in for every tier that is configured (tier/bucket.h); or NULL */
+    bool one_thread;       /* all loops run in the caller's: nobody may wait for another one */
 };
 /* The loop, listener and pipe objects of an implementation start with a pointer to the env's ops. */
 struct env_loop {

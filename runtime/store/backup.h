@@ -34,6 +34,8 @@ enum store_rc backup_new(struct store *, const struct backup_consumer *consumers
 /* Adds the positions of the stream's sources, as the bytes of sources.db, and the time of its last message.
  * Call it before backup_next. */
 void backup_add_sources(struct backup *, slice sources, int64_t last_ts);
+/* Continues on the store that holds the same messages now, because the stream may get a tier meanwhile. */
+void backup_set_store(struct backup *, struct store *);
 /* Append the next piece to `out`; *end: it was the last one. */
 enum store_rc backup_next(struct backup *, struct byte_buf *out, bool *end);
 void backup_free(struct backup *);

@@ -39,6 +39,11 @@ enum store_rc backup_new(struct store *s, const struct backup_consumer *consumer
     return STORE_OK;
 }
 
+void backup_set_store(struct backup *b, struct store *s)
+{
+    b->store = s;
+}
+
 void backup_add_sources(struct backup *b, slice sources, int64_t last_ts)
 {
     b->state.last_ts = last_ts;

@@ -75,6 +75,7 @@ enum store_rc {
     STORE_WRONG_KEY,     /* encrypted, and none of the keys opens it */
     STORE_AGAIN,         /* not in memory, but being fetched: ask again after hooks.ready */
     STORE_MORE,          /* a piece is done, and there is more to do: call again with the same cursor */
+    STORE_UNAVAILABLE,   /* a request has given up waiting for a tier */
     STORE_RC_COUNT,
     /* STORE_ERRNO + errno: a system call failed with an error that has no name above. */
     STORE_ERRNO = 1000,
@@ -293,6 +294,10 @@ struct store_ops {
     void (*utilization)(struct store *, uint64_t *total, uint64_t *live);
     enum store_rc (*close)(struct store *, int64_t now);
     enum store_rc (*destroy)(struct store *, size_t budget, struct store_cursor *);
+
+    /* Only a tier has these: for store_local, and for store_trusted_first (repair.h). */
+    struct store *(*local)(struct store *);
+    uint64_t (*trusted_first)(struct store *);
 };
 
 /* Implementations embed this as their first member. */
@@ -300,6 +305,14 @@ struct store {
     const struct store_ops *ops;
     enum store_kind kind;
 };
+
+/* Returns the file store that a tier wraps (tier/tier.h), or else the store itself. The functions of
+ * file_store.h, repair.h, absence.h and tail.h need that one, except store_destroy_later and
+ * store_trusted_first. */
+static inline struct store *store_local(struct store *s)
+{
+    return s->ops->local != NULL ? s->ops->local(s) : s;
+}
 
 /* Returns the Go server's text for a result, e.g. "no message found" or "permission denied". Any thread; the
  * string is static. */

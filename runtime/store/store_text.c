@@ -31,6 +31,7 @@ static const char *const texts[STORE_RC_COUNT] = {
     [STORE_NO_KEY] = "encryption not enabled",
     [STORE_WRONG_KEY] = "unable to recover keys",
     [STORE_AGAIN] = "not in memory yet",
+    [STORE_UNAVAILABLE] = "the tier is unavailable",
     [STORE_MORE] = "not finished yet",
 };
 

@@ -21,9 +21,9 @@ void run_reply(void);
 extern const struct flag health_flags[];
 void run_health(void);
 
-/* stream.c, consumer.c, kv.c, cluster.c and mqtt.c */
+/* stream.c, consumer.c, kv.c, cluster.c, mqtt.c and tier.c */
 extern const struct command stream_commands[], consumer_commands[], kv_commands[], cluster_commands[],
-    mqtt_commands[];
+    mqtt_commands[], tier_commands[];
 
 /* backup.c */
 extern const struct flag backup_flags[], restore_flags[];

@@ -20,6 +20,7 @@ static const struct command commands[] = {
     {"kv", "", NULL, NULL, NULL, "Use key-value buckets.", kv_commands},
     {"cluster", "", NULL, NULL, NULL, "Show and administer a cluster.", cluster_commands},
     {"mqtt", "", NULL, NULL, NULL, "List and end MQTT sessions.", mqtt_commands},
+    {"tier", "", NULL, NULL, NULL, "List, verify and recover the streams in a tier.", tier_commands},
     {"health", "[URL]", run_health, health_flags, NULL,
      "Exit with 0 if the server is healthy. An http or https URL names its monitoring port.", NULL},
     COMMANDS_END,

@@ -4,6 +4,8 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
+#include <midge/duration.h>
+
 enum { CONFIG_MAX = 8 << 20, VIEW_COUNT = 10 };
 
 static const struct flag config_flags[] = {
@@ -36,6 +38,11 @@ static const struct flag config_flags[] = {
     {"transform-source", FLAG_TEXT, "SUBJECT", "subject_transform.src", "store the messages of this subject"},
     {"transform-destination", FLAG_TEXT, "SUBJECT", "subject_transform.dest", "... under this subject"},
     {"metadata", FLAG_PAIRS, "KEY=VALUE", "metadata", "set metadata; may be repeated"},
+    {"tier-local-bytes", FLAG_SIZE, "SIZE", NULL, "keep this much on the disk, and the rest in the tier"},
+    {"tier-local-age", FLAG_DURATION, "DURATION", NULL, "keep messages on the disk for this long"},
+    {"tier-upload-interval", FLAG_DURATION, "DURATION", NULL,
+     "upload a message after this time at most (5m)"},
+    {"tier", FLAG_SWITCH, NULL, NULL, "upload to the tier; --no-tier fetches the messages back"},
     {"ack", FLAG_DENIAL, NULL, "no_ack", "acknowledge publishes (on; --no-ack turns it off)"},
     {"allow-direct", FLAG_SWITCH, NULL, "allow_direct", "allow direct gets"},
     {"allow-mirror-direct", FLAG_SWITCH, NULL, "mirror_direct",
@@ -113,6 +120,32 @@ static slice origin_of(const char *text)
     return json_set(origin, "external.api", json_of_text(cli_format("$JS.%.*s.API", CLI_S(domain))));
 }
 
+/* A size of -1 or a duration of 0 removes its key. */
+static slice with_tier(slice config)
+{
+    static const struct {
+        const char *flag, *path;
+        bool is_size;
+    } keys[] = {{"tier-local-bytes", "metadata.midge.tier.local_bytes", true},
+                {"tier-local-age", "metadata.midge.tier.local_age", false},
+                {"tier-upload-interval", "metadata.midge.tier.upload_interval", false}};
+    bool off = flag_given("tier") && !flag_on("tier");
+    if (flag_on("tier") &&
+        json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.tier.upload_interval")).len == 0)
+        config = json_set(config, keys[2].path, SLICE_LIT("\"5m\""));
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        char text[CODEC_DURATION_TEXT];
+        int64_t n = flag_number(keys[i].flag, -1);
+        if (off && flag_given(keys[i].flag))
+            cli_fail(CLI_USAGE, "--no-tier and --%s exclude each other", keys[i].flag);
+        slice value = keys[i].is_size ? json_of_int(n) : slice_make(text, codec_duration_text(n, text));
+        if (off || flag_given(keys[i].flag))
+            config = json_set(config, keys[i].path,
+                              n < (keys[i].is_size ? 0 : 1) ? SLICE_EMPTY : json_of_text(value));
+    }
+    return config;
+}
+
 static slice with_flags(slice config)
 {
     slice sources = SLICE_EMPTY;
@@ -124,7 +157,7 @@ static slice with_flags(slice config)
     if (flag_given("mirror"))
         config = json_set(config, "mirror",
                           flag_text("mirror")[0] == '\0' ? SLICE_EMPTY : origin_of(flag_text("mirror")));
-    return flags_apply(config);
+    return with_tier(flags_apply(config));
 }
 
 static void print_origin(const char *label, slice origin)
@@ -133,6 +166,19 @@ static void print_origin(const char *label, slice origin)
     output_field(label,
                  cli_format("%.*s, lag %lld%s%.*s", CLI_S(json_get_text(origin, "name")),
                             (long long)json_get_int(origin, "lag"), error.len > 0 ? ", " : "", CLI_S(error)));
+}
+
+static void print_tier(slice tier)
+{
+    if (tier.len == 0)
+        return;
+    output_field("Tier", cli_format("%.*s, uploaded up to sequence %lld", CLI_S(json_get_text(tier, "state")),
+                                    (long long)json_get_int(tier, "uploaded_seq")));
+    output_field("Bytes on disk", output_size(json_get_int(tier, "local_bytes")));
+    output_field("Bytes only in tier", output_size(json_get_int(tier, "remote_bytes")));
+    output_field("Bytes to upload", output_size(json_get_int(tier, "pending_bytes")));
+    output_field("Upload lag", output_duration(json_get_int(tier, "upload_lag") / CLI_SECOND * CLI_SECOND));
+    output_field("Tier problem", json_get_text(tier, "problem"));
 }
 
 static void print_info(slice info)
@@ -164,6 +210,7 @@ static void print_info(slice info)
     output_field("Last sequence", output_count(json_get_int(s, "last_seq")));
     output_field("Last message", output_time(json_get_text(s, "last_ts")));
     output_field("Consumers", output_count(json_get_int(s, "consumer_count")));
+    print_tier(json_get(s, "midge_tier"));
     if (json_get(info, "mirror").len > 0)
         print_origin("Mirror of", json_get(info, "mirror"));
     for (struct json_walk w = json_walk_of(json_get(info, "sources")); json_next(&w);)

@@ -137,6 +137,14 @@ struct opt_jetstream_limits { /* 0: none, or the default of docs/spec/config.md 
     int64_t batch_per_stream, batch_total, batch_msgs, batch_timeout_ns;
 };
 
+struct opt_tier {
+    bool given;
+    slice url, endpoint, region, address_style, ca_file;
+    slice access_key, secret_key, session_token;
+    bool instance_credentials, has_cache;
+    int64_t cache;
+};
+
 struct opt_jetstream {
     bool enabled;
     slice store_dir;     /* empty: a temporary one */
@@ -156,6 +164,7 @@ struct opt_jetstream {
     slice extension_hint;
     slice unique_tag;
     struct opt_jetstream_limits limits;
+    struct opt_tier tier;
     int64_t max_catchup, max_buffered_size, max_buffered_msgs, request_queue, info_queue; /* 0: the default */
     int64_t max_concurrent_io, meta_compact, meta_compact_size;
     bool meta_compact_sync;

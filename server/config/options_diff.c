@@ -708,6 +708,16 @@ static bool is_jetstream_open(const struct compare *c)
     return c->a->jetstream.enabled || c->bound.jetstream;
 }
 
+static bool same_tier(const struct opt_tier *a, const struct opt_tier *b)
+{
+    return slice_eq(a->url, b->url) && slice_eq(a->endpoint, b->endpoint) && slice_eq(a->region, b->region) &&
+           slice_eq(a->address_style, b->address_style) && slice_eq(a->ca_file, b->ca_file) &&
+           slice_eq(a->access_key, b->access_key) && slice_eq(a->secret_key, b->secret_key) &&
+           slice_eq(a->session_token, b->session_token) &&
+           a->instance_credentials == b->instance_credentials && a->has_cache == b->has_cache &&
+           a->cache == b->cache;
+}
+
 /* A reload may start and stop JetStream, change its limits and raise its maxima. */
 static void compare_jetstream(struct compare *c)
 {
@@ -732,6 +742,8 @@ static void compare_jetstream(struct compare *c)
                     b->max_storage);
     if (memcmp(&a->limits, &b->limits, sizeof a->limits) != 0) /* numbers of one size alone */
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream limits");
+    if (!same_tier(&a->tier, &b->tier))
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream tier");
 }
 
 /* ---- all, in Go's order -----------------------------------------------------------------------------------

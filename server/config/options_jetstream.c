@@ -328,6 +328,8 @@ static const struct opt_key keys[] = {
             "`chacha` (or `chachapoly`) or `aes`."),
     OPT_KEY("tpm", OPT_BLOCK("block", set_tpm, tpm_block), OPT_NONE, OPT_RESTART_CUSTOM,
             "Keys in a TPM. Not supported, as in the Go server on Linux."),
+    OPT_KEY("tier", OPT_BLOCK("block", opt_set_tier, opt_tier_block), OPT_NONE, OPT_LIVE,
+            "A bucket or directory for [streams that are larger than the disk](tiered-storage.md)."),
     OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
             "Server-wide limits on streams and consumers."),
     OPT_KEY("max_buffered_msgs", OPT_FIELD_SET(OPT_INTEGER, max_buffered_msgs, set_max_buffered_msgs),

@@ -16,4 +16,8 @@ bool opt_set_store_dir(struct opt_reader *r, void *into, const struct cfg_entry 
 bool opt_read_account_jetstream(struct opt_reader *r, const struct cfg_entry *e,
                                 struct account_jetstream *out);
 
+/* options_tier.c: the block jetstream.tier. */
+extern const struct opt_block opt_tier_block;
+bool opt_set_tier(struct opt_reader *r, void *into, const struct cfg_entry *e);
+
 #endif

@@ -9,7 +9,7 @@
 
 enum { REDIRECTS_MAX = 10 };
 
-/* One call of http_fetch. */
+/* One call of http_fetch, or the calls on one connection. */
 struct fetch {
     const struct http_request *request;
     int64_t deadline;
@@ -106,13 +106,8 @@ static size_t head_end(const struct fetch *f, size_t from)
     return 0;
 }
 
-/* Sends a request, frees its bytes, and reads the head of the response. */
-static bool exchange(struct fetch *f, struct codec_out *out)
+static bool read_head(struct fetch *f)
 {
-    bool complete = codec_out_ok(out), sent = complete && http_socket_write(&f->socket, codec_out_slice(out));
-    free(out->ptr);
-    if (!sent)
-        return fail(f, "", complete ? f->socket.error : "out of memory");
     http_head_init(&f->head);
     f->received = 0;
     for (size_t start = 0, searched = 0;;) { /* interim responses have heads of their own */
@@ -133,6 +128,18 @@ static bool exchange(struct fetch *f, struct codec_out *out)
     }
 }
 
+/* Sends a request, frees the bytes of its head, and reads the head of the response. */
+static bool exchange(struct fetch *f, struct codec_out *out, slice body)
+{
+    bool complete = codec_out_ok(out), sent = complete && http_socket_write(&f->socket, codec_out_slice(out));
+    free(out->ptr);
+    if (!sent)
+        return fail(f, "", complete ? f->socket.error : "out of memory");
+    /* A server that refuses a request may reply and close before it has read the body. */
+    sent = http_socket_write(&f->socket, body);
+    return read_head(f) && (sent || f->head.status >= 300 || fail(f, "", f->socket.error));
+}
+
 /* ---- connecting ---- */
 
 static bool start_tls(struct fetch *f, struct net_tls_context *tls, const char *host, const char *context)
@@ -149,7 +156,7 @@ static bool open_tunnel(struct fetch *f)
     struct codec_out out = {.grow = delivery_text_grow};
     http_put_connect(&out, slice_str(f->url.host), f->url.port, http_url_user(&f->proxy),
                      http_url_password(&f->proxy));
-    if (!exchange(f, &out))
+    if (!exchange(f, &out, SLICE_EMPTY))
         return false;
     if (f->head.status != 200)
         return fail_with_status(f, "proxy CONNECT failed: ");
@@ -165,7 +172,8 @@ static bool open_connection(struct fetch *f)
     const struct http_url *peer = setting != NULL ? &f->proxy : &f->url;
     if (invalid != NULL)
         return fail(f, context, invalid);
-    if (!http_socket_connect(&f->socket, f->request->env, f->deadline, peer->host, peer->port))
+    if (!http_socket_connect_unless(&f->socket, f->request->cancelled, f->request->env, f->deadline,
+                                    peer->host, peer->port))
         return fail(f, context, f->socket.error);
     f->forwarded = setting != NULL && !f->url.tls;
     if (setting != NULL && f->proxy.tls && !start_tls(f, f->request->tls, f->proxy.host, context))
@@ -180,7 +188,9 @@ static void put_request(const struct fetch *f, struct codec_out *out)
 {
     const struct http_url *url = &f->url;
     uint16_t port = url->port_given ? url->port : 0;
-    codec_out_put(out, slice_str(f->post ? "POST " : "GET "));
+    const char *method = f->request->method;
+    codec_out_put(out, slice_str(method != NULL ? method : f->post ? "POST" : "GET"));
+    codec_out_byte(out, ' ');
     if (f->forwarded) {
         codec_out_put(out, SLICE_LIT("http://"));
         http_put_authority(out, slice_str(url->host), port);
@@ -188,8 +198,8 @@ static void put_request(const struct fetch *f, struct codec_out *out)
     codec_out_put(out, slice_str(url->target));
     codec_out_put(out, SLICE_LIT(" HTTP/1.1\r\nHost: "));
     http_put_authority(out, slice_str(url->host), port);
-    codec_out_put(out,
-                  SLICE_LIT("\r\nUser-Agent: midge\r\nAccept-Encoding: identity\r\nConnection: close\r\n"));
+    codec_out_put(out, SLICE_LIT("\r\nUser-Agent: midge\r\nAccept-Encoding: identity\r\n"));
+    codec_out_put(out, method != NULL ? f->request->headers : SLICE_LIT("Connection: close\r\n"));
     if (url->has_login)
         http_put_basic(out, "Authorization", http_url_user(url), http_url_password(url));
     if (f->forwarded && f->proxy.has_login)
@@ -202,8 +212,6 @@ static void put_request(const struct fetch *f, struct codec_out *out)
         codec_out_put(out, slice_str(length));
     }
     codec_out_put(out, SLICE_LIT("\r\n"));
-    if (f->post)
-        codec_out_put(out, f->request->body);
 }
 
 static bool read_body(struct fetch *f, struct codec_out *body)
@@ -259,7 +267,9 @@ static bool run(struct fetch *f, struct codec_out *body)
         if (!open_connection(f))
             return false;
         put_request(f, &out);
-        if (!exchange(f, &out))
+        if (f->post)
+            codec_out_put(&out, f->request->body);
+        if (!exchange(f, &out, SLICE_EMPTY))
             return false;
         if (f->head.status == 200)
             return read_body(f, body);
@@ -292,4 +302,80 @@ uint8_t *http_fetch(const struct http_request *request, size_t *len, char error[
         return body.ptr;
     free(body.ptr);
     return NULL;
+}
+
+/* ---- connections that stay open ---- */
+
+#define IDLE_MAX INT64_C(10000000000) /* A router may have forgotten an older connection without a reset. */
+
+struct http_connection {
+    struct fetch fetch;
+    int64_t used_at;
+};
+
+struct http_connection *http_connection_new(void)
+{
+    struct http_connection *c = calloc(1, sizeof *c);
+    if (c != NULL)
+        c->fetch.socket.fd = -1;
+    return c;
+}
+
+void http_connection_free(struct http_connection *c)
+{
+    if (c == NULL)
+        return;
+    http_socket_close(&c->fetch.socket);
+    net_tls_context_drop(c->fetch.system_tls);
+    free(c);
+}
+
+static void copy_field(const struct fetch *f, const char *name, char *to, size_t size)
+{
+    struct http_fields fields = http_head_fields(&f->head, received(f));
+    slice value;
+    if (http_fields_next(&fields, name, &value))
+        snprintf(to, size, "%.*s", (int)value.len, (const char *)slice_ptr(value));
+}
+
+/* Sends the request and reads the head of the response. Closes the connection after a failure. */
+static bool send_request(struct fetch *f)
+{
+    struct codec_out out = {.grow = delivery_text_grow};
+    f->socket.deadline = f->deadline;
+    bool open = f->socket.fd >= 0 || open_connection(f);
+    if (open)
+        put_request(f, &out);
+    if (open && exchange(f, &out, f->request->body))
+        return true;
+    http_socket_close(&f->socket);
+    return false;
+}
+
+bool http_call(struct http_connection *c, const struct http_request *request, struct http_response *response,
+               char error[HTTP_ERROR_MAX])
+{
+    struct fetch *f = &c->fetch;
+    int64_t now = env_mono_ns(request->env);
+    *response = (struct http_response){.body.grow = delivery_text_grow};
+    f->request = request;
+    f->deadline = now + request->timeout_ns;
+    f->error = error;
+    f->post = request->content_type != NULL;
+    const char *invalid = http_url_parse(slice_str(request->url), &f->url);
+    if (invalid != NULL)
+        return fail(f, "", invalid);
+    if (now - c->used_at > IDLE_MAX)
+        http_socket_close(&f->socket);
+    bool reused = f->socket.fd >= 0;
+    if (!send_request(f) && (!reused || env_mono_ns(request->env) >= f->deadline || !send_request(f)))
+        return false;
+    response->status = f->head.status;
+    copy_field(f, "Date", response->date, sizeof response->date);
+    copy_field(f, "x-amz-bucket-region", response->bucket_region, sizeof response->bucket_region);
+    bool closes = f->head.parser.close || response->status >= 300, ok = read_body(f, &response->body);
+    if (closes || !ok)
+        http_socket_close(&f->socket);
+    c->used_at = env_mono_ns(request->env);
+    return ok;
 }

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { ADDRESSES_MAX = 32, NS_PER_MS = 1000000 };
+enum { ADDRESSES_MAX = 32, NS_PER_MS = 1000000, CANCEL_MS = 100 };
 
 static const char *describe(int err, char buf[ERRTEXT_MAX])
 {
@@ -30,7 +30,10 @@ static int await(const struct http_socket *s, short events, int64_t deadline)
         int64_t ms = (deadline - env_mono_ns(s->env) + NS_PER_MS - 1) / NS_PER_MS;
         if (ms <= 0)
             return -ETIMEDOUT;
-        int n = poll(&(struct pollfd){.fd = s->fd, .events = events}, 1, ms < INT_MAX ? (int)ms : INT_MAX);
+        if (s->cancelled != NULL && atomic_load(s->cancelled))
+            return -ECANCELED;
+        int most = s->cancelled != NULL ? CANCEL_MS : INT_MAX;
+        int n = poll(&(struct pollfd){.fd = s->fd, .events = events}, 1, ms < most ? (int)ms : most);
         if (n > 0)
             return 0;
         if (n < 0 && errno != EINTR)
@@ -57,9 +60,15 @@ static int connect_to(struct http_socket *s, const struct env_addr *a, int64_t d
 bool http_socket_connect(struct http_socket *s, struct env *env, int64_t deadline, const char *host,
                          uint16_t port)
 {
+    return http_socket_connect_unless(s, NULL, env, deadline, host, port);
+}
+
+bool http_socket_connect_unless(struct http_socket *s, const atomic_bool *cancelled, struct env *env,
+                                int64_t deadline, const char *host, uint16_t port)
+{
     struct env_addr addresses[ADDRESSES_MAX];
     char text[ERRTEXT_MAX];
-    *s = (struct http_socket){.env = env, .deadline = deadline, .fd = -1};
+    *s = (struct http_socket){.env = env, .deadline = deadline, .fd = -1, .cancelled = cancelled};
     int count = env_resolve(env, host, addresses, ADDRESSES_MAX);
     if (count <= 0)
         snprintf(s->error, sizeof s->error, "lookup %s: %s", host,

@@ -9,10 +9,13 @@
 
 #include "net/tls.h"
 
+#include <stdatomic.h>
+
 struct http_socket {
     struct env *env;
     int64_t deadline; /* on the monotonic clock, in nanoseconds */
     int fd;
+    const atomic_bool *cancelled; /* or NULL */
     short blocked;       /* POLLIN or POLLOUT: what the last call of the kernel would have waited for */
     struct net_tls *tls; /* the innermost session, or NULL */
     char error[NET_TLS_ERROR_MAX];
@@ -23,6 +26,10 @@ struct http_socket {
  * case. The socket must not be moved afterwards. */
 bool http_socket_connect(struct http_socket *s, struct env *env, int64_t deadline, const char *host,
                          uint16_t port);
+
+/* Does the same. This call and later ones also fail soon after another thread has set *cancelled. */
+bool http_socket_connect_unless(struct http_socket *s, const atomic_bool *cancelled, struct env *env,
+                                int64_t deadline, const char *host, uint16_t port);
 
 /* Completes a TLS handshake and verifies the peer as `host`. A second call starts a session inside the first.
  */

@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
+#include "jetstream/stream/tiering.h"
 #include "server/monitor/stall.h"
 #include <midge/quote.h>
 #include <stdio.h>
@@ -49,8 +50,9 @@ static const struct view_option_parser options = {.table = &table, .query = read
 struct trouble {
     int status; /* 200: none */
     const char *type, *text;
-    slice list;   /* elements of "errors" that are JSON already; empty: it is the only one */
-    size_t count; /* of them */
+    slice list;    /* elements of "errors" that are JSON already; empty: it is the only one */
+    size_t count;  /* of them */
+    slice warning; /* does not affect the status */
 };
 
 bool healthz_ok(const struct monitor *m)
@@ -125,6 +127,7 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
     codec_json_put_string(w, "status", slice_str(status));
     if (a->form == MONITOR_JSON) /* else the status line has it */
         codec_json_put_int(w, "status_code", t->status);
+    put_string_if(w, "midge_warning", t->warning);
     if (!ok) {
         put_trouble(w, t, o);
         log_trouble(a, t, o->details);
@@ -147,7 +150,7 @@ struct search {
     unsigned looked_at;        /* loops, for what is behind its group */
     size_t ill;                /* streams and consumers */
     char text[JS_HEALTH_TEXT]; /* `trouble` may lie here */
-    char first[TROUBLE_MAX];
+    char first[TROUBLE_MAX], warning[TROUBLE_MAX];
     struct codec_out list;
 };
 
@@ -232,7 +235,9 @@ static void answer_missing(struct search *s)
     const struct healthz_options *o = &s->options;
     char text[TROUBLE_MAX];
     struct codec_out out = codec_out_on(text, sizeof text - 1);
-    struct trouble t = {.status = s->missing == JS_VIEW_ALL_THERE ? 200 : 404, .text = text};
+    struct trouble t = {.status = s->missing == JS_VIEW_ALL_THERE ? 200 : 404,
+                        .text = text,
+                        .warning = slice_str(s->warning)};
     if (s->missing == JS_VIEW_NO_ACCOUNT) {
         t.type = "ACCOUNT";
         codec_out_put(&out, SLICE_LIT("JetStream account "));
@@ -271,12 +276,41 @@ static void on_found(struct net_task *task, struct net_loop *l)
     free(s);
 }
 
+/* An outage of the tier hits all servers at once, and they still accept publishes. So it fails only a check
+ * that names the stream, and not the probe that would take the server out of service. */
+static void look_at_tiers(struct search *s, struct net_loop *l)
+{
+    struct js_node *node = s->ask->monitor->jetstream;
+    const struct healthz_options *o = &s->options;
+    struct js_view_walk walk;
+    struct js_stream_view v;
+    struct tier_service_stats stats;
+    js_view_begin(node, l, &walk);
+    for (struct hosted_stream *h; (h = js_view_next(&walk)) != NULL;) {
+        js_view_stream(h, &v);
+        bool selected = (o->account.len == 0 || slice_eq(o->account, v.account)) &&
+                        (o->stream.len == 0 || slice_eq(o->stream, v.name));
+        const char *why = selected ? stream_tier_trouble(v.engine) : NULL;
+        if (why == NULL)
+            continue;
+        snprintf(s->warning, sizeof s->warning, "JetStream stream '%.*s > %.*s' %s", LOG_SLICE(v.account),
+                 LOG_SLICE(v.name), why);
+        if (o->stream.len > 0)
+            note(s, &(struct js_view_name){.account = v.account, .stream = v.name}, s->warning);
+    }
+    js_view_end(node, l, &walk);
+    tier_service_stats(js_view_options(node)->tier, &stats);
+    if (s->warning[0] == '\0' && stats.check.text[0] != '\0')
+        snprintf(s->warning, sizeof s->warning, "JetStream tier cannot be used: %s", stats.check.text);
+}
+
 /* From loop to loop. */
 static void look_for_ill(struct net_task *task, struct net_loop *l)
 {
     struct search *s = CONTAINER_OF(task, struct search, task);
     struct net_loops *loops = l->group;
     js_view_unhealthy(s->ask->monitor->jetstream, l, note_behind, s);
+    look_at_tiers(s, l);
     s->looked_at++;
     if (s->looked_at == loops->count)
         task->fn = on_found;

@@ -157,6 +157,14 @@ static void add_stats(struct jsz_stats *s, const struct js_account_view *a)
     s->accounts++;
 }
 
+/* Accounts count whole streams. The server counts its disk, and its peers place streams by that. */
+static void count_disk(const struct js_node *node, struct jsz_stats *s)
+{
+    struct tier_service_stats tier;
+    tier_service_stats(js_view_options(node)->tier, &tier);
+    s->storage = (s->storage > tier.remote_bytes ? s->storage - tier.remote_bytes : 0) + tier.cache_bytes;
+}
+
 static void add_account(void *ctx, const struct js_account_view *a)
 {
     struct jsz *z = ctx;
@@ -220,6 +228,7 @@ static void on_accounts(struct net_task *task, struct net_loop *l)
         return;
     }
     js_view_accounts(z->node, add_account, z);
+    count_disk(z->node, &z->stats);
     describe_meta(z->ask, &z->stats, 1);
     if (z->account_count > 1)
         qsort(z->accounts, z->account_count, sizeof *z->accounts, by_name);
@@ -314,6 +323,7 @@ static void on_sum(struct net_task *task, struct net_loop *l)
     struct summing *s = CONTAINER_OF(task, struct summing, task);
     (void)l;
     js_view_accounts(s->node, add_sum, &s->stats);
+    count_disk(s->node, &s->stats);
     describe_meta(s->ask, &s->stats, 2);
     task->fn = on_summed;
     net_post(s->ask->home, task);

@@ -53,10 +53,19 @@ ROW_TABLE(origin, ROW_STRING(origin_row, name, "name"), ROW_OBJECT(origin_row, e
           ROW_OBJECT(origin_row, external, "external", external_table), ROW_NUMBER(origin_row, lag, "lag"),
           ROW_NUMBER(origin_row, active, "active"));
 
+ROW_TABLE(tiering, ROW_STRING(tiering_row, problem, "problem"), ROW_NUMBER(tiering_row, lag, "upload_lag"),
+          ROW_NUMBER(tiering_row, local_bytes, "local_bytes"),
+          ROW_NUMBER(tiering_row, remote_bytes, "remote_bytes"),
+          ROW_NUMBER(tiering_row, object_bytes, "object_bytes"),
+          ROW_NUMBER(tiering_row, pending_bytes, "pending_bytes"),
+          ROW_NUMBER(tiering_row, segments, "segments"),
+          ROW_NUMBER(tiering_row, manifest_bytes, "manifest_bytes"),
+          ROW_NUMBER(tiering_row, errors, "errors"));
+
 ROW_TABLE(state, ROW_NUMBER(state_row, messages, "messages"), ROW_NUMBER(state_row, bytes, "bytes"),
           ROW_NUMBER(state_row, first, "first_seq"), ROW_NUMBER(state_row, last, "last_seq"),
-          ROW_NUMBER(state_row, subjects, "num_subjects"),
-          ROW_NUMBER(state_row, consumers, "consumer_count"));
+          ROW_NUMBER(state_row, subjects, "num_subjects"), ROW_NUMBER(state_row, consumers, "consumer_count"),
+          ROW_OBJECT(state_row, tier, "midge_tier", tiering_table));
 
 ROW_TABLE(stream_config, ROW_NUMBER(stream_config_row, max_messages, "max_msgs"),
           ROW_NUMBER(stream_config_row, max_bytes, "max_bytes"),

@@ -87,8 +87,15 @@ static inline slice origin_trouble(const struct origin_row *o)
     return o->has_error ? o->error.description : o->problem;
 }
 
+struct tiering_row {
+    slice problem;
+    double local_bytes, remote_bytes, object_bytes, pending_bytes, lag, segments, manifest_bytes, errors;
+};
+
 struct state_row {
     double messages, bytes, first, last, subjects, consumers;
+    struct tiering_row tier;
+    bool has_tier;
 };
 
 struct stream_config_row {

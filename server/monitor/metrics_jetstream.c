@@ -25,8 +25,9 @@ struct writer {
     struct stream_row *rows; /* their consumers and sources are cut to the limit */
     size_t count;
     size_t omitted_streams, omitted_consumers, omitted_sources;
-    size_t leaderless_streams, leaderless_consumers, damaged_streams; /* omitted ones included */
-    const char *declared; /* the name of the metric that is being written */
+    size_t leaderless_streams, leaderless_consumers, damaged_streams,
+        tier_failing_streams; /* omitted ones included */
+    const char *declared;     /* the name of the metric that is being written */
 };
 
 struct metric {
@@ -188,6 +189,57 @@ static void put_repairs(struct writer *w)
             const struct repair_row *r = &w->rows[i].group.repair;
             const double values[] = {r->damaged, r->missing, r->repaired, r->lost};
             if (!w->rows[i].group.has_repair)
+                continue;
+            begin_stream_sample(w, &all[m], &w->rows[i]);
+            metrics_end_sample(w->m, values[m]);
+        }
+    }
+}
+
+static void put_tier_service(struct writer *w)
+{
+    struct tier_service_stats t;
+    tier_service_stats(js_view_options(w->z->node)->tier, &t);
+    put_server_number(w, "server_tier_failing_streams",
+                      "Streams on this server that have trouble with their tier.",
+                      (double)w->tier_failing_streams);
+    put_server_number(w, "server_tier_unusable",
+                      "1: the tier has failed its check since the last start or reload.",
+                      t.check.text[0] != '\0');
+    if (!t.configured)
+        return;
+    put_server_number(w, "server_tier_requests", "Requests to the tier.", (double)t.requests);
+    put_server_number(w, "server_tier_errors", "Requests to the tier that have failed.", (double)t.errors);
+    put_server_number(w, "server_tier_uploaded_bytes", "Bytes written to the tier.",
+                      (double)t.uploaded_bytes);
+    put_server_number(w, "server_tier_downloaded_bytes", "Bytes read from the tier.",
+                      (double)t.downloaded_bytes);
+    put_server_number(w, "server_tier_cache_bytes", "Bytes in the tier's disk cache.", (double)t.cache_bytes);
+    put_server_number(w, "server_tier_cache_hits", "Reads that the disk cache has served.",
+                      (double)t.cache_hits);
+    put_server_number(w, "server_tier_cache_misses", "Reads that needed a download.", (double)t.cache_misses);
+}
+
+static void put_tiers(struct writer *w)
+{
+    static const struct metric all[] = {
+        {"stream_tier_local_bytes", "Bytes of the messages on this server's disk.", 0},
+        {"stream_tier_remote_bytes", "Bytes of the messages that only the tier has.", 0},
+        {"stream_tier_object_bytes", "Bytes of the stream's segments in the tier.", 0},
+        {"stream_tier_pending_bytes", "Bytes of the messages that are not uploaded yet.", 0},
+        {"stream_tier_upload_lag_seconds", "Age of the oldest of them; 0 on a follower.", 0},
+        {"stream_tier_segments", "Segments in the tier.", 0},
+        {"stream_tier_manifest_bytes", "Size of the manifest. Uploads stop at 20 MiB.", 0},
+        {"stream_tier_errors", "Failures since the stream was opened.", 0},
+        {"stream_tier_failing", "1: the stream has trouble with its tier now.", 0},
+    };
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            const struct tiering_row *t = &w->rows[i].state.tier;
+            const double values[COUNT(all)] = {t->local_bytes,    t->remote_bytes, t->object_bytes,
+                                               t->pending_bytes,  t->lag / 1e9,    t->segments,
+                                               t->manifest_bytes, t->errors,       t->problem.len > 0};
+            if (!w->rows[i].state.has_tier)
                 continue;
             begin_stream_sample(w, &all[m], &w->rows[i]);
             metrics_end_sample(w->m, values[m]);
@@ -401,6 +453,7 @@ static void count_trouble(struct writer *w, const struct stream_row *r)
     const struct consumer_row *c = r->consumers.items;
     w->leaderless_streams += w->clustered && r->group.leader.len == 0;
     w->damaged_streams += r->group.repair.damaged;
+    w->tier_failing_streams += r->state.tier.problem.len > 0;
     for (size_t i = 0; w->clustered && i < r->consumers.count; i++)
         w->leaderless_consumers += c[i].group.leader.len == 0;
 }
@@ -505,6 +558,8 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
     put_accounts(&w);
     put_streams(&w);
     put_repairs(&w);
+    put_tier_service(&w);
+    put_tiers(&w);
     put_replicas(&w);
     put_mirrors(&w);
     put_sources(&w);

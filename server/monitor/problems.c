@@ -147,6 +147,7 @@ static const struct verdict {
     {SURVEY_DAMAGED, ERROR, "has a damaged replica", "have a damaged replica"},
     {SURVEY_DEGRADED, WARNING, "has a replica that is offline or behind",
      "have a replica that is offline or behind"},
+    {SURVEY_TIER_FAILING, WARNING, "has trouble with its tier", "have trouble with their tier"},
     {SURVEY_NOT_COPYING, WARNING, "has a mirror or source that has stopped",
      "have a mirror or source that has stopped"},
     {SURVEY_DEAD_LETTERS_FAILING, WARNING, "cannot store its dead letters",

@@ -61,6 +61,7 @@ const char *survey_state_name(enum survey_state state)
         [SURVEY_FULL] = "full",
         [SURVEY_UNREAD] = "unread",
         [SURVEY_NOT_COPYING] = "not_copying",
+        [SURVEY_TIER_FAILING] = "tier_failing",
         [SURVEY_STALLED] = "stalled",
         [SURVEY_LOOK_AHEAD_FULL] = "look_ahead_full",
         [SURVEY_DEAD_LETTERS_FAILING] = "dead_letters_failing",

@@ -345,6 +345,10 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
         take_origin(s, item, &r->mirror);
     for (size_t i = 0; by_leader && i < r->sources.count; i++)
         take_origin(s, item, &sources[i]);
+    if (r->state.tier.problem.len > 0 && item->state < SURVEY_TIER_FAILING) {
+        worsen(item, SURVEY_TIER_FAILING);
+        item->error = arena_printf(s->arena, "it %.*s", LOG_SLICE(slice_first(r->state.tier.problem, 1024)));
+    }
 }
 
 static void add_stream(struct merger *m, const struct evidence *e)

@@ -8,7 +8,7 @@ static const struct {
     {"pub", "cli"},       {"publish", "cli"},     {"sub", "cli"},    {"subscribe", "cli"}, {"request", "cli"},
     {"req", "cli"},       {"reply", "cli"},       {"stream", "cli"}, {"consumer", "cli"},  {"kv", "cli"},
     {"cluster", "cli"},   {"mqtt", "cli"},        {"health", "cli"}, {"store", "store"},   {"creds", "creds"},
-    {"decode", "decode"}, {"capture", "capture"},
+    {"decode", "decode"}, {"capture", "capture"}, {"tier", "cli"},
 };
 
 const char tools_usage[] =
@@ -22,6 +22,7 @@ const char tools_usage[] =
     "    kv                               Use key-value buckets\n"
     "    cluster                          Show and administer a cluster\n"
     "    mqtt                             List and end MQTT sessions\n"
+    "    tier                             List, verify and recover the streams in a tier\n"
     "    health                           Check whether a server is healthy\n"
     "    creds                            Manage the keys and JWTs of operator mode\n"
     "    store                            Inspect, repair and change a store directory\n"

@@ -5,6 +5,7 @@
 #include "jetstream/node/view.h"
 #include "server/process/processors.h"
 #include "base/size.h"
+#include "server/wiring/tier.h"
 
 #include <midge/subject.h>
 
@@ -82,7 +83,8 @@ static struct js_server_limits limits_of(const struct opt_jetstream *js)
     return (struct js_server_limits){.max_ack_pending = js->limits.max_ack_pending,
                                      .max_request_batch = js->limits.max_request_batch,
                                      .duplicate_window = js->limits.duplicate_window_ns,
-                                     .default_max_consumers = js->limits.default_max_consumers};
+                                     .default_max_consumers = js->limits.default_max_consumers,
+                                     .has_tier = js->tier.given};
 }
 
 static struct js_batch_limits batches_of(const struct opt_jetstream_limits *l)
@@ -220,6 +222,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     struct js_node *n = can_have_key(js, why) ? js_node_new(&no, why) : NULL;
     if (n == NULL)
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", why);
+    else
+        tier_follow_options(js_view_options(n), &js->tier, no.max_storage);
     return n;
 }
 
@@ -242,6 +246,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);
+    tier_follow_options(now, &js->tier, limits.max_storage);
     if (!js_node_limit(n, &limits))
         log_err(log, "out of memory: JetStream keeps its old limits");
 }

@@ -621,7 +621,8 @@ static int op_job(struct env_loop *base, const struct env_job *job)
     d->loop = l;
     l->jobs++;
     l->env->jobs++;
-    sched_after(w->sched, rng_between(sched_rng(w->sched, RNG_SCHEDULING), 0, w->o.job_delay), on_work, d);
+    int64_t longest = w->o.job_delay + (job->waits && l->env->wait_delay != NULL ? *l->env->wait_delay : 0);
+    sched_after(w->sched, rng_between(sched_rng(w->sched, RNG_SCHEDULING), 0, longest), on_work, d);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "server/config/options_report.h"
 #include "server/wiring/settings.h"
 #include "sim/sim_server_private.h"
+#include "sim/sim_bucket.h"
 #include "sim/sim_world.h"
 #include "store/files.h"
 
@@ -113,6 +114,7 @@ static void start(struct sim_server *s, const char *config)
 {
     char err[512];
     s->env = sim_env_new(s->host, s->disk == NULL ? NULL : sim_disk_base(s->disk));
+    sim_bucket_connect(s->deployment->bucket, s->env);
     sim_env_skew(s->env, s->skew);
     struct options *options = sim_options_of(config);
     s->log = log_new(sim_env_base(s->env));
@@ -280,6 +282,7 @@ static struct sim_server *new_server(uint64_t seed, unsigned loops, const char *
         sim_die("out of memory");
     t->sched = sched_new(seed);
     t->world = sim_world_new(t->sched, nature);
+    t->bucket = sim_bucket_new(t->sched);
     struct sim_server *s = add_server(t, loops, with_disk);
     t->client_host = sim_host_new(t->world, "10.0.1.1");
     start(s, config);
@@ -337,10 +340,16 @@ uint64_t sim_server_free(struct sim_server *any)
             sim_disk_free(t->servers[i]->disk);
         free(t->servers[i]);
     }
+    sim_bucket_free(t->bucket);
     sched_free(t->sched);
     deployment_free_clients(t);
     free(t);
     return digest;
+}
+
+struct sim_bucket *sim_server_bucket(struct sim_server *s)
+{
+    return s->deployment->bucket;
 }
 
 struct sim_disk *sim_server_disk(struct sim_server *s)

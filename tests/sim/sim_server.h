@@ -40,6 +40,8 @@ struct sim_server *sim_server_beside(struct sim_server *other, unsigned loops, c
 struct sim_disk *sim_server_disk(struct sim_server *s);
 struct sim_host *sim_server_host(struct sim_server *s);
 struct sim_env *sim_server_env(struct sim_server *s);
+/* Returns the bucket that stands in for the tier of all servers of the world (sim_bucket.h). */
+struct sim_bucket *sim_server_bucket(struct sim_server *s);
 
 /* How a life of the server ends. */
 enum sim_end {

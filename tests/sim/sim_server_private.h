@@ -21,6 +21,7 @@ struct deployment {
     struct sim_client *clients[DEPLOYMENT_CLIENTS];
     unsigned client_count;
     FILE *log; /* NULL: no log */
+    struct sim_bucket *bucket;
 };
 
 struct sim_server {

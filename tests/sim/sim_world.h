@@ -68,6 +68,8 @@ struct sim_env {
     unsigned fds, max_fds;
     unsigned accepts_to_fail;
     int accept_error;
+    const int64_t
+        *wait_delay; /* a job that waits for another machine takes up to this much longer; or NULL */
 };
 
 struct sim_done {

@@ -286,6 +286,32 @@ tests:
           - exp_labels: {severity: critical, stream_name: a}
             exp_annotations: {summary: "Stream a has lost up to 3 damaged messages."}
 
+  - name: MidgeTierFailing
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_server_tier_failing_streams{instance="a"}', values: '1x3'}
+      - {series: 'jetstream_server_tier_failing_streams{instance="b"}', values: '1 0x2'}
+    alert_rule_test:
+      - {alertname: MidgeTierFailing, eval_time: 1m}
+      - alertname: MidgeTierFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a has streams that cannot use their tier, or are behind with their uploads."}
+
+  - name: MidgeTierUnusable
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_server_tier_unusable{instance="a"}', values: '1x3'}
+      - {series: 'jetstream_server_tier_unusable{instance="b"}', values: '1 0x2'}
+    alert_rule_test:
+      - {alertname: MidgeTierUnusable, eval_time: 1m}
+      - alertname: MidgeTierUnusable
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a has not reached its tier since its last start or reload."}
+
   - name: MidgeConsumerStalled
     interval: 1m
     input_series:

@@ -125,6 +125,7 @@ static void test_sums(void)
         }
         world_ask(&w, "A", subject, slice_str(body), "");
         struct meta_totals sums = meta_account_totals(a, 0), counted = count_by_hand(a);
+        counted.reserved_on_disk = counted.reserved[STORE_FILE]; /* No stream has a tier. */
         CU_ASSERT(memcmp(&sums, &counted, sizeof(sums)) == 0);
     }
     world_close(&w);

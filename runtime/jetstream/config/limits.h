@@ -18,6 +18,7 @@ struct js_server_limits {
     int64_t max_request_batch;
     int64_t duplicate_window;      /* ns */
     int64_t default_max_consumers; /* applies if neither the stream nor its account sets a limit */
+    bool has_tier;                 /* the configuration has the block jetstream.tier */
 };
 
 /* The limits on open batches, for each kind of batch. A field that is 0 takes its default

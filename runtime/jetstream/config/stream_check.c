@@ -3,6 +3,7 @@
 #include "jetstream/config/check_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/tier_settings.h"
 #include <midge/duration.h>
 #include <stdlib.h>
 
@@ -228,7 +229,7 @@ bool stream_config_check(struct stream_config *config, const struct stream_rules
         rules->restored ? NULL : js_metadata_for_storage(&k.c.metadata, stream_config_level(config));
     if (metadata == NULL && !rules->restored)
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    bool ok = run(&k);
+    bool ok = run(&k) && tier_settings_check(&k.c, f);
     if (ok && !stream_config_copy(&checked, &k.c))
         ok = js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     free(metadata);

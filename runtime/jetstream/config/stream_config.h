@@ -173,6 +173,9 @@ bool stream_config_check_update(const struct stream_config *old, struct stream_c
 /* Compares all fields except the server's own metadata keys. Returns false on allocation failure. */
 bool stream_config_equal(const struct stream_config *, const struct stream_config *);
 
+/* Returns whether the update changes more than where the stream runs. */
+bool stream_rules_differ(const struct stream_config *old, const struct stream_config *next);
+
 /* Returns the lowest API level that supports the configuration. */
 int stream_config_level(const struct stream_config *);
 

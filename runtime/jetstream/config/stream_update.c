@@ -2,6 +2,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/stream_config.h"
+#include "jetstream/config/tier_settings.h"
 #include <stdlib.h>
 
 /* What an update would take back or turn round that must stay: the reason, or NULL. */
@@ -31,6 +32,9 @@ static const char *forbidden_feature(const struct stream_config *old, const stru
         return "message schedules can not be disabled";
     if (old->persist_mode != next->persist_mode)
         return "stream configuration update can not change persist mode";
+    slice origin = js_metadata_get(&next->metadata, TIER_RECOVER_KEY);
+    if (origin.len > 0 && !slice_eq(origin, js_metadata_get(&old->metadata, TIER_RECOVER_KEY)))
+        return "only a new stream can be recovered from a tier";
     return NULL;
 }
 
@@ -69,4 +73,13 @@ bool stream_config_equal(const struct stream_config *a, const struct stream_conf
     free(mx);
     free(my);
     return equal;
+}
+
+bool stream_rules_differ(const struct stream_config *old, const struct stream_config *next)
+{
+    struct stream_config moved = *next;
+    moved.num_replicas = old->num_replicas;
+    moved.placement = old->placement;
+    moved.has_placement = old->has_placement;
+    return !stream_config_equal(old, &moved);
 }

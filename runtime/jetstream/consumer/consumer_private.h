@@ -120,6 +120,7 @@ struct consumer {
     uint64_t counted;           /* through this sequence */
     struct store_cursor cursor; /* of the count that is running */
     bool counting;
+    bool seeking;  /* seek_start has yet to succeed; the consumer is `counting` meanwhile */
     bool fetching; /* the store has returned STORE_AGAIN */
 
     struct seq_queue again;   /* due for another delivery, in this order */
@@ -259,6 +260,11 @@ void record_filters(struct consumer *, int64_t now);
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */
 enum store_rc choose_start(struct consumer *, int64_t now);
+/* Returns whether choose_start may have left the consumer before its start time, because a tier had to
+ * download an index first. */
+bool start_may_be_early(const struct consumer *);
+/* Moves such a consumer to its start time. Returns false if it has to wait. */
+bool seek_start(struct consumer *, int64_t now);
 
 /* ---- lasts.c: the initial list of a last_per_subject consumer ---- */
 /* Reads the list from the store, without the entries below c->next. After a failure the list is stale. */

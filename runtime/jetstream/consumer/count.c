@@ -41,7 +41,7 @@ bool count_step(struct consumer *c)
 {
     if (!c->counting)
         return true;
-    if (c->lasts.loading)
+    if (c->lasts.loading || c->seeking)
         return false;
     enum store_rc rc =
         store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, STEP_SIZE, &c->cursor);

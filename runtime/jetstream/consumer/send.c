@@ -123,7 +123,7 @@ static void release(struct consumer *c, uint64_t seq)
 enum sent send_next(struct consumer *c, int64_t now)
 {
     struct candidate m;
-    if (!lasts_continue(c, now) || !count_step(c))
+    if ((c->seeking && !seek_start(c, now)) || !lasts_continue(c, now) || !count_step(c))
         return SENT_WAIT;
     if (!may_deliver(c, now))
         return SENT_NONE;

@@ -45,7 +45,32 @@ static enum store_rc match_at(struct consumer *c, const struct store_state *st, 
 static enum store_rc start_at_time(struct consumer *c, const struct store_state *st, uint64_t *start)
 {
     enum store_rc rc = store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), start);
+    if (rc == STORE_AGAIN) /* A tier has given a lower bound, from which seek_start continues. */
+        return STORE_OK;
     return rc == STORE_OK && has_filter(c) ? match_at(c, st, false, start) : rc;
+}
+
+bool start_may_be_early(const struct consumer *c)
+{
+    return c->config.deliver_policy == DELIVER_BY_START_TIME && c->config.opt_start_seq == 0 &&
+           js_time_ns(c->config.opt_start_time) <= c->created && state_of(c)->delivered.consumer == 0 &&
+           store_local(c->stream->store) != c->stream->store;
+}
+
+bool seek_start(struct consumer *c, int64_t now)
+{
+    uint64_t start;
+    enum store_rc rc = store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &start);
+    if (rc != STORE_OK) {
+        wait_for_store(c, rc, now);
+        return false;
+    }
+    c->seeking = false;
+    if (start > c->next) {
+        c->next = start;
+        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = start}, now);
+    }
+    return true;
 }
 
 static enum store_rc start_of(struct consumer *c, const struct store_state *st, uint64_t *start)

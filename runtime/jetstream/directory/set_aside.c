@@ -3,6 +3,7 @@
 #include "base/sync_exemption.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "tier/service.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -36,6 +37,16 @@ bool set_aside_root(const struct store_root *r, const struct set_aside_item *i, 
     *out = *r;
     out->dir = dir;
     return set_aside_path(r, i, item) && files_path(dir, item, "jetstream");
+}
+
+void set_aside_condemn_tier(const struct store_root *r, const struct set_aside_item *i,
+                            struct tier_service *tier)
+{
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    struct store_root own;
+    if (set_aside_root(r, i, dir, &own) &&
+        root_asset_path(&own, &(struct asset_name){i->account, i->stream, i->consumer}, path))
+        tier_service_condemn(tier, NULL, path, false);
 }
 
 /* Returns the size of the files that can be found below the directory. */

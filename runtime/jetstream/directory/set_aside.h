@@ -13,6 +13,8 @@
 #include "jetstream/config/js_time.h"
 #include "jetstream/directory/root.h"
 
+struct tier_service;
+
 enum { SET_ASIDE_ID_MAX = 32 };
 
 /* A document. Without a `stream` the item holds the Raft groups that were under the account. */
@@ -45,6 +47,9 @@ bool set_aside_path(const struct store_root *, const struct set_aside_item *, ch
 /* Fills in a root for the item's own store. `dir` is the storage for its path. */
 bool set_aside_root(const struct store_root *, const struct set_aside_item *, char dir[DISK_PATH_MAX],
                     struct store_root *out);
+/* Has the objects of the item's stream deleted once the item is gone. Only for a stream that a client has
+ * deleted. */
+void set_aside_condemn_tier(const struct store_root *, const struct set_aside_item *, struct tier_service *);
 /* Deletes the item. It can be repeated after a failure. It needs neither the lock nor `storage`. */
 enum store_rc set_aside_discard(const struct store_root *, const struct set_aside_item *);
 

@@ -46,7 +46,8 @@ struct meta_limits {
 struct meta_totals {
     uint64_t streams;
     uint64_t consumers;
-    uint64_t reserved[2]; /* the sum of max_bytes, indexed by enum store_kind */
+    uint64_t reserved[2];      /* the sum of max_bytes, indexed by enum store_kind */
+    uint64_t reserved_on_disk; /* of reserved[STORE_FILE], what tiers leave */
 };
 
 struct meta_account {

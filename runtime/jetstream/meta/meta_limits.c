@@ -1,5 +1,6 @@
 /* Counts what an account has, and checks streams against its limits (docs/spec/jetstream-api.md 6). */
 #include "jetstream/meta/meta_private.h"
+#include "jetstream/config/tier_settings.h"
 
 const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)
 {
@@ -22,7 +23,9 @@ void meta_count(const struct meta_stream *s, int sign)
     t->streams += one;
     t->consumers += one * s->consumers.count;
     t->reserved[s->config.storage] += one * bytes;
-    s->account->meta->reserved[s->config.storage] += one * bytes;
+    if (s->config.storage == STORE_FILE)
+        t->reserved_on_disk += one * (uint64_t)stream_reserved_bytes(&s->config);
+    s->account->meta->reserved[s->config.storage] += one * (uint64_t)stream_reserved_bytes(&s->config);
 }
 
 struct meta_totals meta_account_totals(const struct meta_account *a, int64_t replicas)
@@ -34,6 +37,7 @@ struct meta_totals meta_account_totals(const struct meta_account *a, int64_t rep
         all.streams += a->sums[r].streams;
         all.consumers += a->sums[r].consumers;
         all.reserved[STORE_FILE] += a->sums[r].reserved[STORE_FILE];
+        all.reserved_on_disk += a->sums[r].reserved_on_disk;
         all.reserved[STORE_MEMORY] += a->sums[r].reserved[STORE_MEMORY];
     }
     return all;
@@ -81,10 +85,11 @@ static struct others count_others(const struct meta_account *a, const struct str
     return o;
 }
 
-/* Is there room for `bytes` more, `taken` of the account being in use? A stream without a limit counts one
- * byte. */
+/* Is there room for `bytes` more, of which the server holds `on_disk`, `taken` of the account being in use? A
+ * stream without a limit counts one byte. */
 static bool check_bytes(const struct meta_account *a, const struct js_account_limits *limits,
-                        const struct stream_config *c, int64_t bytes, int64_t taken, struct js_failure *f)
+                        const struct stream_config *c, int64_t bytes, int64_t on_disk, int64_t taken,
+                        struct js_failure *f)
 {
     bool memory = c->storage == STORE_MEMORY;
     const struct meta_options *o = &a->meta->options;
@@ -94,7 +99,7 @@ static bool check_bytes(const struct meta_account *a, const struct js_account_li
     bool fits = most < 0 || (taken <= most && counted(a, c->num_replicas, here) <= most - taken);
     if (fits && o->clustered) /* placement knows the servers */
         return true;
-    if (fits && reserved <= server && (uint64_t)here <= server - reserved)
+    if (fits && reserved <= server && (uint64_t)(bytes < 0 ? 1 : on_disk) <= server - reserved)
         return true;
     return js_fail(f, memory ? JS_ERR_MEMORY_RESOURCES_EXCEEDED : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
 }
@@ -114,7 +119,8 @@ bool meta_check_new(const struct meta_account *a, const struct stream_config *c,
     struct others others = count_others(a, c);
     if (limits->max_streams > 0 && others.streams >= limits->max_streams)
         return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
-    return check_consumers(limits, c, f) && check_bytes(a, limits, c, c->max_bytes, others.bytes, f);
+    return check_consumers(limits, c, f) &&
+           check_bytes(a, limits, c, c->max_bytes, stream_reserved_bytes(c), others.bytes, f);
 }
 
 bool meta_check_growth(const struct meta_account *a, const struct stream_config *old,
@@ -130,5 +136,7 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
     if (new_tier && limits->max_streams > 0 && others.streams >= limits->max_streams)
         return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
     int64_t taken = add(others.bytes, counted(a, c->num_replicas, c->max_bytes - more));
-    return check_consumers(limits, c, f) && check_bytes(a, limits, c, more, taken, f);
+    int64_t on_disk = stream_reserved_bytes(c) - stream_reserved_bytes(old);
+    return check_consumers(limits, c, f) &&
+           check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f);
 }

@@ -1,5 +1,7 @@
 /* Decides on creating, restoring and updating streams (docs/spec/jetstream-api.md 6, 7.4 and 7.5). */
 #include "jetstream/meta/meta_private.h"
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/tier_settings.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,8 +61,11 @@ static bool check_overlap(const struct meta_account *a, const struct stream_conf
     return other == NULL || js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
 }
 
-static bool check_replicas(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+/* Checks what a standalone server cannot offer. In a cluster the placement does. */
+static bool check_server(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
+    if (!a->meta->options.clustered && !a->meta->options.limits.has_tier && stream_wants_tier(c))
+        return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s", "the server's configuration has no tier");
     return c->num_replicas <= 1 || a->meta->options.clustered ||
            js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
 }
@@ -122,7 +127,7 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
 {
     const struct stream_rules rules = meta_stream_rules(a, c, pedantic);
     if (!check_start(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
-        !stream_config_check(c, &rules, f) || !check_replicas(a, c, f))
+        !stream_config_check(c, &rules, f) || !check_server(a, c, f))
         return META_REFUSED;
     *stream = meta_stream(a, c->name);
     if (*stream != NULL) {
@@ -145,7 +150,12 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
 {
     struct stream_rules rules = meta_stream_rules(a, c, false);
     rules.restored = true;
-    if (!stream_config_check(c, &rules, f) || !check_replicas(a, c, f) || !meta_check_new(a, c, f))
+    if (js_metadata_get(&c->metadata, TIER_RECOVER_KEY).len > 0) {
+        js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                     "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
+        return NULL;
+    }
+    if (!stream_config_check(c, &rules, f) || !check_server(a, c, f) || !meta_check_new(a, c, f))
         return NULL;
     if (meta_stream(a, c->name) != NULL) {
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
@@ -206,7 +216,7 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
     struct meta_account *a = s->account;
     const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
     if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
-        !check_replicas(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
+        !check_server(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
         !meta_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
         !check_overlap(a, next, f))
         return false;

@@ -161,7 +161,7 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
     struct js_failure why = {0};
     struct js_task_result answer = {.failure = NULL};
     if (rc == STORE_OK)
-        rc = js_remove(n, &(struct js_removal){.why = JS_REMOVAL_REQUESTED, .name.account = task->account});
+        rc = js_remove(n, &(struct js_removal){.why = JS_REMOVAL_DELETED, .name.account = task->account});
     if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
         answer.failure = &why;
@@ -223,7 +223,7 @@ static void close_all(struct js_account *a, bool destroy)
                                    .name = slice_make(memcpy(c->name, name.ptr, name.len), name.len),
                                    .advises = destroy,
                                    .last = true,
-                                   .why = JS_REMOVAL_REQUESTED,
+                                   .why = JS_REMOVAL_DELETED,
                                    .reached = closed};
         a->closing += js_goal_post(&c->goal, a);
     }

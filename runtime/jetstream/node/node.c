@@ -184,7 +184,8 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     n->options.domain = arena_copy(arena, o->domain);
     n->options.system_account = arena_copy(arena, o->system_account);
     n->options.clustering.name = arena_copy(arena, o->clustering.name);
-    return n->dir != NULL && !arena_failed(arena);
+    n->options.tier = tier_service_new(o->env, o->log, o->dir, n->options.keys, &n->storage, &n->max_storage);
+    return n->dir != NULL && n->options.tier != NULL && !arena_failed(arena);
 }
 
 /* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_reload. */
@@ -341,6 +342,7 @@ void js_node_loop_stop(struct js_node *n, struct net_loop *l)
     if (l == n->api_loop)
         js_clustered_stop(n, l);
     js_shard_stop(&n->shards[l->index]);
+    tier_service_stop(n->options.tier);
     if (n->cluster != NULL) /* whose groups the streams have left */
         js_cluster_stop(n->cluster, l->index);
     if (l != n->api_loop)
@@ -371,6 +373,7 @@ void js_node_free(struct js_node *n)
     for (unsigned i = 0; n->shards != NULL && i < n->shard_count; i++)
         js_shard_close(&n->shards[i]);
     js_writer_close(&n->writer);
+    tier_service_free(n->options.tier);
     arena_free(n->arena);
     free(n->shards);
     free(n->dir);

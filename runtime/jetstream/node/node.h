@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "delivery/delivery.h"
 #include "jetstream/config/limits.h"
-#include "store/file_store.h"
+#include "tier/service.h"
 
 struct js_node;
 
@@ -50,9 +50,10 @@ struct js_node_options {
     int64_t max_memory;  /* bytes; -1: no limit */
     int64_t max_storage; /* bytes; -1: no limit */
     enum store_sync sync;
-    int64_t sync_interval_ns; /* 0: two minutes */
-    size_t cache;             /* bytes of the read caches of all shards together; 0: 64 MiB */
-    struct store_keys keys;   /* the node sets `info` for each account */
+    int64_t sync_interval_ns;  /* 0: two minutes */
+    size_t cache;              /* bytes of the read caches of all shards together; 0: 64 MiB */
+    struct store_keys keys;    /* the node sets `info` for each account */
+    struct tier_service *tier; /* the node creates it, and the caller gives it a bucket */
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     struct js_batch_limits batches;

@@ -3,7 +3,7 @@
  *
  *   node.c        lifecycle and options        task.c     API tasks          view.c         monitoring
  *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
- *   shard.c       worker loops and clocks      zones.c    time zones         checks.c       assertions
+ *   shard.c       worker loops and clocks      checks.c   assertions
  *   held_queue.c  requests that wait
  *   post.c        calls between loops          set_aside_watch.c  what is set aside_watch.c  items set
  * aside
@@ -19,6 +19,7 @@
 
 #include "base/duration.h"
 #include "base/list.h"
+#include "base/zone_cache.h"
 #include "codec/bytes.h"
 #include "jetstream/api/api.h"
 #include "jetstream/cluster/groups/manager.h"
@@ -29,6 +30,7 @@
 #include "jetstream/node/removal.h"
 #include "jetstream/node/shard.h"
 #include "jetstream/node/view.h"
+#include "jetstream/stream/tiering.h"
 #include "raft/log.h"
 #include "store/files.h"
 

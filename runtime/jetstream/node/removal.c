@@ -6,6 +6,7 @@ static const struct {
     const char *word, *text;
 } reasons[] = {
     [JS_REMOVAL_REQUESTED] = {"requested", "that was requested"},
+    [JS_REMOVAL_DELETED] = {"requested", "that was requested"},
     [JS_REMOVAL_INACTIVE] = {"inactive", "it has reached its inactive_threshold"},
     [JS_REMOVAL_DIVERGED] = {"diverged", "the replica is fetched again"},
     [JS_REMOVAL_LEFT_GROUP] = {"left_group", "this server has left the group"},
@@ -116,6 +117,9 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
     bool deletes = js_removal_deletes(r->why);
     if (r->hosted != NULL && r->name.consumer.len > 0)
         return delete_consumer(n, r);
+    struct tier *tier = r->hosted != NULL ? stream_tier(r->hosted->engine) : NULL;
+    if (r->why == JS_REMOVAL_DELETED && path_of(n, r, path))
+        tier_service_condemn(n->options.tier, tier, path, r->name.stream.len == 0);
     if (r->hosted != NULL) {
         bool has_store = hosted_stream_is_open(r->hosted);
         bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;

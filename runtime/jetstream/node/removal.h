@@ -19,7 +19,8 @@ struct js_node;
 
 enum js_removal_reason {
     /* These delete. */
-    JS_REMOVAL_REQUESTED,  /* a delete, an account purge, a scale-down or a move */
+    JS_REMOVAL_REQUESTED,  /* a scale-down, a move, or a consumer's delete */
+    JS_REMOVAL_DELETED,    /* a delete or an account purge, which also empties the tier */
     JS_REMOVAL_INACTIVE,   /* a consumer has reached its inactive_threshold */
     JS_REMOVAL_DIVERGED,   /* a replica does not match its log, and is fetched again */
     JS_REMOVAL_LEFT_GROUP, /* this server is no longer a member of the Raft group */

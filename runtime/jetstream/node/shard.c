@@ -228,6 +228,7 @@ static void on_tick(void *ctx)
     s->next_maintained = h;
     visit_stores(s, now);
     store_cache_rest(s->host.cache);
+    tier_service_tick(s->node->options.tier, s->loop->el);
     js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }
 
@@ -268,7 +269,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
 
 void js_shard_close(struct js_shard *s)
 {
-    js_zones_free(s);
+    zone_cache_free(&s->zones);
     if (s->host.port != NULL)
         storage_port_free(s->host.port);
     if (s->host.cache != NULL)

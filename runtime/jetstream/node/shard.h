@@ -52,7 +52,7 @@ struct js_shard {
     struct net_timer tick;
     _Atomic int64_t clock_offset;  /* [any] shard.c */
     int64_t clock_checked;         /* the loop's time in the turn that last measured that offset */
-    struct names zones;            /* zones.c */
+    struct names zones;            /* that schedules have named */
     struct net_timer round;        /* runs the next step of `upkeep` */
     struct hosted_stream *streams; /* all that were prepared and are not released */
     struct hosted_stream *next_maintained;
@@ -156,16 +156,6 @@ struct sub *js_enqueue_sub_new(struct internal_sub *);
 
 /* Follows a step of the wall clock, if there was one. Must not be called from inside an engine. */
 void js_clock_follow(struct js_shard *);
-
-/* ==== zones.c: the time zones that the schedules of one shard have named.
- *
- * Each zone's file is read when it is first named, and again at most once a minute, so that an update of the
- * zone database needs no restart. Only names that exist are kept, which bounds the table. */
-
-/* The find_zone of struct stream_options; `shard` is a struct js_shard. *out is valid until the shard closes.
- */
-bool js_zones_find(void *shard, slice name, struct schedule_zone *out);
-void js_zones_free(struct js_shard *);
 
 /* ==== open_job.c: threads that create and open files for a shard.
  *

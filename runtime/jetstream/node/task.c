@@ -206,9 +206,24 @@ static void finish_in_log(struct work *w, bool proposed)
     finish_as(w, proposed || js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
 }
 
+static void get_message(struct work *w);
+static void carry_out(struct work *w);
+
+/* Repeats a request after the store has read from the disk or the tier. */
+static void try_again(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    struct work *w = ctx;
+    if (failure == NULL)
+        (w->task->kind == JS_MSG_GET ? get_message : carry_out)(w);
+    else
+        when_done(w, failure, count);
+}
+
 static void purge_stream(struct work *w)
 {
-    const struct js_purge_request *r = &w->task->purge;
+    struct js_purge_request *r = &w->task->purge;
+    if (!stream_prepare_purge(w->stream->engine, r->filter, &r->seq, &r->keep, try_again, w))
+        return;
     if (w->stream->replica != NULL) {
         finish_in_log(w, replica_purge(w->stream, w->task));
         return;
@@ -219,19 +234,6 @@ static void purge_stream(struct work *w)
 
 /* ---- messages ---- */
 
-static void get_message(struct work *w);
-
-/* Repeats the get after the store has read from the disk. */
-static void get_again(void *ctx, const struct js_failure *failure, uint64_t count)
-{
-    struct work *w = ctx;
-    (void)count;
-    if (failure == NULL)
-        get_message(w);
-    else
-        when_done(w, failure, 0);
-}
-
 static void get_message(struct work *w)
 {
     const struct js_get_request *r = &w->task->get;
@@ -241,7 +243,7 @@ static void get_message(struct work *w)
     bool safe;
     enum store_rc rc = stream_get(w->stream->engine, &get, &m, &safe);
     if (rc == STORE_AGAIN) {
-        stream_when_ready(w->stream->engine, get_again, w);
+        stream_when_ready(w->stream->engine, try_again, w);
         return;
     }
     if (rc == STORE_OK)
@@ -265,6 +267,8 @@ static void get_if_current(void *ctx, bool current)
 
 static void delete_message(struct work *w)
 {
+    if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, try_again, w))
+        return;
     if (w->stream->replica != NULL) {
         finish_in_log(w, replica_remove(w->stream, w->task));
         return;
@@ -378,7 +382,7 @@ static bool make_goal(struct work *w)
                                .created = t->created,
                                .group = t->group,
                                .advises = !t->quiet,
-                               .why = JS_REMOVAL_REQUESTED,
+                               .why = t->moves ? JS_REMOVAL_REQUESTED : JS_REMOVAL_DELETED,
                                .consumers = w->consumers,
                                .restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL,
                                .reached = goal_reached};
@@ -570,7 +574,7 @@ void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_ex
         return;
     stored_free_consumers(with->consumers);
     js_saved_free(with->saved);
-    const struct js_removal offline = {JS_REMOVAL_REQUESTED, .name = {t->account, t->stream, SLICE_EMPTY}};
+    const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
     if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&
         js_remove(n, &offline) == STORE_OK) {
         complete_task(n, t, &(struct js_task_result){0}); /* it could not run here */

@@ -26,7 +26,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
                                           .max_memory = account_usage_limit(&a->usage, STORE_MEMORY),
                                           .max_storage = account_usage_limit(&a->usage, STORE_FILE),
                                           .reserved_memory = t.reserved[STORE_MEMORY],
-                                          .reserved_storage = t.reserved[STORE_FILE],
+                                          .reserved_storage = t.reserved_on_disk,
                                           .requests = m->requests,
                                           .errors = m->errors});
     }
@@ -157,7 +157,8 @@ void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
                                  .bytes = st.bytes,
                                  .consumers = stream_consumer_count(h->engine),
                                  .leads = atomic_load(&h->leads),
-                                 .consumers_led = h->consumers.count};
+                                 .consumers_led = h->consumers.count,
+                                 .engine = h->engine};
 }
 
 static bool is_direct(const struct hosted_consumer *c)

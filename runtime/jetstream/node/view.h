@@ -81,6 +81,7 @@ struct js_stream_view {
     uint64_t messages, bytes, consumers;
     bool leads; /* this server leads the stream, or has its only replica */
     uint64_t consumers_led;
+    const struct stream *engine;
 };
 /* Fills in the totals of a stream that js_view_next returned. */
 void js_view_stream(struct hosted_stream *, struct js_stream_view *);

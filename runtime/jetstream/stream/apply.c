@@ -344,12 +344,21 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
     return came;
 }
 
+/* A tier's manifest is saved after the messages, so a crash can undo a rollup although later messages are
+ * stored. */
+static void repeat_rollup(struct stream *s, struct incoming *d, uint64_t seq)
+{
+    (void)rule_rollup(d);
+    if (d->rollup != ROLLUP_NONE)
+        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
+}
+
 enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq, bool finish)
 {
     struct js_failure why;
     struct store_msg m;
     struct incoming d = {.s = s, .entry = e, .ts = e->ts, .admitted = true, .why = &why};
-    bool found = store_load(s->store, seq, &m) == STORE_OK, same = found && m.ts == e->ts;
+    bool found = store_load(store_local(s->store), seq, &m) == STORE_OK, same = found && m.ts == e->ts;
     if (!incoming_begin(&d))
         return STREAM_BROKEN;
     bool passes = rule_expected_last_id(&d) == VERDICT_PASS &&
@@ -362,6 +371,8 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
     accepted(s, &d, seq);
     d.total = counter_total(&d);
     (void)fast_applied(&d, seq);
+    if (!finish && s->tier != NULL)
+        repeat_rollup(s, &d, seq);
     if (!finish)
         return STREAM_APPLIED;
     if (e->batch.len == 0 && stream_resume_policy(s) != STORE_OK)

@@ -77,7 +77,7 @@ static const char *check_subject(const struct request *r, slice subject)
 
 /* ---- a get under way ---- */
 
-enum step { STEP_COUNT, STEP_SEND, STEP_COUNT_AGAIN, STEP_END };
+enum step { STEP_SEEK, STEP_COUNT, STEP_SEND, STEP_COUNT_AGAIN, STEP_END };
 
 struct direct_get {
     struct long_task task;
@@ -138,7 +138,8 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
 {
     char hdr[160];
     int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
-    bool safe = reply_mark(s) == 0 || store_absence_is_durable(s->store, g->request.last_by_subj);
+    bool safe = reply_mark(s) == 0 ||
+                (s->tier == NULL && store_absence_is_durable(s->store, g->request.last_by_subj));
     send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, safe);
 }
 
@@ -234,6 +235,8 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     store_state(s->store, &st);
     if (r->has_up_to_time) {
         enum store_rc rc = store_seq_from_time(s->store, js_time_ns(r->up_to_time), &up_to);
+        if (rc == STORE_AGAIN)
+            return rc;
         if (rc != STORE_OK || up_to <= st.first) {
             send_status(s, g, "404 No Results");
             return STORE_OK;
@@ -271,6 +274,13 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
 }
 
 /* ---- one message, or a batch ---- */
+
+static enum store_rc seek(struct stream *s, struct direct_get *g)
+{
+    enum store_rc rc = store_seq_from_time(s->store, js_time_ns(g->request.start_time), &g->seq);
+    g->seq = rc == STORE_OK ? g->seq : 0;
+    return rc == STORE_AGAIN ? rc : STORE_OK;
+}
 
 static enum store_rc load_next(struct stream *s, struct direct_get *g, struct store_msg *m)
 {
@@ -343,6 +353,9 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         return get_multi(s, g, budget);
     while (rc == STORE_OK) {
         switch (g->step) {
+        case STEP_SEEK:
+            rc = g->request.has_start_time ? seek(s, g) : STORE_OK;
+            break;
         case STEP_COUNT:
             rc = g->request.batch > 0 ? count_pending(s, g, budget) : STORE_OK;
             break;
@@ -376,8 +389,11 @@ static void free_get(struct long_task *task)
 static enum long_step get_step(struct long_task *task, size_t budget, int64_t now)
 {
     struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
-    enum long_step result = step_result(advance(g->stream, g, budget));
+    enum store_rc rc = tiering_result(g->stream, advance(g->stream, g, budget));
+    enum long_step result = step_result(rc);
     (void)now;
+    if (rc == STORE_UNAVAILABLE)
+        send_status(g->stream, g, "500 Tier Unavailable");
     if (result == LONG_DONE)
         free_get(task);
     return result;
@@ -437,8 +453,5 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
         g->request.last_by_subj = slice_make(g->reply + g->reply_len, subject->len);
     }
     g->seq = g->request.seq;
-    if (g->request.has_start_time &&
-        store_seq_from_time(s->store, js_time_ns(g->request.start_time), &g->seq) != STORE_OK)
-        g->seq = 0;
     stream_start_task(s, &g->task, now);
 }

@@ -62,7 +62,7 @@ static enum store_rc list_deleted(struct listing *l)
     enum store_rc rc = store_deleted_from(l->stream->store, l->next_deleted, add_deleted, l);
     if (rc == STORE_OK && l->budget == 0 && l->next_deleted <= l->last)
         return STORE_MORE;
-    if (l->deleted.text.len > 0)
+    if (rc == STORE_OK && l->deleted.text.len > 0)
         codec_json_array_end(&l->deleted.json);
     return rc;
 }
@@ -94,11 +94,11 @@ static enum long_step listing_step(struct long_task *task, size_t budget, int64_
     l->budget = budget;
     enum store_rc rc = l->subjects.complete ? STORE_OK : list_subjects(l);
     if (rc == STORE_OK && !l->deleted.complete)
-        rc = list_deleted(l);
+        rc = tiering_result(l->stream, list_deleted(l));
     if (!codec_out_ok(&l->subjects.text) || !codec_out_ok(&l->deleted.text))
         rc = STORE_NO_MEMORY;
-    if (rc == STORE_MORE)
-        return LONG_MORE;
+    if (rc == STORE_MORE || rc == STORE_AGAIN)
+        return step_result(rc);
     if (rc == STORE_OK)
         l->done(l->ctx, NULL,
                 &(struct stream_lists){codec_out_slice(&l->subjects.text), codec_out_slice(&l->deleted.text),

@@ -188,7 +188,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
         at_once ? begin_change(s, &limits, meta, now)
                 : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && is_logged)
-        rc = store_write_meta_later(s->store, meta);
+        rc = store_write_meta_later(store_local(s->store), meta);
     if (rc == STORE_OK && !p->ordered)
         p->current = configured;
     if (rc == STORE_OK && at_once)

@@ -3,6 +3,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "account/reply_prefix.h"
+#include "tier/tier.h"
 #include <midge/headers.h>
 
 static uint64_t size_of(const struct incoming *d)
@@ -129,6 +130,8 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
 {
     s->leads = leads;
     registry_interrupted(&s->consumer_registry);
+    if (s->tier != NULL)
+        tier_step_down(s->tier);
     inflight_free(&s->inflight);
     atomic_batches_drop(s);
     fast_batches_lead(s, now);
@@ -149,6 +152,7 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
         (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))
         return false;
     s->options.log = log;
+    stream_tier_hold_reads(s, false);
     s->policy.uninformed &= log.propose != NULL;
     stream_set_leader(s, log.propose == NULL, now);
     return true;

@@ -1,4 +1,4 @@
-/* Rebuilds a stream's derived state from its messages after it is opened. */
+/* Rebuilds a stream's derived state from its messages after it is opened. It reads nothing from a tier. */
 #include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
@@ -12,7 +12,7 @@
 void recover_last_id(struct stream *s, uint64_t last)
 {
     struct store_msg m;
-    bool there = store_load(s->store, last, &m) == STORE_OK;
+    bool there = store_load(store_local(s->store), last, &m) == STORE_OK;
     s->last_id_lost = !there && last > 0;
     out_set(&s->last_id, there ? msg_header(m.hdr, header_name(HEADER_MSG_ID)) : SLICE_EMPTY);
 }
@@ -25,7 +25,8 @@ static void find_window(struct stream *s, int64_t now)
     store_state(s->store, &st);
     s->recover_from = st.last + 1;
     if (id_window(s) > 0 && st.msgs > 0 && s->ids_through < st.last &&
-        store_seq_from_time(s->store, stream_wall(s, now) - id_window(s), &s->recover_from) != STORE_OK)
+        store_seq_from_time(store_local(s->store), stream_wall(s, now) - id_window(s), &s->recover_from) !=
+            STORE_OK)
         s->recover_from = st.first;
     msg_ids_undo(&s->ids, st.last);
     if (s->recover_from <= s->ids_through)
@@ -73,7 +74,7 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     slice id;
     uint64_t number;
     store_state(s->store, &st);
-    if (st.msgs == 0 || is_replicated(s) || store_load_tail(s->store, &m) != STORE_OK)
+    if (st.msgs == 0 || is_replicated(s) || store_load_tail(store_local(s->store), &m) != STORE_OK)
         return STORE_OK;
     if (!in_batch(&m, &id, &number) || number == 0 || number > st.last)
         return STORE_OK;
@@ -91,7 +92,7 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
 static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
-        s->config.allow_atomic || store_was_rebuilt(s->store) ? recover_tail(s, now) : STORE_OK;
+        s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
     if (rc == STORE_OK)
         rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
     if (rc != STORE_OK)
@@ -121,14 +122,14 @@ bool recover_step(struct stream *s, int64_t now)
     if (s->recover_from == 0) {
         /* A job reads the last block first, because find_window would read it on this thread. */
         store_state(s->store, &st);
-        if (st.msgs > 0 && !is_replicated(s) && store_load(s->store, st.last, m) == STORE_AGAIN)
+        if (st.msgs > 0 && !is_replicated(s) && store_load(store_local(s->store), st.last, m) == STORE_AGAIN)
             return false;
         find_window(s, now);
     }
     for (int piece = 0; piece < STEPS; piece++) {
         size_t count = 0;
-        enum store_rc rc =
-            store_batch(s->store, STORE_ALL, s->recover_from, m, STEP_SIZE, &count, &s->recover_from);
+        enum store_rc rc = store_batch(store_local(s->store), STORE_ALL, s->recover_from, m, STEP_SIZE,
+                                       &count, &s->recover_from);
         for (size_t i = 0; i < count; i++) {
             if (!note_id(s, &m[i]))
                 stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");

@@ -181,8 +181,8 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
         rc = store_load(s->store, from, m);
     store_progress(s->store, &p);
     *safe = p.written == p.durable || (rc == STORE_OK && m->seq <= p.durable_seq) ||
-            (rc == STORE_NOT_FOUND && store_absence_is_durable(s->store, r->last_by_subj));
-    return rc;
+            (rc == STORE_NOT_FOUND && s->tier == NULL && store_absence_is_durable(s->store, r->last_by_subj));
+    return tiering_result(s, rc);
 }
 
 /* ---- update ---- */
@@ -197,6 +197,8 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     enum store_rc rc =
         stream_config_copy(&config, next) && mappings_make(&mappings, &config) ? STORE_OK : STORE_NO_MEMORY;
     if (rc == STORE_OK)
+        rc = tiering_prepare_update(s, next);
+    if (rc == STORE_OK)
         rc = policy_configure(s, next, meta, now);
     if (rc != STORE_OK) {
         stream_config_free(&config);
@@ -208,6 +210,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;
+    tiering_updated(s);
     s->options.quota.changed(s->options.quota.ctx, 0);
     mappings_free(&s->mappings);
     s->mappings = mappings;

@@ -3,6 +3,8 @@
 
 #include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
+#include "store/prepend.h"
+#include "tier/tier.h"
 
 #include <assert.h>
 #include <midge/quote.h>
@@ -91,7 +93,7 @@ static void on_log(void *ctx, int level, const char *line)
     s->options.sink.log(s->options.sink.ctx, level, line);
 }
 
-struct store_hooks stream_store_hooks(struct stream *s)
+struct store_hooks stream_own_hooks(struct stream *s)
 {
     return (struct store_hooks){.ctx = s,
                                 .changed = on_changed,
@@ -99,6 +101,32 @@ struct store_hooks stream_store_hooks(struct stream *s)
                                 .log = on_log,
                                 .ready = on_ready,
                                 .expired = on_expired};
+}
+
+static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
+{
+    const struct stream *s = ctx;
+    if (s->tier != NULL)
+        tier_local_changed(s->tier, msgs, bytes, seq, subject);
+    else
+        on_changed(ctx, msgs, bytes, seq, subject);
+}
+
+static void on_local_progress(void *ctx, struct store_progress p, enum store_rc rc)
+{
+    const struct stream *s = ctx;
+    if (s->tier != NULL)
+        tier_local_progress(s->tier, rc);
+    else
+        on_progress(ctx, p, rc);
+}
+
+struct store_hooks stream_store_hooks(struct stream *s)
+{
+    struct store_hooks hooks = stream_own_hooks(s);
+    hooks.changed = on_local_changed;
+    hooks.progress = on_local_progress;
+    return hooks;
 }
 
 struct store_limits stream_store_limits(const struct stream_config *c)
@@ -344,7 +372,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     struct store_state st;
     if (!s->rewound)
         return true;
-    if (recover_tail(s, now) != STORE_OK)
+    if ((s->tier != NULL && tier_roll_back(s->tier) != STORE_OK) || recover_tail(s, now) != STORE_OK)
         return false;
     store_state(s->store, &st);
     msg_ids_undo(&s->ids, st.last);
@@ -390,9 +418,11 @@ enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
     struct store_state st;
     uint64_t purged;
     enum store_rc rc = STORE_OK;
-    store_state(s->store, &st);
+    store_state(store_local(s->store), &st);
+    if (first > st.first && s->tier != NULL)
+        store_reserve_front(store_local(s->store));
     if (first > st.first)
-        rc = store_compact(s->store, first, &purged);
+        rc = store_compact(store_local(s->store), first, &purged);
     if (rc == STORE_OK && blocks.len > 0)
         rc = store_sync_deletes(s->store, blocks);
     stream_wake(s, STREAM_NOW);
@@ -514,6 +544,7 @@ void stream_turn(struct stream *s, int64_t now)
     fast_batches_expire(s, now);
     more |= run_long_work(s, now);
     more |= retention_step(s);
+    int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */
     stream_roll_back(s, now);
@@ -526,5 +557,5 @@ void stream_turn(struct stream *s, int64_t now)
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
-        stream_wake(s, more ? STREAM_NOW : s->ready ? due : STORE_TIME_NONE);
+        stream_wake(s, more ? STREAM_NOW : s->ready ? sooner(due, tier_at) : STORE_TIME_NONE);
 }

@@ -206,6 +206,8 @@ struct stream_log {
     /* The log may replay entries that the store already has, so the stream opens with its policy suspended
      * (policy.h). */
     bool replays;
+    /* Proposes a record of the stream's tier, which the owner passes to stream_tier_apply. May be NULL. */
+    bool (*propose_tier)(void *ctx, slice record);
 };
 
 struct stream_options {

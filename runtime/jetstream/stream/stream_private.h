@@ -19,6 +19,7 @@
 #include "store/schedule_table.h"
 #include "store/source_table.h"
 #include "jetstream/stream/reply_queue.h"
+#include "jetstream/stream/tiering.h"
 
 /* The stream's subject transforms. Each is NULL if it is not configured. */
 struct mappings {
@@ -60,6 +61,14 @@ struct chore {
 };
 enum { CHORES = 4 };
 
+struct stream_tiering {
+    struct tier_service *service; /* NULL: the stream can have no tier */
+    struct env_loop *loop;
+    const char *dir;
+    uint64_t ids_saved;
+    bool had_limits; /* the tier enforced the limits in the last turn */
+};
+
 struct stream {
     struct stream_config config;
     struct stream_options options; /* its `config` and slices are stale, except `sources` */
@@ -70,6 +79,8 @@ struct stream {
     struct codec_out ack_head; /* {"stream":"S","seq": */
     struct codec_out ack;
     struct store *store;
+    struct tier *tier; /* whose store that is; or NULL */
+    struct stream_tiering tiering;
     struct policy_state policy;
     bool leads;
     bool ended; /* stream_end was called: the store's hooks are ignored */
@@ -415,6 +426,21 @@ static inline enum long_step step_result(enum store_rc rc)
 }
 /* Replaces the buffer's content. On allocation failure it empties the buffer and returns false. */
 bool out_set(struct codec_out *, slice bytes);
+
+/* Returns the hooks for a tier, which stands between the stream and those of stream_store_hooks. */
+struct store_hooks stream_own_hooks(struct stream *);
+
+/* ---- tiering.c ---- */
+
+/* An update calls the first before it changes anything, and the second afterwards. */
+enum store_rc tiering_prepare_update(struct stream *, const struct stream_config *next);
+void tiering_updated(struct stream *);
+/* Gives the tier its turn. Returns the time of the next, or STORE_TIME_NONE. */
+int64_t tiering_turn(struct stream *, int64_t now);
+/* Returns the result of a request's read, with STORE_UNAVAILABLE if the request should wait no longer. */
+enum store_rc tiering_result(const struct stream *, enum store_rc);
+/* Writes the member midge_tier of a stream's state, if it has one. */
+void tiering_write(struct stream *, struct codec_json_writer *);
 
 /* ---- requests.c ---- */
 

@@ -109,7 +109,8 @@ static struct removal_job *prepare_removal(struct file_store *fs)
 enum store_rc store_destroy_later(struct store *s)
 {
     struct file_store *fs = fs_of(s);
-    bool later = s->kind == STORE_FILE && !storage_is_inline(fs->host.port) && goes_by_journal(fs);
+    bool later = s->kind == STORE_FILE && store_local(s) == s && !storage_is_inline(fs->host.port) &&
+                 goes_by_journal(fs);
     struct removal_job *r = later ? prepare_removal(fs) : NULL;
     if (r == NULL)
         return store_destroy(s);

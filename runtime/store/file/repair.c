@@ -156,6 +156,8 @@ void store_repair_guard(struct store *s, enum store_guard guard)
 uint64_t store_trusted_first(struct store *s)
 {
     struct store_state st;
+    if (s->ops->trusted_first != NULL)
+        return s->ops->trusted_first(s);
     store_state(s, &st);
     return st.first > 1 && s->kind == STORE_FILE && fs_repair_is_pending(fs_of(s)) ? 1 : st.first;
 }

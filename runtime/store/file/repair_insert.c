@@ -5,6 +5,7 @@
 #include "store/file/fs_private.h"
 
 #include "store/msg_ttl.h"
+#include "store/prepend.h"
 
 #include <assert.h>
 
@@ -21,6 +22,7 @@ struct batch {
     const struct store_msg *msgs;
     size_t count;
     uint64_t bytes;
+    bool prepends; /* the next batch will lie before this one */
 };
 
 static uint64_t size_of(const struct store_msg *m)
@@ -279,9 +281,21 @@ static struct block *add_block(struct file_store *fs, size_t at, uint32_t number
     return b;
 }
 
+/* Batches that are prepended fill the first block, and then take the numbers below it. */
+static struct block *block_for_front(struct file_store *fs, const struct batch *batch, bool *is_new)
+{
+    struct block *first = fs->blocks[0];
+    bool fits =
+        first->raw + batch->bytes <= FILL_MAX && first->first - batch->msgs[batch->count - 1].seq <= GAP_MAX;
+    *is_new = !fits && first->index > 1;
+    return *is_new ? add_block(fs, 0, first->index - 1) : first;
+}
+
 /* Chooses the block for a batch that lies between the blocks at `at` - 1 and `at`. NULL: out of memory. */
 static struct block *block_for_gap(struct file_store *fs, size_t at, const struct batch *batch, bool *is_new)
 {
+    if (at == 0 && batch->prepends)
+        return block_for_front(fs, batch, is_new);
     struct block *before = at > 0 ? fs->blocks[at - 1] : NULL;
     uint32_t number = before != NULL ? before->index + 1 : 1;
     bool fits = before != NULL && before->raw + batch->bytes <= FILL_MAX &&
@@ -312,7 +326,7 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
         rc = block_load(b, &m);
     if (rc != STORE_OK)
         return rc;
-    bool removed = was_removed(m, batch);
+    bool removed = was_removed(m, batch) || (batch->prepends && batch_has(batch, fs->last));
     merge(b, m, batch, batch->count, &content);
     rc = replace(b, &content);
     if (rc == STORE_OK && !count_batch(b, batch))
@@ -364,5 +378,56 @@ enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs,
     if (rc == STORE_OK)
         rc = enforce_limits(fs, list, lacking);
     free(list);
+    return rc;
+}
+
+/* ---- store/prepend.h ---- */
+
+#define FRONT_BLOCKS (1u << 24)
+
+void store_reserve_front(struct store *s)
+{
+    struct file_store *fs = fs_of(s);
+    fs->next_number = fs->next_number > FRONT_BLOCKS ? fs->next_number : FRONT_BLOCKS;
+}
+
+/* Rewrites the block without its records below the first sequence, except one that remembers the last
+ * sequence. Its tombstones and floors would remove the prepended messages at a rebuild. */
+static enum store_rc forget_front(struct file_store *fs, struct block *b)
+{
+    struct image *m;
+    struct record r;
+    struct byte_buf content = {0};
+    bool any = false;
+    enum store_rc rc = block_load(b, &m);
+    for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
+         at += r.size) {
+        bool stays = r.seq >= fs->first || (r.seq == fs->last && r.kind != RECORD_MESSAGE);
+        buf_bytes(&content, m->buf->bytes + at, stays ? r.size : 0);
+        any |= !stays;
+    }
+    if (any)
+        rc = replace(b, &content);
+    buf_free(&content);
+    return rc;
+}
+
+enum store_rc store_prepend(struct store *s, const struct store_msg *msgs, size_t count)
+{
+    struct file_store *fs = fs_of(s);
+    if (count == 0 || msgs[count - 1].seq >= fs->first)
+        return STORE_INVALID;
+    enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_prepare_rewrite(fs);
+    for (size_t i = 0; rc == STORE_OK && i < fs->block_count;
+         i++) { /* Messages go before their tombstones. */
+        struct block *b = fs->blocks[i];
+        if (b->first <= fs->first || b->msgs == 0 || !b->tombs_known || b->tomb_max > 0)
+            rc = forget_front(fs, b);
+    }
+    for (size_t done = 0; rc == STORE_OK && done < count;) {
+        struct batch batch = {.msgs = msgs + done, .prepends = true};
+        rc = insert_some(fs, &batch, count - done);
+        done += batch.count;
+    }
     return rc;
 }

@@ -139,6 +139,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .selectable = told,
         .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
+        .has_tier = (s->flags & JS_PEER_TIER) != 0,
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
         .mqtt_queues = (s->flags & JS_PEER_MQTT_QUEUES) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,

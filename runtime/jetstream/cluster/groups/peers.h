@@ -19,6 +19,7 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
+#define JS_PEER_TIER              (UINT64_C(1) << 26)
 #define JS_PEER_PENDING           (UINT64_C(1) << 29)
 /* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
@@ -38,6 +39,7 @@ struct js_peer {
     bool consumer_settings; /* it supports ordering by key and dead letters */
     bool pending_requests;  /* it announces JS_PEER_PENDING */
     bool mqtt_queues;       /* it supports the queues of MQTT sessions */
+    bool has_tier;          /* its configuration has a tier */
     bool has_clock;
     int64_t clock;     /* its wall clock minus this server's monotonic clock, in ns */
     int64_t own_clock; /* the same for this server's wall clock, when `clock` arrived */

@@ -1,4 +1,5 @@
 #include "jetstream/cluster/metagroup/meta_lead_private.h"
+#include "jetstream/config/tier_settings.h"
 
 void lead_stream_target(const struct stream_assignment *a, struct peer_set *out)
 {
@@ -121,7 +122,7 @@ static void promise(const struct placement_state *s, const struct peer_set *ids,
         if (m != NULL && c->storage == STORE_MEMORY)
             m->promised_memory += (uint64_t)c->max_bytes;
         else if (m != NULL)
-            m->promised_storage += (uint64_t)c->max_bytes;
+            m->promised_storage += (uint64_t)stream_reserved_bytes(c);
     }
 }
 

@@ -1,6 +1,7 @@
 /* Updates of streams and consumers that change their replicas, placement or retention. */
 #include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
+#include "jetstream/config/tier_settings.h"
 
 /* ---- what is under way ---- */
 
@@ -211,6 +212,24 @@ static bool reshape(struct change *c)
     return !retains || change_retention(c);
 }
 
+/* A stream gets a tier only if all its present and future servers have one. */
+static bool check_tier(const struct change *c)
+{
+    struct peer_set ids = {0};
+    if (!stream_wants_tier(c->next) || stream_wants_tier(&c->old->config))
+        return true;
+    peer_set_add_all(&ids, &c->old->group.peers);
+    peer_set_add_all(&ids, group_target(&c->old->group));
+    for (size_t i = 0; i < ids.count; i++) {
+        const struct placement_member *m = placement_member(&c->lead->placement_view, ids.ids[i]);
+        bool known = m != NULL && m->peer != NULL;
+        if (!known || !m->peer->has_tier)
+            return placement_refuse(&(struct placement_refusal){.offline = !known, .no_tier = known}, NULL,
+                                    c->failure);
+    }
+    return true;
+}
+
 bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req,
                              const struct stream_config *next, struct js_failure *f)
 {
@@ -225,7 +244,7 @@ bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req
         return js_fail(f, JS_ERR_STREAM_MIRROR_NOT_UPDATABLE);
     if (!regroup_begin(&c.builder, &s->now->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (!reshape(&c))
+    if (!check_tier(&c) || !reshape(&c))
         return false;
     struct stream_assignment a = lead_assignment_for(req);
     a.created = s->now->created;

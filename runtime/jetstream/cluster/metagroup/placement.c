@@ -1,4 +1,5 @@
 #include "jetstream/cluster/metagroup/placement.h"
+#include "jetstream/config/tier_settings.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -196,9 +197,13 @@ static bool will_do(const struct placement_state *s, const struct placement_requ
         why->not_midge = true;
         return false;
     }
+    if (!p->has_tier && stream_wants_tier(w->config)) {
+        why->no_tier = true;
+        return false;
+    }
     if (!check_tags(p, w->config, why))
         return false;
-    if (w->config->max_bytes > 0 && (uint64_t)w->config->max_bytes > room_of(m, w->config->storage)) {
+    if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage)) {
         why->storage = true;
         return false;
     }
@@ -351,6 +356,7 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
         {r->other, ", miscellaneous issue"},
         {r->no_cluster, ", jetstream not enabled in cluster"},
         {r->not_midge, ", a server would ignore the midge.* settings of a consumer"},
+        {r->no_tier, ", a server's configuration has no tier"},
     };
     char text[JS_FAILURE_TEXT];
     struct codec_out out = codec_out_on(text, sizeof(text));

@@ -148,7 +148,7 @@ static bool send_deletes(struct catchup_feed *f, bool has_last)
 static bool send_next(struct catchup_feed *f)
 {
     struct store_msg m;
-    enum store_rc rc = store_next(stream_store(f->stream), STORE_ALL, f->next, &m, NULL);
+    enum store_rc rc = store_next(store_local(stream_store(f->stream)), STORE_ALL, f->next, &m, NULL);
     if (rc != STORE_OK && rc != STORE_EOF && rc != STORE_NOT_FOUND) {
         f->failed = rc != STORE_AGAIN;
         return false;

@@ -62,6 +62,7 @@ static const struct codec_json_field remove_fields[] = {
     FIELD_TEXT(struct entry_remove, requester.subject, "subject"),
     FIELD_TEXT(struct entry_remove, requester.reply, "reply"),
     CODEC_JSON_FIELD(struct entry_remove, policy, "midge_policy", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
+    CODEC_JSON_FIELD(struct entry_remove, tier, "midge_tier", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
 };
 static const struct codec_json_table remove_table =
     CODEC_JSON_TABLE("server.streamMsgDelete", struct entry_remove, remove_fields);

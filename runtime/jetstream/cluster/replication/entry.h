@@ -88,6 +88,7 @@ struct entry_remove {
     /* Not empty: this is a policy entry (stream_group_policy.c). Its `seq` is 0, so servers that do not know
      * the member remove nothing. */
     slice policy;
+    slice tier; /* likewise, a record of the stream's tier (tier/record.h) */
 };
 
 /* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields. */

@@ -42,7 +42,7 @@ struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft
         return NULL;
     r->sink = *sink;
     r->stream = s;
-    r->store = stream_store(s);
+    r->store = store_local(stream_store(s));
     r->self = self;
     snprintf(r->sync, sizeof r->sync, "%.*s", (int)sync.len, (const char *)slice_ptr(sync));
     snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%016" PRIx64 ".*", random);
@@ -170,12 +170,13 @@ static void end_round(struct repair *r, const struct repair_view *v, bool by_ver
     struct store_range range;
     bool settled = by_verified_peer || !round->silent;
     stop_round(r);
+    uint64_t first = stream_tier_first_local(r->stream);
     bool whole = round->confirmed ||
                  (round->stores && round->answered && store_repair_missing(r->store) == 0) ||
-                 store_repair_wanted(r->store, 1, false, &range, 1) == 0;
+                 store_repair_wanted(r->store, first, false, &range, 1) == 0;
     /* A lost block file leaves no trace, so an unverified replica also waits for an absent peer. */
     bool waits = round->stores || (round->absent && repair_is_blocked(r) &&
-                                   store_repair_wanted(r->store, 1, true, &range, 1) > 0);
+                                   store_repair_wanted(r->store, first, true, &range, 1) > 0);
     if (!waits || whole || settled || v->now - r->asking_since >= REPAIR_WAIT) {
         finish(r, v, whole, settled);
         return;
@@ -272,7 +273,8 @@ int64_t repair_turn(struct repair *r, const struct repair_view *v)
         stop_round(r);
     if (!r->round.runs && (d.damaged || d.unverified || r->rechecks > 0)) {
         bool due = v->now >= r->next_round;
-        if (due && !r->wants_deletions && store_repair_wanted(r->store, 1, false, &range, 1) == 0)
+        if (due && !r->wants_deletions &&
+            store_repair_wanted(r->store, stream_tier_first_local(r->stream), false, &range, 1) == 0)
             finish(r, v, true, true);
         else if (due && v->current)
             begin_round(r, v, d.damaged);

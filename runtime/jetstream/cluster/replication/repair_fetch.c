@@ -89,7 +89,8 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
     }
     const struct entry_message *m = &e.message;
     if (e.op != ENTRY_MESSAGE || m->subject.len == 0 || m->lseq < p->asked.first || m->lseq > p->asked.last ||
-        m->lseq <= p->fetched_last || !store_repair_lacks(r->store, m->lseq))
+        m->lseq <= p->fetched_last || m->lseq < stream_tier_first_local(r->stream) ||
+        !store_repair_lacks(r->store, m->lseq))
         return true;
     if (!r->round.stores) { /* the next turn begins another round, which holds the log */
         if (!has_expired(r, m, v->wall))
@@ -173,7 +174,9 @@ static void send_request(struct repair *r, const struct repair_view *v)
     /* Without known damage only whole blocks can be missing, and a catch-up request for each gap would be
      * slow. */
     bool whole_blocks = p->by_catchup && !r->round.stores;
-    size_t count = store_repair_wanted(r->store, p->from, whole_blocks, ranges, REPAIR_RANGES_MAX);
+    uint64_t least = stream_tier_first_local(r->stream);
+    size_t count = store_repair_wanted(r->store, p->from > least ? p->from : least, whole_blocks, ranges,
+                                       REPAIR_RANGES_MAX);
     if (p->for_deletions) {
         struct store_state st;
         store_state(r->store, &st);

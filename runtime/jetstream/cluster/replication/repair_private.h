@@ -12,6 +12,7 @@
 #include "base/ack_window.h"
 #include "jetstream/cluster/replication/repair.h"
 #include "store/repair.h"
+#include "jetstream/stream/tiering.h"
 
 #define REPAIR_VERSION    1
 #define REPAIR_RANGES_MAX 1024 /* of one request */

@@ -207,9 +207,21 @@ static bool on_propose(void *ctx, const struct stream_entry *e)
     return true;
 }
 
+static bool on_propose_tier(void *ctx, slice record)
+{
+    struct stream_group *g = ctx;
+    const struct entry_remove e = {
+        .requester = {.stream = stream_config(g->stream)->name}, .no_erase = true, .tier = record};
+    return stream_group_remove(g, &e);
+}
+
 struct stream_log stream_group_log(struct stream_group *g)
 {
-    return (struct stream_log){.ctx = g, .propose = on_propose, .decides = g->decides, .replays = true};
+    return (struct stream_log){.ctx = g,
+                               .propose = on_propose,
+                               .decides = g->decides,
+                               .replays = true,
+                               .propose_tier = on_propose_tier};
 }
 
 bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
@@ -362,6 +374,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
         if (g->changed)
             take_lead(g, now);
         more |= group_peers_turn(g, now);
+        stream_tier_hold_reads(g->stream, catchup_fetch_runs(&g->fetch) || g->processed < g->ahead_through);
     }
     stream_turn(g->stream, now);
     if (!stream_ready(g->stream))

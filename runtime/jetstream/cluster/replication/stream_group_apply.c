@@ -210,6 +210,15 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
 
+static void take_tier_record(struct stream_group *g, slice record)
+{
+    enum store_rc rc = stream_tier_apply(g->stream, record);
+    if (rc == STORE_BAD_STATE && !g->leads)
+        group_stop(g, STREAM_GROUP_RESET, "the tier's manifest does not match the log");
+    else if (rc != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+}
+
 static void purged(void *ctx, const struct js_failure *why, uint64_t count)
 {
     struct stream_group *g = ctx;
@@ -281,7 +290,10 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
     case ENTRY_REMOVE:
         if (e.remove.policy.len > 0)
             return group_take_policy(g, e.remove.policy);
-        take_remove(g, &e.remove, now);
+        if (e.remove.tier.len > 0)
+            take_tier_record(g, e.remove.tier);
+        else
+            take_remove(g, &e.remove, now);
         return true;
     case ENTRY_PURGE:
         take_purge(g, &e.purge, bytes, now);
@@ -308,7 +320,10 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
         return true;
     enum store_rc rc = group_state(g).last != h.last ? stream_suspend_policy(g->stream) : STORE_OK;
     if (rc == STORE_OK)
-        rc = stream_trim(g->stream, h.first, blocks);
+        rc = stream_tier_install(g->stream, group_manifest_of(state), h.first);
+    if (rc == STORE_OK ||
+        rc == STORE_OLD_UPDATE) /* Since an old snapshot, messages may have returned from the tier. */
+        rc = stream_trim(g->stream, rc == STORE_OK ? h.first : 0, blocks);
     bool complete = group_state(g).last >= h.last;
     if (rc == STORE_OK && complete)
         rc = group_restore(g, state, h.last);

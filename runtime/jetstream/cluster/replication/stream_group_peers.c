@@ -36,7 +36,7 @@ void stream_group_abandon_catchup(struct stream_group *g, int64_t now)
     if (!catchup_fetch_runs(&g->fetch) || g->fetch.last <= last)
         return;
     const struct stream_entry skip = {.kind = STREAM_SKIP, .seq = last + 1, .count = g->fetch.last - last};
-    if (store_repair_mark_lost_tail(stream_store(g->stream), g->fetch.last) != STORE_OK ||
+    if (store_repair_mark_lost_tail(store_local(stream_store(g->stream)), g->fetch.last) != STORE_OK ||
         stream_apply(g->stream, &skip, now, NULL) != STREAM_APPLIED)
         return;
     catchup_fetch_end(&g->fetch);

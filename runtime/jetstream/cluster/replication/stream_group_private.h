@@ -6,6 +6,7 @@
 #include "jetstream/cluster/replication/committed.h"
 #include "jetstream/cluster/replication/stream_group.h"
 #include "jetstream/stream/policy.h"
+#include "jetstream/stream/tiering.h"
 
 /* An atomic batch whose last entry is not applied yet. None of its messages is in the stream. */
 struct open_batch {
@@ -133,6 +134,8 @@ enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t 
 /* Takes the policy, message ids and source positions from a snapshot whose `last` sequence the store has
  * reached. A snapshot without a policy means local mode. */
 enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
+/* Returns the manifest of the stream's tier in a snapshot, or an empty slice. */
+slice group_manifest_of(slice state);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */
 /* Write the current policy with its term and meta index, or read one and put it in force. */

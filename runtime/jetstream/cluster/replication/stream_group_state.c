@@ -1,7 +1,8 @@
 /* The body of a stream group's snapshots: docs/spec/jetstream-cluster.md 5.7.
  *
  * What Go's format has no place for goes into the *extension*: the identity of a source named "$midge", which
- * other servers carry and never use. Its bytes are a version, the policy record and the stream's history. */
+ * other servers carry and never use. Its bytes are a version, the policy record and the stream's history. The
+ * manifest of a tier travels in the same way. */
 #include "jetstream/cluster/replication/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
@@ -12,6 +13,7 @@ enum { HEAD = 2, WITH_SOURCES = 2, NUMBERS = 5 /* between the head and the sourc
 #define EXTENSION         SLICE_LIT("$midge")      /* the name of a real source has two blanks */
 #define LAST_TIME         SLICE_LIT("$midge.time") /* its identity is stream_last_time */
 #define EXTENSION_VERSION 1
+#define MANIFEST          SLICE_LIT("$midge.tier")
 
 /* ---- writing ---- */
 
@@ -50,6 +52,16 @@ static void put_extension(const struct stream_group *g, struct told *t)
     buf_free(&bytes);
 }
 
+static void put_manifest(const struct stream_group *g, struct told *t)
+{
+    struct byte_buf bytes = {0};
+    stream_tier_encode(g->stream, &bytes);
+    t->list.failed |= bytes.failed;
+    if (bytes.len > 0 || bytes.failed)
+        put_source(t, MANIFEST, 1, buf_view(&bytes));
+    buf_free(&bytes);
+}
+
 /* Into a state of version 1, which becomes one of version 2. */
 static enum store_rc insert(const struct told *t, uint8_t **state, size_t *len)
 {
@@ -82,11 +94,14 @@ enum store_rc group_encode(const struct stream_group *g, uint8_t **state, size_t
     bool extends = g->sink.may_extend != NULL && g->sink.may_extend(g->sink.ctx);
     struct told t = {.unread_too = extends};
     enum store_rc rc = store_encode_state(stream_store(g->stream), g->failed, state, len);
-    if (rc != STORE_OK || (!extends && !g->snapshots_sources) || !stream_knows_positions(g->stream))
+    if (rc != STORE_OK)
         return rc;
-    stream_each_source(g->stream, &t, put_source);
-    if (extends)
+    bool has_sources = (extends || g->snapshots_sources) && stream_knows_positions(g->stream);
+    if (has_sources)
+        stream_each_source(g->stream, &t, put_source);
+    if (has_sources && extends)
         put_extension(g, &t);
+    put_manifest(g, &t); /* A group with a tier has no Go server. */
     if (t.count > 0)
         rc = t.list.failed ? STORE_NO_MEMORY : insert(&t, state, len);
     buf_free(&t.list);
@@ -123,6 +138,20 @@ static void each_source(slice state, stream_state_source_fn fn, void *ctx)
     struct stream_state_head head;
     slice blocks;
     (void)stream_state_get_head(state, &head, &blocks, fn, ctx);
+}
+
+static void find_manifest(void *ctx, slice name, uint64_t seq, slice identity)
+{
+    (void)seq;
+    if (slice_eq(name, MANIFEST))
+        *(slice *)ctx = identity;
+}
+
+slice group_manifest_of(slice state)
+{
+    slice manifest = SLICE_EMPTY;
+    each_source(state, find_manifest, &manifest);
+    return manifest;
 }
 
 enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)

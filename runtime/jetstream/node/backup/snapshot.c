@@ -132,6 +132,7 @@ static bool write_more(struct js_snapshot *s)
         s->bytes.len -= s->sent;
         s->sent = 0;
     }
+    backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
     if (rc == STORE_OK)
         return true;

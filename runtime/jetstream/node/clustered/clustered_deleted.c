@@ -148,6 +148,7 @@ static void on_confirm(struct js_clustered *c, slice body)
         if (!tombstone_of(c, item, one) || !contains(body, one) || !set_aside_path(&n->root, item, path) ||
             !root_has(&n->root, path))
             continue;
+        set_aside_condemn_tier(&n->root, item, n->options.tier);
         enum store_rc rc = set_aside_discard(&n->root, item);
         if (rc == STORE_OK)
             log_inf(n->options.log,

@@ -180,8 +180,10 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
         return;
     bool updates = here && !h->unwanted; /* An earlier stream of this name may be on its way out. */
     struct js_task *o = task_new(!runs ? JS_STREAM_DELETE : updates ? JS_STREAM_UPDATE : JS_STREAM_CREATE, m);
-    if (o != NULL)
+    if (o != NULL) {
         o->quiet = m->effect != META_REMOVED || s->recovered;
+        o->moves = why != JS_REMOVAL_DELETED;
+    }
     run_task(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->stream_config)));
 }
 

@@ -85,7 +85,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
         return judge_listed(c, s);
     if (!is_stream(s->assigned, s))
         return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created, slice_str(c->self))
-                           ? JS_REMOVAL_REQUESTED
+                           ? JS_REMOVAL_DELETED
                            : JS_REMOVAL_UNASSIGNED);
     if (js_clustered_runs_here(c, &s->assigned->group))
         return (struct verdict){.state = JS_STORED_RUNS};
@@ -159,7 +159,7 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *c, const stru
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     if (m->effect == META_REMOVED)
         return js_deleted_has(c, m->account, last->config.name, js_time_ns(last->created), slice_str(c->self))
-                   ? JS_REMOVAL_REQUESTED
+                   ? JS_REMOVAL_DELETED
                    : JS_REMOVAL_UNASSIGNED;
     return group_has_log(&last->group) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
 }

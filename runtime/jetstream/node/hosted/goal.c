@@ -144,16 +144,6 @@ static bool regroup_stream(const struct js_goal *g)
     return true;
 }
 
-/* Returns whether the update changes more than where the stream runs. */
-static bool changes_rules(const struct stream_config *old, const struct stream_config *next)
-{
-    struct stream_config moved = *next;
-    moved.num_replicas = old->num_replicas;
-    moved.placement = old->placement;
-    moved.has_placement = old->has_placement;
-    return !stream_config_equal(old, &moved);
-}
-
 static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct js_goal *g = ctx;
@@ -180,7 +170,7 @@ static void update_stream(struct js_goal *g)
     struct codec_out meta = js_out();
     if (g->replica == NULL)
         hosted_group_set(&h->group, g->group);
-    else if (h->replica != NULL && changes_rules(stream_config(h->engine), g->config))
+    else if (h->replica != NULL && stream_rules_differ(stream_config(h->engine), g->config))
         replica_updated(h->replica, g->replica->meta_index);
     stream_meta_write(&meta, stream_created(h->engine), g->config);
     if (codec_out_ok(&meta)) {

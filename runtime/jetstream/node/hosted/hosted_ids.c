@@ -51,6 +51,7 @@ static void note_saved(struct hosted_stream *h, enum store_rc rc, uint64_t newes
         log_wrn(h->shard->node->options.log, "JetStream could not write \"%s/" IDS "\": %s", h->dir,
                 store_rc_text(rc));
     h->ids_newest = failed ? UINT64_MAX : newest; /* then the next save is needed in any case */
+    stream_tier_ids_saved(h->engine, h->ids_newest);
     h->ids_losses = stream_losses(h->engine);
     h->ids_due = js_shard_now(h->shard) + SAVED_NS + (int64_t)(count / IDS_A_SEC) * NS_PER_SECOND;
 }

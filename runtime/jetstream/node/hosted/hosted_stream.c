@@ -184,7 +184,7 @@ void hosted_stream_get(struct hosted_stream *h, const struct stream_message *m, 
 /* Prefetches the index entries for `l` and the messages after it, once for PREFETCH_BATCH messages. */
 static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg *l)
 {
-    struct store *s = stream_store(h->engine);
+    struct store *s = store_local(stream_store(h->engine));
     slice subjects[PREFETCH_BATCH];
     uint8_t count = 0;
     if (h->prefetched > 0) {
@@ -506,6 +506,14 @@ static bool may_expire(void *ctx)
            js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, atomic_load(&h->shard->clock_offset));
 }
 
+static bool find_zone(void *shard, slice name, struct schedule_zone *out)
+{
+    struct js_shard *s = shard;
+    *out = (struct schedule_zone){.ahead = zone_cache_offset,
+                                  .ctx = zone_cache_find(&s->zones, name, s->loop->now)};
+    return out->ctx != NULL;
+}
+
 static struct stream *make_engine(struct hosted_stream *h, const struct stream_config *c, int64_t created)
 {
     struct js_node *node = h->shard->node;
@@ -521,7 +529,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                .ack_v2 = node->options.ack_v2,
                                .max_payload = node->options.max_payload,
                                .max_pending = node->options.max_pending,
-                               .find_zone = js_zones_find,
+                               .find_zone = find_zone,
                                .zone_ctx = h->shard,
                                .sink = {.ctx = h,
                                         .answer = send_message,
@@ -578,6 +586,8 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
     struct store *store = NULL;
     enum store_rc rc =
         c->storage == STORE_FILE ? open_files(h, c, created, &store) : open_memory(h, c, &store);
+    if (rc == STORE_OK)
+        rc = stream_tier_open(h->engine, h->shard->node->options.tier, h->shard->loop, h->dir, &store);
     if (rc != STORE_OK)
         return js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
     hosted_ids_load(h);

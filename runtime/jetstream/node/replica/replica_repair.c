@@ -15,7 +15,7 @@ static struct hosted_stream *stream_of(const struct replica_repair *r)
 
 static struct store *store_of(const struct replica_repair *r)
 {
-    return stream_store(stream_of(r)->engine);
+    return store_local(stream_store(stream_of(r)->engine));
 }
 
 static struct net_loop *loop_of(const struct replica_repair *r)

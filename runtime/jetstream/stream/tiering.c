@@ -1,0 +1,247 @@
+#include "jetstream/stream/stream_private.h"
+
+#include "jetstream/config/tier_settings.h"
+#include "net/loop.h"
+#include "tier/tier.h"
+
+/* ---- what the tier calls ---- */
+
+static void wake(void *ctx)
+{
+    struct stream *s = ctx;
+    if (!s->ended)
+        stream_wake(s, STREAM_NOW);
+}
+
+static bool propose(void *ctx, slice record)
+{
+    const struct stream_log *log = &((struct stream *)ctx)->options.log;
+    return log->propose_tier != NULL && log->propose_tier(log->ctx, record);
+}
+
+static void put_config(void *ctx, struct byte_buf *to)
+{
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    stream_config_write(&w, &((struct stream *)ctx)->config);
+    to->failed |= !codec_out_ok(&out);
+    buf_slice(to, codec_out_slice(&out));
+    free(out.ptr);
+}
+
+/* ---- opening ---- */
+
+static struct tier_settings settings_of(const struct stream *s)
+{
+    struct tier_settings settings;
+    struct js_failure ignored;
+    (void)tier_settings_read(&s->config, &settings, &ignored);
+    return settings;
+}
+
+static struct tier_host host_of(const struct stream *s)
+{
+    return (struct tier_host){s->tiering.service, s->tiering.loop, s->tiering.dir};
+}
+
+static enum store_rc wrap(struct stream *s, struct store **store)
+{
+    const struct tier_options o = {.host = host_of(s),
+                                   .local = *store,
+                                   .account = codec_out_slice(&s->account),
+                                   .stream = s->config.name,
+                                   .settings = settings_of(s),
+                                   .limits = s->policy.in_store,
+                                   .replicated = is_replicated(s),
+                                   .hooks = stream_own_hooks(s),
+                                   .wake = wake,
+                                   .propose = propose,
+                                   .put_config = put_config};
+    enum store_rc rc = tier_open(&o, &s->tier);
+    if (rc == STORE_OK)
+        *store = tier_store(s->tier);
+    return rc;
+}
+
+enum store_rc stream_tier_open(struct stream *s, struct tier_service *service, struct net_loop *loop,
+                               const char *dir, struct store **store)
+{
+    if ((*store)->kind != STORE_FILE)
+        return STORE_OK;
+    s->tiering = (struct stream_tiering){.service = service, .loop = loop->el, .dir = dir};
+    const struct tier_host host = host_of(s);
+    enum store_rc rc = stream_wants_tier(&s->config) || tier_is_stored(&host) ? wrap(s, store) : STORE_OK;
+    if (rc != STORE_OK)
+        (void)store_close(*store, stream_wall(s, loop->now));
+    return rc;
+}
+
+/* Gives an open stream its tier, unless it has one. */
+static enum store_rc attach(struct stream *s)
+{
+    enum store_rc rc = s->tier != NULL              ? STORE_OK
+                       : s->tiering.service == NULL ? STORE_NOT_SUPPORTED
+                                                    : wrap(s, &s->store);
+    s->view.store = s->store;
+    return rc;
+}
+
+enum store_rc tiering_prepare_update(struct stream *s, const struct stream_config *next)
+{
+    return stream_wants_tier(next) ? attach(s) : STORE_OK;
+}
+
+void tiering_updated(struct stream *s)
+{
+    if (s->tier == NULL)
+        return;
+    const struct tier_settings settings = settings_of(s);
+    tier_configure(s->tier, &settings);
+}
+
+struct tier *stream_tier(const struct stream *s)
+{
+    return s != NULL ? s->tier : NULL;
+}
+
+/* ---- turns ---- */
+
+void stream_tier_ids_saved(struct stream *s, uint64_t through)
+{
+    s->tiering.ids_saved = through;
+}
+
+/* A start reads the ids that ids.db lacks from the disk's messages. A replica gets them from its log. */
+static uint64_t evictable(const struct stream *s)
+{
+    uint64_t saved = s->tiering.ids_saved > s->ids_through ? s->tiering.ids_saved : s->ids_through;
+    return is_replicated(s) || msg_ids_newest(&s->ids) <= saved ? UINT64_MAX : saved;
+}
+
+int64_t tiering_turn(struct stream *s, int64_t now)
+{
+    if (!s->ready)
+        return STORE_TIME_NONE;
+    const struct tier_view view = {.now = now,
+                                   .wall = stream_wall(s, now),
+                                   .replicated = is_replicated(s),
+                                   .leads = s->leads,
+                                   .busy = s->purges != NULL || s->policy.change.running || s->rewound,
+                                   .outdated = s->policy.uninformed,
+                                   .may_expire = s->leads && s->config.max_age > 0 && stream_may_expire(s),
+                                   .visible = stream_visible(s),
+                                   .evictable = evictable(s)};
+    int64_t due = tier_turn(s->tier, &view);
+    bool local = tier_limits_are_local(s->tier);
+    if (local && s->tiering.had_limits)
+        s->expire_at = view.wall;
+    s->tiering.had_limits = !local;
+    return due == INT64_MAX ? STORE_TIME_NONE : due;
+}
+
+/* ---- requests ---- */
+
+enum store_rc tiering_result(const struct stream *s, enum store_rc rc)
+{
+    return rc == STORE_AGAIN && s->tier != NULL && tier_is_stalled(s->tier) ? STORE_UNAVAILABLE : rc;
+}
+
+static bool is_prepared(struct stream *s, enum store_rc rc, enum js_error error, stream_done_fn again,
+                        void *ctx)
+{
+    struct js_failure why = {0};
+    rc = tiering_result(s, rc);
+    if (rc == STORE_AGAIN) {
+        stream_when_ready(s, again, ctx);
+    } else if (rc != STORE_OK) {
+        js_fail_text(&why, error, "%s", store_rc_text(rc));
+        again(ctx, &why, 0);
+    }
+    return rc == STORE_OK;
+}
+
+bool stream_prepare_purge(struct stream *s, slice filter, uint64_t *below, uint64_t *keep,
+                          stream_done_fn again, void *ctx)
+{
+    return s->tier == NULL || is_prepared(s, tier_prepare_purge(s->tier, filter, below, keep),
+                                          JS_ERR_STREAM_PURGE_FAILED, again, ctx);
+}
+
+bool stream_prepare_remove(struct stream *s, uint64_t seq, stream_done_fn again, void *ctx)
+{
+    return s->tier == NULL ||
+           is_prepared(s, tier_prepare_remove(s->tier, seq), JS_ERR_STREAM_MSG_DELETE_FAILED, again, ctx);
+}
+
+/* ---- replicas ---- */
+
+enum store_rc stream_tier_apply(struct stream *s, slice record)
+{
+    enum store_rc rc = attach(s);
+    return rc == STORE_OK ? tier_apply(s->tier, record) : rc;
+}
+
+enum store_rc stream_tier_install(struct stream *s, slice manifest, uint64_t first)
+{
+    if (manifest.len == 0) /* The snapshot is older than the tier, if there is one. */
+        return STORE_OK;
+    enum store_rc rc = attach(s);
+    return rc == STORE_OK ? tier_install(s->tier, manifest, first) : rc;
+}
+
+void stream_tier_encode(const struct stream *s, struct byte_buf *out)
+{
+    if (s->tier != NULL)
+        tier_encode(s->tier, out);
+}
+
+void stream_tier_hold_reads(struct stream *s, bool hold)
+{
+    if (s->tier != NULL)
+        tier_hold_reads(s->tier, hold);
+}
+
+uint64_t stream_tier_first_local(const struct stream *s)
+{
+    return s->tier != NULL ? tier_first_local(s->tier) : 1;
+}
+
+/* ---- monitoring ---- */
+
+const char *stream_tier_trouble(const struct stream *s)
+{
+    struct tier_status st = {0};
+    if (s->tier != NULL)
+        tier_status(s->tier, &st);
+    return st.error;
+}
+
+void tiering_write(struct stream *s, struct codec_json_writer *w)
+{
+    struct tier_status st;
+    if (s->tier == NULL)
+        return;
+    tier_status(s->tier, &st);
+    if (strcmp(st.state, "off") == 0 && st.garbage == 0)
+        return;
+    codec_json_key(w, SLICE_LIT("midge_tier"));
+    codec_json_object(w);
+    codec_json_put_string(w, "state", slice_str(st.state));
+    codec_json_put_string(w, "prefix", slice_str(st.prefix));
+    codec_json_put_uint(w, "local_bytes", st.local_bytes);
+    codec_json_put_uint(w, "remote_bytes", st.remote_bytes);
+    codec_json_put_uint(w, "remote_messages", st.remote_msgs);
+    codec_json_put_uint(w, "uploaded_seq", st.uploaded);
+    codec_json_put_uint(w, "pending_bytes", st.pending_bytes);
+    codec_json_put_bool(w, "checkpointed", st.checkpointed);
+    codec_json_put_int(w, "upload_lag", st.lag);
+    codec_json_put_uint(w, "segments", st.segments);
+    codec_json_put_uint(w, "object_bytes", st.object_bytes);
+    codec_json_put_uint(w, "manifest_bytes", st.manifest_bytes);
+    codec_json_put_uint(w, "cache_hits", st.cache_hits);
+    codec_json_put_uint(w, "cache_misses", st.cache_misses);
+    codec_json_put_uint(w, "errors", st.errors);
+    if (st.error != NULL)
+        codec_json_put_string(w, "problem", slice_str(st.error));
+    codec_json_object_end(w);
+}

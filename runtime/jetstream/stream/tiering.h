@@ -1,0 +1,42 @@
+/* tiering.h: connects a stream to its tier (tier/tier.h).
+ *
+ * A stream gets a tier when its configuration, its directory or its Raft log first calls for one, and keeps
+ * it until it is closed. stream_store returns the tier's store from then on. For other streams these
+ * functions do nothing.
+ *
+ * Owner thread: the stream's. */
+#ifndef JETSTREAM_STREAM_TIERING_H
+#define JETSTREAM_STREAM_TIERING_H
+
+#include "jetstream/stream/stream.h"
+
+struct net_loop;
+struct tier;
+struct tier_service;
+
+/* Call it before stream_open. It replaces *store if the stream has a tier, and closes the store after a
+ * failure. The directory of a file stream must outlive the stream. */
+enum store_rc stream_tier_open(struct stream *, struct tier_service *, struct net_loop *, const char *dir,
+                               struct store **store);
+/* Returns the stream's tier, or NULL. The stream may be NULL. */
+struct tier *stream_tier(const struct stream *);
+/* Reports that ids.db has the message ids up to this sequence, so that a start need not read those messages.
+ */
+void stream_tier_ids_saved(struct stream *, uint64_t through);
+/* Returns NULL, or the tier's present trouble as the end of a sentence about the stream. */
+const char *stream_tier_trouble(const struct stream *);
+
+/* These return true if a client's purge or delete can be proposed or carried out now. The first may rewrite
+ * the request. Otherwise they call `again`, at once or later, for another attempt or with a failure. */
+bool stream_prepare_purge(struct stream *, slice filter, uint64_t *below, uint64_t *keep,
+                          stream_done_fn again, void *ctx);
+bool stream_prepare_remove(struct stream *, uint64_t seq, stream_done_fn again, void *ctx);
+
+/* For a replica: as the functions of tier.h with the same names. */
+enum store_rc stream_tier_apply(struct stream *, slice record);
+enum store_rc stream_tier_install(struct stream *, slice manifest, uint64_t first);
+void stream_tier_encode(const struct stream *, struct byte_buf *);
+void stream_tier_hold_reads(struct stream *, bool hold);
+uint64_t stream_tier_first_local(const struct stream *);
+
+#endif

@@ -1,0 +1,285 @@
+/* Applies records and snapshots, and keeps the front of the local store in line with the manifest. */
+#include "store/files.h"
+#include "store/prepend.h"
+#include "tier/tier_private.h"
+
+/* ---- the local store ---- */
+
+struct gaps {
+    struct store_range range;
+    store_range_fn fn;
+    void *ctx;
+    uint64_t missing;
+};
+
+static bool note_gap(void *ctx, uint64_t first, uint64_t last)
+{
+    struct gaps *g = ctx;
+    first = max_u64(first, g->range.first);
+    last = min_u64(last, g->range.last);
+    if (first > last)
+        return false;
+    g->missing += last - first + 1;
+    return g->fn == NULL || g->fn(g->ctx, first, last);
+}
+
+uint64_t tier_local_gaps(struct tier *t, struct store_range range, store_range_fn fn, void *ctx)
+{
+    const struct store_state st = local_state(t);
+    struct gaps g = {range, fn, ctx, 0};
+    if (st.first > 0)
+        note_gap(&g, 0, st.first - 1);
+    (void)store_deleted_from(t->local, range.first, note_gap,
+                             &g); /* An open file store answers from memory. */
+    note_gap(&g, st.last + 1, UINT64_MAX);
+    return range.last - range.first + 1 - g.missing;
+}
+
+static bool has_front(const struct tier *t, uint64_t through)
+{
+    return through > 0 && local_state(t).first <= through;
+}
+
+static enum store_rc drop_front(struct tier *t, uint64_t through)
+{
+    uint64_t dropped;
+    if (!has_front(t, through))
+        return STORE_OK;
+    store_reserve_front(t->local);
+    return store_compact(t->local, through + 1, &dropped);
+}
+
+/* Makes the messages up to a sequence remote. If the disk fails, they count twice until tier_shed succeeds.
+ */
+static enum store_rc move_split(struct tier *t, uint64_t through)
+{
+    assert(through <= t->saving.saved_evicted);
+    t->muted = true;
+    manifest_raise_split(&t->manifest, through);
+    enum store_rc rc = drop_front(t, through);
+    t->muted = false;
+    tier_report(t);
+    return rc;
+}
+
+/* Completes the evictions that this server has not carried out yet. */
+static enum store_rc finish_evictions(struct tier *t)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
+    const struct manifest *m = &t->manifest;
+    enum store_rc rc = t->saving.saved_evicted < m->evicted ? tier_save_now(t) : STORE_OK;
+    return rc == STORE_OK ? move_split(t, m->evicted) : rc;
+}
+
+void tier_shed(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    uint64_t goal = min_u64(m->evicted, t->saving.saved_evicted);
+    if ((m->split >= goal && !has_front(t, m->split)) ||
+        !tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at))
+        return;
+    size_t next = manifest_position(m, m->split + 1);
+    enum store_rc rc = move_split(t, next < m->count ? min_u64(m->segments[next]->last, goal) : goal);
+    tier_note(t, TIER_SAVING, rc == STORE_OK ? NULL : store_rc_text(rc));
+    tier_turn_in(t, TIER_MS);
+}
+
+/* A disk without replicas may lack messages that the bucket has: after damage, after a power cut with
+ * sync_interval, or when a crash has interrupted a removal. The bucket then serves those segments. */
+static enum store_rc evict_incomplete(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    for (size_t i = m->count; i-- > 0 && m->segments[i]->last > m->evicted;) {
+        const struct tier_segment *s = m->segments[i];
+        bool lacks = s->last > local_state(t).last ||
+                     (s->last <= m->confirmed && !s->stale &&
+                      tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs);
+        if (!lacks)
+            continue;
+        struct byte_buf record = tier_record_begin(m, TIER_EVICT);
+        buf_uv(&record, s->last);
+        enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
+        buf_free(&record);
+        return rc == STORE_OK ? tier_save_now(t) : rc;
+    }
+    return STORE_OK;
+}
+
+enum store_rc tier_align(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    enum store_rc rc = t->view.replicated ? STORE_OK : evict_incomplete(t);
+    if (rc == STORE_OK && tier_is_recovering(t) && local_state(t).msgs == 0)
+        rc = drop_front(t, t->settings.origin.last);
+    if (rc != STORE_OK)
+        return rc;
+    rc = move_split(t, m->evicted);
+    uint64_t last = local_state(t).last;
+    if (last < m->evicted) /* Otherwise the stream can run, and tier_shed tries again. */
+        return rc;
+    rc = t->view.replicated || last >= m->uploaded
+             ? STORE_OK
+             : store_skip(t->local, 0, m->uploaded - last, m->uploaded_ts);
+    return rc == STORE_OK ? tier_place_limits(t) : rc;
+}
+
+/* ---- whole manifests ---- */
+
+static void replace_manifest(struct tier *t, const struct manifest *next)
+{
+    tier_step_down(t);
+    tier_unload_all(t);
+    manifest_free(&t->manifest);
+    t->manifest = *next;
+    tier_observe(t);
+    t->options.hooks.ready(t->options.hooks.ctx);
+}
+
+/* A process that was killed may have written the file without fsyncing it. */
+static enum store_rc sync_file(struct disk *disk, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_file *f;
+    int rc = files_path(path, dir, TIER_FILE) ? disk_open(disk, path, DISK_WRITE, &f) : -ENAMETOOLONG;
+    if (rc < 0)
+        return files_rc(rc);
+    rc = disk_sync(f);
+    disk_close(f);
+    return files_rc(rc < 0 ? rc : disk_sync_dir(disk, dir));
+}
+
+enum store_rc tier_load(struct tier *t)
+{
+    struct disk *disk = t->service->env->disk;
+    struct manifest stored = {.subjects.seed = t->manifest.subjects.seed};
+    bool outdated = false;
+    tier_save_cancel(t);
+    enum store_rc rc = tier_file_read(disk, &t->service->keys, t->options.host.dir, &stored, &outdated);
+    if (rc == STORE_OK)
+        rc = sync_file(disk, t->options.host.dir);
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
+        manifest_free(&stored);
+        return rc;
+    }
+    replace_manifest(t, &stored);
+    tier_save_settled(t);
+    if (outdated)
+        tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
+    return STORE_OK;
+}
+
+enum store_rc tier_roll_back(struct tier *t)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    if (!t->saving.rolled_back)
+        return STORE_OK;
+    t->saving.rolled_back = false;
+    enum store_rc rc = tier_load(t);
+    if (rc == STORE_OK)
+        rc = tier_align(t);
+    t->saving.rolled_back |= rc != STORE_OK;
+    return rc;
+}
+
+void tier_encode(struct tier *t, struct byte_buf *out)
+{
+    if (t->manifest.version > 0)
+        manifest_encode(&t->manifest, out);
+}
+
+static bool is_current(struct tier *t, slice bytes)
+{
+    struct byte_buf own = {0};
+    tier_encode(t, &own);
+    bool same = !own.failed && slice_eq(buf_view(&own), bytes);
+    buf_free(&own);
+    return same;
+}
+
+enum store_rc tier_install(struct tier *t, slice bytes, uint64_t first)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
+    const struct manifest *m = &t->manifest;
+    struct manifest next = {.subjects.seed = m->subjects.seed};
+    if (is_current(t, bytes))
+        return finish_evictions(t);
+    enum store_rc rc = manifest_decode(&next, bytes);
+    if (rc == STORE_OK && next.version < m->version && strcmp(next.prefix, m->prefix) == 0)
+        rc = STORE_OLD_UPDATE;
+    /* This replica has missed a recall. A catch-up only appends, so it has to fetch everything. */
+    if (rc == STORE_OK && next.evicted < m->split && first <= m->split)
+        rc = store_truncate(t->local, 0, t->view.wall);
+    if (rc != STORE_OK) {
+        manifest_free(&next);
+        return rc;
+    }
+    replace_manifest(t, &next);
+    t->view.replicated = true;
+    rc = tier_save_now(t);
+    return rc == STORE_OK ? tier_align(t) : rc;
+}
+
+/* ---- records ---- */
+
+static enum store_rc apply_to_manifest(struct tier *t, struct tier_record record, slice bytes,
+                                       enum save_urgency urgency)
+{
+    enum store_rc rc = tier_record_apply(&t->manifest, record);
+    if (rc == STORE_OK)
+        tier_save_record(t, bytes, urgency);
+    return rc;
+}
+
+/* The leader's cuts enforce the limits, on the disk too. */
+static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice bytes)
+{
+    struct byte_reader r = record.fields;
+    slice filter = take_counted(&r);
+    uint64_t below = take_uv(&r), dropped;
+    if (r.bad || filter.len > 0 || below == 0 || below > local_state(t).last + 1)
+        return STORE_BAD_STATE;
+    enum store_rc rc = has_front(t, below - 1) ? store_compact(t->local, below, &dropped) : STORE_OK;
+    return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
+}
+
+/* The manifest is saved at once, because a start drops the local messages that tier.db calls evicted. */
+static enum store_rc apply_recall(struct tier *t, struct tier_record record)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    t->muted = true;
+    enum store_rc rc = tier_recall_store(t, record.fields);
+    if (rc == STORE_OK)
+        rc = apply_to_manifest(t, record, SLICE_EMPTY, SAVE_SOON);
+    t->muted = false;
+    return rc == STORE_OK ? tier_save_now(t) : rc;
+}
+
+static enum store_rc apply_numbered(struct tier *t, struct tier_record record, slice bytes)
+{
+    enum tier_record_kind kind = record.kind;
+    enum store_rc rc = kind == TIER_REPLACE || kind == TIER_RECALL ? finish_evictions(t) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, SAVE_SOON);
+    if (rc == STORE_OK && kind == TIER_ADOPT)
+        rc = finish_evictions(t);
+    if (rc != STORE_OK)
+        return rc;
+    t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;
+    upload_check_recorded(t);
+    t->options.hooks.ready(
+        t->options.hooks.ctx); /* A reader may wait for an object that has been replaced. */
+    return tier_place_limits(t);
+}
+
+enum store_rc tier_apply(struct tier *t, slice bytes)
+{
+    struct tier_record record;
+    enum store_rc rc = tier_record_open(&t->manifest, bytes, &record);
+    if (rc != STORE_OK)
+        return rc == STORE_OLD_UPDATE ? STORE_OK : rc;
+    rc = record.kind == TIER_CUT      ? apply_trim(t, record, bytes)
+         : record.kind == TIER_DELETE ? STORE_BAD_STATE
+                                      : apply_numbered(t, record, bytes);
+    tier_report(t);
+    return rc;
+}

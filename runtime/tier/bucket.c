@@ -1,0 +1,159 @@
+/* A directory as a bucket. */
+#include "tier/bucket.h"
+
+#include "store/files.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+struct directory {
+    struct bucket base;
+    struct disk *disk;
+    char root[];
+};
+
+bool bucket_fail(struct bucket_error *e, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(e->text, sizeof e->text, format, args);
+    va_end(args);
+    e->absent = false;
+    for (char *c = e->text; *c != '\0'; c++) {
+        if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
+            *c = '?';
+    }
+    return false;
+}
+
+static bool check(int rc, const char *verb, const char *path, struct bucket_error *e)
+{
+    return rc == 0 ||
+           bucket_fail(e, "%s %s: %s", verb, path, store_rc_text((enum store_rc)(STORE_ERRNO - rc)));
+}
+
+static bool path_of(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
+                    struct bucket_error *e)
+{
+    return files_path(path, d->root, key) || bucket_fail(e, "the path of the tier is too long");
+}
+
+static bool dir_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    const struct directory *d = (struct directory *)b;
+    char path[DISK_PATH_MAX], parent[DISK_PATH_MAX];
+    struct disk_stat st;
+    if (!path_of(d, key, path, e))
+        return false;
+    snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(path, '/') - path), path);
+    enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
+    if (rc == STORE_OK)
+        rc = files_make_dirs(d->disk, parent, true);
+    if (rc == STORE_OK)
+        rc = files_write(d->disk, path, bytes, parent);
+    return check(files_errno(rc), "write", path, e);
+}
+
+static int read_range(struct disk_file *f, uint64_t offset, size_t len, struct byte_buf *out)
+{
+    struct disk_stat st;
+    int rc = disk_file_stat(f, &st);
+    if (rc < 0 || offset >= st.size)
+        return rc;
+    len = st.size - offset < len ? (size_t)(st.size - offset) : len;
+    ssize_t n = buf_room(out, len) == NULL ? -ENOMEM : disk_pread(f, out->ptr, len, offset);
+    out->len = n > 0 ? (size_t)n : 0;
+    return n < 0 ? (int)n : 0;
+}
+
+static bool dir_get(struct bucket *b, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
+                    struct bucket_error *e)
+{
+    const struct directory *d = (struct directory *)b;
+    char path[DISK_PATH_MAX];
+    struct disk_file *f;
+    if (!path_of(d, key, path, e))
+        return false;
+    int rc = disk_open(d->disk, path, DISK_READ, &f);
+    if (!check(rc, "read", path, e)) {
+        e->absent = rc == -ENOENT;
+        return false;
+    }
+    rc = read_range(f, offset, len, out);
+    disk_close(f);
+    return check(rc, "read", path, e);
+}
+
+static int unless_absent(int rc)
+{
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* Also removes the temporary file of an interrupted put, and the directories that have become empty. */
+static bool dir_remove(struct bucket *b, const char *key, struct bucket_error *e)
+{
+    const struct directory *d = (struct directory *)b;
+    char path[DISK_PATH_MAX], temporary[DISK_PATH_MAX + 4];
+    struct disk_stat st;
+    if (!path_of(d, key, path, e) || !check(disk_stat(d->disk, d->root, &st), "open", d->root, e))
+        return false;
+    snprintf(temporary, sizeof temporary, "%s.tmp", path);
+    if (!check(unless_absent(disk_unlink(d->disk, temporary)), "delete", temporary, e) ||
+        !check(unless_absent(disk_unlink(d->disk, path)), "delete", path, e))
+        return false;
+    *strrchr(path, '/') = '\0';
+    if (!check(unless_absent(disk_sync_dir(d->disk, path)), "fsync", path, e))
+        return false;
+    while (strlen(path) > strlen(d->root) && disk_rmdir(d->disk, path) == 0)
+        *strrchr(path, '/') = '\0';
+    return true;
+}
+
+/* BUCKET_KEY_MAX bounds the depth. NOLINTNEXTLINE(misc-no-recursion) */
+static bool dir_list(struct bucket *b, const char *prefix, bucket_key_fn fn, void *ctx,
+                     struct bucket_error *e)
+{
+    const struct directory *d = (struct directory *)b;
+    char path[DISK_PATH_MAX], key[BUCKET_KEY_MAX];
+    struct files_list l;
+    struct disk_stat st;
+    if (!path_of(d, prefix, path, e))
+        return false;
+    enum store_rc rc = files_list_dir(d->disk, path, &l);
+    if (rc != STORE_OK)
+        return check(rc == STORE_NOT_FOUND ? disk_stat(d->disk, d->root, &st) : files_errno(rc), "list", path,
+                     e);
+    bool ok = true;
+    for (size_t i = 0; ok && i < l.count; i++) {
+        if ((size_t)snprintf(key, sizeof key, "%s%s%s", prefix, l.names[i], l.is_dir[i] ? "/" : "") >=
+                sizeof key ||
+            strcmp(key, "lost+found/") == 0)
+            continue;
+        if (l.is_dir[i])
+            ok = dir_list(b, key, fn, ctx, e);
+        else if (files_path(path, d->root, key) && disk_stat(d->disk, path, &st) == 0)
+            fn(ctx, key, st.size);
+    }
+    files_free_list(&l);
+    return ok;
+}
+
+static void dir_free(struct bucket *b)
+{
+    free(b);
+}
+
+struct bucket *bucket_directory(struct disk *disk, const char *dir)
+{
+    static const struct bucket_ops ops = {dir_put, dir_get, dir_remove, dir_list, NULL, dir_free};
+    size_t len = strlen(dir);
+    while (len > 1 && dir[len - 1] == '/')
+        len--;
+    struct directory *d = calloc(1, sizeof *d + len + 1);
+    if (d == NULL)
+        return NULL;
+    d->base.ops = &ops;
+    d->disk = disk;
+    memcpy(d->root, dir, len);
+    return &d->base;
+}

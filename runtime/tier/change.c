@@ -1,0 +1,371 @@
+/* The tier as a store: writes go to the local store, and removals to both it and the manifest. */
+#include "store/repair.h"
+#include "tier/tier_private.h"
+
+#define BEFORE_ALL_MESSAGES 0 /* as the time of an update that must not expire anything */
+
+static struct store *local_of(struct store *s)
+{
+    return tier_of(s)->local;
+}
+
+/* ---- limits ---- */
+
+static struct store_limits local_limits(const struct store_limits *all, bool are_local)
+{
+    return are_local ? *all : (struct store_limits){.discard = all->discard};
+}
+
+enum store_rc tier_place_limits(struct tier *t)
+{
+    bool are_local = t->manifest.count == 0;
+    if (are_local == t->limits_are_local)
+        return STORE_OK;
+    const struct store_limits limits = local_limits(&t->limits, are_local);
+    t->limits_are_local = are_local;
+    return store_update(t->local, &limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES);
+}
+
+static bool has_unsaved(const struct tier *t)
+{
+    return t->saving.saved.all != t->saving.made.all;
+}
+
+static enum store_rc op_update(struct store *s, const struct store_limits *all, slice meta, int64_t now,
+                               size_t budget, struct store_cursor *c)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
+    struct tier *t = tier_of(s);
+    const struct store_limits limits = local_limits(all, t->limits_are_local);
+    /* The new limits would not repeat the cuts of the old ones after a crash. */
+    enum store_rc rc = meta.len > 0 && has_unsaved(t) ? tier_save_now(t) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = store_update_piece(t->local, &limits, meta, now, budget, c);
+    if (rc == STORE_OK || rc == STORE_MORE) {
+        t->limits = *all;
+        t->limits.restored = false;
+    }
+    return rc;
+}
+
+static enum store_rc op_append(struct store *s, const struct store_append *a, int64_t now, uint64_t *seq)
+{
+    const struct tier *t = tier_of(s);
+    const struct store_limits *l = &t->limits;
+    if (l->discard == STORE_DISCARD_NEW && a->refuse_over_limit && !t->limits_are_local) {
+        uint64_t size = tier_message_size(a->subject.len, a->hdr.len, a->data.len);
+        if (l->max_msgs > 0 && t->reported_msgs >= (uint64_t)l->max_msgs)
+            return STORE_MAX_MSGS;
+        if (l->max_bytes > 0 && t->reported_bytes + size > (uint64_t)l->max_bytes)
+            return STORE_MAX_BYTES;
+    }
+    return store_append(t->local, a, now, seq);
+}
+
+/* ---- removals ---- */
+
+static void save_removal(struct tier *t, struct byte_buf *record)
+{
+    tier_save_record(t, record->failed ? SLICE_EMPTY : buf_view(record), SAVE_REMOVAL);
+    buf_free(record);
+    t->changes++;
+    tier_report(t);
+    t->options.hooks.ready(t->options.hooks.ctx); /* A reader may wait for what has gone. */
+}
+
+/* The result is exact after tier_prepare_remove. */
+static bool may_be_live(const struct tier_segment *s, uint64_t seq)
+{
+    size_t i = 0;
+    if (s->index != NULL)
+        return segment_entry(s, seq) != NULL;
+    while (i < s->row_count && !segment_is_live(s, &s->rows[i], seq))
+        i++;
+    return i < s->row_count;
+}
+
+static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_remove_how how, bool *removed)
+{
+    struct tier *t = tier_of(store);
+    struct tier_segment *s = manifest_find(&t->manifest, seq);
+    bool erase = how == STORE_REMOVE_ERASE;
+    enum store_rc rc = store_remove(t->local, seq, how, removed);
+    t->leading.no_erase &= !erase;
+    if (rc != STORE_OK || s == NULL || !may_be_live(s, seq))
+        return rc;
+    if (!manifest_remove(&t->manifest, s, seq))
+        return STORE_NO_MEMORY;
+    s->erased |= erase;
+    *removed |= seq <= t->manifest.split;
+    struct byte_buf record = tier_record_begin(&t->manifest, TIER_DELETE);
+    buf_uv(&record, seq);
+    buf_u8(&record, erase);
+    save_removal(t, &record);
+    return STORE_OK;
+}
+
+static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
+                              struct store_cursor *c)
+{
+    struct tier *t = tier_of(s);
+    struct manifest *m = &t->manifest;
+    bool begins = c->work == NULL;
+    enum store_rc rc = store_purge_piece(t->local, filter, below, keep, budget, c);
+    if (!begins || keep > 0 || (rc != STORE_OK && rc != STORE_MORE && rc != STORE_AGAIN))
+        return rc;
+    uint64_t before = m->remote_msgs;
+    filter = slice_eq_str(filter, ">") ? SLICE_EMPTY : filter;
+    below = below == 0 ? m->uploaded + 1 : min_u64(below, m->uploaded + 1);
+    if (manifest_cut(m, filter, below)) {
+        struct byte_buf record = tier_record_begin(m, TIER_CUT);
+        buf_counted(&record, filter);
+        buf_uv(&record, below);
+        c->count += before - m->remote_msgs;
+        save_removal(t, &record);
+    }
+    return rc;
+}
+
+static enum store_rc op_compact(struct store *s, uint64_t first, uint64_t *purged)
+{
+    return store_purge(s, SLICE_EMPTY, first, 0, purged);
+}
+
+/* Only committed messages are uploaded, so no rollback reaches them. */
+static enum store_rc op_truncate(struct store *s, uint64_t last, int64_t now, size_t budget,
+                                 struct store_cursor *c)
+{
+    return last < tier_of(s)->manifest.evicted ? STORE_INVALID
+                                               : store_truncate_piece(local_of(s), last, now, budget, c);
+}
+
+/* ---- preparing requests ---- */
+
+enum store_rc tier_prepare_remove(struct tier *t, uint64_t seq)
+{
+    slice subject;
+    bool may_be_remote = seq <= t->manifest.evicted || tier_is_recovering(t);
+    enum store_rc rc = may_be_remote ? tier_subject_at(&t->store, seq, &subject) : STORE_OK;
+    return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
+}
+
+/* Finds the highest sequence in the range from which `keep` matches are left, by bisection. */
+static enum store_rc bisect(struct tier *t, struct tier_segment *s, struct store_filter f,
+                            struct store_range range, uint64_t keep, uint64_t *below)
+{
+    while (range.first < range.last) {
+        uint64_t middle = range.last - (range.last - range.first) / 2;
+        struct store_subject_state left = {0};
+        enum store_rc rc = s != NULL ? tier_tally(t, s, f, middle, &left)
+                                     : store_pending(t->local, f, middle, false, &left.msgs);
+        if (rc != STORE_OK)
+            return rc;
+        if (left.msgs >= keep)
+            range.first = middle;
+        else
+            range.last = middle - 1;
+    }
+    *below = range.first;
+    return STORE_OK;
+}
+
+static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
+{
+    const struct store_state st = local_state(t);
+    struct store_subject_state part = {0};
+    enum store_rc rc = store_pending(t->local, f, st.first, false, &part.msgs);
+    if (rc == STORE_OK && part.msgs >= keep)
+        return bisect(t, NULL, f, (struct store_range){st.first, st.last}, keep, below);
+    for (size_t i = manifest_position(&t->manifest, t->manifest.split + 1); rc == STORE_OK && i-- > 0;) {
+        struct tier_segment *s = t->manifest.segments[i];
+        keep -= part.msgs;
+        part.msgs = 0;
+        rc = s->stale ? tier_want_index(t, s) : tier_tally(t, s, f, 0, &part);
+        if (rc == STORE_OK && part.msgs >= keep)
+            return bisect(t, s, f, (struct store_range){part.first, part.last}, keep, below);
+    }
+    *below = 1;
+    return rc;
+}
+
+/* Returns whether the count of a cut needs the segment's index. */
+static bool needs_index(const struct tier_segment *s, struct store_filter f, uint64_t below)
+{
+    for (const struct tier_row *row = NULL; (row = segment_next_match(s, f, row)) != NULL;) {
+        if (row->first < below && row->last >= below)
+            return true;
+    }
+    return false;
+}
+
+enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, uint64_t *keep)
+{
+    const struct store_filter f = tier_plain_filter((struct store_filter){.subjects = &filter, .count = 1});
+    uint64_t bound = *below;
+    enum store_rc rc = !tier_may_read(t) ? STORE_AGAIN
+                       : *keep > 0       ? find_kept(t, f, *keep, &bound)
+                                         : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    *below = bound;
+    *keep = 0;
+    struct tier_segment *s = bound <= t->manifest.evicted ? manifest_find(&t->manifest, bound) : NULL;
+    return s != NULL && needs_index(s, f, bound) ? tier_want_index(t, s) : STORE_OK;
+}
+
+/* ---- durability and life ---- */
+
+static enum store_rc op_sync(struct store *s)
+{
+    return has_unsaved(tier_of(s)) ? tier_save_now(tier_of(s)) : store_sync_now(local_of(s));
+}
+
+/* Replaying a record can make a segment stale, so the file is left with exact counts and without records. */
+static enum store_rc op_close(struct store *s, int64_t now)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct tier *t = tier_of(s);
+    enum store_rc saved = t->saving.made.all > 0 || t->manifest.count > 0 ? tier_save_now(t) : STORE_OK;
+    enum store_rc closed = store_close(t->local, now);
+    tier_end(t);
+    return saved != STORE_OK ? saved : closed;
+}
+
+/* The objects stay in the bucket, because other replicas may need them (tier_service_condemn). */
+static enum store_rc op_destroy(struct store *s, size_t budget, struct store_cursor *c)
+{
+    struct tier *t = tier_of(s);
+    (void)budget;
+    (void)c;
+    tier_save_cancel(t);
+    for (size_t i = 0; i < t->manifest.count; i++)
+        disk_cache_forget(t->service, t->manifest.segments[i]->object.nonce);
+    t->muted = true;
+    enum store_rc rc = store_destroy_later(t->local);
+    t->options.hooks.changed(t->options.hooks.ctx, -(int64_t)t->reported_msgs, -(int64_t)t->reported_bytes, 0,
+                             SLICE_EMPTY);
+    tier_end(t);
+    return rc;
+}
+
+static uint64_t op_trusted_first(struct store *s)
+{
+    struct tier *t = tier_of(s);
+    struct store_state st;
+    tier_state(s, &st);
+    return !tier_may_read(t) ? 1 : t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
+}
+
+/* ---- what only concerns the local store ---- */
+
+static enum store_rc op_skip(struct store *s, uint64_t first, uint64_t count, bool came, int64_t now)
+{
+    return local_of(s)->ops->skip(local_of(s), first, count, came, now);
+}
+
+static enum store_rc op_sync_deletes(struct store *s, slice blocks)
+{
+    return store_sync_deletes(local_of(s), blocks);
+}
+
+static void op_enforce_limits(struct store *s, slice subject)
+{
+    store_enforce_limits(local_of(s), subject);
+}
+
+static enum store_rc op_expire(struct store *s, int64_t now, struct store_age_range *range, size_t max,
+                               int64_t *due)
+{
+    return store_expire_range(local_of(s), now, range, max, due);
+}
+
+static uint64_t op_age_bound(struct store *s, int64_t cutoff)
+{
+    return store_age_bound(local_of(s), cutoff);
+}
+
+static enum store_rc op_repair(struct store *s, const struct store_msg *m)
+{
+    return store_repair(local_of(s), m);
+}
+
+static void op_abandon(struct store *s, struct store_cursor *c)
+{
+    store_abandon(local_of(s), c);
+}
+
+static enum store_rc op_encode_state(struct store *s, uint64_t failed, uint8_t **buf, size_t *len)
+{
+    return store_encode_state(local_of(s), failed, buf, len);
+}
+
+static enum store_rc op_lost(struct store *s, struct store_lost *out, size_t max, size_t *count,
+                             uint64_t *bytes)
+{
+    return store_lost_data(local_of(s), out, max, count, bytes);
+}
+
+static enum store_rc op_commit(struct store *s)
+{
+    return store_commit(local_of(s));
+}
+
+static void op_status(struct store *s, struct store_status *st)
+{
+    store_status(local_of(s), st);
+}
+
+static enum store_rc op_maintain(struct store *s, int64_t now)
+{
+    return store_maintain(local_of(s), now);
+}
+
+static void op_utilization(struct store *s, uint64_t *total, uint64_t *live)
+{
+    store_utilization(local_of(s), total, live);
+}
+
+const struct store_ops tier_store_ops = {
+    .append = op_append,
+    .skip = op_skip,
+    .remove = op_remove,
+    .purge = op_purge,
+    .compact = op_compact,
+    .truncate = op_truncate,
+    .sync_deletes = op_sync_deletes,
+    .enforce_limits = op_enforce_limits,
+    .update = op_update,
+    .expire = op_expire,
+    .age_bound = op_age_bound,
+    .repair = op_repair,
+    .load = tier_load_msg,
+    .load_last = tier_load_last,
+    .next = tier_next,
+    .prev = tier_prev,
+    .batch = tier_batch,
+    .subject_at = tier_subject_at,
+    .state = tier_state,
+    .deleted = tier_deleted,
+    .filtered_state = tier_filtered_state,
+    .subject_state = tier_subject_state,
+    .subjects = tier_subjects,
+    .index = tier_index,
+    .learn_ends = tier_learn_ends,
+    .last_seqs = tier_last_seqs,
+    .last_msgs = tier_last_msgs,
+    .seq_from_time = tier_seq_from_time,
+    .pending = tier_pending,
+    .abandon = op_abandon,
+    .encode_state = op_encode_state,
+    .lost = op_lost,
+    .commit = op_commit,
+    .sync = op_sync,
+    .progress = tier_progress,
+    .status = op_status,
+    .maintain = op_maintain,
+    .utilization = op_utilization,
+    .close = op_close,
+    .destroy = op_destroy,
+    .local = local_of,
+    .trusted_first = op_trusted_first,
+};

@@ -1,0 +1,192 @@
+/* Keeps downloaded parts as files, in the form that they have in the bucket. Nothing is fsynced: every read
+ * checks the part's checksum, and a start empties the cache. A file that cannot be written or read only costs
+ * a download. */
+#include "store/files.h"
+#include "tier/service_private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct part_id {
+    uint64_t nonce;
+    uint32_t at, crc;
+};
+
+struct cached_part {
+    struct table_item item;
+    struct cached_part *older, *newer;
+    struct part_id id;
+    uint64_t file, bytes;
+};
+
+static bool path_of(const struct tier_service *s, uint64_t file, char path[DISK_PATH_MAX])
+{
+    return (size_t)snprintf(path, DISK_PATH_MAX, "%s/cache/%" PRIu64, s->dir, file) < DISK_PATH_MAX;
+}
+
+/* ---- under the lock ---- */
+
+static void list_part(struct tier_service *s, struct cached_part *p)
+{
+    struct disk_cache *c = &s->cache;
+    p->older = c->newest;
+    p->newer = NULL;
+    *(c->newest != NULL ? &c->newest->newer : &c->oldest) = p;
+    c->newest = p;
+    table_put(&c->parts, &p->item, slice_make(&p->id, sizeof p->id));
+    c->bytes += p->bytes;
+    atomic_fetch_add(s->disk_used, (int64_t)p->bytes);
+}
+
+/* Puts the part in front of a chain, and returns it. */
+static struct cached_part *unlist_part(struct tier_service *s, struct cached_part *p,
+                                       struct cached_part *chain)
+{
+    struct disk_cache *c = &s->cache;
+    *(p->older != NULL ? &p->older->newer : &c->oldest) = p->newer;
+    *(p->newer != NULL ? &p->newer->older : &c->newest) = p->older;
+    table_drop(&c->parts, &p->item);
+    c->bytes -= p->bytes;
+    atomic_fetch_sub(s->disk_used, (int64_t)p->bytes);
+    p->older = chain;
+    return p;
+}
+
+static struct cached_part *unlist_excess(struct tier_service *s, struct cached_part *chain)
+{
+    while (s->cache.bytes > s->cache.limit)
+        chain = unlist_part(s, s->cache.oldest, chain);
+    return chain;
+}
+
+static int by_bytes(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint64_t));
+}
+
+static struct cached_part *unlist_forgotten(struct tier_service *s)
+{
+    struct byte_buf *nonces = &s->cache.forgotten;
+    struct cached_part *chain = NULL;
+    size_t count = nonces->len / sizeof(uint64_t);
+    if (count > 0)
+        qsort(nonces->ptr, count, sizeof(uint64_t), by_bytes);
+    for (struct cached_part *p = s->cache.oldest, *next; p != NULL; p = next) {
+        next = p->newer;
+        if (nonces->failed ||
+            (count > 0 && bsearch(&p->id.nonce, nonces->ptr, count, sizeof(uint64_t), by_bytes) != NULL))
+            chain = unlist_part(s, p, chain);
+    }
+    buf_free(nonces);
+    return chain;
+}
+
+bool disk_cache_is_untidy(const struct disk_cache *c)
+{
+    return !c->emptied || c->bytes > c->limit || c->forgotten.len > 0 || c->forgotten.failed;
+}
+
+/* ---- files ---- */
+
+static void delete_chain(struct tier_service *s, struct cached_part *p)
+{
+    char path[DISK_PATH_MAX];
+    for (struct cached_part *next; p != NULL; p = next) {
+        next = p->older;
+        if (path_of(s, p->file, path))
+            disk_unlink(s->env->disk, path);
+        free(p);
+    }
+}
+
+static bool write_file(struct tier_service *s, uint64_t file, slice bytes)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_file *f;
+    if (!path_of(s, file, path) ||
+        disk_open(s->env->disk, path, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &f) != 0)
+        return false;
+    bool written = disk_pwrite(f, bytes.ptr, bytes.len, 0) >= 0;
+    return disk_close(f) == 0 && written;
+}
+
+static void keep(struct tier_service *s, struct part_id id, slice bytes)
+{
+    pthread_mutex_lock(&s->lock);
+    uint64_t file = s->cache.emptied && bytes.len <= s->cache.limit ? ++s->cache.files : 0;
+    pthread_mutex_unlock(&s->lock);
+    struct cached_part *p = file != 0 ? malloc(sizeof *p) : NULL, *gone = p;
+    if (p == NULL)
+        return;
+    *p = (struct cached_part){.id = id, .file = file, .bytes = disk_whole_pages(bytes.len)};
+    if (write_file(s, file, bytes)) {
+        pthread_mutex_lock(&s->lock);
+        struct cached_part *same = table_get(&s->cache.parts, slice_make(&id, sizeof id));
+        gone = same != NULL ? unlist_part(s, same, NULL) : NULL;
+        list_part(s, p);
+        gone = unlist_excess(s, gone);
+        pthread_mutex_unlock(&s->lock);
+    }
+    delete_chain(s, gone);
+}
+
+bool disk_cache_read(struct tier_service *s, uint64_t nonce, struct segment_part part, struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    const struct part_id id = {nonce, part.at, part.crc};
+    pthread_mutex_lock(&s->lock);
+    struct cached_part *p = table_get(&s->cache.parts, slice_make(&id, sizeof id));
+    uint64_t file = p != NULL ? p->file : 0;
+    if (p != NULL)
+        list_part(s, unlist_part(s, p, NULL));
+    s->stats.cache_hits += p != NULL;
+    s->stats.cache_misses += p == NULL;
+    pthread_mutex_unlock(&s->lock);
+    if (file != 0 && path_of(s, file, path) && files_read(s->env->disk, path, part.len, out) == STORE_OK &&
+        segment_part_is_intact(part, buf_view(out)))
+        return true;
+    buf_free(out);
+    return false;
+}
+
+bool disk_cache_fill(struct tier_service *s, const char *key, uint64_t nonce, struct segment_part part,
+                     struct byte_buf *out, struct bucket_error *e)
+{
+    if (!service_get(s, key, part.at, part.len, out, e))
+        return false;
+    if (!segment_part_is_intact(part, buf_view(out)))
+        return bucket_fail(e, "%s is damaged in the %" PRIu32 " bytes at offset %" PRIu32, key, part.len,
+                           part.at);
+    keep(s, (struct part_id){nonce, part.at, part.crc}, buf_view(out));
+    return true;
+}
+
+void disk_cache_forget(struct tier_service *s, uint64_t nonce)
+{
+    pthread_mutex_lock(&s->lock);
+    if (s->cache.bytes > 0)
+        buf_bytes(&s->cache.forgotten, &nonce, sizeof nonce);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void empty_directory(struct tier_service *s)
+{
+    char dir[DISK_PATH_MAX];
+    enum store_rc rc =
+        files_path(dir, s->dir, "cache") ? files_remove_tree(s->env->disk, dir) : STORE_INVALID;
+    if (rc == STORE_OK)
+        rc = files_make_dirs(s->env->disk, dir, false);
+    if (rc != STORE_OK)
+        log_wrn(s->log, "JetStream tier cannot set up its cache in \"%s\": %s", s->dir, store_rc_text(rc));
+}
+
+void disk_cache_tidy(struct tier_service *s)
+{
+    if (!s->cache.emptied) /* Only this job sets it. */
+        empty_directory(s);
+    pthread_mutex_lock(&s->lock);
+    s->cache.emptied = true;
+    struct cached_part *gone = unlist_excess(s, unlist_forgotten(s));
+    pthread_mutex_unlock(&s->lock);
+    delete_chain(s, gone);
+}

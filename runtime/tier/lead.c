@@ -1,0 +1,310 @@
+/* The leader's decisions. Each turn compares the manifest with the stream and takes the next step, so a new
+ * leader needs nothing from the old one, and a lost proposal is simply made again. */
+#include "tier/tier_private.h"
+
+#define CHECKPOINT_LATEST (10 * TIER_SECOND)
+#define AGE_MAX           (INT64_MAX / 4)
+
+enum {
+    SEGMENT_SMALLEST = 4 << 10,
+    SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
+    CHECKPOINT_RATE = 256 << 10, /* bytes a second */
+    MERGE_COUNT = 8,
+    MERGE_COUNT_MAX = 64,
+};
+
+/* ---- proposals ---- */
+
+bool tier_may_propose(struct tier *t)
+{
+    return t->leading.proposed_on != t->manifest.version || tier_is_time(t, t->leading.proposed_until);
+}
+
+void tier_propose(struct tier *t, struct byte_buf *record)
+{
+    enum store_rc rc = record->failed ? STORE_NO_MEMORY : STORE_OK;
+    if (record->failed || record->ptr[0] != TIER_CUT) {
+        t->leading.proposed_on = t->manifest.version;
+        t->leading.proposed_until = t->view.now + TIER_PROPOSAL_NS;
+    }
+    tier_turn_in(t, TIER_PROPOSAL_NS);
+    if (rc == STORE_OK && t->view.replicated)
+        (void)t->options.propose(t->options.hooks.ctx, buf_view(record)); /* A refusal counts as a loss. */
+    else if (rc == STORE_OK)
+        rc = tier_apply(t, buf_view(record));
+    if (rc != STORE_OK)
+        tier_note(t, TIER_SAVING, store_rc_text(rc));
+    buf_free(record);
+}
+
+/* ---- confirming, dropping and evicting segments ---- */
+
+static bool put_range(void *record, uint64_t first, uint64_t last)
+{
+    buf_uv(record, first);
+    buf_uv(record, last);
+    return true;
+}
+
+/* Since TIER_ADD, every removal has reached the segment too. The disk shows those that came before. */
+static void confirm(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    if (m->confirmed == m->uploaded || !tier_may_propose(t))
+        return;
+    const struct tier_segment *s = manifest_find(m, m->uploaded);
+    struct byte_buf record = tier_record_begin(m, TIER_CONFIRM);
+    buf_u8(&record, !t->leading.no_erase);
+    size_t without_ranges = record.len;
+    if (s != NULL &&
+        tier_local_gaps(t, (struct store_range){s->first, s->last}, put_range, &record) == s->msgs)
+        record.len = without_ranges;
+    tier_propose(t, &record);
+}
+
+/* Drops the empty segments from a position on. */
+static void drop_from(struct tier *t, size_t from)
+{
+    const struct manifest *m = &t->manifest;
+    size_t to = from;
+    while (to < m->count && m->segments[to]->msgs == 0)
+        to++;
+    if (to == from || !tier_may_propose(t))
+        return;
+    struct byte_buf record = tier_record_begin(m, TIER_DROP);
+    buf_uv(&record, from);
+    buf_uv(&record, to - from);
+    tier_propose(t, &record);
+}
+
+static int64_t age_of(const struct tier *t, int64_t ts)
+{
+    return ts >= t->view.wall ? 0 : (int64_t)min_u64((uint64_t)wrap_sub(t->view.wall, ts), AGE_MAX);
+}
+
+static void evict(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    const struct tier_settings *c = &t->settings;
+    uint64_t bytes = local_state(t).bytes, through = 0;
+    for (size_t i = manifest_position(m, m->split + 1); i < m->count && m->segments[i]->last <= m->confirmed;
+         i++) {
+        const struct tier_segment *s = m->segments[i];
+        bool goes =
+            s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
+            (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts)));
+        if (goes && s->last > t->view.evictable)
+            tier_turn_in(t, TIER_SECOND);
+        if (!goes || s->stale || s->last > t->view.evictable)
+            break;
+        bytes -= min_u64(bytes, s->bytes);
+        through = s->last;
+    }
+    if (through <= m->evicted || !tier_may_propose(t))
+        return;
+    struct byte_buf record = tier_record_begin(m, TIER_EVICT);
+    buf_uv(&record, through);
+    tier_propose(t, &record);
+}
+
+/* ---- new segments ---- */
+
+uint64_t tier_pending_bytes(const struct tier *t)
+{
+    uint64_t local = local_state(t).bytes;
+    return local - min_u64(local, t->manifest.bytes - t->manifest.remote_bytes);
+}
+
+/* Segments leave the disk whole, so they should be a fraction of what stays there. */
+static uint64_t segment_size(const struct tier_settings *c)
+{
+    return c->local_bytes <= 0
+               ? SEGMENT_BYTES
+               : min_u64(max_u64((uint64_t)c->local_bytes / 4, SEGMENT_SMALLEST), SEGMENT_BYTES);
+}
+
+/* Notes the first message that is not uploaded. */
+static void find_waiting(struct tier *t)
+{
+    struct tier_leading *l = &t->leading;
+    struct store_msg m;
+    if (l->waiting_seq > t->manifest.uploaded && local_state(t).msgs > 0)
+        return;
+    l->waiting_seq = 0;
+    if (t->view.visible <= t->manifest.uploaded)
+        return;
+    enum store_rc rc = store_next(t->local, STORE_ALL, t->manifest.uploaded + 1, &m, NULL);
+    if (rc != STORE_OK && rc != STORE_EOF && rc != STORE_AGAIN && l->upload == NULL)
+        tier_note(t, TIER_UPLOADING, store_rc_text(rc));
+    if (rc != STORE_OK || m.seq > t->view.visible)
+        return;
+    l->waiting_seq = m.seq;
+    l->waiting_since = t->view.now - age_of(t, m.ts);
+}
+
+static bool is_upload_due(struct tier *t)
+{
+    const struct tier_settings *c = &t->settings;
+    int64_t interval =
+        c->local_age > 0 && c->local_age < c->upload_interval ? c->local_age : c->upload_interval;
+    uint64_t pending = tier_pending_bytes(t);
+    bool is_large = pending >= segment_size(c);
+    if (t->leading.waiting_seq == 0 || (!is_large && !tier_is_time(t, t->leading.waiting_since + interval)))
+        return false;
+    return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
+}
+
+/* The part of a backlog that will leave the disk at once may go into larger segments. */
+static void start_upload(struct tier *t)
+{
+    const struct tier_settings *c = &t->settings;
+    uint64_t pending = tier_pending_bytes(t), excess = pending - min_u64(pending, (uint64_t)c->local_bytes);
+    uint64_t size = min_u64(max_u64(excess, segment_size(c)), SEGMENT_BYTES);
+    if (pending < size + segment_size(c))
+        t->leading.small_upload_at =
+            t->view.now + (int64_t)min_u64(TIER_SECOND, (uint64_t)c->upload_interval);
+    t->leading.no_erase = true;
+    t->leading.rewrote = false;
+    upload_start_segment(t, (struct store_range){t->manifest.uploaded + 1, t->view.visible},
+                         min_u64(size, max_u64(pending, SEGMENT_SMALLEST)));
+}
+
+/* ---- rewriting segments ---- */
+
+/* A segment that has lost only its oldest messages to a limit will soon go whole. */
+static bool needs_rewrite(const struct tier *t, const struct tier_segment *s)
+{
+    const struct store_limits *l = &t->limits;
+    bool expires = s == t->manifest.segments[0] && (l->max_msgs > 0 || l->max_bytes > 0 || l->max_age_ns > 0);
+    return s->erased || (s->bytes <= s->written_bytes / 2 && !expires) ||
+           (t->service->keys.key.len > 0 && (s->layout.flags & SEGMENT_SEALED) == 0);
+}
+
+/* Returns how many segments from a position on are worth merging, or 0. The result is at least twice as large
+ * as any of its parts, so a message is rewritten only a few times. */
+static size_t mergeable(const struct tier *t, size_t from)
+{
+    const struct manifest *m = &t->manifest;
+    bool remote = m->segments[from]->last <= m->evicted;
+    uint64_t room = remote ? SEGMENT_BYTES : t->settings.local_age > 0 ? 0 : segment_size(&t->settings);
+    uint64_t bytes = 0, msgs = 0, largest = 0;
+    size_t best = 0;
+    for (size_t n = 1; n <= MERGE_COUNT_MAX && from + n <= m->count; n++) {
+        const struct tier_segment *s = m->segments[from + n - 1];
+        bytes += s->bytes;
+        msgs += s->msgs;
+        largest = max_u64(largest, s->bytes);
+        if (bytes > room || msgs > SEGMENT_MSGS_MAX || s->stale || (s->last <= m->evicted) != remote)
+            break;
+        best = n >= MERGE_COUNT && bytes >= 2 * largest ? n : best;
+    }
+    return best;
+}
+
+static void start_rewrite(struct tier *t, struct tier_segment *const *segments, size_t count)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += segments[i]->bytes;
+    t->leading.rewrote = true;
+    upload_start_segment(t, (struct store_range){segments[0]->first, segments[count - 1]->last}, bytes);
+}
+
+/* Looks through all segments for one to drop, rewrite or merge. Merges wait while uploads are due. */
+static void review_segments(struct tier *t, bool may_merge)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    if (l->reviewed == t->changes || !tier_is_time(t, l->reviewed_at))
+        return;
+    bool may_rewrite = tier_is_time(t, l->rewrite_at);
+    for (size_t i = 0; i < m->count; i++) {
+        const struct tier_segment *s = m->segments[i];
+        if (s->msgs == 0) {
+            drop_from(t, i);
+            return;
+        }
+        size_t count = !may_rewrite || s->stale ? 0
+                       : needs_rewrite(t, s)    ? 1
+                       : may_merge              ? mergeable(t, i)
+                                                : 0;
+        if (count > 0) {
+            start_rewrite(t, &m->segments[i], count);
+            return;
+        }
+    }
+    l->reviewed = may_rewrite && may_merge ? t->changes : l->reviewed;
+    l->reviewed_at = t->view.now + TIER_SECOND;
+}
+
+/* ---- choosing the next upload ---- */
+
+/* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one. */
+static void consider_checkpoint(struct tier *t, bool upload_is_due)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    bool needed = m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || m->pending.version != 0;
+    uint64_t pause = min_u64(needed && !upload_is_due ? TIER_SECOND : CHECKPOINT_LATEST,
+                             (uint64_t)t->settings.upload_interval);
+    pause = max_u64(pause, m->size / CHECKPOINT_RATE * TIER_SECOND);
+    if ((needed || l->checkpointed != t->changes) &&
+        (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)))
+        upload_start_checkpoint(t, needed);
+}
+
+static void choose_upload(struct tier *t)
+{
+    struct tier_leading *l = &t->leading;
+    if (t->manifest.confirmed < t->manifest.uploaded || !tier_may_propose(t) ||
+        !tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at))
+        return;
+    bool due = is_upload_due(t);
+    consider_checkpoint(t, due);
+    if (l->upload == NULL && (!due || !l->rewrote))
+        review_segments(t, !due || t->manifest.size >= MANIFEST_SIZE_MAX);
+    if (l->upload != NULL || !due)
+        return;
+    if (t->manifest.size < MANIFEST_SIZE_MAX) {
+        start_upload(t);
+        return;
+    }
+    l->rewrote = false;
+    tier_note(t, TIER_UPLOADING,
+              "the manifest is full, because the stream has too many segments or subjects");
+}
+
+/* The gaps of a replica that is being repaired are no deletions. */
+static bool is_intact(struct tier *t)
+{
+    struct store_damage damage = {0};
+    if (t->view.replicated)
+        store_repair_status(t->local, &damage);
+    return !damage.damaged && !damage.unverified;
+}
+
+void tier_lead(struct tier *t)
+{
+    if (!is_intact(t)) {
+        upload_abandon(t);
+        return;
+    }
+    if (tier_is_recovering(t)) {
+        tier_adopt_step(t);
+        return;
+    }
+    if (t->leading.upload != NULL)
+        upload_step(t);
+    confirm(t);
+    tier_trim(t);
+    drop_from(t, 0);
+    tier_collect_garbage(t);
+    if (!t->settings.on) {
+        tier_recall_step(t);
+        return;
+    }
+    evict(t);
+    find_waiting(t);
+    if (t->leading.upload == NULL)
+        choose_upload(t);
+}

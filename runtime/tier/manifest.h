@@ -1,0 +1,213 @@
+/* manifest.h: which objects hold a stream's messages, and which of those messages are still live.
+ *
+ * A *segment* is an object with the messages of a range of sequences. The manifest has one *row* for each
+ * subject of each segment. A message is live if its row has messages, its sequence lies between the row's
+ * ends, and no dead range of the segment covers it. So a removal takes effect without any download.
+ *
+ * A removal that takes only part of a row leaves the segment *stale*: its counts are upper bounds, and the
+ * ends of its rows are outer bounds, until manifest_attach gets the segment's index. Replicas agree on which
+ * messages are live. They may differ in which segments are stale.
+ *
+ *     split <= evicted <= confirmed <= uploaded
+ *
+ * A manifest does no I/O and belongs to one thread. Zeroed memory is an empty manifest. The decoders accept
+ * any bytes, and allocate in proportion to their length. */
+#ifndef TIER_MANIFEST_H
+#define TIER_MANIFEST_H
+
+#include "base/table.h"
+#include "store/repair.h"
+#include "tier/bucket.h"
+
+enum { TIER_PREFIX_MAX = 400, TIER_KEY_SIZE = 32, TIER_RECOVERIES_MAX = 1000000 };
+/* A manifest travels in one Raft snapshot. No segment is added to one of this size. */
+#define MANIFEST_SIZE_MAX ((size_t)20 << 20)
+
+/* Names an object. `version` is that of the manifest which announced its upload, or 0 for no object. */
+struct tier_object {
+    uint64_t version, nonce;
+    bool is_checkpoint;
+};
+
+struct tier_subject {
+    struct table_item item;
+    size_t rows;          /* that point here */
+    uint64_t remote_msgs; /* in segments up to the split */
+    uint64_t low, high;   /* bounds of its live sequences */
+    uint64_t pass;        /* `number` is valid in this pass of an encoder */
+    uint32_t number;
+    uint8_t text[];
+};
+
+struct tier_row {
+    struct tier_subject *subject;
+    uint64_t first, last;
+    int64_t first_ts;
+    uint32_t msgs, bytes;
+};
+
+enum { SEGMENT_SEALED = 1, SEGMENT_AES = 2, SEGMENT_COMPRESSED = 4 };
+
+/* All that a reader needs to find, check and decrypt the index of a segment. */
+struct segment_layout {
+    uint32_t index_at, index_len, index_crc;
+    uint8_t flags;
+    uint8_t key[TIER_KEY_SIZE]; /* with SEGMENT_SEALED */
+};
+
+struct tier_segment {
+    struct tier_object object;
+    struct segment_layout layout;
+    uint64_t first, last;   /* the range that it covers */
+    int64_t newest_ts;      /* the highest timestamp in the object */
+    uint64_t written_bytes; /* of all messages in the object */
+    bool stale;
+    bool erased;           /* the object holds a message that must leave the bucket */
+    struct tier_row *rows; /* sorted by subject */
+    size_t row_count;
+    struct store_range *dead; /* ascending and disjoint */
+    size_t dead_count;
+
+    /* These follow from the rows. */
+    uint64_t msgs, bytes;
+    uint64_t oldest; /* the first live message, if there is one */
+    int64_t oldest_ts;
+    struct segment_index *index; /* borrowed; NULL if it is not in memory */
+};
+
+/* An object that is no longer needed. */
+struct tier_garbage {
+    struct tier_object object;
+    uint64_t since; /* checkpoints of versions below this one may name it */
+    /* The leader's progress, which is not encoded. */
+    unsigned deletions;
+    int64_t deleted_at;
+};
+
+/* Both functions may be NULL. */
+struct manifest_observer {
+    void *ctx;
+    /* A subject's messages up to the split have changed. `seq` is set if exactly that message has gone. */
+    void (*changed)(void *ctx, const struct tier_subject *, int64_t msgs, int64_t bytes, uint64_t seq);
+    /* A record is about to free the segment. */
+    void (*dropped)(void *ctx, struct tier_segment *);
+};
+
+struct manifest {
+    uint64_t version;             /* counts the numbered records (record.h) */
+    char prefix[TIER_PREFIX_MAX]; /* of its keys; empty at version 0 */
+    uint32_t recoveries;          /* that have led to this stream; see tier_owner_key */
+    uint64_t uploaded;            /* segments hold all live messages up to here */
+    int64_t uploaded_ts;
+    uint64_t confirmed;         /* and up to here, no others */
+    uint64_t evicted;           /* the disks may drop the messages up to here */
+    struct tier_object pending; /* the upload that has been announced */
+    struct tier_object checkpoint;
+    uint64_t checkpoint_of; /* the version that the checkpoint holds */
+    uint32_t checkpoint_digest;
+    uint64_t reshaped; /* the version that last changed the list of segments */
+    struct tier_segment **segments;
+    size_t count;
+    struct tier_garbage *garbage;
+    size_t garbage_count;
+
+    /* The rest is not encoded. */
+    uint64_t split; /* this server's disk has dropped the messages up to here, which are called *remote* */
+    uint64_t msgs, bytes;
+    uint64_t remote_msgs, remote_bytes, remote_subjects;
+    size_t stale_count;
+    size_t size; /* an estimate of its encoding's length */
+    struct table subjects;
+    uint64_t passes;
+    struct manifest_observer observer;
+};
+
+/* ---- manifest.c ---- */
+
+/* Frees the contents, and does not call the observer. */
+void manifest_free(struct manifest *);
+/* Returns the position of the first segment that ends at or after `seq`, or the number of segments. */
+size_t manifest_position(const struct manifest *, uint64_t seq);
+/* Returns the segment that covers the sequence, or NULL. */
+struct tier_segment *manifest_find(const struct manifest *, uint64_t seq);
+/* Returns the subject's row if it has messages, or NULL. */
+struct tier_row *segment_row(const struct tier_segment *, slice subject);
+/* Returns whether a message of the object is live. `row` is that of its subject, or NULL. */
+bool segment_is_live(const struct tier_segment *, const struct tier_row *row, uint64_t seq);
+/* Returns the size of a message as the file store counts it. */
+uint32_t tier_message_size(size_t subject, size_t hdr, size_t data);
+
+/* Returns the subject with one more reference, for a row. Returns NULL on allocation failure. */
+struct tier_subject *manifest_intern(struct manifest *, slice subject);
+/* Frees a segment that is not in the list. It may be NULL. */
+void manifest_free_segment(struct manifest *, struct tier_segment *);
+/* Makes room for one more segment and so much more garbage. Returns false on allocation failure. */
+bool manifest_reserve(struct manifest *, size_t garbage);
+/* Takes over a segment whose range is free. This function and the next two need reserved room. */
+void manifest_insert(struct manifest *, struct tier_segment *);
+/* Turns the segments at the positions from..to-1 into garbage. */
+void manifest_drop(struct manifest *, size_t from, size_t to);
+/* Turns the object, if there is one, into garbage, and clears it. */
+void manifest_discard(struct manifest *, struct tier_object *, uint64_t since);
+/* Raises the split to a sequence that no segment straddles. */
+void manifest_raise_split(struct manifest *, uint64_t split);
+
+/* Removes the matches below a sequence. An empty filter matches all. Returns whether anything has changed. */
+bool manifest_cut(struct manifest *, slice filter, uint64_t below);
+/* Adds a dead range and changes no count. Returns false on allocation failure. */
+bool segment_add_dead(struct tier_segment *, struct store_range);
+/* Removes one message. Returns false on allocation failure. */
+bool manifest_remove(struct manifest *, struct tier_segment *, uint64_t seq);
+/* Makes the segment end before `seq`, which lies inside it. */
+void manifest_shorten(struct manifest *, struct tier_segment *, uint64_t seq);
+/* Counts the segment's messages again if its index is attached, and otherwise marks it stale. */
+void manifest_recount(struct manifest *, struct tier_segment *);
+/* Lends the segment its index, until the caller clears segment.index. The segment is not stale meanwhile. */
+void manifest_attach(struct manifest *, struct tier_segment *, struct segment_index *);
+
+/* ---- manifest_codec.c ---- */
+
+static inline void buf_counted(struct byte_buf *b, slice s)
+{
+    buf_uv(b, s.len);
+    buf_slice(b, s);
+}
+static inline slice take_counted(struct byte_reader *r)
+{
+    return take_bytes(r, take_uv(r));
+}
+/* Reads a number, and sets `bad` and returns 0 if it is above `most`. */
+static inline uint64_t take_at_most(struct byte_reader *r, uint64_t most)
+{
+    uint64_t n = take_uv(r);
+    r->bad |= n > most;
+    return r->bad ? 0 : n;
+}
+
+void manifest_encode(struct manifest *, struct byte_buf *);
+/* Appends the segments alone. Equal segments give equal bytes on every server. */
+void manifest_encode_segments(struct manifest *, struct byte_buf *);
+/* Decodes into an empty manifest, which the caller frees in any case. Returns STORE_OK, STORE_BAD_STATE or
+ * STORE_NO_MEMORY. */
+enum store_rc manifest_decode(struct manifest *, slice bytes);
+/* Encode and decode one segment. The decoded segment is the caller's, and is not in the list. */
+void manifest_encode_segment(struct manifest *, const struct tier_segment *, struct byte_buf *);
+enum store_rc manifest_decode_segment(struct manifest *, struct byte_reader *, struct tier_segment **out);
+
+/* ---- keys.c: an object's key is ACCOUNT/STREAM/ID/VERSION-NONCE.seg, or .ckpt ---- */
+
+enum { TIER_ID_LEN = 16 };
+/* Writes ACCOUNT/STREAM/ID. The id is random, and tells streams of one name apart. */
+void tier_prefix(slice account, slice stream, uint64_t id, char out[TIER_PREFIX_MAX]);
+/* Returns whether tier_prefix could have written the text. */
+bool tier_prefix_is_valid(slice);
+void tier_key(const char *prefix, struct tier_object, char out[BUCKET_KEY_MAX]);
+/* Writes the key of the marker with which the n-th recovery takes the objects over. A stream that finds the
+ * marker of its successor writes and deletes nothing more. */
+void tier_owner_key(const char *prefix, uint32_t recovery, char out[BUCKET_KEY_MAX]);
+/* Parses the last part of a key. Returns false if that names no object. */
+bool tier_object_parse(slice name, struct tier_object *out);
+/* Parses exactly TIER_ID_LEN hexadecimal digits in lower case. */
+bool tier_id_parse(slice text, uint64_t *out);
+
+#endif

@@ -1,0 +1,387 @@
+/* Counts and subjects, as the sum of the remote rows and the local store. */
+#include "tier/tier_private.h"
+
+static struct subject_index *local_index(const struct tier *t)
+{
+    return t->local->ops->index(t->local);
+}
+
+static void add_state(struct store_subject_state *sum, struct store_subject_state part)
+{
+    if (part.msgs == 0)
+        return;
+    sum->first = sum->msgs == 0 ? part.first : min_u64(sum->first, part.first);
+    sum->last = sum->msgs == 0 ? part.last : max_u64(sum->last, part.last);
+    sum->msgs += part.msgs;
+}
+
+/* ---- totals ---- */
+
+static bool count_if_remote(void *ctx, slice text, struct subject_entry *e)
+{
+    struct tier *t = ctx;
+    const struct tier_subject *subject = table_get(&t->manifest.subjects, text);
+    (void)e;
+    t->shared_subjects += subject != NULL && subject->remote_msgs > 0;
+    return true;
+}
+
+void tier_state(struct store *s, struct store_state *st)
+{
+    struct tier *t = tier_of(s);
+    const struct manifest *m = &t->manifest;
+    store_state(t->local, st);
+    if (m->uploaded > 0 && st->last == m->uploaded)
+        st->last_ts = m->uploaded_ts; /* This disk may never have had the message. */
+    if (m->remote_msgs == 0)
+        return;
+    if (!t->shared_known && local_index(t) != NULL) {
+        t->shared_known = true;
+        t->shared_subjects = 0;
+        t->local_subjects = st->num_subjects;
+        subject_index_match(local_index(t), NULL, 0, count_if_remote, t);
+    }
+    struct tier_segment *const *oldest = m->segments;
+    while ((*oldest)->msgs == 0)
+        oldest++;
+    st->first = (*oldest)->oldest;
+    st->first_ts = (*oldest)->oldest_ts;
+    st->msgs = min_u64(st->msgs + m->remote_msgs, st->last - st->first + 1); /* A stale count is too high. */
+    st->bytes += m->remote_bytes;
+    st->num_subjects += m->remote_subjects - t->shared_subjects;
+    st->num_deleted = st->last - st->first + 1 - st->msgs;
+}
+
+/* ---- filters ---- */
+
+enum store_rc tier_tally(struct tier *t, struct tier_segment *s, struct store_filter f, uint64_t from,
+                         struct store_subject_state *sum)
+{
+    struct store_subject_state part = {0};
+    const struct tier_row *row = NULL;
+    if (f.count == 0 && !s->stale && s->msgs == s->last - s->oldest + 1 && from <= s->last) {
+        from = max_u64(from, s->oldest);
+        add_state(sum, (struct store_subject_state){s->last - from + 1, from, s->last});
+        return STORE_OK;
+    }
+    while ((row = segment_next_match(s, f, row)) != NULL && (row->last < from || row->first >= from))
+        add_state(&part,
+                  (struct store_subject_state){row->last < from ? 0 : row->msgs, row->first, row->last});
+    if (row == NULL) {
+        add_state(sum, part);
+        return STORE_OK;
+    }
+    enum store_rc rc = tier_want_index(t, s);
+    if (rc != STORE_OK)
+        return rc;
+    for (size_t i = index_position(s->index, from); i < s->index->count; i++) {
+        const struct index_entry *e = &s->index->entries[i];
+        add_state(sum, (struct store_subject_state){segment_matches(s, f, e), e->seq, e->seq});
+    }
+    return STORE_OK;
+}
+
+/* Without `exact` a stale segment counts as it is. */
+static enum store_rc tally_remote(struct tier *t, struct store_filter f, uint64_t from, bool exact,
+                                  struct store_subject_state *sum)
+{
+    const struct manifest *m = &t->manifest;
+    enum store_rc rc = STORE_OK;
+    if (from > m->split)
+        return rc;
+    f = tier_plain_filter(f);
+    const struct store_range bounds = tier_bounds(t, f);
+    for (size_t i = manifest_position(m, max_u64(from, bounds.first));
+         rc == STORE_OK && i < m->count && m->segments[i]->first <= bounds.last; i++) {
+        struct tier_segment *s = m->segments[i];
+        rc = exact && s->stale && segment_next_match(s, f, NULL) != NULL ? tier_want_index(t, s)
+                                                                         : tier_tally(t, s, f, from, sum);
+    }
+    return rc;
+}
+
+enum store_rc tier_filtered_state(struct store *s, slice filter, uint64_t from,
+                                  struct store_subject_state *st)
+{
+    struct tier *t = tier_of(s);
+    enum store_rc rc = store_filtered_state(t->local, filter, from, st);
+    return rc == STORE_OK
+               ? tally_remote(t, (struct store_filter){.subjects = &filter, .count = 1}, from, false, st)
+               : rc;
+}
+
+/* Looks only at the subject's first and last rows, because a publish may ask. */
+static struct store_subject_state remote_state(const struct manifest *m, struct tier_subject *subject)
+{
+    const struct tier_row *first = NULL, *last = NULL;
+    if (subject == NULL || subject->remote_msgs == 0)
+        return (struct store_subject_state){0};
+    for (size_t i = manifest_position(m, subject->low); first == NULL; i++)
+        first = segment_row(m->segments[i], subject->item.key);
+    subject->low = first->first;
+    size_t end = (size_t)min_u64(manifest_position(m, subject->high) + 1, manifest_position(m, m->split + 1));
+    while (last == NULL)
+        last = segment_row(m->segments[--end], subject->item.key);
+    return (struct store_subject_state){subject->remote_msgs, first->first, last->last};
+}
+
+enum store_rc tier_subject_state(struct store *s, slice subject, struct store_subject_state *st)
+{
+    struct tier *t = tier_of(s);
+    enum store_rc rc = store_subject_state(t->local, subject, st);
+    if (rc == STORE_NOT_FOUND)
+        *st = (struct store_subject_state){0};
+    else if (rc != STORE_OK)
+        return rc;
+    add_state(st, remote_state(&t->manifest, table_get(&t->manifest.subjects, subject)));
+    return st->msgs > 0 ? STORE_OK : STORE_NOT_FOUND;
+}
+
+/* ---- the index of all subjects ---- */
+
+static bool put_merged(void *ctx, slice subject, struct subject_entry *local)
+{
+    struct tier *t = ctx;
+    const struct store_subject_state remote =
+        remote_state(&t->manifest, table_get(&t->manifest.subjects, subject));
+    bool stale = t->manifest.stale_count > 0;
+    struct subject_entry e =
+        local != NULL ? *local : (struct subject_entry){.last = remote.last, .last_bound = stale};
+    if (remote.msgs > 0) {
+        e.msgs += remote.msgs;
+        e.first = remote.first;
+        e.first_bound = stale;
+    }
+    return subject_index_put(t->merged, subject, &e);
+}
+
+struct subject_index *tier_index(struct store *s)
+{
+    struct tier *t = tier_of(s);
+    struct subject_index *local = local_index(t);
+    if (t->manifest.remote_msgs == 0 || local == NULL)
+        return local;
+    if (t->merged != NULL)
+        return t->merged;
+    t->merged = subject_index_new_like(local);
+    bool ok = t->merged != NULL && subject_index_match(local, NULL, 0, put_merged, t);
+    for (const struct tier_subject *r = table_item_after(&t->manifest.subjects, NULL); ok && r != NULL;
+         r = table_item_after(&t->manifest.subjects, &r->item))
+        ok = r->remote_msgs == 0 || subject_index_find(local, r->item.key) != NULL ||
+             put_merged(t, r->item.key, NULL);
+    if (!ok) {
+        subject_index_free(t->merged);
+        t->merged = NULL;
+    }
+    return t->merged;
+}
+
+enum store_rc tier_learn_ends(struct store *s, uint64_t seq)
+{
+    struct tier *t = tier_of(s);
+    enum store_rc rc = t->local->ops->learn_ends(t->local, seq);
+    if (rc == STORE_MORE) {
+        subject_index_free(t->merged);
+        t->merged = NULL;
+    }
+    return rc;
+}
+
+/* ---- each subject ---- */
+
+typedef enum store_rc (*subject_fn)(struct tier *, slice subject, void *ctx);
+
+struct subject_list {
+    struct tier *tier;
+    bool only_remote;
+    struct byte_buf texts;
+};
+
+static bool list_subject(void *ctx, slice text, struct subject_entry *e)
+{
+    struct subject_list *l = ctx;
+    if (!l->only_remote || e->first <= l->tier->manifest.split)
+        buf_counted(&l->texts, text);
+    return true;
+}
+
+/* Calls `fn` until it fails. The subjects are copied first, because a read that finds damage changes the
+ * index. */
+static enum store_rc each_subject(struct tier *t, struct store_filter f, bool only_remote, subject_fn fn,
+                                  void *ctx)
+{
+    struct subject_list l = {.tier = t, .only_remote = only_remote};
+    struct subject_index *all = tier_index(&t->store);
+    if (all != NULL)
+        subject_index_match(all, f.subjects, f.count, list_subject, &l);
+    enum store_rc rc = all == NULL || l.texts.failed ? STORE_NO_MEMORY : STORE_OK;
+    for (struct byte_reader r = byte_reader_of(buf_view(&l.texts)); rc == STORE_OK && reader_left(&r) > 0;)
+        rc = fn(t, take_counted(&r), ctx);
+    buf_free(&l.texts);
+    return rc;
+}
+
+struct subject_visit {
+    store_subject_fn fn;
+    void *ctx;
+};
+
+static enum store_rc visit_subject(struct tier *t, slice subject, void *ctx)
+{
+    const struct subject_visit *v = ctx;
+    struct store_subject_state st;
+    enum store_rc rc = tier_subject_state(&t->store, subject, &st);
+    return rc == STORE_OK && !v->fn(v->ctx, subject, &st) ? STORE_EOF : rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
+enum store_rc tier_subjects(struct store *s, slice filter, store_subject_fn fn, void *ctx)
+{
+    enum store_rc rc = each_subject(tier_of(s), (struct store_filter){.subjects = &filter, .count = 1}, false,
+                                    visit_subject, &(struct subject_visit){fn, ctx});
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
+/* ---- the last message of each subject ---- */
+
+struct lasts {
+    uint64_t min_seq, max_seq;
+    size_t allowed;         /* 0: any number */
+    uint64_t all;           /* subjects that have a message up to max_seq */
+    uint64_t local;         /* local results from min_seq on */
+    struct byte_buf remote; /* the sequences of the remote ones, ascending in the end */
+};
+
+static size_t remote_count(const struct lasts *l)
+{
+    return l->remote.len / sizeof(uint64_t);
+}
+
+static uint64_t remote_seq(const struct lasts *l, size_t i)
+{
+    return get_u64(l->remote.ptr + i * sizeof(uint64_t));
+}
+
+static bool count_local(void *ctx, uint64_t first, uint64_t last)
+{
+    struct lasts *l = ctx;
+    (void)last;
+    l->all++;
+    l->local += first >= l->min_seq;
+    return true;
+}
+
+static enum store_rc find_remote_last(struct tier *t, slice subject, void *ctx)
+{
+    struct lasts *l = ctx;
+    struct store_subject_state st;
+    struct tier_hit hit;
+    enum store_rc rc = store_subject_state(t->local, subject, &st);
+    if (rc == STORE_OK ? st.first <= l->max_seq : rc != STORE_NOT_FOUND)
+        return rc;
+    st = remote_state(&t->manifest, table_get(&t->manifest.subjects, subject));
+    if (st.msgs == 0)
+        return STORE_OK;
+    if (st.last > l->max_seq || t->manifest.stale_count > 0) {
+        rc = tier_find_last(t, (struct store_filter){.subjects = &subject, .count = 1},
+                            (struct store_range){st.first, min_u64(st.last, l->max_seq)}, &hit);
+        if (rc != STORE_OK)
+            return rc == STORE_EOF ? STORE_OK : rc;
+        st.last = hit.entry->seq;
+    }
+    if (st.last >= l->min_seq)
+        buf_u64(&l->remote, st.last);
+    return ++l->all > l->allowed && l->allowed > 0 ? STORE_TOO_MANY
+           : l->remote.failed                      ? STORE_NO_MEMORY
+                                                   : STORE_OK;
+}
+
+static int ascending(const void *a, const void *b)
+{
+    return (get_u64(a) > get_u64(b)) - (get_u64(a) < get_u64(b));
+}
+
+/* The caller frees l->remote in any case. */
+static enum store_rc find_lasts(struct tier *t, struct store_filter f, struct lasts *l)
+{
+    enum store_rc rc =
+        tier_may_read(t) ? store_last_seqs(t->local, f, l->max_seq, l->allowed, count_local, l) : STORE_AGAIN;
+    l->max_seq = l->max_seq == 0 ? STORE_SEQUENCE_MAX : l->max_seq;
+    if (rc == STORE_OK && t->manifest.remote_msgs > 0)
+        rc = each_subject(t, f, true, find_remote_last, l);
+    if (remote_count(l) > 0)
+        qsort(l->remote.ptr, remote_count(l), sizeof(uint64_t), ascending);
+    return rc;
+}
+
+enum store_rc tier_last_seqs(struct store *s, struct store_filter f, uint64_t max_seq, size_t allowed,
+                             store_range_fn fn, void *ctx)
+{
+    struct lasts l = {.max_seq = max_seq, .allowed = allowed};
+    enum store_rc rc = find_lasts(tier_of(s), f, &l);
+    bool go_on = rc == STORE_OK;
+    for (size_t i = 0; go_on && i < remote_count(&l); i++)
+        go_on = fn(ctx, remote_seq(&l, i), remote_seq(&l, i));
+    buf_free(&l.remote);
+    return go_on ? store_last_seqs(tier_of(s)->local, f, max_seq, 0, fn, ctx) : rc;
+}
+
+static enum store_rc copy_of(struct tier *t, uint64_t seq, struct store_msg *m)
+{
+    struct tier_hit hit;
+    enum store_rc rc = tier_find_first(t, STORE_ALL, (struct store_range){seq, seq}, &hit);
+    return rc == STORE_OK ? tier_want_copy(t, hit.segment, hit.entry, m) : rc;
+}
+
+/* Asks for all the messages, so that their downloads overlap. */
+static enum store_rc want_all(struct tier *t, const struct lasts *l)
+{
+    struct store_msg m;
+    enum store_rc all = STORE_OK;
+    for (size_t i = 0; i < remote_count(l) && (all == STORE_OK || all == STORE_AGAIN); i++) {
+        enum store_rc rc = copy_of(t, remote_seq(l, i), &m);
+        all = rc != STORE_OK ? rc : all;
+    }
+    return all;
+}
+
+enum store_rc tier_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
+                             size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
+{
+    struct tier *t = tier_of(s);
+    struct lasts l = {.min_seq = min_seq, .max_seq = max_seq, .allowed = allowed};
+    struct store_msg m;
+    enum store_rc rc = find_lasts(t, f, &l);
+    if (rc == STORE_OK)
+        rc = want_all(t, &l);
+    bool go_on = rc == STORE_OK;
+    *total = go_on ? remote_count(&l) + l.local : 0;
+    for (size_t i = 0; go_on && i < remote_count(&l); i++)
+        go_on = (rc = copy_of(t, remote_seq(&l, i), &m)) == STORE_OK && fn(ctx, &m, *total - i - 1);
+    buf_free(&l.remote);
+    return go_on ? store_last_msgs(t->local, f, min_seq, max_seq, 0, fn, ctx, &l.local) : rc;
+}
+
+/* ---- pending messages ---- */
+
+/* The local count comes first, and stays right while it takes its steps. The remote one takes a single step.
+ */
+enum store_rc tier_pending(struct store *s, struct store_filter f, uint64_t from, bool last_per_subject,
+                           size_t budget, struct store_cursor *c)
+{
+    struct tier *t = tier_of(s);
+    struct store_subject_state remote = {0};
+    if (last_per_subject) {
+        struct lasts l = {.min_seq = from};
+        enum store_rc rc = find_lasts(t, f, &l);
+        c->count = remote_count(&l) + l.local;
+        buf_free(&l.remote);
+        return rc;
+    }
+    enum store_rc rc =
+        tier_may_read(t) ? store_pending_piece(t->local, f, from, false, budget, c) : STORE_AGAIN;
+    if (rc != STORE_OK)
+        return rc;
+    rc = tally_remote(t, f, from, true, &remote);
+    c->count = rc == STORE_OK ? c->count + remote.msgs : 0;
+    return rc;
+}

@@ -1,0 +1,319 @@
+/* Reads messages: up to the split from the segments, and after it from the local store. */
+#include "tier/tier_private.h"
+
+bool tier_may_read(struct tier *t)
+{
+    t->stalled = tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0;
+    return !t->held && !tier_is_recovering(t);
+}
+
+/* ---- searching the segments ---- */
+
+struct store_filter tier_plain_filter(struct store_filter f)
+{
+    return f.count == 1 && (f.subjects[0].len == 0 || slice_eq_str(f.subjects[0], ">")) ? STORE_ALL : f;
+}
+
+static bool is_literal(struct store_filter f)
+{
+    return f.count == 1 && f.subjects[0].len > 0 && !store_subject_has_wildcard(f.subjects[0]);
+}
+
+const struct tier_row *segment_next_match(const struct tier_segment *s, struct store_filter f,
+                                          const struct tier_row *after)
+{
+    if (is_literal(f))
+        return after == NULL ? segment_row(s, f.subjects[0]) : NULL;
+    for (const struct tier_row *row = after == NULL ? s->rows : after + 1; row < s->rows + s->row_count;
+         row++) {
+        if (row->msgs > 0 && store_filter_matches(f, row->subject->item.key))
+            return row;
+    }
+    return NULL;
+}
+
+bool segment_matches(const struct tier_segment *s, struct store_filter f, const struct index_entry *e)
+{
+    return segment_has(s, e) &&
+           (f.count == 0 || store_filter_matches(f, s->index->subjects[e->subject].text));
+}
+
+struct store_range tier_bounds(const struct tier *t, struct store_filter f)
+{
+    const struct manifest *m = &t->manifest;
+    if (!is_literal(f))
+        return (struct store_range){1, m->split};
+    const struct tier_subject *subject = table_get(&m->subjects, f.subjects[0]);
+    if (subject == NULL || subject->remote_msgs == 0)
+        return (struct store_range){1, 0};
+    return (struct store_range){subject->low, min_u64(subject->high, m->split)};
+}
+
+static struct store_range intersection(struct store_range a, struct store_range b)
+{
+    return (struct store_range){max_u64(a.first, b.first), min_u64(a.last, b.last)};
+}
+
+/* Narrows the range to the segment's part and gets the index. Returns STORE_EOF if the rows rule out a match.
+ */
+static enum store_rc enter(struct tier *t, struct tier_segment *s, struct store_filter f,
+                           struct store_range *range)
+{
+    const struct tier_row *row = NULL;
+    bool literal = is_literal(f);
+    *range = intersection(*range, (struct store_range){s->oldest, s->last});
+    if (s->msgs == 0 || range->first > range->last)
+        return STORE_EOF;
+    if (s->index == NULL || literal) {
+        do
+            row = segment_next_match(s, f, row);
+        while (row != NULL && (row->last < range->first || row->first > range->last));
+        if (row == NULL)
+            return STORE_EOF;
+        if (literal)
+            *range = intersection(*range, (struct store_range){row->first, row->last});
+    }
+    return tier_want_index(t, s);
+}
+
+enum store_rc tier_find_first(struct tier *t, struct store_filter f, struct store_range range,
+                              struct tier_hit *hit)
+{
+    const struct manifest *m = &t->manifest;
+    for (size_t i = manifest_position(m, range.first); i < m->count && m->segments[i]->first <= range.last;
+         i++) {
+        struct tier_segment *s = m->segments[i];
+        struct store_range part = range;
+        enum store_rc rc = enter(t, s, f, &part);
+        if (rc == STORE_EOF)
+            continue;
+        if (rc != STORE_OK)
+            return rc;
+        const struct segment_index *x = s->index;
+        for (size_t e = index_position(x, part.first); e < x->count && x->entries[e].seq <= part.last; e++) {
+            *hit = (struct tier_hit){s, &x->entries[e]};
+            if (segment_matches(s, f, hit->entry))
+                return STORE_OK;
+        }
+    }
+    return STORE_EOF;
+}
+
+enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store_range range,
+                             struct tier_hit *hit)
+{
+    const struct manifest *m = &t->manifest;
+    size_t i = manifest_position(m, range.last);
+    for (i += i<m->count; i--> 0 && m->segments[i]->last >= range.first;) {
+        struct tier_segment *s = m->segments[i];
+        struct store_range part = range;
+        enum store_rc rc = enter(t, s, f, &part);
+        if (rc == STORE_EOF)
+            continue;
+        if (rc != STORE_OK)
+            return rc;
+        const struct segment_index *x = s->index;
+        for (size_t e = index_position(x, part.last + 1); e-- > 0 && x->entries[e].seq >= part.first;) {
+            *hit = (struct tier_hit){s, &x->entries[e]};
+            if (segment_matches(s, f, hit->entry))
+                return STORE_OK;
+        }
+    }
+    return STORE_EOF;
+}
+
+static enum store_rc next_remote(struct tier *t, struct store_filter f, uint64_t from, struct tier_hit *hit,
+                                 struct store_msg *m)
+{
+    if (!tier_may_read(t))
+        return STORE_AGAIN;
+    if (from > t->manifest.split)
+        return STORE_EOF;
+    f = tier_plain_filter(f);
+    enum store_rc rc =
+        tier_find_first(t, f, intersection(tier_bounds(t, f), (struct store_range){from, UINT64_MAX}), hit);
+    return rc == STORE_OK ? tier_want_message(t, hit->segment, hit->entry, &f, m) : rc;
+}
+
+static enum store_rc previous_remote(struct tier *t, struct store_filter f, uint64_t from,
+                                     struct store_msg *m)
+{
+    struct tier_hit hit;
+    f = tier_plain_filter(f);
+    enum store_rc rc =
+        tier_find_last(t, f, intersection(tier_bounds(t, f), (struct store_range){1, from}), &hit);
+    return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, NULL, m) : rc;
+}
+
+static enum store_rc find_one(struct tier *t, uint64_t seq, struct tier_hit *hit)
+{
+    enum store_rc rc = tier_find_first(t, STORE_ALL, (struct store_range){seq, seq}, hit);
+    return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
+}
+
+/* ---- the store's reads ---- */
+
+enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
+{
+    struct tier *t = tier_of(s);
+    struct tier_hit hit;
+    if (!tier_may_read(t))
+        return STORE_AGAIN;
+    if (seq == 0 && t->manifest.remote_msgs > 0)
+        return tier_next(s, STORE_ALL, 1, m, NULL);
+    if (seq == 0 || seq > t->manifest.split)
+        return store_load(t->local, seq, m);
+    enum store_rc rc = find_one(t, seq, &hit);
+    return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, NULL, m) : rc;
+}
+
+enum store_rc tier_subject_at(struct store *s, uint64_t seq, slice *subject)
+{
+    struct tier *t = tier_of(s);
+    struct tier_hit hit;
+    if (!tier_may_read(t))
+        return STORE_AGAIN;
+    if (seq == 0 || seq > t->manifest.split)
+        return store_subject_at(t->local, seq, subject);
+    enum store_rc rc = find_one(t, seq, &hit);
+    if (rc == STORE_OK)
+        *subject = hit.segment->index->subjects[hit.entry->subject].text;
+    return rc;
+}
+
+enum store_rc tier_load_last(struct store *s, slice filter, struct store_msg *m)
+{
+    struct tier *t = tier_of(s);
+    const struct store_filter f = {.subjects = &filter, .count = 1};
+    enum store_rc rc = tier_may_read(t) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
+    if ((rc != STORE_NOT_FOUND && rc != STORE_EOF) || t->manifest.remote_msgs == 0)
+        return rc;
+    if (tier_plain_filter(f).count == 0)
+        return tier_load_msg(s, local_state(t).last, m);
+    rc = previous_remote(t, f, UINT64_MAX, m);
+    return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
+}
+
+enum store_rc tier_next(struct store *s, struct store_filter f, uint64_t from, struct store_msg *m,
+                        uint64_t *skip)
+{
+    struct tier *t = tier_of(s);
+    struct tier_hit hit;
+    enum store_rc rc = next_remote(t, f, from, &hit, m);
+    return rc == STORE_EOF ? store_next(t->local, f, max_u64(from, t->manifest.split + 1), m, skip) : rc;
+}
+
+enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, struct store_msg *m,
+                        uint64_t *skip)
+{
+    struct tier *t = tier_of(s);
+    struct store_state st;
+    enum store_rc rc = tier_may_read(t) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
+    if (rc != STORE_EOF)
+        return rc;
+    tier_state(s, &st);
+    if (skip != NULL)
+        *skip = st.first;
+    return previous_remote(t, f, from, m);
+}
+
+enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, struct store_msg *out,
+                         size_t max, size_t *count, uint64_t *next)
+{
+    struct tier *t = tier_of(s);
+    struct tier_hit hit;
+    assert(max > 0);
+    enum store_rc rc = next_remote(t, f, from, &hit, out);
+    if (rc == STORE_EOF)
+        return store_batch(t->local, f, max_u64(from, t->manifest.split + 1), out, max, count, next);
+    *count = 0;
+    *next = from;
+    if (rc != STORE_OK)
+        return rc;
+    const struct segment_index *x = hit.segment->index;
+    const uint8_t *chunk = out->hdr.ptr - hit.entry->offset;
+    for (const struct index_entry *e = hit.entry;
+         *count < max && e < x->entries + x->count && e->chunk == hit.entry->chunk; e++) {
+        if (!segment_matches(hit.segment, f, e))
+            continue;
+        out[(*count)++] = index_message(x, e, chunk + e->offset);
+        *next = e->seq + 1;
+    }
+    return STORE_OK;
+}
+
+/* With STORE_AGAIN, *seq is a lower bound of the result. */
+enum store_rc tier_seq_from_time(struct store *store, int64_t ts, uint64_t *seq)
+{
+    struct tier *t = tier_of(store);
+    struct tier_segment *s;
+    *seq = 1;
+    if (!tier_may_read(t))
+        return STORE_AGAIN;
+    for (size_t i = 0; (s = remote_at(t, i)) != NULL; i++) {
+        if (s->msgs == 0 || s->newest_ts < ts)
+            continue;
+        *seq = s->oldest;
+        if (!s->stale && s->oldest_ts >= ts)
+            return STORE_OK;
+        enum store_rc rc = tier_want_index(t, s);
+        if (rc != STORE_OK)
+            return rc;
+        for (const struct index_entry *e = s->index->entries; e < s->index->entries + s->index->count; e++) {
+            *seq = e->seq;
+            if (e->ts >= ts && segment_has(s, e))
+                return STORE_OK;
+        }
+    }
+    return store_seq_from_time(t->local, ts, seq);
+}
+
+/* ---- deleted sequences ---- */
+
+struct gap_walk {
+    uint64_t next; /* the sequences below have been reported or are live */
+    store_range_fn fn;
+    void *ctx;
+};
+
+/* Reports the gap before a run of live messages. Returns false if the caller has had enough. */
+static bool pass_live(struct gap_walk *w, uint64_t first, uint64_t last)
+{
+    bool go_on = first <= w->next || w->fn(w->ctx, w->next, first - 1);
+    w->next = max_u64(w->next, last + 1);
+    return go_on;
+}
+
+/* Returns STORE_EOF if the caller has had enough. */
+static enum store_rc pass_segment(struct tier *t, struct tier_segment *s, struct gap_walk *w)
+{
+    if (!s->stale && s->msgs == s->last - s->oldest + 1)
+        return pass_live(w, s->oldest, s->last) ? STORE_OK : STORE_EOF;
+    enum store_rc rc = tier_want_index(t, s);
+    if (rc != STORE_OK)
+        return rc;
+    for (size_t i = index_position(s->index, w->next); i < s->index->count; i++) {
+        const struct index_entry *e = &s->index->entries[i];
+        if (segment_has(s, e) && !pass_live(w, e->seq, e->seq))
+            return STORE_EOF;
+    }
+    return STORE_OK;
+}
+
+/* After STORE_AGAIN, the caller continues after the last range that it got. */
+enum store_rc tier_deleted(struct store *store, uint64_t from, store_range_fn fn, void *ctx)
+{
+    struct tier *t = tier_of(store);
+    struct tier_segment *s;
+    struct store_state st;
+    tier_state(store, &st);
+    struct gap_walk w = {max_u64(from, st.first), fn, ctx};
+    enum store_rc rc = tier_may_read(t) ? STORE_OK : STORE_AGAIN;
+    for (size_t i = manifest_position(&t->manifest, w.next); rc == STORE_OK && (s = remote_at(t, i)) != NULL;
+         i++)
+        rc = s->msgs > 0 ? pass_segment(t, s, &w) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc == STORE_EOF ? STORE_OK : rc;
+    uint64_t first = local_state(t).first;
+    return pass_live(&w, first, first) ? store_deleted_from(t->local, from, fn, ctx) : STORE_OK;
+}

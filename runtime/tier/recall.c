@@ -1,0 +1,220 @@
+/* The two ways back from the bucket. A recovered stream adopts the manifest of a checkpoint, and downloads
+ * nothing else. A stream whose tier is turned off recalls its messages, newest first, through the Raft log.
+ */
+#include "store/prepend.h"
+#include "tier/tier_private.h"
+
+/* ---- recovery ---- */
+
+struct adoption {
+    struct tier_job job;
+    struct tier_origin origin;
+    struct byte_buf manifest;
+};
+
+/* The checkpoint was encoded before its own upload was announced. */
+static bool continue_after(struct manifest *m, const char *prefix, struct tier_object checkpoint)
+{
+    if (!manifest_reserve(m, 2))
+        return false;
+    memcpy(m->prefix, prefix, strlen(prefix) + 1);
+    manifest_discard(m, &m->pending, 0);
+    manifest_discard(m, &m->checkpoint, 0);
+    m->checkpoint = checkpoint;
+    m->recoveries += m->recoveries < TIER_RECOVERIES_MAX;
+    m->checkpoint_of = m->version;
+    m->version = m->reshaped = checkpoint.version;
+    m->evicted = m->confirmed = m->uploaded;
+    return true;
+}
+
+/* The key is made of the stream's own account and name, so no account can adopt another's objects. */
+static bool fetch_checkpoint(struct tier_job *job)
+{
+    struct adoption *a = (struct adoption *)job;
+    const struct tier *t = job->tier;
+    char prefix[TIER_PREFIX_MAX], key[BUCKET_KEY_MAX];
+    struct byte_buf object = {0};
+    struct checkpoint c = {0};
+    tier_prefix(t->options.account, t->options.stream, a->origin.id, prefix);
+    tier_key(prefix, a->origin.checkpoint, key);
+    env_random(t->service->env, &c.manifest.subjects.seed, sizeof c.manifest.subjects.seed);
+    bool found = service_get(t->service, key, 0, CHECKPOINT_MAX, &object, &job->error);
+    enum store_rc rc = found ? checkpoint_decode(&t->service->keys, buf_view(&object), &c) : STORE_NOT_FOUND;
+    if (rc == STORE_OK &&
+        (c.manifest.uploaded != a->origin.last || c.manifest.version >= a->origin.checkpoint.version))
+        rc = STORE_BAD_SEQUENCE;
+    if (rc == STORE_OK && continue_after(&c.manifest, prefix, a->origin.checkpoint))
+        manifest_encode(&c.manifest, &a->manifest);
+    if (rc == STORE_OK && (a->manifest.len == 0 || a->manifest.failed))
+        rc = STORE_NO_MEMORY;
+    if (found && rc != STORE_OK)
+        bucket_fail(&job->error, "%s: %s", key, tier_stored_error(rc));
+    tier_owner_key(prefix, c.manifest.recoveries, key);
+    checkpoint_free(&c);
+    buf_free(&object);
+    return rc == STORE_OK && service_put(t->service, key, SLICE_LIT("recovered\n"), &job->error);
+}
+
+static void checkpoint_fetched(struct tier_job *job)
+{
+    struct adoption *a = (struct adoption *)job;
+    struct tier *t = job->tier;
+    t->adopting = false;
+    if (t->view.leads) {
+        tier_note(t, TIER_READING, job->ok ? NULL : job->error.text);
+        t->options.hooks.ready(t->options.hooks.ctx);
+    }
+    if (t->view.leads && job->ok && tier_is_recovering(t)) {
+        struct byte_buf record = tier_record_begin(&t->manifest, TIER_ADOPT);
+        buf_slice(&record, buf_view(&a->manifest));
+        tier_propose(t, &record);
+    }
+    buf_free(&a->manifest);
+    free(a);
+}
+
+void tier_adopt_step(struct tier *t)
+{
+    if (t->adopting || !tier_may_propose(t) || !tier_is_time(t, t->troubles[TIER_READING].backoff.retry_at))
+        return;
+    struct adoption *a = malloc(sizeof *a);
+    if (a == NULL) {
+        tier_note(t, TIER_READING, store_rc_text(STORE_NO_MEMORY));
+        return;
+    }
+    *a = (struct adoption){{.work = fetch_checkpoint, .done = checkpoint_fetched},
+                           .origin = t->settings.origin};
+    t->adopting = true;
+    tier_start_job(t, &a->job, false);
+}
+
+/* ---- recalling: the leader ---- */
+
+enum { RECALL_BYTES = 4 << 20 };
+
+/* The newest remote messages, in descending order. */
+struct recall {
+    uint64_t evicted; /* of the manifest, when it began */
+    uint64_t from;    /* it has all messages from here on */
+    uint64_t bytes;
+    struct byte_buf messages;
+};
+
+void tier_recall_abandon(struct tier *t)
+{
+    if (t->leading.recall != NULL)
+        buf_free(&t->leading.recall->messages);
+    free(t->leading.recall);
+    t->leading.recall = NULL;
+}
+
+static enum store_rc gather(struct tier *t, struct recall *r)
+{
+    struct tier_hit hit;
+    struct store_msg m;
+    enum store_rc rc;
+    while ((rc = tier_find_last(t, STORE_ALL, (struct store_range){1, r->from - 1}, &hit)) == STORE_OK) {
+        uint64_t size = index_size(hit.segment->index, hit.entry);
+        if (r->bytes > 0 && (r->bytes + size > RECALL_BYTES || r->from - hit.entry->seq > STORE_PREPEND_GAP))
+            return STORE_OK;
+        rc = tier_want_message(t, hit.segment, hit.entry, NULL, &m);
+        if (rc != STORE_OK)
+            return rc;
+        buf_uv(&r->messages, m.seq);
+        buf_sv(&r->messages, m.ts);
+        buf_counted(&r->messages, m.subject);
+        buf_counted(&r->messages, m.hdr);
+        buf_counted(&r->messages, m.data);
+        r->bytes += size;
+        r->from = m.seq;
+    }
+    r->from = rc == STORE_EOF ? 1 : r->from;
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
+/* A recall must not fill the disk that other streams use. */
+static bool has_room(struct tier *t)
+{
+    int64_t limit = atomic_load(t->service->disk_limit);
+    if (!tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at))
+        return false;
+    if (limit < 0 || atomic_load(t->service->disk_used) + (int64_t)t->manifest.remote_bytes <= limit)
+        return true;
+    tier_note(t, TIER_SAVING, "its messages would exceed max_file_store, so they stay in the tier");
+    return false;
+}
+
+static void recall_some(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    if (t->leading.recall != NULL && t->leading.recall->evicted != m->evicted)
+        tier_recall_abandon(t);
+    struct recall *r = t->leading.recall;
+    if (r == NULL && (r = t->leading.recall = calloc(1, sizeof *r)) != NULL)
+        *r = (struct recall){.evicted = m->evicted, .from = m->evicted + 1};
+    enum store_rc rc = r != NULL ? gather(t, r) : STORE_NO_MEMORY;
+    if (rc != STORE_OK && rc != STORE_AGAIN)
+        tier_note(t, TIER_SAVING, store_rc_text(rc));
+    if (rc != STORE_OK)
+        return;
+    struct byte_buf record = tier_record_begin(m, TIER_RECALL);
+    buf_uv(&record, r->from);
+    buf_slice(&record, buf_view(&r->messages));
+    record.failed |= r->messages.failed;
+    tier_recall_abandon(t);
+    tier_propose(t, &record);
+}
+
+void tier_recall_step(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    bool retired = m->uploaded == m->evicted && m->checkpoint.version == 0 && m->pending.version == 0;
+    if (t->view.outdated)
+        tier_turn_in(t, TIER_SECOND);
+    if ((retired && m->evicted == 0) || t->view.outdated || !tier_may_propose(t) || !has_room(t))
+        return;
+    if (retired) {
+        recall_some(t);
+        return;
+    }
+    struct byte_buf record = tier_record_begin(m, TIER_RETIRE);
+    tier_propose(t, &record);
+}
+
+/* ---- recalling: every replica ---- */
+
+static struct store_msg take_message(struct byte_reader *r)
+{
+    struct store_msg m = {.seq = take_uv(r)};
+    m.ts = take_sv(r);
+    m.subject = take_counted(r);
+    m.hdr = take_counted(r);
+    m.data = take_counted(r);
+    return m;
+}
+
+enum store_rc tier_recall_store(struct tier *t, struct byte_reader fields)
+{
+    uint64_t from = take_uv(&fields), above = t->manifest.evicted + 1;
+    size_t count = 0;
+    for (struct byte_reader r = fields; reader_left(&r) > 0; count++) {
+        uint64_t seq = take_message(&r).seq;
+        if (r.bad || seq < from || seq >= above)
+            return STORE_BAD_STATE;
+        above = seq;
+    }
+    struct store_msg *list = calloc(count + 1, sizeof *list);
+    if (list == NULL)
+        return STORE_NO_MEMORY;
+    size_t first = count;
+    while (reader_left(&fields) > 0) {
+        const struct store_msg m = take_message(&fields);
+        const struct tier_segment *s = manifest_find(&t->manifest, m.seq);
+        if (s != NULL && segment_is_live(s, segment_row(s, m.subject), m.seq))
+            list[--first] = m;
+    }
+    enum store_rc rc = first < count ? store_prepend(t->local, list + first, count - first) : STORE_OK;
+    free(list);
+    return rc;
+}

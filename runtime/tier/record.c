@@ -1,0 +1,308 @@
+#include "tier/record.h"
+
+#include "base/crc32c.h"
+
+/* Tells the manifests of two streams apart, should their versions agree. */
+static uint32_t identity_of(const struct manifest *m)
+{
+    return crc32c(slice_str(m->prefix));
+}
+
+struct byte_buf tier_record_begin(const struct manifest *m, enum tier_record_kind kind)
+{
+    struct byte_buf out = {0};
+    buf_u8(&out, (uint8_t)kind);
+    if (kind >= TIER_BEGIN) {
+        buf_uv(&out, m->version);
+        buf_u32(&out, identity_of(m));
+    }
+    return out;
+}
+
+enum store_rc tier_record_open(const struct manifest *m, slice bytes, struct tier_record *out)
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    uint8_t kind = take_u8(&r);
+    uint64_t version = kind >= TIER_BEGIN ? take_at_most(&r, m->version) : m->version;
+    bool foreign = kind >= TIER_BEGIN && take_u32(&r) != identity_of(m) && version > 0;
+    if (r.bad || foreign || kind < TIER_CUT || kind > TIER_RECALL || version == STORE_SEQUENCE_MAX ||
+        (version == 0 && kind > TIER_BEGIN && kind != TIER_ADOPT))
+        return STORE_BAD_STATE;
+    *out = (struct tier_record){(enum tier_record_kind)kind, r};
+    return version < m->version ? STORE_OLD_UPDATE : STORE_OK;
+}
+
+/* ---- removals ---- */
+
+static enum store_rc apply_cut(struct manifest *m, struct byte_reader *r)
+{
+    slice filter = take_counted(r);
+    uint64_t below = take_uv(r);
+    if (r->bad)
+        return STORE_BAD_STATE;
+    (void)manifest_cut(m, filter, below);
+    return STORE_OK;
+}
+
+static enum store_rc apply_delete(struct manifest *m, struct byte_reader *r)
+{
+    uint64_t seq = take_uv(r);
+    bool erase = take_u8(r) != 0;
+    struct tier_segment *s = manifest_find(m, seq);
+    if (r->bad || s == NULL)
+        return r->bad ? STORE_BAD_STATE : STORE_OK;
+    s->erased |= erase;
+    return manifest_remove(m, s, seq) ? STORE_OK : STORE_NO_MEMORY;
+}
+
+/* ---- uploads ---- */
+
+static enum store_rc apply_begin(struct manifest *m, struct byte_reader *r)
+{
+    slice prefix = take_counted(r);
+    struct tier_object o = {.version = m->version + 1, .nonce = take_u64(r)};
+    o.is_checkpoint = take_u8(r) != 0;
+    if (r->bad || !tier_prefix_is_valid(prefix))
+        return STORE_BAD_STATE;
+    if (m->version == 0)
+        memcpy(m->prefix, slice_ptr(prefix), prefix.len);
+    manifest_discard(m, &m->pending, 0);
+    m->pending = o;
+    return STORE_OK;
+}
+
+static void insert_pending(struct manifest *m, struct tier_segment *s)
+{
+    s->object = m->pending;
+    m->pending = (struct tier_object){0};
+    m->reshaped = m->version + 1;
+    manifest_insert(m, s);
+}
+
+static enum store_rc take_pending(struct manifest *m, struct byte_reader *r, struct tier_segment **s)
+{
+    return m->pending.version == 0 || m->pending.is_checkpoint ? STORE_BAD_STATE
+                                                               : manifest_decode_segment(m, r, s);
+}
+
+static enum store_rc apply_add(struct manifest *m, struct byte_reader *r)
+{
+    struct tier_segment *s;
+    int64_t last_ts = take_sv(r);
+    enum store_rc rc = take_pending(m, r, &s);
+    if (rc != STORE_OK)
+        return rc;
+    if (s->first <= m->uploaded || m->confirmed < m->uploaded) {
+        manifest_free_segment(m, s);
+        return STORE_BAD_STATE;
+    }
+    m->uploaded = s->last;
+    m->uploaded_ts = last_ts;
+    insert_pending(m, s);
+    return STORE_OK;
+}
+
+static enum store_rc apply_confirm(struct manifest *m, struct byte_reader *r)
+{
+    struct tier_segment *s = manifest_find(m, m->uploaded);
+    enum store_rc rc = STORE_OK;
+    bool erased = take_u8(r) != 0, any = s != NULL && reader_left(r) > 0;
+    while (any && rc == STORE_OK && reader_left(r) > 0) {
+        uint64_t first = take_uv(r), last = take_uv(r);
+        rc = r->bad || first < s->first || last < first || last > s->last ? STORE_BAD_STATE
+             : segment_add_dead(s, (struct store_range){first, last})     ? STORE_OK
+                                                                          : STORE_NO_MEMORY;
+    }
+    if (any) {
+        s->erased |= erased;
+        manifest_recount(m, s);
+    }
+    if (rc == STORE_OK)
+        m->confirmed = m->uploaded;
+    return rc;
+}
+
+static enum store_rc apply_evict(struct manifest *m, struct byte_reader *r)
+{
+    uint64_t through = take_uv(r);
+    const struct tier_segment *s = manifest_find(m, through);
+    if (s == NULL || s->last != through || through < m->evicted)
+        return STORE_BAD_STATE;
+    m->evicted = through;
+    m->confirmed = through > m->confirmed ? through : m->confirmed;
+    return STORE_OK;
+}
+
+static enum store_rc apply_checkpoint(struct manifest *m, struct byte_reader *r)
+{
+    uint64_t of = take_at_most(r, m->version);
+    uint32_t digest = take_u32(r);
+    if (r->bad || !m->pending.is_checkpoint)
+        return STORE_BAD_STATE;
+    manifest_discard(m, &m->checkpoint, 0);
+    m->checkpoint = m->pending;
+    m->checkpoint_of = of;
+    m->checkpoint_digest = digest;
+    m->pending = (struct tier_object){0};
+    return STORE_OK;
+}
+
+/* ---- replacing segments ---- */
+
+/* Gives the new segment the dead ranges of the old ones, and the ranges that none of them covers. */
+static bool inherit_dead(struct tier_segment *s, struct tier_segment *const *old, size_t count)
+{
+    bool ok = true;
+    uint64_t next = s->first;
+    for (size_t i = 0; i < count; i++) {
+        ok = ok &&
+             (old[i]->first == next || segment_add_dead(s, (struct store_range){next, old[i]->first - 1}));
+        for (size_t d = 0; d < old[i]->dead_count; d++)
+            ok = ok && segment_add_dead(s, old[i]->dead[d]);
+        next = old[i]->last + 1;
+    }
+    return ok && (next > s->last || segment_add_dead(s, (struct store_range){next, s->last}));
+}
+
+/* A cut takes a subject's oldest messages, so the first old row that is left says where the new one starts.
+ */
+static void inherit_cuts(struct tier_row *row, struct tier_segment *const *old, size_t count)
+{
+    const struct tier_row *oldest = NULL;
+    for (size_t i = 0; i < count && oldest == NULL; i++)
+        oldest = segment_row(old[i], row->subject->item.key);
+    if (oldest == NULL || oldest->first > row->last)
+        row->msgs = row->bytes = 0;
+    else if (oldest->first > row->first)
+        row->first = oldest->first;
+}
+
+/* Repeats on the new segment the removals that the old ones have had since the leader read them. */
+static bool inherit_removals(struct tier_segment *s, struct tier_segment *const *old, size_t count)
+{
+    uint64_t written = 0, live = 0;
+    bool erased = false;
+    for (size_t i = 0; i < s->row_count; i++)
+        written += s->rows[i].msgs;
+    for (size_t i = 0; i < count; i++) {
+        live += old[i]->msgs;
+        s->stale |= old[i]->stale;
+        erased |= old[i]->erased;
+    }
+    s->stale |= live != written;
+    s->erased = erased && s->stale;
+    for (size_t i = 0; s->stale && i < s->row_count; i++)
+        inherit_cuts(&s->rows[i], old, count);
+    return !s->stale || inherit_dead(s, old, count);
+}
+
+static bool straddles(const struct tier_segment *s, uint64_t border)
+{
+    return s != NULL && s->first <= border && border < s->last;
+}
+
+static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
+{
+    struct tier_segment *s;
+    enum store_rc rc = take_pending(m, r, &s);
+    if (rc != STORE_OK)
+        return rc;
+    size_t from = manifest_position(m, s->first), to = manifest_position(m, s->last + 1);
+    if (s->last > m->confirmed || straddles(s, m->evicted) || straddles(manifest_find(m, s->last), s->last) ||
+        straddles(manifest_find(m, s->first), s->first - 1)) { /* Another record has overtaken the upload. */
+        manifest_discard(m, &m->pending, 0);
+    } else if (straddles(s, m->split)) {
+        rc = STORE_BAD_STATE;
+    } else if (!inherit_removals(s, m->segments + from, to - from)) {
+        rc = STORE_NO_MEMORY;
+    } else {
+        manifest_drop(m, from, to);
+        insert_pending(m, s);
+        return STORE_OK;
+    }
+    manifest_free_segment(m, s);
+    return rc;
+}
+
+/* ---- the rest ---- */
+
+static enum store_rc apply_drop(struct manifest *m, struct byte_reader *r)
+{
+    size_t from = (size_t)take_at_most(r, m->count), count = (size_t)take_at_most(r, m->count - from);
+    if (r->bad)
+        return STORE_BAD_STATE;
+    manifest_drop(m, from, from + count);
+    return STORE_OK;
+}
+
+static enum store_rc apply_forget(struct manifest *m, struct byte_reader *r)
+{
+    size_t count = (size_t)take_at_most(r, m->garbage_count);
+    m->garbage_count -= count;
+    memmove(m->garbage, m->garbage + count, m->garbage_count * sizeof *m->garbage);
+    return r->bad ? STORE_BAD_STATE : STORE_OK;
+}
+
+static enum store_rc apply_adopt(struct manifest *m, struct byte_reader *r)
+{
+    struct manifest next = {.subjects.seed = m->subjects.seed, .observer = m->observer};
+    enum store_rc rc = manifest_decode(&next, take_bytes(r, reader_left(r)));
+    if (rc == STORE_OK && (m->version > 0 || next.version == 0 || next.version == STORE_SEQUENCE_MAX))
+        rc = STORE_BAD_STATE;
+    manifest_free(rc == STORE_OK ? m : &next);
+    if (rc == STORE_OK)
+        *m = next;
+    return rc;
+}
+
+static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
+{
+    (void)r;
+    manifest_discard(m, &m->checkpoint, 0);
+    manifest_discard(m, &m->pending, 0);
+    manifest_drop(m, manifest_position(m, m->evicted + 1), m->count);
+    m->uploaded = m->confirmed = m->evicted;
+    return STORE_OK;
+}
+
+static enum store_rc apply_recall(struct manifest *m, struct byte_reader *r)
+{
+    uint64_t from = take_at_most(r, m->evicted);
+    struct tier_segment *s = manifest_find(m, from);
+    if (from == 0 || m->uploaded > m->evicted)
+        return STORE_BAD_STATE;
+    if (straddles(s, from - 1))
+        manifest_shorten(m, s, from);
+    manifest_drop(m, manifest_position(m, from), m->count);
+    m->uploaded = m->confirmed = m->evicted = from - 1;
+    m->split = m->split < from ? m->split : from - 1;
+    return STORE_OK;
+}
+
+enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
+{
+    static const struct {
+        enum store_rc (*apply)(struct manifest *, struct byte_reader *);
+        bool drops; /* any number of segments */
+    } kinds[] = {
+        [TIER_CUT] = {apply_cut, false},
+        [TIER_DELETE] = {apply_delete, false},
+        [TIER_BEGIN] = {apply_begin, false},
+        [TIER_ADD] = {apply_add, false},
+        [TIER_CONFIRM] = {apply_confirm, false},
+        [TIER_EVICT] = {apply_evict, false},
+        [TIER_REPLACE] = {apply_replace, true},
+        [TIER_DROP] = {apply_drop, true},
+        [TIER_CHECKPOINT] = {apply_checkpoint, false},
+        [TIER_FORGET] = {apply_forget, false},
+        [TIER_ADOPT] = {apply_adopt, false},
+        [TIER_RETIRE] = {apply_retire, true},
+        [TIER_RECALL] = {apply_recall, true},
+    };
+    bool numbered = record.kind >= TIER_BEGIN;
+    if (numbered && !manifest_reserve(m, 2 + (kinds[record.kind].drops ? m->count : 0)))
+        return STORE_NO_MEMORY;
+    enum store_rc rc = kinds[record.kind].apply(m, &record.fields);
+    m->version += numbered && rc == STORE_OK;
+    return rc;
+}

@@ -1,0 +1,44 @@
+/* record.h: the changes of a manifest, as they stand in the Raft log and in tier.db.
+ *
+ * A *numbered* record names the version that it changes, and raises it by one. A manifest that has passed
+ * that version ignores the record, so a record may be replayed, and of two proposals for one version the
+ * first wins. The two removals have no number, because repeating them does no harm.
+ *
+ * The functions do no I/O, and run on the manifest's thread. */
+#ifndef TIER_RECORD_H
+#define TIER_RECORD_H
+
+#include "tier/manifest.h"
+
+/* The values are stored. Each comment starts with the record's fields. */
+enum tier_record_kind {
+    TIER_CUT = 1,    /* filter, below: removes the matches below a sequence */
+    TIER_DELETE,     /* seq, erase: removes one message */
+    TIER_BEGIN,      /* prefix, nonce, is_checkpoint: announces an upload, and abandons the one before */
+    TIER_ADD,        /* timestamp, segment: the announced object holds the next messages */
+    TIER_CONFIRM,    /* erased, ranges: these went while the last segment was being uploaded */
+    TIER_EVICT,      /* through: the disks may drop their copies */
+    TIER_REPLACE,    /* segment: the announced object replaces the segments of its range */
+    TIER_DROP,       /* position, count: these segments have no messages any more */
+    TIER_CHECKPOINT, /* version, digest: the announced object is the checkpoint */
+    TIER_FORGET,     /* count: so much garbage has been deleted */
+    TIER_ADOPT,      /* manifest: a recovered stream starts with this one */
+    TIER_RETIRE,     /* the tier is off: drops the checkpoint, and the segments that the disks still have */
+    TIER_RECALL,     /* from, messages: the disks have the messages from this sequence on again */
+};
+
+struct tier_record {
+    enum tier_record_kind kind;
+    struct byte_reader fields;
+};
+
+/* Returns a buffer with the head of a record for this manifest. The caller appends the fields. */
+struct byte_buf tier_record_begin(const struct manifest *, enum tier_record_kind);
+/* Reads the head. Returns STORE_OK if the record is to be applied, STORE_OLD_UPDATE if the manifest has
+ * passed it, and STORE_BAD_STATE if it is malformed or the manifest lacks an earlier record. */
+enum store_rc tier_record_open(const struct manifest *, slice bytes, struct tier_record *out);
+/* Applies an opened record. Returns STORE_OK, STORE_BAD_STATE or STORE_NO_MEMORY. The split must not lie
+ * inside the range of a TIER_REPLACE. */
+enum store_rc tier_record_apply(struct manifest *, struct tier_record);
+
+#endif

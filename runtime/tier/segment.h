@@ -1,0 +1,109 @@
+/* segment.h: the bytes of a segment (docs/internals/tier.md).
+ *
+ *     chunk ... index trailer
+ *
+ * A chunk has the headers and data of about SEGMENT_CHUNK bytes of messages. The index has everything else.
+ * Each of these *parts* is compressed, encrypted and checksummed by itself, so one range request reads it.
+ *
+ * The functions do no I/O and keep no state, so any thread may call them. The readers accept any bytes. */
+#ifndef TIER_SEGMENT_H
+#define TIER_SEGMENT_H
+
+#include "tier/manifest.h"
+
+enum {
+    SEGMENT_CHUNK = 1 << 20,
+    SEGMENT_BYTES = 32 << 20, /* a segment ends with the message that reaches this size */
+    SEGMENT_MSGS_MAX = 1 << 18,
+    SEGMENT_PART_MAX = 80 << 20, /* bounds the index, and all chunks together */
+    SEGMENT_TRAILER = 17,
+};
+
+struct index_entry {
+    uint64_t seq;
+    int64_t ts;
+    uint32_t subject;
+    uint32_t next; /* the subject's next entry, or UINT32_MAX */
+    uint32_t chunk, offset;
+    uint32_t hdr_len, data_len;
+};
+
+struct index_subject {
+    slice text;
+    uint32_t first;       /* its first entry, or UINT32_MAX */
+    struct tier_row *row; /* set by manifest_attach; NULL if none of its messages is live */
+};
+
+/* Where a part lies in its object. */
+struct segment_part {
+    uint32_t at, len, crc;
+    uint32_t plain_len; /* of a chunk */
+    uint32_t first;     /* a chunk's first entry */
+};
+
+struct segment_index {
+    struct byte_buf bytes; /* the slices point here */
+    slice account, stream;
+    struct index_subject *subjects;
+    struct index_entry *entries;
+    struct segment_part *chunks;
+    uint32_t subject_count, count, chunk_count;
+};
+
+/* ---- segment_read.c ---- */
+
+static inline struct segment_part segment_index_part(const struct segment_layout *l)
+{
+    return (struct segment_part){.at = l->index_at, .len = l->index_len, .crc = l->index_crc};
+}
+/* Returns whether the bytes have the part's length and checksum. */
+bool segment_part_is_intact(struct segment_part, slice bytes);
+/* Replaces a chunk's intact bytes by its contents. Returns false if they are malformed, or on allocation
+ * failure. */
+bool segment_open_chunk(const struct segment_layout *, struct segment_part, struct byte_buf *bytes);
+/* Decodes an index, likewise. The index takes over the buffer, and the caller frees the index in any case. */
+bool segment_open_index(const struct segment_layout *, struct byte_buf *bytes, struct segment_index *out);
+void index_free(struct segment_index *);
+
+/* Returns the position of the first entry at or after `seq`, or their number. */
+size_t index_position(const struct segment_index *, uint64_t seq);
+static inline uint32_t index_size(const struct segment_index *x, const struct index_entry *e)
+{
+    return tier_message_size(x->subjects[e->subject].text.len, e->hdr_len, e->data_len);
+}
+/* Returns the message of an entry whose headers and data lie at `body`. */
+static inline struct store_msg index_message(const struct segment_index *x, const struct index_entry *e,
+                                             const uint8_t *body)
+{
+    return (struct store_msg){e->seq, e->ts, x->subjects[e->subject].text, slice_make(body, e->hdr_len),
+                              slice_make(body + e->hdr_len, e->data_len)};
+}
+/* These two need the segment's index. The second returns the entry of a live message, or NULL. */
+static inline bool segment_has(const struct tier_segment *s, const struct index_entry *e)
+{
+    return segment_is_live(s, s->index->subjects[e->subject].row, e->seq);
+}
+const struct index_entry *segment_entry(const struct tier_segment *, uint64_t seq);
+
+/* ---- segment_write.c ---- */
+
+/* Starts zeroed. */
+struct segment_builder {
+    struct byte_buf bodies, heads;
+    uint64_t msgs, bytes;
+    struct store_range range; /* of the messages; the caller may widen it before segment_finish */
+    int64_t last_ts;
+    /* The caller sets these, and the layout's flags and key, before segment_finish. */
+    slice account, stream;
+    uint64_t hash_seed;
+    struct segment_layout layout;
+};
+
+/* Copies a message, whose sequence is above those before. */
+void segment_add(struct segment_builder *, const struct store_msg *);
+/* Makes the object of at least one message, and appends the segment as manifest_encode_segment does.
+ * Completes the layout, and frees the builder's buffers. Returns false on allocation failure. */
+bool segment_finish(struct segment_builder *, struct byte_buf *object, struct byte_buf *description);
+void segment_builder_free(struct segment_builder *);
+
+#endif

@@ -1,0 +1,48 @@
+/* service.h: what the tiered streams of one server share: the bucket, the disk cache, the budgets for memory
+ * and requests, and the deletion of the objects of deleted streams.
+ *
+ * Its files are under <store_dir>/jetstream-tier, which appears when it is first needed. A service without a
+ * bucket fails every request with a reason, and touches no file. Any thread may call it, unless a comment
+ * says otherwise. It must outlive the loops. */
+#ifndef TIER_SERVICE_H
+#define TIER_SERVICE_H
+
+#include "base/env.h"
+#include "base/log.h"
+#include "store/file_store.h"
+#include "tier/bucket.h"
+
+struct tier;
+struct tier_service;
+
+/* Copies the path, and borrows the rest. `disk_used` counts the bytes of the server's file streams. The
+ * service takes off what only the bucket holds, and adds its cache. `disk_limit` is max_file_store. Returns
+ * NULL on allocation failure. */
+struct tier_service *tier_service_new(struct env *, struct log *, const char *store_dir, struct store_keys,
+                                      _Atomic int64_t *disk_used, _Atomic int64_t *disk_limit);
+/* Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and logs the result.
+ * Returns false on allocation failure, and then frees the new bucket. */
+bool tier_service_configure(struct tier_service *, struct bucket *, uint64_t cache_bytes);
+/* Starts the background work that is due. Call it about once a second, on any loops. */
+void tier_service_tick(struct tier_service *, struct env_loop *);
+/* Makes all requests fail, so that their jobs do not delay a shutdown. */
+void tier_service_stop(struct tier_service *);
+/* NULL is allowed. */
+void tier_service_free(struct tier_service *);
+
+/* Records durably that the objects of a stream are to be deleted once its directory is gone. Call it before a
+ * deleted stream's directory is removed, but not when a replica moves. `open` is the stream's tier, on its
+ * thread, or NULL. If `dir` is that of an account, the call covers all its streams. It blocks, and logs a
+ * failure. */
+void tier_service_condemn(struct tier_service *, struct tier *open, const char *dir, bool is_account);
+
+struct tier_service_stats {
+    bool configured;
+    uint64_t requests, errors, uploaded_bytes, downloaded_bytes;
+    uint64_t cache_bytes, cache_hits, cache_misses;
+    uint64_t remote_bytes;     /* of the open streams' messages that only the bucket has */
+    struct bucket_error check; /* why the bucket has failed its check; or empty */
+};
+void tier_service_stats(struct tier_service *, struct tier_service_stats *);
+
+#endif

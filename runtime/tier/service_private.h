@@ -1,0 +1,77 @@
+/* service_private.h: the service as the files of this directory see it. Functions marked [job] block. */
+#ifndef TIER_SERVICE_PRIVATE_H
+#define TIER_SERVICE_PRIVATE_H
+
+#include "base/ledger.h"
+#include "tier/segment.h"
+#include "tier/service.h"
+
+#include <pthread.h>
+
+#define TIER_MS     INT64_C(1000000)
+#define TIER_SECOND INT64_C(1000000000)
+#define TIER_NEVER  INT64_MAX
+
+struct disk_cache {
+    struct table parts;
+    struct cached_part *oldest, *newest; /* by their last use */
+    uint64_t bytes, limit;
+    uint64_t files;            /* numbers them */
+    struct byte_buf forgotten; /* nonces of objects whose parts are to go */
+    bool emptied;              /* the files of the previous run are gone */
+};
+
+struct tier_service {
+    struct env *env;
+    struct log *log;
+    struct store_keys keys;
+    _Atomic int64_t *disk_used, *disk_limit;
+    struct ledger memory;  /* bytes of indexes and chunks */
+    struct ledger loads;   /* in flight */
+    struct ledger uploads; /* bytes that streams may gather */
+    _Atomic int64_t remote_bytes;
+    atomic_bool stopped;
+
+    pthread_mutex_t lock; /* for the rest; it never covers I/O */
+    struct shared_bucket *bucket;
+    struct tier_service_stats stats;
+    struct disk_cache cache;
+    bool upkeep_runs;
+    int64_t check_at, reap_at;
+    char dir[];
+};
+
+/* ---- service.c [job]: as in bucket.h ---- */
+
+bool service_put(struct tier_service *, const char *key, slice bytes, struct bucket_error *);
+bool service_get(struct tier_service *, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
+                 struct bucket_error *);
+bool service_remove(struct tier_service *, const char *key, struct bucket_error *);
+
+enum ownership { OWNED, TAKEN_OVER, OWNER_UNKNOWN };
+/* Looks for the marker of a successor (tier_owner_key). Sets the error unless it returns OWNED. */
+enum ownership service_ownership(struct tier_service *, const char *marker, struct bucket_error *);
+
+/* ---- disk_cache.c ---- */
+
+/* [job] Both read a part's intact bytes into an empty buffer. The first returns false if the cache lacks
+ * them. The second downloads them and keeps a copy. */
+bool disk_cache_read(struct tier_service *, uint64_t nonce, struct segment_part, struct byte_buf *out);
+bool disk_cache_fill(struct tier_service *, const char *key, uint64_t nonce, struct segment_part,
+                     struct byte_buf *out, struct bucket_error *);
+/* Has the next upkeep remove the parts of an object. */
+void disk_cache_forget(struct tier_service *, uint64_t nonce);
+/* [under the lock] Returns whether disk_cache_tidy has work. */
+bool disk_cache_is_untidy(const struct disk_cache *);
+/* [job] */
+void disk_cache_tidy(struct tier_service *);
+
+/* ---- reaper.c ---- */
+
+/* [job] Deletes the objects of condemned streams. Returns how long to wait for the next call, or TIER_NEVER.
+ */
+int64_t reaper_run(struct tier_service *);
+/* Withdraws the condemnation of a stream whose deletion has not happened after all. It blocks. */
+enum store_rc reaper_pardon(struct tier_service *, const struct manifest *);
+
+#endif

@@ -1,0 +1,46 @@
+/* stored.h: the two places where a manifest is stored: the file tier.db in the stream's directory, and the
+ * checkpoint in the bucket.
+ *
+ * Both consist of *frames*, which have checksums and are encrypted if the server has a key. tier.db is a
+ * frame with a manifest, followed by frames with records. A checkpoint is one frame.
+ *
+ * The functions keep no state, so any thread may call them. The readers accept any bytes. */
+#ifndef TIER_STORED_H
+#define TIER_STORED_H
+
+#include "base/env.h"
+#include "store/file_store.h"
+#include "tier/manifest.h"
+
+#define TIER_FILE      "tier.db"
+#define CHECKPOINT_MAX (3 * MANIFEST_SIZE_MAX)
+
+/* Appends a frame. A failure sets out->failed. */
+void tier_frame_write(const struct store_keys *, struct env *, slice plain, struct byte_buf *out);
+
+/* Decodes the bytes of tier.db into an empty manifest, which the caller frees in any case. A torn last frame
+ * is ignored. Sets *outdated if the file should be written again, because it has records or another key.
+ * Returns STORE_CORRUPT for damage, and STORE_NO_KEY or STORE_WRONG_KEY. */
+enum store_rc tier_file_decode(const struct store_keys *, slice bytes, struct manifest *, bool *outdated);
+/* Reads and decodes the tier.db of a directory, and blocks. Returns STORE_NOT_FOUND if there is none. */
+enum store_rc tier_file_read(struct disk *, const struct store_keys *, const char *dir, struct manifest *,
+                             bool *outdated);
+
+struct checkpoint {
+    slice account, stream;
+    slice config; /* the stream's configuration, as JSON */
+    int64_t time;
+    struct manifest manifest;
+    struct byte_buf bytes; /* of a decoded checkpoint; the slices point here */
+};
+
+/* Appends the contents of a checkpoint's frame. It takes the manifest from the second argument. */
+void checkpoint_encode(const struct checkpoint *, struct manifest *, struct byte_buf *out);
+/* Decodes an object into a zeroed struct, which the caller frees in any case. Fails as tier_file_decode does.
+ */
+enum store_rc checkpoint_decode(const struct store_keys *, slice object, struct checkpoint *);
+void checkpoint_free(struct checkpoint *);
+/* Returns the reason for a result of the decoders, for a message to the operator. */
+const char *tier_stored_error(enum store_rc);
+
+#endif

@@ -1,0 +1,366 @@
+/* The life of a tier, its turns and jobs, and its reports to the owner. */
+#include "store/files.h"
+#include "tier/tier_private.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define RETRY_FIRST   (100 * TIER_MS)
+#define LAG_TOLERATED (60 * TIER_SECOND) /* beyond the upload interval */
+
+enum { RETRY_DOUBLINGS = 5 };
+
+__attribute__((format(printf, 3, 4))) static void say(const struct tier *t, int level, const char *format,
+                                                      ...)
+{
+    char line[1400];
+    va_list args;
+    int at = snprintf(line, sizeof line / 2, "JetStream stream '%.*s > %.*s' ", LOG_SLICE(t->options.account),
+                      LOG_SLICE(t->options.stream));
+    va_start(args, format);
+    vsnprintf(line + min_u64((uint64_t)at, sizeof line / 2 - 1), sizeof line / 2, format, args);
+    va_end(args);
+    t->options.hooks.log(t->options.hooks.ctx, level, line);
+}
+
+/* ---- jobs and failures ---- */
+
+static void free_if_unused(struct tier *t)
+{
+    if (!t->closed || t->jobs > 0)
+        return;
+    pthread_mutex_destroy(&t->saving.lock);
+    free(t);
+}
+
+static void run_job(void *ctx)
+{
+    struct tier_job *job = ctx;
+    job->ok = job->work(job);
+}
+
+static void end_job(void *ctx)
+{
+    struct tier_job *job = ctx;
+    struct tier *t = job->tier;
+    t->view.now = env_mono_ns(t->service->env);
+    job->done(job);
+    t->jobs--;
+    if (!t->closed)
+        t->options.wake(t->options.hooks.ctx);
+    free_if_unused(t);
+}
+
+void tier_start_job(struct tier *t, struct tier_job *job, bool on_disk)
+{
+    job->tier = t;
+    job->ok = bucket_fail(&job->error, "the server has too many jobs");
+    if (env_job(t->options.host.loop,
+                &(struct env_job){run_job, end_job, job, .waits = !on_disk, .disk = on_disk}) == 0) {
+        t->jobs++;
+    } else {
+        job->done(job);
+        t->options.wake(t->options.hooks.ctx);
+    }
+}
+
+void backoff_fail(struct tier *t, struct backoff *b)
+{
+    uint8_t jitter;
+    env_random(t->service->env, &jitter, sizeof jitter);
+    int64_t pause = RETRY_FIRST << min_u64(b->failures, RETRY_DOUBLINGS), now = env_mono_ns(t->service->env);
+    if (b->failures++ == 0)
+        b->since = now;
+    b->retry_at = now + pause + pause / 512 * jitter;
+    (void)tier_is_time(t, b->retry_at);
+}
+
+void tier_note(struct tier *t, enum tier_activity activity, const char *error)
+{
+    static const char *const verbs[TIER_ACTIVITIES] = {
+        "upload to its tier", "read from its tier", "delete from its tier", "update its files for its tier"};
+    struct tier_trouble *trouble = &t->troubles[activity];
+    if (error == NULL) {
+        if (trouble->backoff.failures > 0)
+            say(t, 1, "no longer fails to %s", verbs[activity]);
+        trouble->backoff = (struct backoff){0};
+        return;
+    }
+    t->errors++;
+    bucket_fail(&trouble->error, "cannot %s: %s", verbs[activity], error);
+    if (trouble->backoff.failures == 0)
+        say(t, 2, "%s", trouble->error.text);
+    backoff_fail(t, &trouble->backoff);
+}
+
+/* ---- reports ---- */
+
+static void drop_merged(struct tier *t)
+{
+    subject_index_free(t->merged);
+    t->merged = NULL;
+}
+
+static void report(struct tier *t, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
+{
+    t->reported_msgs += (uint64_t)msgs;
+    t->reported_bytes += (uint64_t)bytes;
+    bool single = seq != 0 && subject.len > 0;
+    if (t->merged != NULL && single && msgs < 0)
+        subject_index_remove(t->merged, subject, seq);
+    else if (t->merged != NULL && (!single || subject_index_add(t->merged, subject, seq) == NULL))
+        drop_merged(t);
+    t->options.hooks.changed(t->options.hooks.ctx, msgs, bytes, seq, subject);
+}
+
+static void report_remote(struct tier *t, uint64_t bytes)
+{
+    atomic_fetch_sub(t->service->disk_used, (int64_t)(bytes - t->reported_remote));
+    atomic_fetch_add(&t->service->remote_bytes, (int64_t)(bytes - t->reported_remote));
+    t->reported_remote = bytes;
+}
+
+void tier_report(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    const struct store_state st = local_state(t);
+    int64_t msgs = (int64_t)(st.msgs + m->remote_msgs - t->reported_msgs);
+    int64_t bytes = (int64_t)(st.bytes + m->remote_bytes - t->reported_bytes);
+    report_remote(t, m->remote_bytes);
+    if (msgs != 0 || bytes != 0) {
+        report(t, msgs, bytes, 0, SLICE_EMPTY);
+        t->options.wake(t->options.hooks.ctx);
+    }
+}
+
+/* Keeps shared_subjects right when one local message has come or gone. */
+static void follow_local_subject(struct tier *t, slice text)
+{
+    const struct subject_index *local = t->local->ops->index(t->local);
+    uint64_t count = local != NULL ? subject_index_count(local) : 0;
+    if (count == t->local_subjects)
+        return;
+    const struct tier_subject *subject = table_get(&t->manifest.subjects, text);
+    if (subject != NULL && subject->remote_msgs > 0)
+        t->shared_subjects += count - t->local_subjects;
+    t->local_subjects = count;
+}
+
+void tier_local_changed(struct tier *t, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
+{
+    t->shared_known &= !t->muted && subject.len > 0;
+    if (t->shared_known)
+        follow_local_subject(t, subject);
+    if (!t->muted)
+        report(t, msgs, bytes, seq, subject);
+}
+
+static void on_remote_changed(void *ctx, const struct tier_subject *subject, int64_t msgs, int64_t bytes,
+                              uint64_t seq)
+{
+    struct tier *t = ctx;
+    bool was = subject->remote_msgs != (uint64_t)msgs, is = subject->remote_msgs > 0;
+    struct subject_index *local = t->shared_known && was != is ? t->local->ops->index(t->local) : NULL;
+    if (local != NULL && subject_index_find(local, subject->item.key) != NULL)
+        t->shared_subjects = t->shared_subjects + is - was;
+    if (seq != 0 && !t->muted)
+        report(t, msgs, bytes, seq, subject->item.key);
+}
+
+static void on_dropped(void *ctx, struct tier_segment *s)
+{
+    struct tier *t = ctx;
+    tier_unload(t, s);
+    disk_cache_forget(t->service, s->object.nonce);
+}
+
+void tier_observe(struct tier *t)
+{
+    t->manifest.observer = (struct manifest_observer){t, on_remote_changed, on_dropped};
+    t->shared_known = false;
+    t->changes++;
+    drop_merged(t);
+}
+
+/* ---- life ---- */
+
+bool tier_is_stored(const struct tier_host *host)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    return files_path(path, host->dir, TIER_FILE) &&
+           disk_stat(host->service->env->disk, path, &st) != -ENOENT;
+}
+
+static slice copy_text(char **to, slice text)
+{
+    slice copy = slice_make(memcpy(*to, slice_ptr(text), text.len), text.len);
+    *to += text.len + 1;
+    return copy;
+}
+
+static struct tier *tier_new(const struct tier_options *o)
+{
+    struct tier *t = calloc(1, sizeof *t + strlen(o->host.dir) + o->account.len + o->stream.len + 3);
+    if (t == NULL)
+        return NULL;
+    char *texts = t->texts;
+    t->store = (struct store){&tier_store_ops, STORE_FILE};
+    t->local = o->local;
+    t->service = o->host.service;
+    t->options = *o;
+    t->options.host.dir = (const char *)copy_text(&texts, slice_str(o->host.dir)).ptr;
+    t->options.account = copy_text(&texts, o->account);
+    t->options.stream = copy_text(&texts, o->stream);
+    t->settings = o->settings;
+    t->limits = o->limits;
+    t->limits_are_local = true;
+    t->view.replicated = o->replicated;
+    t->reported_msgs = local_state(t).msgs;
+    t->reported_bytes = local_state(t).bytes;
+    env_random(t->service->env, &t->manifest.subjects.seed, sizeof t->manifest.subjects.seed);
+    pthread_mutex_init(&t->saving.lock, NULL);
+    return t;
+}
+
+enum store_rc tier_open(const struct tier_options *o, struct tier **out)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct tier *t = *out = tier_new(o);
+    if (t == NULL)
+        return STORE_NO_MEMORY;
+    enum store_rc rc = tier_load(t);
+    if (rc != STORE_OK)
+        say(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir, tier_stored_error(rc));
+    if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
+        tier_observe(t);
+        tier_save_settled(t);
+        rc = STORE_OK;
+    }
+    if (rc == STORE_OK)
+        rc = reaper_pardon(t->service, &t->manifest);
+    if (rc == STORE_OK)
+        rc = tier_align(t);
+    if (rc != STORE_OK) {
+        *out = NULL;
+        tier_end(t);
+    }
+    return rc;
+}
+
+void tier_end(struct tier *t)
+{
+    tier_step_down(t);
+    tier_save_cancel(t);
+    tier_unload_all(t);
+    drop_merged(t);
+    manifest_free(&t->manifest);
+    report_remote(t, 0);
+    t->closed = true;
+    free_if_unused(t);
+}
+
+struct store *tier_store(struct tier *t)
+{
+    return &t->store;
+}
+
+void tier_configure(struct tier *t, const struct tier_settings *settings)
+{
+    bool was_recovering = tier_is_recovering(t);
+    if (settings->on != t->settings.on)
+        tier_step_down(t);
+    t->settings = *settings;
+    t->changes++;
+    if (was_recovering)
+        t->options.hooks.ready(t->options.hooks.ctx);
+}
+
+void tier_step_down(struct tier *t)
+{
+    upload_abandon(t);
+    tier_recall_abandon(t);
+    t->view.leads = false;
+    t->leading = (struct tier_leading){0};
+    t->troubles[TIER_UPLOADING].backoff = t->troubles[TIER_DELETING].backoff = (struct backoff){0};
+}
+
+int64_t tier_turn(struct tier *t, const struct tier_view *view)
+{
+    t->view = *view;
+    t->due = TIER_NEVER;
+    if (t->saving.rolled_back)
+        return view->now + TIER_SECOND;
+    if (!view->busy)
+        tier_shed(t);
+    if (view->leads && !view->busy && !t->held)
+        tier_lead(t);
+    tier_fetch_turn(t);
+    tier_save_turn(t);
+    return t->due;
+}
+
+/* ---- state ---- */
+
+bool tier_limits_are_local(const struct tier *t)
+{
+    return t->limits_are_local;
+}
+
+bool tier_is_recovering(const struct tier *t)
+{
+    return t->manifest.version == 0 && t->settings.origin.checkpoint.version != 0;
+}
+
+bool tier_is_stalled(const struct tier *t)
+{
+    return t->stalled;
+}
+
+void tier_hold_reads(struct tier *t, bool hold)
+{
+    bool released = t->held && !hold;
+    t->held = hold;
+    if (released)
+        t->options.hooks.ready(t->options.hooks.ctx);
+}
+
+uint64_t tier_first_local(const struct tier *t)
+{
+    return t->manifest.evicted + 1;
+}
+
+void tier_status(struct tier *t, struct tier_status *out)
+{
+    const struct manifest *m = &t->manifest;
+    bool waits = t->leading.waiting_seq > m->uploaded;
+    *out = (struct tier_status){.state = tier_is_recovering(t) ? "recovering"
+                                         : t->settings.on      ? "on"
+                                         : m->count > 0        ? "recalling"
+                                                               : "off",
+                                .prefix = m->prefix,
+                                .segments = m->count,
+                                .manifest_bytes = m->size,
+                                .garbage = m->garbage_count,
+                                .local_bytes = local_state(t).bytes,
+                                .remote_bytes = m->remote_bytes,
+                                .remote_msgs = m->remote_msgs,
+                                .uploaded = m->uploaded,
+                                .checkpointed = m->checkpoint.version != 0 && m->checkpoint_of >= m->reshaped,
+                                .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
+                                .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
+                                .cache_hits = t->cache_hits,
+                                .cache_misses = t->cache_misses,
+                                .errors = t->errors};
+    for (size_t i = 0; i < m->count; i++)
+        out->object_bytes +=
+            (uint64_t)m->segments[i]->layout.index_at + m->segments[i]->layout.index_len + SEGMENT_TRAILER;
+    if (m->size > MANIFEST_SIZE_MAX / 10 * 8)
+        out->error = "has a tier whose manifest is nearly full";
+    if (out->lag - LAG_TOLERATED > t->settings.upload_interval)
+        out->error = "is behind with its uploads to the tier";
+    for (size_t i = TIER_ACTIVITIES; i-- > 0;) {
+        if (t->troubles[i].backoff.failures > 0)
+            out->error = t->troubles[i].error.text;
+    }
+}

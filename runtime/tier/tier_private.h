@@ -1,0 +1,305 @@
+/* tier_private.h: the state of a tier, and the calls between its files.
+ *
+ *     tier.c      opening, turns, jobs and reports      apply.c    records, snapshots, and the disk's front
+ *     save.c      tier.db and the durable watermark     fetch.c    indexes and chunks in memory
+ *     read.c      reads of messages                     query.c    counts and subjects
+ *     change.c    writes and removals                   lead.c     the leader's decisions
+ *     upload.c    segments and checkpoints              trim.c     the stream's limits
+ *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off */
+#ifndef TIER_TIER_PRIVATE_H
+#define TIER_TIER_PRIVATE_H
+
+#include "base/sync_exemption.h"
+#include "store/subject_index.h"
+#include "tier/record.h"
+#include "tier/service_private.h"
+#include "tier/stored.h"
+#include "tier/tier.h"
+
+#include <assert.h>
+
+/* A request fails when an object has been unreadable for so long. */
+#define TIER_STALL_NS (3 * TIER_SECOND)
+/* The leader takes a proposal for lost after so long. */
+#define TIER_PROPOSAL_NS (3 * TIER_SECOND)
+
+/* Failures in a row. Zeroed after a success. */
+struct backoff {
+    unsigned failures;
+    int64_t since, retry_at;
+};
+
+enum tier_activity { TIER_UPLOADING, TIER_READING, TIER_DELETING, TIER_SAVING, TIER_ACTIVITIES };
+
+struct tier_trouble {
+    struct backoff backoff;
+    struct bucket_error error;
+};
+
+/* `work` runs on another thread, and may use the tier's constant members. `done` also runs after a close. */
+struct tier_job {
+    bool (*work)(struct tier_job *);
+    void (*done)(struct tier_job *);
+    struct tier *tier;
+    bool ok;
+    struct bucket_error error;
+};
+
+/* Counts of records. A *removal* is one whose confirmation waits for tier.db. */
+struct record_counts {
+    uint64_t all, removals;
+};
+
+struct tier_saving {
+    struct byte_buf records; /* that no batch has taken */
+    uint64_t watermark_cap;  /* the watermark before the first removal among them, or UINT64_MAX */
+    int64_t due;
+    struct save_batch *batch;
+    struct record_counts made, saved;
+    uint64_t saved_version, saved_evicted;
+    size_t size, base_size; /* of the file and its first frame; 0: it must be written whole */
+    bool rolled_back;
+    pthread_mutex_t lock; /* covers the writes, and the next members */
+    uint64_t generation;  /* a batch of an earlier one writes nothing */
+    bool has_directory;   /* the name of the stream's directory is durable */
+};
+
+/* Zeroed at a change of leader. */
+struct tier_leading {
+    uint64_t proposed_on; /* a numbered record for this version is in flight, until: */
+    int64_t proposed_until;
+    uint64_t trimmed_below; /* likewise, a cut */
+    int64_t trimmed_until, aged_at;
+    struct upload *upload;
+    int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
+    uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
+    bool rewrote;                    /* the last segment that was uploaded replaced others */
+    bool no_erase;                   /* nothing was erased since the last upload began */
+    uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
+    int64_t waiting_since;           /* on the monotonic clock */
+    uint64_t collected;              /* the version whose garbage has been examined; more of it is due at: */
+    int64_t collect_at;
+    struct recall *recall;
+};
+
+struct tier {
+    struct store store;
+    struct store *local;
+    struct tier_service *service; /* constant, like `options` */
+    struct tier_options options;
+    struct tier_settings settings;
+    struct manifest manifest;
+    uint64_t changes; /* counts what may outdate the checkpoint, from 1 */
+    struct store_limits limits;
+    bool limits_are_local;
+    struct tier_view view;
+    int64_t due;
+    unsigned jobs;
+    bool closed, held, stalled, deleting, adopting;
+
+    bool muted; /* messages move between the disk and the bucket, which the owner must not notice */
+    uint64_t reported_msgs, reported_bytes, reported_remote;
+    uint64_t local_subjects;
+    uint64_t shared_subjects; /* that are both local and remote, if: */
+    bool shared_known;
+    struct subject_index *merged; /* of all subjects; built when a listing needs it, or NULL */
+
+    struct resident *residents;
+    struct load *loads;
+    int64_t sweep_at;
+    struct tier_saving saving;
+    struct tier_leading leading;
+    struct tier_trouble troubles[TIER_ACTIVITIES];
+    uint64_t cache_hits, cache_misses, errors;
+    char texts[];
+};
+
+static inline struct tier *tier_of(struct store *s)
+{
+    return (struct tier *)s;
+}
+static inline struct store_state local_state(const struct tier *t)
+{
+    struct store_state st;
+    store_state(t->local, &st);
+    return st;
+}
+/* Returns the segment at a position if it is remote, and otherwise NULL. */
+static inline struct tier_segment *remote_at(const struct tier *t, size_t i)
+{
+    const struct manifest *m = &t->manifest;
+    return i < m->count && m->segments[i]->last <= m->split ? m->segments[i] : NULL;
+}
+/* Returns true if the time has come, and otherwise asks for a turn then. */
+static inline bool tier_is_time(struct tier *t, int64_t at)
+{
+    if (at > t->view.now && at < t->due)
+        t->due = at;
+    return at <= t->view.now;
+}
+static inline void tier_turn_in(struct tier *t, int64_t ns)
+{
+    t->due = t->view.now + ns < t->due ? t->view.now + ns : t->due;
+}
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- tier.c ---- */
+
+/* Starts a job. If it cannot, `done` runs at once with a failure. */
+void tier_start_job(struct tier *, struct tier_job *, bool on_disk);
+void backoff_fail(struct tier *, struct backoff *);
+/* Records the outcome of an activity, and logs when it starts or stops failing. `error` is NULL for a
+ * success. */
+void tier_note(struct tier *, enum tier_activity, const char *error);
+/* Connects a new manifest to the tier. */
+void tier_observe(struct tier *);
+/* Reports, as one change, by how much the totals differ from the reports so far. */
+void tier_report(struct tier *);
+
+/* ---- apply.c ---- */
+
+/* Reads tier.db in place of the present manifest. */
+enum store_rc tier_load(struct tier *);
+/* Brings the local store in line with a manifest that was just read or installed. */
+enum store_rc tier_align(struct tier *);
+/* Drops the local copy of the next evicted segment, once its record is durable. */
+void tier_shed(struct tier *);
+/* Calls `fn` for each part of the range in which the local store has no message. Returns the number of
+ * messages. */
+uint64_t tier_local_gaps(struct tier *, struct store_range, store_range_fn fn, void *ctx);
+
+/* ---- save.c ---- */
+
+enum save_urgency {
+    SAVE_LAZILY, /* the leader would repeat the record after a crash */
+    SAVE_SOON,
+    SAVE_REMOVAL, /* the durable watermark waits for it */
+};
+/* Queues a record that the manifest has applied. With an empty record the file is written whole. */
+void tier_save_record(struct tier *, slice record, enum save_urgency);
+void tier_save_turn(struct tier *);
+/* Makes the local store and then the whole manifest durable. It blocks. */
+enum store_rc tier_save_now(struct tier *);
+/* Waits for a write that has begun, and cancels the others. */
+void tier_save_cancel(struct tier *);
+/* Takes the manifest as it is for saved. */
+void tier_save_settled(struct tier *);
+void tier_progress(struct store *, struct store_progress *);
+
+/* ---- fetch.c: results are STORE_OK, STORE_AGAIN or STORE_NO_MEMORY, and stay valid until the next turn ----
+ */
+
+enum store_rc tier_want_index(struct tier *, struct tier_segment *);
+/* Gets a message of a segment that has its index. A reader that moves forward passes its filter, for
+ * read-ahead. */
+enum store_rc tier_want_message(struct tier *, struct tier_segment *, const struct index_entry *,
+                                const struct store_filter *forward, struct store_msg *);
+/* Does the same, but keeps a copy that outlasts the chunk, for a reader that needs many messages at once. */
+enum store_rc tier_want_copy(struct tier *, struct tier_segment *, const struct index_entry *,
+                             struct store_msg *);
+/* Gives a segment that lacks its index this one, which is empty afterwards. */
+void tier_take_index(struct tier *, struct tier_segment *, struct segment_index *);
+/* Frees what is in memory of the segment. */
+void tier_unload(struct tier *, struct tier_segment *);
+/* Frees it for all segments, and forgets the downloads. */
+void tier_unload_all(struct tier *);
+void tier_fetch_turn(struct tier *);
+
+/* ---- read.c ---- */
+
+/* Every read starts with this call, and returns STORE_AGAIN if it returns false. */
+bool tier_may_read(struct tier *);
+/* Returns STORE_ALL for any filter that matches everything. */
+struct store_filter tier_plain_filter(struct store_filter);
+/* Returns the first row after `after`, which may be NULL, that has messages and matches. NULL: there is none.
+ */
+const struct tier_row *segment_next_match(const struct tier_segment *, struct store_filter,
+                                          const struct tier_row *after);
+/* Returns whether the entry is live and matches. */
+bool segment_matches(const struct tier_segment *, struct store_filter, const struct index_entry *);
+/* Returns bounds of the remote sequences that can match. */
+struct store_range tier_bounds(const struct tier *, struct store_filter);
+
+struct tier_hit {
+    struct tier_segment *segment;
+    const struct index_entry *entry;
+};
+/* These search the segments, remote or not, for the first or last match in a range. STORE_EOF: there is none.
+ */
+enum store_rc tier_find_first(struct tier *, struct store_filter, struct store_range, struct tier_hit *);
+enum store_rc tier_find_last(struct tier *, struct store_filter, struct store_range, struct tier_hit *);
+
+enum store_rc tier_load_msg(struct store *, uint64_t seq, struct store_msg *);
+enum store_rc tier_load_last(struct store *, slice filter, struct store_msg *);
+enum store_rc tier_next(struct store *, struct store_filter, uint64_t from, struct store_msg *,
+                        uint64_t *skip);
+enum store_rc tier_prev(struct store *, struct store_filter, uint64_t from, struct store_msg *,
+                        uint64_t *skip);
+enum store_rc tier_batch(struct store *, struct store_filter, uint64_t from, struct store_msg *, size_t max,
+                         size_t *count, uint64_t *next);
+enum store_rc tier_subject_at(struct store *, uint64_t seq, slice *subject);
+enum store_rc tier_seq_from_time(struct store *, int64_t ts, uint64_t *seq);
+enum store_rc tier_deleted(struct store *, uint64_t from, store_range_fn, void *ctx);
+
+/* ---- query.c ---- */
+
+/* Adds the segment's matches from a sequence on to *sum. Needs the index only if that divides a row. */
+enum store_rc tier_tally(struct tier *, struct tier_segment *, struct store_filter, uint64_t from,
+                         struct store_subject_state *sum);
+void tier_state(struct store *, struct store_state *);
+enum store_rc tier_filtered_state(struct store *, slice filter, uint64_t from, struct store_subject_state *);
+enum store_rc tier_subject_state(struct store *, slice subject, struct store_subject_state *);
+enum store_rc tier_subjects(struct store *, slice filter, store_subject_fn, void *ctx);
+struct subject_index *tier_index(struct store *);
+enum store_rc tier_learn_ends(struct store *, uint64_t seq);
+enum store_rc tier_last_seqs(struct store *, struct store_filter, uint64_t max_seq, size_t allowed,
+                             store_range_fn, void *ctx);
+enum store_rc tier_last_msgs(struct store *, struct store_filter, uint64_t min_seq, uint64_t max_seq,
+                             size_t allowed, store_msg_fn, void *ctx, uint64_t *total);
+enum store_rc tier_pending(struct store *, struct store_filter, uint64_t from, bool last_per_subject,
+                           size_t budget, struct store_cursor *);
+
+/* ---- change.c ---- */
+
+extern const struct store_ops tier_store_ops;
+/* Gives the limits to the local store or takes them away, as the manifest requires. */
+enum store_rc tier_place_limits(struct tier *);
+/* Frees the tier, but not its local store, as soon as its jobs have ended. It is in tier.c. */
+void tier_end(struct tier *);
+
+/* ---- the leader: lead.c, trim.c, upload.c, garbage.c, recall.c ---- */
+
+void tier_lead(struct tier *);
+/* Returns false while a numbered record is in flight. */
+bool tier_may_propose(struct tier *);
+/* Proposes a record, or applies it if there is no log. Frees the buffer. */
+void tier_propose(struct tier *, struct byte_buf *record);
+uint64_t tier_pending_bytes(const struct tier *);
+void tier_trim(struct tier *);
+
+/* Starts a segment of about `bytes` at most. If the range is uploaded already, the segment replaces the
+ * others. */
+void upload_start_segment(struct tier *, struct store_range, uint64_t bytes);
+/* Starts a checkpoint, unless the last one says the same and `always` is false. */
+void upload_start_checkpoint(struct tier *, bool always);
+void upload_step(struct tier *);
+/* Ends the upload if the manifest has recorded it. */
+void upload_check_recorded(struct tier *);
+void upload_abandon(struct tier *);
+
+void tier_collect_garbage(struct tier *);
+
+void tier_adopt_step(struct tier *);
+void tier_recall_step(struct tier *);
+void tier_recall_abandon(struct tier *);
+/* Stores the messages of a TIER_RECALL that are still live. */
+enum store_rc tier_recall_store(struct tier *, struct byte_reader fields);
+
+#endif

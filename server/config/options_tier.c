@@ -1,0 +1,63 @@
+/* The block jetstream.tier. server/wiring/tier.c checks its keys against each other. */
+#include "server/config/options_jetstream_private.h"
+#include "server/wiring/tier.h"
+
+#include <midge/duration.h>
+
+static bool set_cache(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_tier *tier = into;
+    tier->has_cache = true;
+    if (e->value->type == CFG_INTEGER)
+        tier->cache = e->value->integer;
+    else if (e->value->type != CFG_STRING || !codec_size_read(e->value->string, &tier->cache))
+        opt_error(r, e->value, "Expected a size for the tier's cache, such as 10GB");
+    return true;
+}
+
+#define OPT_OWNER struct opt_tier
+static const struct opt_key keys[] = {
+    OPT_KEY(
+        "url", OPT_FIELD(OPT_STRING, url), OPT_NONE, OPT_AS_PARENT,
+        "`s3://BUCKET/PREFIX` or `file:///DIRECTORY`. All servers of a cluster must reach the same objects."),
+    OPT_KEY("endpoint", OPT_FIELD(OPT_STRING, endpoint), OPT_UNSET("that of AWS for `region`"), OPT_AS_PARENT,
+            "The S3 server, as `https://HOST[:PORT]` or `http://HOST[:PORT]`."),
+    OPT_KEY("region", OPT_FIELD(OPT_STRING, region),
+            OPT_UNSET("`AWS_REGION`, or `us-east-1` with an `endpoint`"), OPT_AS_PARENT,
+            "The bucket's region."),
+    OPT_KEY("address_style", OPT_FIELD(OPT_STRING, address_style),
+            OPT_UNSET("`path` with an `endpoint` or a dot in the name"), OPT_AS_PARENT,
+            "`virtual` puts the bucket's name in the host name, and `path` in the path."),
+    OPT_KEY("ca_file", OPT_FIELD(OPT_STRING, ca_file), OPT_UNSET("the system's authorities"), OPT_AS_PARENT,
+            "Authorities that the endpoint's certificate is checked against."),
+    OPT_KEY("access_key", OPT_FIELD(OPT_SECRET, access_key), OPT_NONE, OPT_AS_PARENT,
+            "Without it, the [other sources of credentials](tiered-storage.md#credentials) apply."),
+    OPT_KEY("secret_key", OPT_FIELD(OPT_SECRET, secret_key), OPT_NONE, OPT_AS_PARENT,
+            "The secret of `access_key`."),
+    OPT_KEY("session_token", OPT_FIELD(OPT_SECRET, session_token), OPT_NONE, OPT_AS_PARENT,
+            "The token of a temporary `access_key`."),
+    OPT_KEY("instance_credentials", OPT_FIELD(OPT_BOOL, instance_credentials), OPT_NONE, OPT_AS_PARENT,
+            "Ask the EC2 metadata service for credentials, if no other source is set up."),
+    OPT_KEY("cache", OPT_FIELD_SET(OPT_SIZE, cache, set_cache), OPT_UNSET("1GB, or 0 for a directory"),
+            OPT_AS_PARENT,
+            "Bytes of downloads that stay on the disk. At most a quarter of `max_file_store` is used."),
+};
+#undef OPT_OWNER
+
+const struct opt_block opt_tier_block = {OPT_KEYS("jetstream.tier", keys), OPT_IN_OPTIONS(jetstream.tier),
+                                         .unknown_before = "unknown field ", .unknown_after = ""};
+
+bool opt_set_tier(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct opt_tier *tier = &((struct opt_jetstream *)into)->tier;
+    if (e->value->type != CFG_MAP) {
+        opt_error(r, e->value, "Expected a map to define the tier, got %s", cfg_type_name(e->value->type));
+        return true;
+    }
+    tier->given = true;
+    bool go_on = opt_read_block(r, &opt_tier_block, tier, e->value->map, NULL);
+    const char *wrong = tier_check_options(tier);
+    if (wrong != NULL)
+        opt_error(r, e->value, "tier: %s", wrong);
+    return go_on;
+}

@@ -1,0 +1,411 @@
+#include "base/arena.h"
+#include "net/http_head.h"
+#include "server/s3/s3_private.h"
+
+#include <inttypes.h>
+#include <midge/base64.h>
+#include <openssl/evp.h>
+#include <pthread.h>
+#include <sodium.h>
+#include <time.h>
+
+#define SCHEME       SLICE_LIT("s3://")
+#define TIMEOUT      (10 * S3_SECOND) /* and a second for each SLOWEST_RATE bytes */
+#define RENEW_BEFORE (900 * S3_SECOND)
+#define RENEW_APART  (10 * S3_SECOND)
+#define PAUSE_NS     50000000L /* before the second attempt */
+
+enum {
+    SLOWEST_RATE = 256 << 10,
+    ATTEMPTS = 3,
+    IDLE_MAX = 16,
+    REPLY_MAX = 8 << 20,
+    PAGES_MAX = 100000,
+    NAME_LEN_MAX = 255
+};
+
+struct s3 {
+    struct bucket base;
+    struct arena *arena;
+    struct s3_config config; /* with its region filled in */
+    bool secure;
+    slice host;   /* with its port */
+    slice root;   /* the bucket's path, without a final slash */
+    slice prefix; /* empty, or with a final slash */
+    atomic_bool cancelled;
+    _Atomic int64_t clock_offset; /* the server's clock minus ours */
+
+    pthread_mutex_t lock; /* for the rest */
+    struct net_tls_context *tls;
+    struct s3_credentials credentials; /* `expires` is 0 while there are none */
+    int64_t renewed_at;
+    struct http_connection *idle[IDLE_MAX];
+    size_t idle_count;
+};
+
+struct call {
+    const char *method;
+    const char *key; /* NULL for a listing */
+    slice query, body;
+    char header[80]; /* one more line, or empty */
+    size_t expected; /* bytes of the reply, at most */
+
+    char sha256[S3_HASH_TEXT];
+    struct byte_buf path, url;
+    struct http_response reply;
+    char code[64]; /* of an error */
+};
+
+/* ---- what the threads share ---- */
+
+static int64_t server_time(struct s3 *s)
+{
+    return env_wall_ns(s->config.env) + atomic_load(&s->clock_offset);
+}
+
+/* Renews credentials some time before they expire, and keeps the old ones while that fails. */
+static bool get_credentials(struct s3 *s, struct s3_credentials *out, struct bucket_error *e)
+{
+    struct s3_credentials fresh;
+    int64_t now = env_mono_ns(s->config.env), wall = server_time(s);
+    pthread_mutex_lock(&s->lock);
+    *out = s->credentials;
+    bool valid = wall < out->expires;
+    bool renews = !valid || (wall > out->expires - RENEW_BEFORE && now - s->renewed_at >= RENEW_APART);
+    s->renewed_at = renews ? now : s->renewed_at;
+    pthread_mutex_unlock(&s->lock);
+    if (!renews || !s3_credentials_fetch(&s->config, &s->cancelled, &fresh, e))
+        return valid;
+    pthread_mutex_lock(&s->lock);
+    *out = s->credentials = fresh;
+    pthread_mutex_unlock(&s->lock);
+    return true;
+}
+
+static void forget_credentials(struct s3 *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->credentials.expires = 0;
+    pthread_mutex_unlock(&s->lock);
+}
+
+static bool send_on_any_connection(struct s3 *s, struct http_request *request, struct http_response *reply,
+                                   char why[HTTP_ERROR_MAX])
+{
+    const struct net_tls_config tls = {
+        .dials = true, .ca_file = s->config.ca_file.len > 0 ? (const char *)s->config.ca_file.ptr : NULL};
+    pthread_mutex_lock(&s->lock);
+    if (s->secure && s->tls == NULL)
+        s->tls = net_tls_context_new(&tls, why, HTTP_ERROR_MAX);
+    request->tls = s->tls;
+    struct http_connection *c = s->idle_count > 0 ? s->idle[--s->idle_count] : http_connection_new();
+    pthread_mutex_unlock(&s->lock);
+    bool ok = c != NULL && (!s->secure || request->tls != NULL) && http_call(c, request, reply, why);
+    pthread_mutex_lock(&s->lock);
+    bool kept = ok && s->idle_count < IDLE_MAX;
+    if (kept)
+        s->idle[s->idle_count++] = c;
+    pthread_mutex_unlock(&s->lock);
+    http_connection_free(kept ? NULL : c);
+    return ok;
+}
+
+/* ---- calls ---- */
+
+static bool fail(const struct s3 *s, const struct call *c, const char *why, struct bucket_error *e)
+{
+    return bucket_fail(e, "%s (%s %.*s%.*s)", why, c->method, S3_TEXT(s->host), S3_TEXT(buf_view(&c->path)));
+}
+
+/* Returns true if the server has replied, with any status. */
+static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
+{
+    char why[HTTP_ERROR_MAX] = "out of memory";
+    struct s3_credentials credentials;
+    struct byte_buf headers = {0};
+    free(c->reply.body.ptr);
+    c->reply = (struct http_response){0};
+    if (!get_credentials(s, &credentials, e))
+        return false;
+    s3_sign(&(struct s3_signed){c->method, s->host, buf_view(&c->path), c->query, c->sha256, s->config.region,
+                                server_time(s)},
+            &credentials, &headers);
+    buf_slice(&headers, slice_str(c->header));
+    struct http_request request = {
+        .env = s->config.env,
+        .url = (const char *)c->url.ptr,
+        .proxies = s->config.proxies,
+        .content_type = strcmp(c->method, "PUT") == 0 ? "application/octet-stream" : NULL,
+        .body = c->body,
+        .timeout_ns = TIMEOUT + (int64_t)((c->body.len + c->expected) / SLOWEST_RATE) * S3_SECOND,
+        .max_body = c->expected + REPLY_MAX,
+        .cancelled = &s->cancelled,
+        .method = c->method,
+        .headers = buf_view(&headers)};
+    bool ok = !headers.failed && !c->url.failed && !c->path.failed &&
+              send_on_any_connection(s, &request, &c->reply, why);
+    buf_free(&headers);
+    return ok || fail(s, c, why, e);
+}
+
+static bool adjust_clock(struct s3 *s, const char *date)
+{
+    struct tm tm = {0};
+    if (strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &tm) == NULL || tm.tm_year < 100 || tm.tm_year > 300)
+        return false;
+    atomic_store(&s->clock_offset, (int64_t)timegm(&tm) * S3_SECOND - env_wall_ns(s->config.env));
+    return true;
+}
+
+/* Learns from a refusal. Returns whether another attempt may succeed. */
+static bool prepare_retry(struct s3 *s, const struct call *c)
+{
+    unsigned status = c->reply.status;
+    bool expired = strcmp(c->code, "ExpiredToken") == 0;
+    if (strcmp(c->code, "RequestTimeTooSkewed") == 0)
+        return adjust_clock(s, c->reply.date);
+    if (expired || status == 403) /* The source may have newer keys. */
+        forget_credentials(s);
+    return expired || status == 429 || (status >= 500 && status != 501) ||
+           strcmp(c->code, "RequestTimeout") == 0;
+}
+
+/* Only the code of a refusal is passed on, because its other texts can quote the request's credentials. */
+static bool explain(const struct s3 *s, const struct call *c, struct bucket_error *e)
+{
+    char why[256], region[64];
+    const char *hint = strcmp(c->code, "SignatureDoesNotMatch") == 0          ? ", check the secret key"
+                       : strcmp(c->code, "AuthorizationHeaderMalformed") == 0 ? ", check the region"
+                       : c->reply.status == 403 ? ", check the keys and their permissions"
+                                                : "";
+    if (!s3_xml_text(codec_out_slice(&c->reply.body), "Region", region, sizeof region))
+        snprintf(region, sizeof region, "%s", c->reply.bucket_region);
+    bool elsewhere = region[0] != '\0' && !slice_eq_str(s->config.region, region);
+    snprintf(why, sizeof why, "status %u %s%s%s", c->reply.status, c->code,
+             elsewhere ? ", the bucket is in the region " : hint, elsewhere ? region : "");
+    return fail(s, c, why, e);
+}
+
+static bool attempt_until_final(struct s3 *s, struct call *c, struct bucket_error *e)
+{
+    int64_t began = env_mono_ns(s->config.env);
+    for (long attempts = 1; attempt(s, c, e); attempts++) {
+        if (c->reply.status / 100 == 2)
+            return true;
+        (void)s3_xml_text(codec_out_slice(&c->reply.body), "Code", c->code, sizeof c->code);
+        if (!prepare_retry(s, c) || attempts == ATTEMPTS || env_mono_ns(s->config.env) - began > TIMEOUT)
+            return explain(s, c, e);
+        nanosleep(&(struct timespec){.tv_nsec = attempts * attempts * PAUSE_NS + (long)(began % PAUSE_NS)},
+                  NULL);
+    }
+    return false;
+}
+
+/* Returns true for a status of 2xx. The caller frees the reply's body in any case. */
+static bool perform(struct s3 *s, struct call *c, struct bucket_error *e)
+{
+    s3_sha256(c->body, c->sha256);
+    s3_printf(&c->path, "%.*s/", S3_TEXT(s->root));
+    if (c->key != NULL) {
+        s3_put_encoded(&c->path, s->prefix, true);
+        s3_put_encoded(&c->path, slice_str(c->key), true);
+    }
+    s3_printf(&c->url, "%s://%.*s%.*s%s%.*s", s->secure ? "https" : "http", S3_TEXT(s->host),
+              S3_TEXT(buf_view(&c->path)), c->query.len > 0 ? "?" : "", S3_TEXT(c->query));
+    bool ok = attempt_until_final(s, c, e);
+    buf_free(&c->path);
+    buf_free(&c->url);
+    return ok;
+}
+
+/* ---- the bucket ---- */
+
+static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    struct call c = {.method = "PUT", .key = key, .body = bytes};
+    uint8_t md5[16], text[25] = "";
+    if (EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) ==
+        1) { /* A FIPS library has no MD5. */
+        codec_base64_encode(slice_make(md5, sizeof md5), CODEC_BASE64_STD, text);
+        snprintf(c.header, sizeof c.header, "Content-MD5: %s\r\n", text);
+    }
+    bool ok = perform((struct s3 *)b, &c, e);
+    free(c.reply.body.ptr);
+    return ok;
+}
+
+static bool s3_get(struct bucket *b, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
+                   struct bucket_error *e)
+{
+    struct call c = {.method = "GET", .key = key, .expected = len};
+    snprintf(c.header, sizeof c.header, "Range: bytes=%" PRIu64 "-%" PRIu64 "\r\n", offset, offset + len - 1);
+    bool ok = perform((struct s3 *)b, &c, e);
+    *out =
+        (struct byte_buf){.ptr = c.reply.body.ptr, .len = ok ? c.reply.body.len : 0, .cap = c.reply.body.cap};
+    e->absent = !ok && c.reply.status == 404 && strcmp(c.code, "NoSuchBucket") != 0;
+    if (ok && (out->len > len || (c.reply.status != 206 && offset > 0)))
+        return bucket_fail(e, "the server ignores the range in a request for %s", key);
+    return ok || c.reply.status == 416;
+}
+
+static bool s3_remove(struct bucket *b, const char *key, struct bucket_error *e)
+{
+    struct call c = {.method = "DELETE", .key = key};
+    bool ok = perform((struct s3 *)b, &c, e) || strcmp(c.code, "NoSuchKey") == 0;
+    free(c.reply.body.ptr);
+    return ok;
+}
+
+static bool list_page(struct s3 *s, const char *prefix, char token[S3_TOKEN_MAX], bucket_key_fn fn, void *ctx,
+                      struct bucket_error *e)
+{
+    struct byte_buf query = {0};
+    s3_printf(&query, "%s", token[0] != '\0' ? "continuation-token=" : "");
+    s3_put_encoded(&query, slice_str(token), false);
+    s3_printf(&query, "%slist-type=2&prefix=", token[0] != '\0' ? "&" : "");
+    s3_put_encoded(&query, s->prefix, false);
+    s3_put_encoded(&query, slice_str(prefix), false);
+    struct call c = {.method = "GET", .query = buf_view(&query), .url.failed = query.failed};
+    bool ok =
+        perform(s, &c, e) && (s3_xml_listing(codec_out_slice(&c.reply.body), s->prefix, fn, ctx, token) ||
+                              bucket_fail(e, "the bucket's listing is malformed"));
+    free(c.reply.body.ptr);
+    buf_free(&query);
+    return ok;
+}
+
+static bool s3_list(struct bucket *b, const char *prefix, bucket_key_fn fn, void *ctx, struct bucket_error *e)
+{
+    char token[S3_TOKEN_MAX] = "";
+    for (int page = 0; page < PAGES_MAX; page++) {
+        if (!list_page((struct s3 *)b, prefix, token, fn, ctx, e))
+            return false;
+        if (token[0] == '\0')
+            return true;
+    }
+    return bucket_fail(e, "the bucket's listing does not end");
+}
+
+static void s3_cancel(struct bucket *b)
+{
+    atomic_store(&((struct s3 *)b)->cancelled, true);
+}
+
+static void s3_free(struct bucket *b)
+{
+    struct s3 *s = (struct s3 *)b;
+    while (s->idle_count > 0)
+        http_connection_free(s->idle[--s->idle_count]);
+    net_tls_context_drop(s->tls);
+    pthread_mutex_destroy(&s->lock);
+    sodium_memzero(&s->credentials, sizeof s->credentials);
+    arena_free(s->arena);
+}
+
+/* ---- the configuration ---- */
+
+static bool consists_of(slice text, const char *others)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.ptr[i];
+        if ((c < '0' || c > '9') && ((c | 0x20) < 'a' || (c | 0x20) > 'z') &&
+            (c == 0 || strchr(others, c) == NULL))
+            return false;
+    }
+    return true;
+}
+
+/* Returns the bucket's name. The prefix has no slash at either end. */
+static slice split_url(slice url, slice *prefix)
+{
+    slice rest = slice_from(url, SCHEME.len);
+    const uint8_t *slash = memchr(slice_ptr(rest), '/', rest.len);
+    slice name = slash != NULL ? slice_first(rest, (size_t)(slash - rest.ptr)) : rest;
+    *prefix = slice_from(rest, name.len + (slash != NULL));
+    prefix->len -= prefix->len > 0 && prefix->ptr[prefix->len - 1] == '/';
+    return name;
+}
+
+static slice region_of(const struct s3_config *c)
+{
+    const slice choices[] = {c->region, s3_variable(c, "AWS_REGION"), s3_variable(c, "AWS_DEFAULT_REGION")};
+    for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++) {
+        if (choices[i].len > 0)
+            return choices[i];
+    }
+    return c->endpoint.len > 0 ? SLICE_LIT("us-east-1") : SLICE_EMPTY;
+}
+
+const char *s3_config_check(const struct s3_config *c)
+{
+    struct http_url endpoint;
+    slice prefix, name = split_url(c->url, &prefix), path = slice_from(c->url, SCHEME.len),
+                  region = region_of(c);
+    if (name.len < 3 || name.len > NAME_LEN_MAX || !consists_of(name, "-._"))
+        return "url must name a bucket of at least three letters, digits, dots, hyphens or underscores";
+    if (prefix.len > S3_PREFIX_MAX || !consists_of(prefix, "-._=/") ||
+        memmem(path.ptr, path.len, "//", 2) != NULL || memmem(path.ptr, path.len, "/.", 2) != NULL)
+        return "the prefix in url may have 400 letters, digits and -._=/, and no part that is empty or "
+               "starts with a dot";
+    if (c->endpoint.len > 0 && (http_url_parse(c->endpoint, &endpoint) != NULL || endpoint.has_login ||
+                                strcmp(endpoint.target, "/") != 0))
+        return "endpoint must be http://HOST[:PORT] or https://HOST[:PORT]";
+    if (region.len == 0)
+        return "an s3:// url needs an endpoint, or the region of a bucket at AWS";
+    if (region.len > NAME_LEN_MAX || !consists_of(region, "-_"))
+        return "region must consist of letters, digits, hyphens and underscores";
+    if (c->address_style.len > 0 && !slice_eq_str(c->address_style, "path") &&
+        !slice_eq_str(c->address_style, "virtual"))
+        return "address_style must be \"path\" or \"virtual\"";
+    if ((c->access_key.len == 0) != (c->secret_key.len == 0) ||
+        (c->session_token.len > 0 && c->access_key.len == 0))
+        return "access_key and secret_key must be given together";
+    return NULL;
+}
+
+static void find_address(struct s3 *s)
+{
+    const struct s3_config *c = &s->config;
+    struct http_url endpoint = {.tls = true};
+    char authority[HTTP_HOST_MAX + 8];
+    struct codec_out out = codec_out_on(authority, sizeof authority);
+    slice prefix, name = split_url(c->url, &prefix);
+    if (c->endpoint.len > 0)
+        (void)http_url_parse(c->endpoint, &endpoint); /* It has been checked. */
+    else
+        snprintf(endpoint.host, sizeof endpoint.host, "s3.%.*s.amazonaws.com%s", S3_TEXT(c->region),
+                 slice_starts(c->region, SLICE_LIT("cn-")) ? ".cn" : "");
+    http_put_authority(&out, slice_str(endpoint.host), endpoint.port_given ? endpoint.port : 0);
+    /* A wildcard certificate does not cover a bucket whose name has a dot. */
+    bool in_host = c->address_style.len > 0 ? slice_eq_str(c->address_style, "virtual")
+                                            : c->endpoint.len == 0 && consists_of(name, "-");
+    s->secure = endpoint.tls;
+    s->host = in_host ? arena_printf(s->arena, "%.*s.%.*s", S3_TEXT(name), S3_TEXT(codec_out_slice(&out)))
+                      : arena_copy(s->arena, codec_out_slice(&out));
+    s->root = in_host ? SLICE_EMPTY : arena_printf(s->arena, "/%.*s", S3_TEXT(name));
+    s->prefix = prefix.len == 0 ? SLICE_EMPTY : arena_printf(s->arena, "%.*s/", S3_TEXT(prefix));
+}
+
+struct bucket *s3_open(const struct s3_config *config)
+{
+    static const struct bucket_ops ops = {s3_put, s3_get, s3_remove, s3_list, s3_cancel, s3_free};
+    struct arena *arena = arena_new(0);
+    struct s3 *s = arena != NULL ? arena_array(arena, 1, sizeof *s) : NULL;
+    if (s == NULL) {
+        arena_free(arena);
+        return NULL;
+    }
+    *s = (struct s3){.base.ops = &ops, .arena = arena, .config = *config};
+    struct s3_config *c = &s->config;
+    slice *texts[] = {&c->url,     &c->endpoint,   &c->region,     &c->address_style,
+                      &c->ca_file, &c->access_key, &c->secret_key, &c->session_token};
+    c->region = region_of(config);
+    find_address(s);
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        *texts[i] = arena_copy(arena, *texts[i]);
+    pthread_mutex_init(&s->lock, NULL);
+    if (!arena_failed(arena))
+        return &s->base;
+    s3_free(&s->base);
+    return NULL;
+}

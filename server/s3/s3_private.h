@@ -1,0 +1,66 @@
+/* s3_private.h: the parts of the S3 client. Any thread may call them. */
+#ifndef SERVER_S3_PRIVATE_H
+#define SERVER_S3_PRIVATE_H
+
+#include "base/log.h"
+#include "server/http/http_client.h"
+#include "server/s3/s3.h"
+
+#include <stdio.h>
+
+#define S3_SECOND  INT64_C(1000000000)
+#define S3_TEXT(s) (int)(s).len, (const char *)slice_ptr(s)
+
+enum { S3_KEY_MAX = 256, S3_TOKEN_MAX = 8192, S3_HASH_TEXT = 65 }; /* with the NUL */
+
+struct s3_credentials {
+    char access_key[S3_KEY_MAX], secret_key[S3_KEY_MAX], token[S3_TOKEN_MAX]; /* visible ASCII */
+    int64_t expires; /* on the wall clock; INT64_MAX: never */
+};
+
+/* ---- sign.c ---- */
+
+struct s3_signed {
+    const char *method;
+    slice host;         /* as in the Host header */
+    slice path, query;  /* encoded, and the query sorted */
+    const char *sha256; /* of the body, in hexadecimal */
+    slice region;
+    int64_t time;
+};
+
+/* Appends the lines of the x-amz headers and of Authorization. A failure sets out->failed. */
+void s3_sign(const struct s3_signed *, const struct s3_credentials *, struct byte_buf *out);
+void s3_sha256(slice bytes, char out[S3_HASH_TEXT]);
+/* Appends the text with every byte but A-Za-z0-9-._~ percent-encoded. A path keeps its slashes. */
+void s3_put_encoded(struct byte_buf *out, slice text, bool is_path);
+/* Appends text, and a NUL that out->len does not count. */
+__attribute__((format(printf, 2, 3))) void s3_printf(struct byte_buf *out, const char *format, ...);
+
+/* ---- xml.c: the replies have a fixed shape, and the elements that matter have no attributes ---- */
+
+/* Finds the next <name>...</name>, and advances *rest past it. Returns false if there is none. */
+bool s3_xml_next(slice *rest, const char *name, slice *content);
+/* Writes the text of the first such element, with its entities decoded. Returns false, and writes an empty
+ * text, if there is none or it does not fit. */
+bool s3_xml_text(slice xml, const char *name, char *out, size_t size);
+/* Reports the keys of a ListObjectsV2 reply that begin with `prefix`, without it. `token` gets the
+ * continuation token, or an empty text after the last page. Returns false if the reply is incomplete. */
+bool s3_xml_listing(slice xml, slice prefix, bucket_key_fn, void *ctx, char token[S3_TOKEN_MAX]);
+
+/* ---- credentials.c ---- */
+
+/* Returns a variable of the environment, or an empty text. It is followed by a NUL. */
+slice s3_variable(const struct s3_config *, const char *name);
+/* Takes credentials from the first source that is set up. It blocks. */
+bool s3_credentials_fetch(const struct s3_config *, const atomic_bool *cancelled, struct s3_credentials *,
+                          struct bucket_error *);
+/* Returns whether the container's credentials may be requested from this URL. */
+bool s3_container_url_is_safe(const char *url);
+/* Parse the three documents that hold credentials. They return false if one lacks a key, or a key is
+ * malformed. */
+bool s3_credentials_of_json(slice json, struct s3_credentials *);
+bool s3_credentials_of_xml(slice xml, struct s3_credentials *);
+bool s3_credentials_of_profile(slice file, slice profile, struct s3_credentials *);
+
+#endif

@@ -1,0 +1,95 @@
+/* AWS Signature Version 4. Only Host and the x-amz headers are signed, because proxies may change the others.
+ */
+#include "server/s3/s3_private.h"
+
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <time.h>
+
+void s3_printf(struct byte_buf *out, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    size_t len = (size_t)vsnprintf(NULL, 0, format, args);
+    va_end(args);
+    char *room = (char *)buf_room(out, len + 1);
+    if (room == NULL)
+        return;
+    va_start(args, format);
+    vsnprintf(room, len + 1, format, args);
+    va_end(args);
+    out->len += len;
+}
+
+void s3_put_encoded(struct byte_buf *out, slice text, bool is_path)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.ptr[i];
+        bool plain = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '-' ||
+                     c == '.' || c == '_' || c == '~' || (c == '/' && is_path);
+        s3_printf(out, plain ? "%c" : "%%%02X", c);
+    }
+}
+
+void s3_sha256(slice bytes, char out[S3_HASH_TEXT])
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
+    SHA256(slice_ptr(bytes), bytes.len, digest);
+    sodium_bin2hex(out, S3_HASH_TEXT, digest, sizeof digest);
+}
+
+/* Each step's result is the key of the next. */
+static bool chain(const char *secret, const slice *steps, size_t count, char out[S3_HASH_TEXT])
+{
+    uint8_t key[S3_KEY_MAX + 4], next[SHA256_DIGEST_LENGTH] = {0};
+    int len = snprintf((char *)key, sizeof key, "AWS4%s", secret);
+    bool ok = true;
+    for (size_t i = 0; ok && i < count; i++, len = sizeof next) {
+        ok = HMAC(EVP_sha256(), key, len, slice_ptr(steps[i]), steps[i].len, next, NULL) != NULL;
+        memcpy(key, next, sizeof next);
+    }
+    sodium_bin2hex(out, S3_HASH_TEXT, next, sizeof next);
+    sodium_memzero(key, sizeof key);
+    return ok;
+}
+
+static void put_amz_headers(struct byte_buf *out, const char *sha256, const char *stamp, const char *token,
+                            const char *end)
+{
+    s3_printf(out, "x-amz-content-sha256:%s%sx-amz-date:%s%s", sha256, end, stamp, end);
+    if (token[0] != '\0')
+        s3_printf(out, "x-amz-security-token:%s%s", token, end);
+}
+
+void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct byte_buf *out)
+{
+    char stamp[32] = "", hash[S3_HASH_TEXT], signature[S3_HASH_TEXT];
+    struct byte_buf text = {0};
+    struct tm tm;
+    const time_t seconds = (time_t)(r->time / S3_SECOND);
+    const char *names = c->token[0] != '\0' ? "host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
+                                            : "host;x-amz-content-sha256;x-amz-date";
+    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &tm));
+
+    s3_printf(&text, "%s\n%.*s\n%.*s\nhost:%.*s\n", r->method, S3_TEXT(r->path), S3_TEXT(r->query),
+              S3_TEXT(r->host));
+    put_amz_headers(&text, r->sha256, stamp, c->token, "\n");
+    s3_printf(&text, "\n%s\n%s", names, r->sha256);
+    s3_sha256(buf_view(&text), hash);
+
+    text.len = 0;
+    s3_printf(&text, "AWS4-HMAC-SHA256\n%s\n%.8s/%.*s/s3/aws4_request\n%s", stamp, stamp, S3_TEXT(r->region),
+              hash);
+    const slice steps[] = {slice_make(stamp, 8), r->region, SLICE_LIT("s3"), SLICE_LIT("aws4_request"),
+                           buf_view(&text)};
+    out->failed |= !chain(c->secret_key, steps, sizeof steps / sizeof steps[0], signature) || text.failed;
+    buf_free(&text);
+
+    put_amz_headers(out, r->sha256, stamp, c->token, "\r\n");
+    s3_printf(out,
+              "Authorization: AWS4-HMAC-SHA256 Credential=%s/%.8s/%.*s/s3/aws4_request, SignedHeaders=%s, "
+              "Signature=%s\r\n",
+              c->access_key, stamp, S3_TEXT(r->region), names, signature);
+}

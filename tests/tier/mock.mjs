@@ -1,0 +1,122 @@
+// mock.mjs: the S3 client's credentials, retries and TLS, against one mock on loopback that stands for every service.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { join } from 'node:path';
+import { certs, freePort, Peer, runAll } from '../clients/peer.mjs';
+import { midge, scratch } from './servers.mjs';
+
+const KEYS = { access_key: 'CONFIGURED', secret_key: 'hidden' };
+const EXPIRY = new Date(Date.now() + 3600000).toISOString();
+const page = (more = '<IsTruncated>false</IsTruncated>') => [200, `<ListBucketResult>${more}</ListBucketResult>`];
+const refusal = (status, code, headers) => [status, `<Error><Code>${code}</Code><Message>hidden</Message></Error>`, headers];
+const json = (key) => [200, JSON.stringify({ AccessKeyId: key, SecretAccessKey: 'hidden', Token: 'session', Expiration: EXPIRY })];
+
+function file(name, text) {
+    writeFileSync(join(scratch, name), text);
+    return join(scratch, name);
+}
+
+// Gives the replies in order, and stays silent after them.
+async function mock(replies, secure) {
+    const requests = [];
+    const tls = secure ? { cert: readFileSync(`${certs}/server.pem`), key: readFileSync(`${certs}/server-key.pem`) } : {};
+    const server = (secure ? https : http).createServer(tls, async (request, response) => {
+        const [status, body, headers] = replies[requests.length] ?? [];
+        requests.push(Object.assign(request, { body: '' }));
+        await once(request.on('data', (bytes) => (request.body += bytes)), 'end');
+        if (status !== undefined)
+            response.writeHead(status, headers).end(body);
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return { server, requests, url: `http${secure ? 's' : ''}://127.0.0.1:${server.address().port}` };
+}
+
+// Runs `midge tier ls`. In the environment's values, MOCK stands for the mock's URL.
+async function list(replies, settings, variables = {}, secure = false) {
+    const { server, requests, url } = await mock(replies, secure);
+    const all = { AWS_ENDPOINT_URL_STS: 'MOCK/sts', AWS_EC2_METADATA_SERVICE_ENDPOINT: 'MOCK', ...variables };
+    const config = file('mock.conf', `jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...settings })} }`);
+    Object.entries(all).forEach(([name, value]) => (process.env[name] = value.replace('MOCK', url)));
+    const { code, text } = await midge({ port: await freePort() }, 'tier', 'ls', '-c', config);
+    Object.keys(all).forEach((name) => delete process.env[name]);
+    server.close();
+    assert.equal(requests.length, replies.length, text);
+    assert.doesNotMatch(text, /hidden/);
+    return { code, text, requests };
+}
+
+async function signsWith(key, token, replies, settings, variables) {
+    const { code, text, requests } = await list([...replies, page()], settings, variables);
+    assert.equal(code, 0, text);
+    assert.match(requests.at(-1).headers.authorization, new RegExp(`Credential=${key}/`));
+    assert.equal(requests.at(-1).headers['x-amz-security-token'], token);
+    return requests;
+}
+
+await runAll({
+    async 'keys come from the configuration, the environment or a profile'() {
+        const variables = { AWS_ACCESS_KEY_ID: 'INHERITED', AWS_SECRET_ACCESS_KEY: 'hidden', AWS_SESSION_TOKEN: 'session' };
+        await signsWith('CONFIGURED', undefined, [], KEYS, variables);
+        await signsWith('CONFIGURED', 'own', [], { ...KEYS, session_token: 'own' }, variables);
+        await signsWith('INHERITED', 'session', [], {}, variables);
+        await signsWith('SECOND', undefined, [], {}, { AWS_PROFILE: 'two', AWS_SHARED_CREDENTIALS_FILE: file('credentials',
+            '[two]\r\naws_access_key_id = SECOND\r\naws_secret_access_key=hidden\n[default]\naws_access_key_id=FIRST\n') });
+    },
+
+    async 'a web identity is exchanged'() {
+        const [sts] = await signsWith('WEB', 'a+b', [[200, `<Credentials><AccessKeyId>WEB</AccessKeyId><Expiration>${EXPIRY}</Expiration>
+            <SecretAccessKey>hidden</SecretAccessKey><SessionToken>a&#43;b</SessionToken></Credentials>`]], {},
+        { AWS_ROLE_ARN: 'arn:role/r', AWS_WEB_IDENTITY_TOKEN_FILE: file('token', 'jwt\n') });
+        assert.match(sts.body, /RoleArn=arn%3Arole%2Fr&.*WebIdentityToken=jwt$/);
+    },
+
+    async 'a container renews keys that have expired'() {
+        const [first] = await signsWith('NEW', 'session', [json('OLD'), refusal(400, 'ExpiredToken'), json('NEW')], {},
+            { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'MOCK/pod', AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file('token', 'pod') });
+        assert.deepEqual([first.url, first.headers.authorization], ['/pod', 'pod']);
+    },
+
+    async 'the instance is asked only on request'() {
+        const on = { instance_credentials: true };
+        const [, , last] = await signsWith('EC2', 'session', [[200, 'pass'], [200, 'role\n'], json('EC2')], on);
+        assert.deepEqual([last.url, last.headers['x-aws-ec2-metadata-token']], ['/latest/meta-data/iam/security-credentials/role', 'pass']);
+        assert.match((await list([], {})).text, /no credentials/);
+        assert.match((await list([], on, { AWS_EC2_METADATA_DISABLED: 'true' })).text, /DISABLED is set/);
+        assert.match((await list([[200, 'pass'], [200, 'role'], json('A\r\nB')], on)).text, /malformed/);
+    },
+
+    async 'overload and a wrong clock are retried, and a wrong region is named'() {
+        const skewed = refusal(403, 'RequestTimeTooSkewed', { Date: 'Tue, 01 Jan 2036 12:00:00 GMT' });
+        const requests = await signsWith('CONFIGURED', undefined, [refusal(503, 'SlowDown'), skewed], KEYS);
+        assert.match(requests[2].headers['x-amz-date'], /^20360101T/);
+        assert.match((await list(Array(3).fill(refusal(500, 'InternalError')), KEYS)).text, /status 500 InternalError/);
+        assert.match((await list([refusal(301, 'PermanentRedirect', { 'x-amz-bucket-region': 'eu-9' })], KEYS)).text, /region eu-9/);
+    },
+
+    async 'a listing has pages, on one connection, and must be whole'() {
+        const first = page('<IsTruncated>true</IsTruncated><NextContinuationToken>a/&amp;</NextContinuationToken>');
+        const requests = await signsWith('CONFIGURED', undefined, [first], KEYS);
+        assert.equal(requests[1].url, '/bucket/?continuation-token=a%2F%26&list-type=2&prefix=');
+        assert.equal(requests[0].socket, requests[1].socket);
+        assert.match((await list([[200, '<ListBucketResult><IsTruncated>false</IsTruncated>']], KEYS)).text, /malformed/);
+    },
+
+    async 'the certificate is checked'() {
+        assert.equal((await list([page()], { ...KEYS, ca_file: `${certs}/ca.pem` }, {}, true)).code, 0);
+        assert.match((await list([], { ...KEYS, ca_file: `${certs}/other-ca.pem` }, {}, true)).text, /certificate/);
+    },
+
+    async 'a request that hangs times out, and does not hold up a shutdown'() {
+        const { server, url } = await mock([]);
+        const asked = once(server, 'request');
+        const peer = await Peer.start(`jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...KEYS })} }`);
+        await once((await asked)[0].socket, 'close');
+        await peer.logs(/tier cannot be used: timeout/);
+        peer.child.kill('SIGHUP');
+        await once(server, 'request');
+        return peer;
+    },
+});

@@ -1,0 +1,94 @@
+/* The S3 client's configuration and addresses. The env resolves no name, so nothing is ever connected to. */
+#include "server/s3/s3_private.h"
+#include "tier/manifest.h"
+#include "unit.h"
+
+static char *no_variable(const char *name)
+{
+    (void)name;
+    return NULL;
+}
+
+static int64_t no_time(struct env *env)
+{
+    (void)env;
+    return 1;
+}
+
+static int no_address(struct env *env, const char *host, struct env_addr *out, int max)
+{
+    (void)env;
+    (void)host;
+    (void)out;
+    (void)max;
+    return 0;
+}
+
+static struct s3_config config_of(const char *const row[4])
+{
+    static const struct env_ops ops = {.wall_ns = no_time, .mono_ns = no_time, .resolve = no_address};
+    static struct env env = {.ops = &ops};
+    return (struct s3_config){&env,
+                              slice_str(row[0]),
+                              slice_str(row[1]),
+                              slice_str(row[2]),
+                              slice_str(row[3]),
+                              .access_key = SLICE_LIT("a"),
+                              .secret_key = SLICE_LIT("s"),
+                              .variable = no_variable};
+}
+
+static void both_address_styles_are_formed(void)
+{
+    static const char *const rows[][5] = {
+        {"s3://bucket/a/b/", "http://localhost:9", "", "", "(DELETE localhost:9/bucket/a/b/%3D24G/k)"},
+        {"s3://bucket", "http://localhost:9", "", "virtual", "(DELETE bucket.localhost:9/%3D24G/k)"},
+        {"s3://bucket", "http://[::1]:9/", "", "path", "(DELETE [::1]:9/bucket/%3D24G/k)"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct bucket_error e;
+        const struct s3_config c = config_of(rows[i]);
+        CU_ASSERT_PTR_NULL_FATAL(s3_config_check(&c));
+        struct bucket *b = s3_open(&c);
+        CU_ASSERT_TRUE(!b->ops->remove(b, "=24G/k", &e) && strstr(e.text, rows[i][4]) != NULL);
+        b->ops->free(b);
+    }
+}
+
+static void wrong_settings_are_named(void)
+{
+    static const char *const rows[][5] = {
+        {"s3://", "http://localhost", "", "", "bucket"},
+        {"s3://key:secret@bucket", "http://localhost", "", "", "bucket"},
+        {"s3://bucket/a//b", "http://localhost", "", "", "prefix"},
+        {"s3://bucket/../b", "http://localhost", "", "", "prefix"},
+        {"s3://bucket", "localhost:9000", "", "", "endpoint"},
+        {"s3://bucket", "http://localhost/bucket", "", "", "endpoint"},
+        {"s3://bucket", "", "", "", "needs an endpoint"},
+        {"s3://bucket", "http://localhost", "eu 1", "", "region"},
+        {"s3://bucket", "http://localhost", "", "dns", "address_style"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct s3_config c = config_of(rows[i]);
+        const char *wrong = s3_config_check(&c);
+        CU_ASSERT_TRUE(wrong != NULL && strstr(wrong, rows[i][4]) != NULL);
+    }
+    CU_ASSERT_TRUE(s3_container_url_is_safe("http://127.0.0.2:9/keys"));
+    CU_ASSERT_FALSE(s3_container_url_is_safe("http://127.0.0.1.invalid/keys"));
+}
+
+static void any_names_make_distinct_plain_keys(void)
+{
+    char name[300], one[TIER_PREFIX_MAX], other[TIER_PREFIX_MAX];
+    const slice text = slice_make(memset(name, 0xff, sizeof name), sizeof name);
+    tier_prefix(SLICE_LIT("$G"), SLICE_LIT("../a=b"), 10, one);
+    CU_ASSERT_STRING_EQUAL(one, "=24G/=2E=2E=2Fa=3Db/000000000000000a");
+    tier_prefix(text, text, 1, one);
+    tier_prefix(text, slice_from(text, 1), 1, other);
+    CU_ASSERT_TRUE(tier_prefix_is_valid(slice_str(one)) && strcmp(one, other) != 0);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(both_address_styles_are_formed),
+                                         UNIT_TEST(wrong_settings_are_named),
+                                         UNIT_TEST(any_names_make_distinct_plain_keys)};
+UNIT_MAIN("the S3 client", tests)

@@ -1,0 +1,339 @@
+/* Tiered streams on simulated servers: what the tier's simulation does not reach. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_bucket.h"
+#include "sim/sim_disk.h"
+#include "store/files.h"
+#include "unit.h"
+
+#define TIER    "tier { url: \"file:///tier\" }"
+#define KEYS    "\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\""
+#define TIERED  "\"metadata\":{" KEYS "}"
+#define STREAM  "{\"name\":\"S\",\"subjects\":[\"s.>\"],"
+#define CREATE  "$JS.API.STREAM.CREATE.S"
+#define UPDATE  "$JS.API.STREAM.UPDATE.S"
+#define INFO    "$JS.API.STREAM.INFO.S"
+#define GET     "$JS.API.STREAM.MSG.GET.S"
+#define DELETE  "$JS.API.STREAM.DELETE.S"
+#define SUCCESS "\"success\":true"
+#define EVICTED "\"local_bytes\":0,"
+#define NEED    CU_ASSERT_TRUE_FATAL
+
+static struct cluster_rig rig, *const r = &rig;
+static struct sim_bucket *bucket;
+
+static bool create(const char *config)
+{
+    char body[512];
+    snprintf(body, sizeof body, STREAM "%s}", config);
+    return rig_await(r, 0, CREATE, body, "\"config\"");
+}
+
+static void open_with(unsigned servers, const char *jetstream, const char *config)
+{
+    rig_open(r, 1, servers, jetstream);
+    bucket = sim_server_bucket(r->servers[0]);
+    NEED(config == NULL || create(config));
+}
+
+static void evict(uint64_t first, uint64_t last, unsigned subjects)
+{
+    NEED(rig_publish(r, 0, first, last, subjects, 1000));
+    NEED(rig_await(r, 0, INFO, "", EVICTED) && rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+    rig_run(r, RIG_SECOND);
+}
+
+static void restart(unsigned server, enum sim_end how)
+{
+    sim_server_end(r->servers[server], how);
+    rig_start(r, server);
+}
+
+static bool has_first(unsigned server)
+{
+    return rig_await(r, server, GET, "{\"seq\":1}", "\"data\":\"bWVzc2FnZS0xL"); /* "message-1-" */
+}
+
+/* Returns a configuration that starts with `head` and recovers the stream from its checkpoint. */
+static const char *recovering(const char *head, const char *under, unsigned last)
+{
+    static char config[1024];
+    const struct sim_object *o = bucket->objects;
+    while (strstr(o->key, ".ckpt") == NULL || strstr(o->key, under) == NULL)
+        o = o->next;
+    snprintf(config, sizeof config, "%s\"metadata\":{" KEYS ",\"midge.tier.recover\":\"%s/%016x\"}}", head,
+             o->key + strlen(under), last);
+    return config;
+}
+
+static void unsupported_streams_are_refused(void)
+{
+    static const char *const cases[][2] = {
+        {STREAM TIERED ",\"storage\":\"memory\"}", "memory storage"},
+        {STREAM TIERED ",\"retention\":\"interest\"}", "interest or work queue"},
+        {STREAM TIERED ",\"max_msgs_per_subject\":1}", "key-value"},
+        {STREAM TIERED ",\"allow_msg_ttl\":true}", "TTLs"},
+        {STREAM TIERED ",\"allow_msg_counter\":true}", "counters"},
+        {STREAM TIERED ",\"allow_msg_schedules\":true}", "schedules"},
+        {STREAM "\"metadata\":{\"midge.tier.local\":\"1\"}}", "is unknown"},
+        {STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"-1\"}}", "number of bytes"},
+        {STREAM "\"metadata\":{\"midge.tier.local_age\":\"0s\"}}", "duration"},
+        {STREAM "\"metadata\":{\"midge.tier.recover\":\"../../B/S\"}}", "midge tier recover"},
+        {STREAM TIERED "}", "configuration has no tier"},
+    };
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, "", NULL);
+        for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+            CU_ASSERT_TRUE(rig_expect(r, 0, CREATE, cases[i][0], cases[i][1]));
+        NEED(create("\"num_replicas\":1"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, UPDATE, STREAM TIERED "}", "configuration has no tier"));
+        r->jetstream = TIER;
+        for (unsigned i = 0; i < servers; i++)
+            NEED(rig_reload(r, i));
+        CU_ASSERT_TRUE(
+            rig_await(r, 0, UPDATE, STREAM TIERED ",\"max_bytes\":1000000000000}", "\"midge_tier\""));
+        rig_close(r);
+    }
+}
+
+static void old_messages_expire_without_a_download(void)
+{
+    open_with(3, TIER,
+              "\"num_replicas\":3,\"max_age\":60000000000,\"metadata\":{\"midge.tier.local_age\":\"5s\"}");
+    evict(1, 1, 1);
+    rig_run(r, 20 * RIG_SECOND);
+    evict(2, 50, 3);
+    uint64_t gets = bucket->segment_gets;
+    NEED(rig_await(r, 0, INFO, "", "\"messages\":49,"));
+    CU_ASSERT_EQUAL(bucket->segment_gets, gets);
+    bucket->faults.down = true;
+    NEED(rig_publish(r, 0, 51, 60, 1, 100));
+    NEED(rig_await(r, 0, INFO, "", "\"messages\":10,") && rig_await(r, 0, INFO, "", "\"messages\":0,"));
+    bucket->faults.down = false;
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+    rig_close(r);
+}
+
+static void an_outage_shows_and_fails_only_requests(void)
+{
+    open_with(1, TIER, TIERED ",\"allow_direct\":true,\"discard\":\"new\",\"max_msgs\":30");
+    evict(1, 20, 2);
+    bucket->faults.down = true;
+    restart(0, SIM_END_STOP);
+    NEED(rig_publish(r, 0, 21, 30, 2, 100));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "s.1", "", "maximum messages exceeded"));
+    CU_ASSERT_TRUE(rig_await(r, 0, GET, "{\"seq\":1}", "the tier is unavailable"));
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.DIRECT.GET.S", "{\"seq\":1}", "500 Tier Unavailable"));
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.PURGE.S", "{\"seq\":9}", "the tier is unavailable"));
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "200,\"midge_warning\":\"JetStream stream"));
+    CU_ASSERT_TRUE(rig_await_system(r, 0, "$SYS.REQ.SERVER.PING.HEALTHZ",
+                                    "{\"account\":\"A\",\"stream\":\"S\"}", "\"status_code\":503"));
+    bucket->faults.down = false;
+    CU_ASSERT_TRUE(has_first(0) && rig_await_monitor(r, 0, "HEALTHZ", "\"status_code\":200}"));
+    rig_close(r);
+}
+
+static void filters_skip_segments_and_small_ones_merge(void)
+{
+    open_with(1, TIER, TIERED);
+    for (uint64_t first = 1; first <= 41; first += 10)
+        evict(first, first + 9, first == 41 ? 2 : 1);
+    restart(0, SIM_END_STOP);
+    uint64_t gets = bucket->segment_gets;
+    CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":1,\"next_by_subj\":\"*.1\"}", "\"seq\":41,"));
+    CU_ASSERT_EQUAL(bucket->segment_gets - gets, 2); /* one index and one chunk */
+    for (uint64_t first = 51; first < 400; first += 10)
+        evict(first, first + 9, 2);
+    CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") < 16 && has_first(0));
+    rig_close(r);
+}
+
+static void a_new_replica_fetches_only_the_tail(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    char move[128];
+    open_with(4, TIER, TIERED);
+    r->noise = true;
+    evict(1, 3000, 4);
+    NEED(rig_replicas(r, 0, order) == 1);
+    uint64_t carried[RIG_SERVERS_MAX], gets = bucket->segment_gets;
+    for (unsigned i = 0; i < r->count; i++)
+        carried[i] = rig_carried(r, i);
+    snprintf(move, sizeof move, "{\"server\":\"s%u\"}", order[0] + 1);
+    NEED(rig_await_system(r, 0, "$JS.API.ACCOUNT.STREAM.MOVE.A.S", move, "\"config\""));
+    NEED(rig_await_monitor(r, order[0], "JSZ", "\"streams\":0,"));
+    NEED(rig_await(r, 0, UPDATE, STREAM TIERED ",\"num_replicas\":4}", "\"config\""));
+    for (unsigned i = 0; i < r->count; i++)
+        CU_ASSERT_TRUE(rig_await_copy(r, i, 3000) && rig_carried(r, i) - carried[i] < 300000);
+    CU_ASSERT_EQUAL(bucket->segment_gets, gets);
+    CU_ASSERT_TRUE(has_first(0));
+    rig_close(r);
+}
+
+static void a_damaged_manifest_is_replaced_or_named(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
+        evict(1, 20, 2);
+        rig_stop(r, 0);
+        NEED(sim_disk_flip(sim_server_disk(r->servers[0]), RIG_STREAM_DIR "/tier.db", 40, 1) == 0);
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(servers == 1 ? rig_await_monitor(r, 0, "HEALTHZ", "could not be recovered")
+                                    : rig_await_copy(r, 0, 20) && rig_lead(r, 0) && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void the_tier_serves_what_a_disk_has_lost(void)
+{
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    rig_stop(r, 0);
+    NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])), RIG_STREAM_DIR "/msgs") ==
+         STORE_OK);
+    rig_start(r, 0);
+    CU_ASSERT_TRUE(has_first(0) && rig_expect(r, 0, "s.1", "", "\"seq\":21}"));
+    rig_close(r);
+}
+
+static bool publish_with(const char *header, const char *wanted)
+{
+    struct sim_client *c = rig_client(r, 0, false);
+    size_t len = strlen(header) + strlen("NATS/1.0\r\n\r\n\r\n");
+    sim_client_send(c, "HPUB s.0 _A.1 %zu %zu\r\nNATS/1.0\r\n%s\r\n\r\n\r\n", len, len, header);
+    rig_run(r, RIG_SECOND);
+    return strstr(sim_client_sync(c), wanted) != NULL;
+}
+
+static void a_rollup_that_fails_removes_nothing(void)
+{
+    open_with(1, TIER, TIERED ",\"allow_rollup_hdrs\":true");
+    evict(1, 5, 1);
+    struct sim_disk *disk = sim_server_disk(r->servers[0]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -ENOSPC});
+    CU_ASSERT_TRUE(publish_with("Nats-Rollup: sub", "no space"));
+    sim_disk_heal(disk);
+    CU_ASSERT_TRUE(rig_await_copy(r, 0, 5) && has_first(0));
+    CU_ASSERT_TRUE(publish_with("Nats-Rollup: sub", "\"seq\":6}") && rig_await_copy(r, 0, 1));
+    rig_close(r);
+}
+
+static void publishes_remember_evicted_messages(void)
+{
+    open_with(1, TIER, TIERED);
+    NEED(publish_with("Nats-Msg-Id: a", "\"seq\":1}") && publish_with("Nats-Msg-Id: b", "\"seq\":2}"));
+    NEED(rig_await(r, 0, INFO, "", EVICTED));
+    bucket->faults.down = true;
+    restart(0, SIM_END_KILL);
+    CU_ASSERT_TRUE(publish_with("Nats-Msg-Id: b", "duplicate"));
+    CU_ASSERT_TRUE(publish_with("Nats-Expected-Last-Subject-Sequence: 2", "\"seq\":3}"));
+    rig_close(r);
+}
+
+static void a_name_can_be_used_again(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS) && create(TIERED));
+    evict(1, 7, 1);
+    restart(0, SIM_END_POWER);
+    CU_ASSERT_TRUE(rig_await_copy(r, 0, 7) && has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
+    NEED(rig_await_system(r, 0, "$JS.API.ACCOUNT.PURGE.A", "", "true"));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(bucket->objects);
+    rig_close(r);
+}
+
+static void keys_can_be_added_and_changed(void)
+{
+    static const char *const steps[] = {TIER ", key: one", TIER ", key: two, prev_key: one",
+                                        TIER ", key: two"};
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    for (size_t i = 0; i < 3; i++) {
+        r->jetstream = steps[i];
+        restart(0, SIM_END_STOP);
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(has_first(0) && !sim_bucket_contains(bucket, "message-"));
+    }
+    rig_stop(r, 0);
+    sim_server_wipe(r->servers[0]);
+    rig_start(r, 0);
+    CU_ASSERT_TRUE(rig_expect(r, 0, CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(0));
+    rig_close(r);
+}
+
+/* The server that returns learns that its stream was deleted. */
+static void a_lost_server_spares_its_successor(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with(3, TIER, TIERED);
+    evict(1, 5, 1);
+    NEED(rig_replicas(r, 0, order) == 1);
+    rig_stop(r, order[0]);
+    NEED(rig_await(r, order[1], DELETE, "", "stream not found"));
+    NEED(rig_await(r, order[1], CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(order[1]));
+    rig_start(r, order[0]);
+    rig_run(r, 30 * RIG_SECOND);
+    CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") == 1 && has_first(order[1]));
+    NEED(rig_await(r, order[1], DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(bucket->objects);
+    rig_close(r);
+}
+
+static void copies_read_the_tier_and_continue_after_a_recovery(void)
+{
+    static const char *const heads[] = {"{\"name\":\"M\",\"mirror\":{\"name\":\"S\"},",
+                                        "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}],"};
+    char config[256];
+    for (size_t i = 0; i < 2; i++) {
+        open_with(1, TIER, TIERED);
+        evict(1, 20, 2);
+        snprintf(config, sizeof config, "%s" TIERED "}", heads[i]);
+        NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", config, "\"config\""));
+        NEED(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"remote_messages\":20,"));
+        rig_run(r, 3 * RIG_SECOND);
+        rig_stop(r, 0);
+        NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])),
+                               "/data/jetstream/A/streams/M") == STORE_OK);
+        rig_start(r, 0);
+        NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", recovering(heads[i], "A/M/", 20), "\"config\""));
+        evict(21, 25, 2);
+        CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":25,"));
+        rig_close(r);
+    }
+}
+
+static void the_last_of_each_subject_is_found(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 20, 4);
+    restart(0, SIM_END_STOP);
+    NEED(rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.c",
+                    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\","
+                    "\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\"}}",
+                    "\"num_pending\":4"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-17-"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":17}", SUCCESS));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_ack_pending\":0"));
+    rig_close(r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(unsupported_streams_are_refused),
+    UNIT_TEST(old_messages_expire_without_a_download),
+    UNIT_TEST(an_outage_shows_and_fails_only_requests),
+    UNIT_TEST(filters_skip_segments_and_small_ones_merge),
+    UNIT_TEST(a_new_replica_fetches_only_the_tail),
+    UNIT_TEST(a_damaged_manifest_is_replaced_or_named),
+    UNIT_TEST(the_tier_serves_what_a_disk_has_lost),
+    UNIT_TEST(a_rollup_that_fails_removes_nothing),
+    UNIT_TEST(publishes_remember_evicted_messages),
+    UNIT_TEST(a_name_can_be_used_again),
+    UNIT_TEST(keys_can_be_added_and_changed),
+    UNIT_TEST(a_lost_server_spares_its_successor),
+    UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
+    UNIT_TEST(the_last_of_each_subject_is_found),
+};
+UNIT_MAIN("tiered streams", tests)
