@@ -113,10 +113,10 @@ static void skew_all(int64_t ns)
     rig_run(&rig, 2 * RIG_SECOND);
 }
 
-/* The clocks are corrected while the followers run, or while all servers are stopped. */
+/* The clocks are corrected while the followers run, while all servers are stopped, or just before that. */
 static void an_ack_wait_keeps_its_length_when_the_clocks_are_corrected(void)
 {
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < 4; i++) {
         rig_open(&rig, 1, i == 2 ? 1 : 3, "");
         CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S",
                                    i == 2 ? "{\"name\":\"S\"}" : "{\"name\":\"S\",\"num_replicas\":3}",
@@ -124,7 +124,7 @@ static void an_ack_wait_keeps_its_length_when_the_clocks_are_corrected(void)
         create_consumer();
         skew_all(DAY);
         CU_ASSERT(rig_expect(&rig, 0, "S", "job", "\"seq\":1") && rig_expect(&rig, 0, next, "1", "job"));
-        rig_run(&rig, RIG_SECOND);
+        skew_all(i == 3 ? 0 : DAY);
         for (unsigned server = 0; i > 0 && server < rig.count; server++)
             rig_stop(&rig, server);
         skew_all(0);

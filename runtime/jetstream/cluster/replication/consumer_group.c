@@ -68,6 +68,17 @@ void consumer_group_stop(struct consumer_group *g, const char *why)
     g->sink.trouble(g->sink.ctx, why);
 }
 
+/* Keeps the committed delivery times on this server's wall clock, as the leader's consumer does with its own.
+ */
+static void follow_wall_clock(struct consumer_group *g, int64_t now)
+{
+    int64_t offset = g->options.stream->wall_offset;
+    if (offset != g->wall_offset)
+        consumer_store_shift_times(g->options.state, offset - g->wall_offset);
+    g->wall_offset = offset;
+    consumer_adopt_times(g->options.state, group_wall(g, now));
+}
+
 /* ---- who leads ---- */
 
 void consumer_group_on_leader_change(struct consumer_group *g, bool we, uint64_t term)
@@ -176,6 +187,7 @@ static void save_when_due(struct consumer_group *g, int64_t now)
 
 void consumer_group_save_at_shutdown(struct consumer_group *g, int64_t now)
 {
+    follow_wall_clock(g, now);
     if (!g->stopped && g->since_entries > 0 && g->log.first == NULL)
         save(g, true, now);
 }
@@ -192,6 +204,7 @@ static void report(struct consumer_group *g)
 
 void consumer_group_turn(struct consumer_group *g, int64_t now)
 {
+    follow_wall_clock(g, now);
     consumer_group_apply(g, now);
     report(g); /* which may make us the leader */
     if (g->changed)

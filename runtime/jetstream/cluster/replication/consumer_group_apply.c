@@ -157,21 +157,9 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
         g->sink.settled(g->sink.ctx, 0); /* it may have been done with some meanwhile */
 }
 
-/* Keeps the committed delivery times on this server's wall clock, as the leader's consumer does with its own.
- */
-static void follow_wall_clock(struct consumer_group *g, int64_t now)
-{
-    int64_t offset = g->options.stream->wall_offset;
-    if (offset != g->wall_offset)
-        consumer_store_shift_times(g->options.state, offset - g->wall_offset);
-    g->wall_offset = offset;
-    consumer_adopt_times(g->options.state, group_wall(g, now));
-}
-
 void consumer_group_apply(struct consumer_group *g, int64_t now)
 {
     struct raft_entry e;
-    follow_wall_clock(g, now);
     for (struct committed *c; (c = g->log.first) != NULL && !g->stopped; committed_drop(&g->log)) {
         if (c->is_state)
             take_state(g, slice_make(c->bytes, c->len), now);
