@@ -145,10 +145,18 @@ static void finish(struct repair *r, const struct repair_view *v, bool deleted, 
 {
     bool damaged = damage_of(r).damaged, was_blocked = repair_is_blocked(r);
     uint64_t missing = damaged && !deleted ? store_repair_missing(r->store) : 0;
+    struct store_state before, after;
+    store_state(r->store, &before);
     enum store_rc rc = store_repair_finish(r->store, damaged && missing == 0);
     if (rc != STORE_OK) {
         repair_log(r, 3, "could not rewrite its damaged files: %s", store_rc_text(rc));
         r->next_round = v->now + ROUND_PAUSE;
+        return;
+    }
+    store_state(r->store, &after);
+    if (after.msgs < before.msgs) { /* A recount has found holes that this round may not have requested. */
+        store_repair_mark_damaged(r->store);
+        r->next_round = v->now + 1;
         return;
     }
     if (damaged) {
