@@ -40,8 +40,19 @@ static void forget_ahead(struct consumer_group *g)
     g->ahead = NULL;
 }
 
+/* Keeps the committed delivery times on this server's wall clock, as the leader's consumer does with its own.
+ */
+static void follow_wall_clock(struct consumer_group *g)
+{
+    int64_t offset = g->options.stream->wall_offset;
+    if (offset != g->wall_offset)
+        consumer_store_shift_times(g->options.state, offset - g->wall_offset);
+    g->wall_offset = offset;
+}
+
 void consumer_group_leave(struct consumer_group *g)
 {
+    follow_wall_clock(g); /* The state may be saved next, or go on without the group. */
     consumer_group_forget(g);
     if (g->leads) {
         g->leads = false;
@@ -66,17 +77,6 @@ void consumer_group_stop(struct consumer_group *g, const char *why)
         return;
     g->stopped = true;
     g->sink.trouble(g->sink.ctx, why);
-}
-
-/* Keeps the committed delivery times on this server's wall clock, as the leader's consumer does with its own.
- */
-static void follow_wall_clock(struct consumer_group *g, int64_t now)
-{
-    int64_t offset = g->options.stream->wall_offset;
-    if (offset != g->wall_offset)
-        consumer_store_shift_times(g->options.state, offset - g->wall_offset);
-    g->wall_offset = offset;
-    consumer_adopt_times(g->options.state, group_wall(g, now));
 }
 
 /* ---- who leads ---- */
@@ -187,7 +187,6 @@ static void save_when_due(struct consumer_group *g, int64_t now)
 
 void consumer_group_save_at_shutdown(struct consumer_group *g, int64_t now)
 {
-    follow_wall_clock(g, now);
     if (!g->stopped && g->since_entries > 0 && g->log.first == NULL)
         save(g, true, now);
 }
@@ -204,7 +203,8 @@ static void report(struct consumer_group *g)
 
 void consumer_group_turn(struct consumer_group *g, int64_t now)
 {
-    follow_wall_clock(g, now);
+    follow_wall_clock(g);
+    consumer_adopt_times(g->options.state, group_wall(g, now));
     consumer_group_apply(g, now);
     report(g); /* which may make us the leader */
     if (g->changed)
