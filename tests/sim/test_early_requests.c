@@ -55,6 +55,48 @@ static void messages_wait_until_the_meta_group_confirms_their_stream(void)
     rig_close(&rig);
 }
 
+/* Publishes go on while the stream and its consumers open, with a meta leader at once or after an outage.
+ * Only the last consumer wants them. */
+static void an_interest_stream_waits_for_its_consumers(void)
+{
+    enum { CONSUMERS = 300 };
+    for (int64_t outage = 0; outage <= 15; outage += 15) {
+        unsigned order[RIG_SERVERS_MAX];
+        char body[200];
+        rig_open(&rig, 1, 3, "");
+        expect(0, CREATE, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}",
+               "\"created\"");
+        for (unsigned i = 1; i <= CONSUMERS; i++) {
+            char subject[64];
+            snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.C%03u", i);
+            snprintf(body, sizeof body,
+                     "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C%03u\",\"ack_policy\":"
+                     "\"explicit\",\"filter_subject\":\"s.%u\"}}",
+                     i, i);
+            expect(0, subject, body, "\"created\"");
+        }
+        rig_replicas(&rig, 0, order);
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+        rig_stop(&rig, order[0]);
+        rig_isolate(&rig, order[0], outage > 0);
+        rig_start(&rig, order[0]);
+        rig_run(&rig, outage * RIG_SECOND);
+        rig_isolate(&rig, order[0], false);
+        struct sim_client *c = rig_client(&rig, order[0], false);
+        for (unsigned i = 0; i < 400000 && strstr(sim_client_text(c), "\"seq\":") == NULL; i++) {
+            size_t len = strlen(sim_client_text(c));
+            sim_client_consume(c, len > 8 ? len - 8 : 0); /* A PubAck may have arrived in part. */
+            sim_client_send(c, "PUB s.%u _A.1 0\r\n\r\n", CONSUMERS);
+            rig_run(&rig, RIG_MS / 20);
+        }
+        rig_run(&rig, RIG_SECOND);
+        unsigned acks = sim_client_count(c, "\"seq\":");
+        snprintf(body, sizeof body, "\"messages\":%u,", acks);
+        CU_ASSERT(acks > 0 && rig_expect(&rig, 0, INFO, "", body));
+        rig_close(&rig);
+    }
+}
+
 static void a_stream_that_was_created_again_does_not_get_them(void)
 {
     unsigned server = stop_with_stream(), other = (server + 1) % 3;
@@ -123,6 +165,7 @@ static void a_purge_that_is_carried_out_gets_no_error(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(messages_wait_until_the_meta_group_confirms_their_stream),
+    UNIT_TEST(an_interest_stream_waits_for_its_consumers),
     UNIT_TEST(a_stream_that_was_created_again_does_not_get_them),
     UNIT_TEST(the_wait_ends_without_a_meta_leader),
     UNIT_TEST(a_new_meta_leader_serves_what_came_before_it_was_ready),

@@ -539,6 +539,8 @@ void hosted_consumers_advise_deleted(const struct hosted_stream *s)
 void hosted_consumers_drop_prepared(struct hosted_stream *s)
 {
     struct names *all = &s->prepared_consumers;
+    if (all->count > 0)
+        internal_sub_resume(&s->box);
     while (all->count > 0)
         hosted_consumer_close(names_take(all, all->items[all->count - 1].name), CONSUMER_SHUTDOWN);
     hosted_source_resume(s);

@@ -132,9 +132,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
         return true;
-    if (s->stream->prepared_consumers.count > 0 &&
-        stream_config(s->stream->engine)->retention == RETENTION_INTEREST)
-        return false; /* Until those consumers are open, the message would find no interest. */
+    if (hosted_stream_awaits_interest(s->stream))
+        return false;
     js_clock_follow(s->stream->shard);
     int64_t now = js_shard_now(s->stream->shard);
     const struct sourcing_msg in = {.tag = l->tag,

@@ -203,6 +203,11 @@ static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg
         store_prefetch(s, subjects, count);
 }
 
+bool hosted_stream_awaits_interest(const struct hosted_stream *h)
+{
+    return h->prepared_consumers.count > 0 && stream_config(h->engine)->retention == RETENTION_INTEREST;
+}
+
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
@@ -213,7 +218,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
             msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
         return true;
     }
-    if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table)
+    if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table ||
+        hosted_stream_awaits_interest(h))
         return false; /* resume_waiting offers the message again, also after the other refusals below. */
     js_clock_follow(h->shard);
     int64_t now = js_shard_now(h->shard);
