@@ -236,6 +236,11 @@ static void take_record(struct mqtt_session *s)
     if (s->present && !s->requested_handover && may_be_open_elsewhere(s)) {
         s->requested_handover = s->took_over = true;
         mqtt_session_request_handover(s);
+        mqtt_session_then(s, take_record);
+        return;
+    }
+    if (s->handed_over) {
+        s->handed_over = false;
         mqtt_session_unload(s);
         mqtt_session_then(s, load_record);
         return;

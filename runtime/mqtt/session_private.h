@@ -403,18 +403,19 @@ struct mqtt_session {
     unsigned save_retries;
     unsigned tries; /* that the login has left */
     bool scheduled, claimed, finished, requested_handover, starting_requests;
-    bool present;    /* there was a record */
-    bool bound;      /* this server has saved the record, and owns the session */
-    bool active;     /* CONNACK is sent */
-    bool closed;     /* the connection has closed */
-    bool abandoned;  /* a save or a deletion failed: write nothing more, and leave the rest to the reaper */
-    bool adopted;    /* the record had no delivery state */
-    bool uncertain;  /* the last connection ended without a save */
-    bool has_staged; /* $MQTT_qos2in may have messages of it */
-    bool took_over;  /* it may have closed another connection */
-    bool has_will;   /* the connection began with a will */
-    bool queued;     /* its filters use the reader, and no consumers */
-    bool queue_left; /* a conversion has yet to delete its queue */
+    bool present;     /* there was a record */
+    bool bound;       /* this server has saved the record, and owns the session */
+    bool active;      /* CONNACK is sent */
+    bool closed;      /* the connection has closed */
+    bool abandoned;   /* a save or a deletion failed: write nothing more, and leave the rest to the reaper */
+    bool adopted;     /* the record had no delivery state */
+    bool uncertain;   /* the last connection ended without a save */
+    bool has_staged;  /* $MQTT_qos2in may have messages of it */
+    bool handed_over; /* the other server may have saved the record since it was loaded */
+    bool took_over;   /* it may have closed another connection */
+    bool has_will;    /* the connection began with a will */
+    bool queued;      /* its filters use the reader, and no consumers */
+    bool queue_left;  /* a conversion has yet to delete its queue */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* of the record; 0: there is none */

@@ -127,6 +127,7 @@ static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_respon
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
+    s->handed_over = !answer->success;
     if (answer->has_error)
         client_log(s->client, LOG_DBG, "Taking the session without a handover: %s",
                    mqtt_error_text(&answer->error, why));
@@ -152,13 +153,15 @@ slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
 struct peer_reply {
     struct mqtt_waiter waiter;
     struct mqtt_account *account;
+    bool was_not_open; /* so the record that the other server has loaded needs no second look */
     char subject[];
 };
 
 static void send_reply(void *ctx)
 {
     struct peer_reply *r = ctx;
-    mqtt_publish_internal(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY, SLICE_LIT("{}"));
+    mqtt_publish_internal(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY,
+                          r->was_not_open ? SLICE_LIT("{\"success\":true}") : SLICE_LIT("{}"));
     free(r);
 }
 
@@ -178,8 +181,10 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
     if (slice_eq_str(request, "PR.verify"))
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
     if (!handover || !slice_eq_str(m->data, a->token) ||
-        !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter))
+        !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter)) {
+        r->was_not_open = handover;
         mqtt_wake(&r->waiter);
+    }
     return true;
 }
 
