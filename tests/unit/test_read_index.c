@@ -245,7 +245,27 @@ static void without_a_leader_there_is_an_answer_in_the_end(void)
     CU_ASSERT_EQUAL(asked(&t), ASKED_LEADER);
 }
 
+/* After an outage the timeout can be longer than a caller waits, so no repeat would clear the debt. */
+static void a_cancelled_round_leaves_no_replies_owed(void)
+{
+    struct talk t;
+    begin(&t);
+    t.scene.leader = 1;
+    t.scene.leads = true;
+    turn(&t);
+    read_index_on_term(&t.point, 2, 7);
+    CU_ASSERT_EQUAL(turn(&t), READ_NOW);
+    CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
+    read_index_cancel(&t.point);
+    CU_ASSERT_EQUAL(asked(&t), ASKED_TERMS);
+    CU_ASSERT_EQUAL(turn(&t), READ_WAIT);
+    CU_ASSERT_EQUAL(asked(&t), ASKED_TERMS | ANEW);
+    read_index_on_term(&t.point, 2, 7);
+    CU_ASSERT_EQUAL(turn(&t), READ_NOW);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_cancelled_round_leaves_no_replies_owed),
     UNIT_TEST(a_follower_comes_to_where_its_leader_was),
     UNIT_TEST(who_led_in_an_earlier_term_is_not_believed),
     UNIT_TEST(a_leader_asks_whether_it_still_is),

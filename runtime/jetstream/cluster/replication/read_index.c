@@ -97,17 +97,20 @@ static void send_request(struct read_index *p, const struct read_link *link, con
     if (!s->leads && !s->go_leads && s->leader != 0 && first && s->quorum <= 2 && !s->forgot &&
         is_member(s, s->self))
         return;
-    if (!first)
+    bool discards = !first || p->abandoned;
+    p->abandoned = false;
+    if (discards)
         memset(p->responses, 0, sizeof p->responses);
     for (size_t i = 0; i < READ_PEERS_MAX; i++)
         p->responses[i].owed++;
-    link->request_terms(link->ctx, !first);
+    link->request_terms(link->ctx, discards);
 }
 
 static enum read_verdict end(struct read_index *p, int64_t now)
 {
     p->again = now + READ_TICK;
-    read_index_cancel(p);
+    p->open = false;
+    p->tries = 0;
     p->timeout = p->leaderless ? 1 : p->age + 1;
     return p->leaderless ? READ_STALE : READ_NOW;
 }

@@ -70,6 +70,7 @@ struct read_index {
     bool open;       /* a round is running */
     bool known;      /* the leader has replied with `term` and `place` */
     bool by_sequence;
+    bool abandoned; /* a round was cancelled, so the replies that peers owe may be lost */
     uint64_t term, place;
     int64_t again;          /* the next tick */
     unsigned age, timeout;  /* ticks since the request was sent, and until it is repeated */
@@ -96,6 +97,7 @@ enum read_verdict read_index_turn(struct read_index *, const struct read_link *,
 /* Abandons the round, because no read is waiting any more. */
 static inline void read_index_cancel(struct read_index *p)
 {
+    p->abandoned |= p->open;
     p->open = false;
     p->tries = 0;
 }
