@@ -154,6 +154,6 @@ struct bucket *bucket_directory(struct disk *disk, const char *dir)
         return NULL;
     d->base.ops = &ops;
     d->disk = disk;
-    memcpy(d->root, dir, len);
+    snprintf(d->root, len + 1, "%s", dir);
     return &d->base;
 }

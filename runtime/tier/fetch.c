@@ -120,6 +120,7 @@ static void free_resident(struct tier *t, struct resident *r)
 
 static void forget_load(struct load *l)
 {
+    /* A list has no freed load: NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
     DLIST_UNLINK(l, next, link);
     if (!l->runs)
         free(l);
@@ -128,6 +129,7 @@ static void forget_load(struct load *l)
 void tier_unload(struct tier *t, struct tier_segment *s)
 {
     for (struct load *l = t->loads, *next; l != NULL; l = next) {
+        /* A load leaves the list before it is freed: NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
         next = l->next;
         if (l->segment == s)
             forget_load(l);

@@ -2,6 +2,8 @@
  * refer to it by number. Rows without messages are left out. */
 #include "tier/segment.h"
 
+#include <assert.h>
+
 enum { FORMAT = 1, STALE = 1, ERASED = 2, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
 
 /* ---- encoding ---- */
@@ -129,6 +131,7 @@ static bool take_row(struct decoder *d, struct tier_segment *s)
     struct byte_reader *r = d->r;
     struct tier_row *row = &s->rows[s->row_count];
     size_t number = (size_t)take_at_most(r, d->subjects.len / sizeof(slice));
+    assert(number == 0 || d->subjects.ptr != NULL);
     slice text = number > 0 ? ((const slice *)(void *)d->subjects.ptr)[number - 1] : take_counted(r);
     if (number == 0)
         buf_bytes(&d->subjects, &text, sizeof text);

@@ -41,7 +41,7 @@ bool segment_matches(const struct tier_segment *s, struct store_filter f, const 
 struct store_range tier_bounds(const struct tier *t, struct store_filter f)
 {
     const struct manifest *m = &t->manifest;
-    if (!is_literal(f))
+    if (f.count == 0 || !is_literal(f))
         return (struct store_range){1, m->split};
     const struct tier_subject *subject = table_get(&m->subjects, f.subjects[0]);
     if (subject == NULL || subject->remote_msgs == 0)

@@ -2,6 +2,8 @@
 
 #include "base/crc32c.h"
 
+#include <assert.h>
+
 /* Tells the manifests of two streams apart, should their versions agree. */
 static uint32_t identity_of(const struct manifest *m)
 {
@@ -300,6 +302,7 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
         [TIER_RECALL] = {apply_recall, true},
     };
     bool numbered = record.kind >= TIER_BEGIN;
+    assert(kinds[record.kind].apply != NULL); /* tier_record_open checks the kind. */
     if (numbered && !manifest_reserve(m, 2 + (kinds[record.kind].drops ? m->count : 0)))
         return STORE_NO_MEMORY;
     enum store_rc rc = kinds[record.kind].apply(m, &record.fields);

@@ -142,7 +142,7 @@ static bool copy_part(slice downloaded, size_t from, struct segment_part part, s
 {
     slice bytes = slice_first(slice_from(downloaded, part.at - from), part.len);
     out->len = 0;
-    buf_slice(out, bytes);
+    buf_bytes(out, slice_ptr(bytes), bytes.len);
     return segment_part_is_intact(part, buf_view(out));
 }
 

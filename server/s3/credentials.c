@@ -33,6 +33,7 @@ slice s3_variable(const struct s3_config *c, const char *name)
 
 static slice trimmed(slice s)
 {
+    s.ptr = slice_ptr(s);
     while (s.len > 0 && s.ptr[0] <= ' ')
         s = slice_from(s, 1);
     while (s.len > 0 && s.ptr[s.len - 1] <= ' ')

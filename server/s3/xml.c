@@ -28,6 +28,7 @@ bool s3_xml_next(slice *rest, const char *name, slice *content)
 static char take_character(slice *text)
 {
     static const char *const names[] = {"&amp", "&lt", "&gt", "&quot", "&apos"};
+    assert(text->ptr != NULL);
     char name[REFERENCE_MAX + 1] = "", first = (char)text->ptr[0];
     const uint8_t *end = first == '&' ? memchr(text->ptr, ';', slice_first(*text, REFERENCE_MAX).len) : NULL;
     size_t len = end != NULL ? (size_t)(end - text->ptr) : 0;
