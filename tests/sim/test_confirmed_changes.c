@@ -41,7 +41,30 @@ static void the_reply_follows_the_commit(void)
     rig_close(&rig);
 }
 
+/* A server that restarts does not know yet that the last entry of its meta log is committed. */
+static void a_raised_limit_survives_a_power_cut(void)
+{
+    for (unsigned seed = 1; seed <= 7; seed++) {
+        rig_open(&rig, seed, 3, "");
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                                  "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":5}", "\"config\""));
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                                  "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}",
+                                  "\"created\""));
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.UPDATE.S",
+                                  "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":50}", "\"config\""));
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 20, 1, 100));
+        for (unsigned i = 0; i < rig.count; i++)
+            sim_server_end(rig.servers[i], SIM_END_POWER);
+        for (unsigned i = 0; i < rig.count; i++)
+            rig_start(&rig, i);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":20,"));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_raised_limit_survives_a_power_cut),
     UNIT_TEST(the_reply_follows_the_commit),
 };
 

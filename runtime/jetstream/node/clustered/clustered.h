@@ -512,6 +512,7 @@ void js_clustered_drop_restored(struct js_clustered *);
  * The table that a server reads from its own log may be older than its directories. So nothing is set aside
  * until the table has been *current* once: it has all that a leader has committed. At that moment every
  * stored stream is reviewed, and the Raft groups that no assignment has named since the start are deleted.
+ * A stream with one replica also waits for that moment if its stored limits differ from the table's.
  *
  * The functions wait for the disk. */
 

@@ -79,6 +79,16 @@ static bool was_in_group(const struct js_clustered *c, const struct stored_strea
            (s->config.num_replicas > 1 && js_clustered_runs_here(c, &s->old->group));
 }
 
+/* The table may lack the last update, and its older limits would remove acknowledged messages. The stream
+ * also waits after that update has arrived, because only review_all starts it with its consumers. */
+static bool may_be_ahead(const struct js_clustered *c, const struct stored_stream *s)
+{
+    const struct stream_config *a = &s->config, *b = &s->assigned->config;
+    bool differs = a->max_msgs != b->max_msgs || a->max_bytes != b->max_bytes || a->max_age != b->max_age ||
+                   a->max_msgs_per_subject != b->max_msgs_per_subject || a->retention != b->retention;
+    return !c->stored->current && !group_has_log(&s->assigned->group) && (is_stream(s->old, s) || differs);
+}
+
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
 {
     if (js_adopt_is_listed(c, s->name))
@@ -88,7 +98,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
                            ? JS_REMOVAL_DELETED
                            : JS_REMOVAL_UNASSIGNED);
     if (js_clustered_runs_here(c, &s->assigned->group))
-        return (struct verdict){.state = JS_STORED_RUNS};
+        return (struct verdict){.state = may_be_ahead(c, s) ? JS_STORED_WAITS : JS_STORED_RUNS};
     if (js_adopt_is_on_former_name(c, &s->assigned->group))
         return (struct verdict){.state = JS_STORED_WAITS};
     return removed(was_in_group(c, s) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE);
