@@ -34,6 +34,7 @@ struct peer {
     struct table_item link; /* first */
     struct mqtt_reaper *reaper;
     int64_t heard_at;
+    int64_t silent_at; /* Unix time at or before which its last unanswered probe was sent */
     bool probing, dead;
     char node[MQTT_HASH + 1];
 };
@@ -166,7 +167,9 @@ static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecy
         return 0;
     const struct peer *p =
         lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
-    return p != NULL && p->dead ? 0 : NEVER;
+    if (p == NULL || !p->dead)
+        return NEVER;
+    return lifecycle->connected < p->silent_at ? 0 : TICK; /* The server may have returned since the probe. */
 }
 
 static void convert(struct mqtt_session *s)
@@ -313,6 +316,8 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
     struct peer *p = ctx;
     struct mqtt_reaper *r = p->reaper;
     p->probing = false;
+    if (reply->failed != NULL)
+        p->silent_at = wall_now(r) - TICK;
     if (reply->failed == NULL) {
         p->heard_at = r->loop->now;
         p->dead = false;
