@@ -122,8 +122,23 @@ static void what_can_not_run_says_why(void)
     meta_engine_free(e);
 }
 
+static void a_staged_removal_leaves_no_consumer(void)
+{
+    static const char removal[] = "\3{" S "\"name\":\"c\",\"stream\":\"S\",\"consumer\":{}," G "}\n";
+    struct sees sees = {MEMBER, LEADS};
+    struct js_failure why = {0};
+    struct meta_engine *e = table();
+    meta_engine_stage(e, false);
+    CU_ASSERT_TRUE(meta_engine_apply(e, slice_make(removal, sizeof(removal) - 1), &why));
+    const struct api_view scene = {e, false, false, &sees, part, online};
+    CU_ASSERT_EQUAL(api_responder(&scene, CINFO, SLICE_LIT("A"), SLICE_LIT("S"), SLICE_LIT("c"), &why),
+                    JS_HANDLE_ELSEWHERE);
+    meta_engine_free(e);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(each_by_who_knows),
     UNIT_TEST(what_can_not_run_says_why),
+    UNIT_TEST(a_staged_removal_leaves_no_consumer),
 };
 UNIT_MAIN("who answers in a cluster", tests)

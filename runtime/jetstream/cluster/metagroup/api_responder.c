@@ -67,7 +67,9 @@ enum js_disposition api_responder(const struct api_view *s, enum js_request_scop
         return meta_disposition(s, f);
     if (asked == JS_SCOPE_SYSTEM)
         return s->leader ? JS_HANDLE_HERE : JS_HANDLE_ELSEWHERE;
-    if (in != NULL && (asked == JS_SCOPE_CONSUMER || asked == JS_SCOPE_CONSUMER_INFO))
+    /* A consumer that was removed during staging is still listed, without an assignment. */
+    if (in != NULL && (asked == JS_SCOPE_CONSUMER || asked == JS_SCOPE_CONSUMER_INFO) &&
+        meta_engine_consumer(in, consumer) != NULL)
         a.consumer = names_get(&in->consumers, consumer);
     bool there =
         in != NULL && (a.consumer != NULL || asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO);
