@@ -56,7 +56,7 @@ static int renew_touched(struct replay *r)
     for (uint64_t from = 0; rc == STORE_OK && seqset_next_run(&r->touched, from, &first, &last);
          from = last + 1) {
         for (uint64_t n = first; rc == STORE_OK && n <= last; n++)
-            rc = block_path(r->files, n, path) ? files_renew(r->files->disk, path, UINT64_MAX, dir)
+            rc = block_path(r->files, n, path) ? files_renew_or_sync(r->files->disk, path, dir)
                                                : STORE_INVALID;
     }
     return files_errno(rc);
@@ -101,6 +101,7 @@ static int renew_suspects(struct raft_files *f, struct storage_port *port)
 int raft_replay(struct raft_files *files, struct storage_port *port)
 {
     struct replay r = {.files = files};
+    storage_check_space(storage_of(port)); /* A full disk may have closed the group. */
     int trouble = renew_suspects(files, port);
     if (trouble != 0 || !storage_has_claims(port, files->dir))
         return trouble;

@@ -179,6 +179,20 @@ enum store_rc files_renew(struct disk *d, const char *path, uint64_t size, const
     return files_rc(rc < 0 ? rc : disk_sync_dir(d, dir));
 }
 
+enum store_rc files_renew_or_sync(struct disk *d, const char *path, const char *dir)
+{
+    struct disk_file *f;
+    enum store_rc renewed = files_renew(d, path, UINT64_MAX, dir);
+    if (!files_full(renewed))
+        return renewed;
+    int rc = disk_open(d, path, DISK_READ, &f);
+    if (rc < 0)
+        return files_rc(rc);
+    rc = disk_sync(f);
+    disk_close(f);
+    return files_rc(rc < 0 ? rc : disk_sync_dir(d, dir));
+}
+
 /* ---- sets ---- */
 
 static bool set_path(char out[DISK_PATH_MAX], const char *dir, const char *name, const char *suffix)

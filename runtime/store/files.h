@@ -36,6 +36,9 @@ enum store_rc files_write_plain(struct disk *, const char *path, slice bytes);
  * ext4 can leave such a range "unwritten", so that the next sync succeeds and the next mount reads zeros.
  * Whoever has the old file open must open it anew. STORE_NOT_FOUND when absent. */
 enum store_rc files_renew(struct disk *, const char *path, uint64_t size, const char *dir);
+/* The same for a whole file at a start, where no fsync is known to have failed. On a disk without room for
+ * the copy, it fsyncs the file and the directory instead. */
+enum store_rc files_renew_or_sync(struct disk *, const char *path, const char *dir);
 
 /* Replace several files of a folder as one: each is written as NAME+suffix first; once the last of them is
  * there, the replacement has happened, even when moving them then fails and is told. files_finish_set (which

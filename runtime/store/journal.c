@@ -514,7 +514,7 @@ static int carry_claims(struct journal *j)
 
 /* A retired segment may not come back after a crash, and never without those behind it: its entries are older
  * than what the blocks have become. */
-int journal_retire(struct journal *j, uint64_t generation)
+int journal_retire(struct journal *j, uint64_t generation, bool reuses)
 {
     for (; j->oldest <= generation && j->oldest < j->generation; j->oldest++) {
         char path[DISK_PATH_MAX], spare[DISK_PATH_MAX];
@@ -523,7 +523,7 @@ int journal_retire(struct journal *j, uint64_t generation)
             return rc;
         segment_path(j, j->oldest, path);
         files_path(spare, j->dir, SPARE);
-        bool keep = !j->has_spare && j->oldest > j->spoiled;
+        bool keep = reuses && !j->has_spare && j->oldest > j->spoiled;
         rc = keep ? disk_rename(j->disk, path, spare) : disk_unlink(j->disk, path);
         j->has_spare |= keep && rc == 0;
         if (rc == 0 || rc == -ENOENT)

@@ -33,7 +33,8 @@ enum journal_kind {
     JOURNAL_WRITE,  /* the file has `bytes` at `offset`. Offset 0 starts the file, and creates it. */
     JOURNAL_MKDIR,  /* `path` is a new directory; up to `offset` missing parents are created, too */
     JOURNAL_REMOVE, /* the file, or with `offset` 1 the tree, `path` is gone */
-    JOURNAL_FORGET, /* the earlier edits at and below `path` are durable in their files */
+    JOURNAL_FORGET, /* the earlier edits at and below `path` are durable in their files. Without a path,
+                       `offset` is the Unix time of the group in ns. */
     JOURNAL_KINDS
 };
 
@@ -70,8 +71,9 @@ bool journal_can_grow(const struct journal *);
  * description synced with each of them, too. 1: done; 0: it is all there; -errno: the next group must begin a
  * new segment. */
 int journal_grow(struct journal *);
-/* All segments up to this generation are no longer needed. */
-int journal_retire(struct journal *, uint64_t generation);
+/* All segments up to this generation are no longer needed. With `reuses` one file stays for the next segment.
+ */
+int journal_retire(struct journal *, uint64_t generation, bool reuses);
 
 /* Returns the edits that a crash has left, in order, and sets *count. They are valid until journal_replayed.
  */

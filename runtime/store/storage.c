@@ -1,14 +1,18 @@
 #include "base/blocking.h"
+#include "base/env.h"
 #include "store/files.h"
 #include "store/storage_private.h"
 
 #include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #define JOURNAL_ABOVE 1 /* files that are synced themselves */
 #define SEGMENT_BYTES (64ULL << 20)
 #define LIGHT_BYTES   (512u << 10)
+#define MEASURE_EACH  (64u << 10) /* bytes of journal between two looks at the free space */
 #define LINGER_PART   16
 #define LINGER_MIN_NS 100000
 #define LINGER_MAX_NS 500000
@@ -43,6 +47,17 @@ static struct storage_job *queue_take(struct job_queue *q)
     return j;
 }
 
+void storage_warn(const struct storage *st, const char *fmt, ...)
+{
+    char line[1024];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(line, sizeof line, fmt, args);
+    va_end(args);
+    if (st->opt.warn != NULL)
+        st->opt.warn(st->opt.warn_ctx, line);
+}
+
 /* ---- life ---- */
 
 int storage_open(const struct storage_options *opt, struct storage **out)
@@ -58,8 +73,10 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     st->dir = strdup(opt->dir);
     int rc =
         st->dir == NULL ? -ENOMEM : journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
-    if (rc == 0)
+    if (rc == 0) {
+        storage_drop_reserve(st); /* The replay may need the space. */
         rc = storage_replay_edits(st);
+    }
     if (rc == 0)
         rc = journal_replayed(st->journal);
     if (rc < 0) {
@@ -83,6 +100,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
 
 void storage_begin(struct storage *st)
 {
+    storage_check_space(st);
     (void)storage_ready_segment(st);
 }
 
@@ -117,6 +135,7 @@ int storage_close(struct storage *st)
         run_group(st, queue_take_all(&st->waiting));
     while (storage_sync_laggard(st) || storage_close_released(st)) {
     }
+    storage_drop_reserve(st);
     int rc = storage_retire_all(st);
     storage_free_lists(st); /* what could not be synced stays in the journal */
     int closed = journal_close(st->journal, rc == 0);
@@ -208,11 +227,24 @@ static void add_to_journal(struct storage *st, const struct storage_job *j)
     }
 }
 
+/* Dates the group's edits for storage_foreign.c. */
+static void add_time(struct storage *st, const struct storage_job *j)
+{
+    while (j != NULL && j->edits.count == 0)
+        j = j->next;
+    if (j != NULL && st->opt.env != NULL)
+        journal_add(st->journal, &(struct journal_entry){.kind = JOURNAL_FORGET,
+                                                         .offset = (uint64_t)env_wall_ns(st->opt.env)});
+}
+
 /* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
  * sync_each. */
 static void sync_by_journal(struct storage *st, struct storage_job *jobs)
 {
     int rc = storage_ready_segment(st);
+    uint64_t before = journal_size(st->journal);
+    if (rc == 0)
+        add_time(st, jobs);
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
         if (can_journal(j))
             j->rc = storage_edits_list(st, &j->edits);
@@ -223,6 +255,8 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         rc = journal_flush(st->journal);
     if (rc < 0)
         st->journal_broken = true;
+    if (rc < 0 || before / MEASURE_EACH != journal_size(st->journal) / MEASURE_EACH)
+        storage_check_space(st);
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         if (!can_journal(j))
             continue;
@@ -279,8 +313,8 @@ static int finish_job(struct storage *st, struct storage_job *j)
 
 static void free_detached(const struct storage *st, struct storage_job *j)
 {
-    if (j->rc < 0 && st->opt.lost != NULL)
-        st->opt.lost(st->opt.lost_ctx, j->dir, j->rc);
+    if (j->rc < 0)
+        storage_warn(st, "JetStream could not write \"%s\": %s", j->dir, store_rc_text(files_rc(j->rc)));
     storage_edits_free(&j->edits);
     free(j);
 }
@@ -328,6 +362,8 @@ static void end_group(struct storage *st, struct storage_job *jobs, struct stora
         f->in_group = false;
     while (jobs != NULL) {
         struct storage_job *next = jobs->next; /* deliver reuses the link, and its owner the job */
+        if (jobs->rc < 0)
+            storage_check_space(st);
         deliver(st, jobs);
         jobs = next;
     }

@@ -21,6 +21,7 @@
 
 #include "base/disk.h"
 
+struct env;
 struct storage;
 struct storage_port;
 struct storage_run;
@@ -30,17 +31,19 @@ struct storage_options {
     const char *dir;        /* folder of the journal; created when missing */
     unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 1 */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
-    bool ahead;    /* write a segment's space before it is needed, when there is nothing else to do */
-    bool parallel; /* short-lived threads may help with many fsyncs */
-    /* A file below `dir` that any other server deletes when it starts, or NULL. Without that file the edits
-     * in a leftover journal are older than the store, and are discarded. */
+    bool ahead;      /* write a segment's space before it is needed, when there is nothing else to do */
+    bool parallel;   /* short-lived threads may help with many fsyncs */
+    bool keeps_room; /* keep a headroom and a reserve on the disk (storage_space.c) */
+    /* A file below `dir` that any other server deletes when it starts, or NULL. Without that file a start
+     * skips the edits of the directories that another server has changed (storage_foreign.c). */
     const char *witness;
+    struct env *env;              /* its wall clock dates the edits for that check; may be NULL */
     void (*wake)(void *ctx);      /* NULL: inline */
     void (*wake_bulk)(void *ctx); /* NULL: storage_run does all */
     void *wake_ctx;
-    /* [any thread] Reports the failure of a detached job in that directory. May be NULL. */
-    void (*lost)(void *ctx, const char *dir, int rc);
-    void *lost_ctx;
+    /* [any thread] Logs a warning, such as the failure of a detached job. May be NULL. */
+    void (*warn)(void *ctx, const char *line);
+    void *warn_ctx;
     void (*help)(
         void *ctx); /* called instead of blocking when a store must wait for its job: where there is but one
                        thread, it calls storage_run. NULL: there is a storage thread, wait for it */
@@ -55,6 +58,14 @@ void storage_begin(struct storage *);
 /* Every job that is not detached must be completed. Runs the others, syncs all files that lag behind the
  * journal, removes the journal, and frees the storage. */
 int storage_close(struct storage *);
+
+/* [any] Measures the free space, and takes or releases the reserve. Returns the bytes above the headroom.
+ * Call it when taking much space, after a failed write, and before a change that frees space. */
+uint64_t storage_check_space(struct storage *);
+/* [any] Returns true if the last measurement was near the headroom. */
+bool storage_is_scarce(const struct storage *);
+/* [any] Returns true if so many bytes of new messages leave the headroom free. */
+bool storage_has_room(struct storage *, uint64_t bytes);
 
 /* A port for one shard. */
 struct storage_port *storage_port_new(struct storage *, void (*notify)(void *ctx), void *ctx);

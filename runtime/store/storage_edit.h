@@ -43,7 +43,7 @@ int storage_write_at(struct disk *, const char *path, int flags, uint64_t at, sl
 slice storage_parent(slice path);
 
 /* [owner of the port] Hands edits at or below `dir` to the storage, which reports a failure through
- * storage_options.lost. Empties the list. Returns only the errors of preparing the job. */
+ * storage_options.warn. Empties the list. Returns only the errors of preparing the job. */
 int storage_edit_later(struct storage_port *, const char *dir, struct storage_edits *);
 /* The same for the replacement of one file. */
 int storage_put_later(struct storage_port *, const char *path, slice bytes);

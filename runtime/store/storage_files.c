@@ -20,6 +20,14 @@ const char *storage_relative(const struct storage *st, const char *dir)
     return strncmp(dir, st->dir, n) == 0 && dir[n] == '/' ? dir + n + 1 : dir;
 }
 
+bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_MAX])
+{
+    bool absolute = path.ptr[0] == '/';
+    int n = snprintf(out, DISK_PATH_MAX, "%s%s%.*s", absolute ? "" : st->dir, absolute ? "" : "/",
+                     (int)path.len, (const char *)path.ptr);
+    return n > 0 && n < DISK_PATH_MAX;
+}
+
 static void free_file(struct storage_file *f)
 {
     pthread_mutex_destroy(&f->syncing);
@@ -136,6 +144,7 @@ void storage_file_removed(struct storage_file *f)
 
 int storage_file_reserve(struct storage_file *f, uint64_t size)
 {
+    storage_check_space(f->storage);
     return disk_reserve(f->file, size);
 }
 
@@ -364,7 +373,8 @@ int storage_ready_segment(struct storage *st)
 {
     const struct dirty_list *l = present_list(st);
     bool good = l != NULL && !st->journal_broken && !journal_is_full(st->journal) && l->count < SEGMENT_FILES;
-    return good ? 0 : begin_segment(st);
+    uint64_t most = st->scarce_segment; /* Acks must not fill the headroom with journal. */
+    return good && (most == 0 || journal_size(st->journal) < most) ? 0 : begin_segment(st);
 }
 
 void storage_stop_growing(struct storage *st)
@@ -420,8 +430,9 @@ int storage_list_file(struct storage *st, struct storage_file *f)
 static bool is_ripe(const struct storage *st)
 {
     const struct dirty_list *next = st->dirty->next;
-    return next != NULL && (next->next != NULL || next->count >= SEGMENT_FILES / RIPE ||
-                            journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
+    return next != NULL &&
+           (next->next != NULL || storage_is_scarce(st) || next->count >= SEGMENT_FILES / RIPE ||
+            journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
 }
 
 /* The files of one step. */
@@ -472,7 +483,9 @@ static int retire_oldest(struct storage *st)
 {
     pthread_mutex_lock(&st->claim_lock);
     /* The present segment is removed with the journal. */
-    int rc = st->dirty->next != NULL ? journal_retire(st->journal, st->dirty->generation) : 0;
+    int rc = st->dirty->next != NULL
+                 ? journal_retire(st->journal, st->dirty->generation, !storage_is_scarce(st))
+                 : 0;
     pthread_mutex_unlock(&st->claim_lock);
     if (rc == 0)
         drop_oldest_list(st);

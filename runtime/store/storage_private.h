@@ -4,6 +4,8 @@
  *   storage_files.c   the files they write, which of them are synced, and when the journal may forget
  *   storage_edit.c    small files and names that change through the journal
  *   storage_replay.c  the edits that a crash has left in the journal
+ *   storage_foreign.c the directories that another server has changed since
+ *   storage_space.c   the space that is kept for freeing a full disk
  *   storage_parallel.c  many fsyncs at once
  *
  * What is not marked otherwise belongs to the thread of storage_run. */
@@ -104,7 +106,19 @@ struct storage {
     struct dirty_list *dirty;    /* oldest first; the last is the present segment's */
     bool journal_broken;         /* a write to it failed: the next group begins a new segment */
     atomic_bool stopped_growing; /* see storage_stop_growing */
+
+    _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
+    atomic_bool adjusts_reserve;     /* a thread is taking or releasing the reserve */
+    bool has_reserve;                /* that thread's */
 };
+
+__attribute__((format(printf, 2, 3))) void storage_warn(const struct storage *st, const char *fmt, ...);
+/* Deletes the reserve file. */
+void storage_drop_reserve(struct storage *st);
+/* Clears counts[i] for the edits in directories that another server has changed, and logs those. */
+int storage_skip_foreign(struct storage *st, const struct journal_entry *edits, size_t count, bool *counts);
+/* The inverse of storage_relative, for a path that is not empty. Returns false if the result is too long. */
+bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_MAX]);
 
 /* The folder as the journal names it: relative to the journal's own, so that both can be moved together. */
 const char *storage_relative(const struct storage *st, const char *dir);

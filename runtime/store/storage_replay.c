@@ -97,10 +97,7 @@ static int repeat(struct replay *r, const struct journal_entry *e)
 {
     char path[DISK_PATH_MAX];
     struct disk *d = r->storage->opt.disk;
-    bool absolute = e->path.ptr[0] == '/';
-    int n = snprintf(path, sizeof path, "%s%s%.*s", absolute ? "" : r->storage->dir, absolute ? "" : "/",
-                     (int)e->path.len, (const char *)e->path.ptr);
-    if (n < 0 || n >= DISK_PATH_MAX)
+    if (!storage_full_path(r->storage, e->path, path))
         return -ENAMETOOLONG;
     int rc = e->kind == JOURNAL_PUT     ? put(d, path, e->bytes)
              : e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path, e->offset)
@@ -129,15 +126,15 @@ static void sync_changed(void *ctx, void *item)
     char dir[DISK_PATH_MAX];
     bool is_file;
     snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(n->item.key).len, n->path);
-    enum store_rc renewed = n->renew ? files_renew(d, n->path, UINT64_MAX, dir) : STORE_OK;
-    int rc =
-        !n->renew || files_full(renewed) ? storage_sync_path(d, n->path, &is_file) : files_errno(renewed);
+    int rc = n->renew ? files_errno(files_renew_or_sync(d, n->path, dir))
+                      : storage_sync_path(d, n->path, &is_file);
     if (rc < 0 && rc != -ENOENT)
         atomic_store(&r->rc, rc);
 }
 
-/* Returns true if another server has used the store since the crash. */
-static bool is_outdated(const struct storage *st)
+/* Returns true if another server may have used the store since the crash. A copy without hidden files lacks
+ * the witness too, and so does a store that was first started on a full disk. */
+static bool lacks_witness(const struct storage *st)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat there;
@@ -149,11 +146,18 @@ int storage_replay_edits(struct storage *st)
 {
     size_t count;
     const struct journal_entry *edits = journal_edits(st->journal, &count);
-    if (count == 0 || is_outdated(st))
+    if (count == 0)
         return 0;
     struct replay r = {.storage = st};
     bool *counts = malloc(count * sizeof *counts);
     int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
+    if (rc == 0 && lacks_witness(st)) {
+        storage_warn(
+            st,
+            "JetStream found a journal without %s, and replays it where no other server has written since",
+            st->opt.witness);
+        rc = storage_skip_foreign(st, edits, count, counts);
+    }
     for (size_t i = 0; rc == 0 && i < count; i++)
         rc = counts[i] ? repeat(&r, &edits[i]) : 0;
     r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;

@@ -17,12 +17,13 @@ struct store_work {
     uint64_t at;                /* up to here it has been looked, */
     uint64_t last;              /* and it goes on to here */
     uint64_t found;
-    uint64_t left;  /* of a purge: how many may still go */
-    uint64_t sure;  /* of a purge: the next messages match up to here */
-    bool counts;    /* `found` is the number of live matches in first..at - 1, */
-    bool leave_out; /* which are those not wanted; else those stored since are counted, too */
-    bool stale;     /* the store was emptied or loaded anew */
-    bool tidies;    /* all has gone; what is left is to free this, and files */
+    uint64_t left;     /* of a purge: how many may still go */
+    uint64_t sure;     /* of a purge: the next messages match up to here */
+    unsigned failures; /* of a purge: the store's rollbacks when it began */
+    bool counts;       /* `found` is the number of live matches in first..at - 1, */
+    bool leave_out;    /* which are those not wanted; else those stored since are counted, too */
+    bool stale;        /* the store was emptied or loaded anew */
+    bool tidies;       /* all has gone; what is left is to free this, and files */
     struct subject_index *subjects;
 };
 

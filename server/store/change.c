@@ -50,7 +50,8 @@ static bool begin(const struct tool *t, struct session *s, bool writes)
                  .keys = {.key = t->tree.key, .prev_key = t->tree.prev_key, .cipher = t->tree.cipher},
                  .random = tree_random},
         .change = {.root = &s->root, .now = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec}};
-    const struct storage_options storage = {.disk = s->root.disk, .dir = s->dir, .witness = OWNER_FILE};
+    const struct storage_options storage = {
+        .disk = s->root.disk, .dir = s->dir, .witness = OWNER_FILE, .warn = tree_warn};
     return succeeded(s, files_path(s->dir, t->tree.dir, "jetstream") ? disk_stat(s->root.disk, s->dir, &st)
                                                                      : -ENAMETOOLONG) &&
            (!writes || is_own(s->dir) ||

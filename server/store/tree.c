@@ -67,6 +67,12 @@ static bool add_account(struct tree *t, const char *root, const char *account)
     return ok;
 }
 
+void tree_warn(void *ctx, const char *line)
+{
+    (void)ctx;
+    fprintf(stderr, "%s\n", line);
+}
+
 bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
 {
     char root[DISK_PATH_MAX];
@@ -76,7 +82,8 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         snprintf(why, 256, "out of memory, or the name is too long");
         return false;
     }
-    const struct storage_options so = {.disk = t->disk, .dir = root, .witness = OWNER_FILE};
+    const struct storage_options so = {
+        .disk = t->disk, .dir = root, .witness = OWNER_FILE, .warn = tree_warn};
     int opened = storage_open(&so, &t->storage); /* The journal may create and remove streams. */
     enum store_rc rc = files_list_dir(t->disk, root, &l);
     if (rc != STORE_OK) {

@@ -87,5 +87,7 @@ void tree_random(void *ctx, void *buf, size_t len);
 /* Parses a time in UTC such as "2026-11-23T06:52:11.876521513Z". Returns false if the text is no such time.
  */
 bool time_read(const char *text, int64_t *ns);
+/* Prints a warning of the storage to standard error. */
+void tree_warn(void *ctx, const char *line);
 
 #endif

@@ -114,7 +114,7 @@ static void test_no_spoiled_spare(void)
         journal_add(j, &e);
         CU_ASSERT_EQUAL(journal_flush(j), -EIO);
         CU_ASSERT_EQUAL(journal_roll(j), 0);
-        CU_ASSERT_EQUAL(journal_retire(j, 1), 0);
+        CU_ASSERT_EQUAL(journal_retire(j, 1, true), 0);
         CU_ASSERT_EQUAL(journal_roll(j), 0);
         e.bytes = SLICE_LIT("acknowledged");
         journal_add(j, &e);

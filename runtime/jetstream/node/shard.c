@@ -48,9 +48,9 @@ static void wake_bulk(void *ctx)
     wake(&((struct js_writer *)ctx)->bulk);
 }
 
-static void log_failed_write(void *log, const char *path, int rc)
+static void log_warning(void *log, const char *line)
 {
-    log_wrn(log, "JetStream could not write \"%s\": %s", path, store_rc_text(files_rc(rc)));
+    log_wrn(log, "%s", line);
 }
 
 bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const char *dir, char err[256])
@@ -61,23 +61,23 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
     struct storage_options so = {.disk = o->env->disk,
                                  .dir = dir,
                                  .ahead = !alone,
+                                 .keeps_room = true,
                                  .witness = OWNER_FILE,
+                                 .env = o->env,
                                  .parallel = !alone,
                                  .wake = wake_groups,
                                  .wake_bulk = alone ? NULL : wake_bulk,
                                  .wake_ctx = w,
-                                 .lost = log_failed_write,
-                                 .lost_ctx = o->log,
+                                 .warn = log_warning,
+                                 .warn_ctx = o->log,
                                  .help = alone ? write_now : NULL};
     w->loops = net_loops_new(o->env, &config, &rc);
     if (w->loops == NULL) {
         snprintf(err, 256, "%s", strerror(-rc));
         return false;
     }
-    w->groups.loop = &w->loops->loops[0];
-    w->groups.run.fn = run_groups;
-    w->bulk.loop = &w->loops->loops[config.count - 1];
-    w->bulk.run.fn = run_bulk;
+    w->groups = (struct js_storage_thread){.loop = &w->loops->loops[0], .run.fn = run_groups};
+    w->bulk = (struct js_storage_thread){.loop = &w->loops->loops[config.count - 1], .run.fn = run_bulk};
     rc = storage_open(&so, &w->storage);
     if (rc < 0)
         snprintf(err, 256, "could not open the journal in \"%.150s\": %s", dir, store_rc_text(files_rc(rc)));

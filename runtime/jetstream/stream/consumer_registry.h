@@ -42,6 +42,8 @@ struct consumer_registry {
     struct byte_buf settled; /* acknowledged sequences that retention has yet to check */
     uint64_t sweep_from;     /* the next sequence of the sweep; 0: no sweep is running */
     uint64_t sweep_to;
+    uint64_t released_from;        /* the lowest sequence that retention has tried to remove; 0: none */
+    bool owes_sweep;               /* such a removal has failed, or may have been rolled back */
     uint64_t early_from, early_to; /* acknowledged before this replica stored them; 0: none */
 };
 
@@ -74,5 +76,7 @@ void registry_rewound(struct stream *, uint64_t last, int64_t now);
 bool retention_step(struct stream *);
 /* Starts a sweep from sequence `from` to the stream's current end, or extends the running sweep. */
 void retention_sweep(struct stream *, uint64_t from);
+/* Starts the sweep that is owed, if any. Maintenance calls it, so a failing disk causes no busy loop. */
+void retention_retry(struct stream *);
 
 #endif

@@ -62,9 +62,21 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
     bool removed;
     if (!policy_may_release(s))
         return STORE_OK;
-    if (!is_replicated(s) || !s->leads)
-        return store_remove(s->store, seq, STORE_REMOVE, &removed);
-    return s->options.log.propose(s->options.log.ctx, &e) ? STORE_OK : STORE_WRITE_FAILED;
+    if (is_replicated(s) && s->leads)
+        return s->options.log.propose(s->options.log.ctx, &e) ? STORE_OK : STORE_WRITE_FAILED;
+    struct consumer_registry *m = &s->consumer_registry;
+    m->released_from = m->released_from == 0 || seq < m->released_from ? seq : m->released_from;
+    enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
+    m->owes_sweep |= store_rc_is_io(rc);
+    return rc;
+}
+
+void retention_retry(struct stream *s)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    if (m->owes_sweep && m->released_from > 0)
+        retention_sweep(s, m->released_from);
+    m->owes_sweep = false;
 }
 
 static enum store_rc remove_settled(struct stream *s, uint64_t seq)
@@ -175,7 +187,7 @@ void stream_check_interest(struct stream *s)
 static void cancel_removals(struct consumer_registry *m)
 {
     buf_free(&m->settled);
-    m->sweep_from = m->early_from = m->early_to = 0;
+    m->sweep_from = m->early_from = m->early_to = m->released_from = 0;
 }
 
 bool retention_step(struct stream *s)

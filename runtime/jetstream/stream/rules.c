@@ -3,6 +3,7 @@
 
 #include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
+#include "store/room.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -198,10 +199,26 @@ enum verdict rule_rollup(struct incoming *d)
     return VERDICT_PASS;
 }
 
+/* A leader without room lets another replica lead, whose disk may have some. */
+static enum verdict check_disk_room(struct incoming *d)
+{
+    enum { COPIES = 3 /* in the Raft log, the journal and the store */, STEP_DOWN_APART_S = 60 };
+    struct stream *s = d->s;
+    uint64_t bytes = message_size(s->config.storage, d->subject, d->hdr, d->data) + s->inflight.bytes;
+    if (store_has_room(s->store, is_replicated(s) ? COPIES * bytes : bytes))
+        return VERDICT_PASS;
+    if (s->options.log.step_down != NULL && d->now >= s->may_step_down_at) {
+        s->may_step_down_at = d->now + STEP_DOWN_APART_S * NS_PER_S;
+        s->steps_down = true;
+        stream_wake(s, STREAM_NOW);
+    }
+    return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_SPACE));
+}
+
 enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
-    return q->server_has_room(q->ctx) ? VERDICT_PASS : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
+    return q->server_has_room(q->ctx) ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 enum verdict rule_ttl(struct incoming *d)

@@ -71,7 +71,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
     if (rc != STORE_OK) {
         reply_queue_fail(&s->waiting, p.durable, rc);
         msg_ids_undo(&s->ids, p.durable_seq);
-        s->rewound = s->schedules_void = true;
+        s->rewound = s->schedules_void = s->consumer_registry.owes_sweep = true;
         registry_interrupted(&s->consumer_registry);
     }
     if (!s->in_turn)
@@ -462,7 +462,7 @@ static void maintain(struct stream *s, int64_t now)
 {
     struct store_progress p;
     store_progress(s->store, &p);
-    if (p.written != s->maintained) {
+    if (p.written != s->maintained || s->consumer_registry.owes_sweep) {
         s->maintained = p.written;
         s->maintain_every = NS_PER_S;
         s->maintain_at = sooner(s->maintain_at, now + NS_PER_S);
@@ -471,6 +471,7 @@ static void maintain(struct stream *s, int64_t now)
         return;
     store_commit(s->store);
     store_maintain(s->store, stream_wall(s, now)); /* what fails is tried again, and has been logged */
+    retention_retry(s);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     s->maintain_at = now + s->maintain_every;
 }
@@ -534,6 +535,10 @@ static int64_t next_by_wall_clock(const struct stream *s)
 
 void stream_turn(struct stream *s, int64_t now)
 {
+    bool steps_down = s->steps_down && s->leads && s->options.log.step_down != NULL;
+    s->steps_down = false;
+    if (steps_down)
+        s->options.log.step_down(s->options.log.ctx);
     s->wake_requested = NO_WAKE_REQUEST;
     s->in_turn = true;
     stream_roll_back(s, now);

@@ -208,6 +208,8 @@ struct stream_log {
     bool replays;
     /* Proposes a record of the stream's tier, which the owner passes to stream_tier_apply. May be NULL. */
     bool (*propose_tier)(void *ctx, slice record);
+    /* Hands the leadership to another replica. May be NULL. */
+    void (*step_down)(void *ctx);
 };
 
 struct stream_options {

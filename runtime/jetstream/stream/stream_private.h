@@ -132,8 +132,10 @@ struct stream {
     bool work_remains; /* the last turn left long work that is ready to continue */
     int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
     int64_t expire_at;
-    struct byte_buf expired; /* expired messages that may need delete markers */
-    int64_t forget_at;       /* when message ids expire next */
+    struct byte_buf expired;  /* expired messages that may need delete markers */
+    int64_t forget_at;        /* when message ids expire next */
+    int64_t may_step_down_at; /* for lack of disk space */
+    bool steps_down; /* in the next turn, because that drops the batches of the publish in progress */
     int64_t maintain_at;
     int64_t maintain_every;
     uint64_t maintained; /* the store's write position at the last check */

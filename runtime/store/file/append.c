@@ -17,7 +17,8 @@ static enum store_rc reserve(struct block *b, uint64_t need)
 {
     if (need <= b->reserved)
         return STORE_OK;
-    uint64_t step = b->reserved < RESERVE_FIRST ? RESERVE_FIRST : b->reserved;
+    bool scarce = storage_is_scarce(storage_of(b->fs->host.port));
+    uint64_t step = b->reserved < RESERVE_FIRST || scarce ? RESERVE_FIRST : b->reserved;
     uint64_t want = b->reserved + (step < RESERVE_STEP_MAX ? step : RESERVE_STEP_MAX);
     if (want > b->fs->block_size)
         want = b->fs->block_size;

@@ -3,12 +3,25 @@
  * A failure stays on record until a write succeeds. A server that reports itself unhealthy may get no more
  * publishes, so maintenance also probes the disk. */
 #include "store/file/block_job.h"
+#include "store/room.h"
 
 void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 {
     fs->failure = fs->last_failure = rc;
     fs->refused = refused;
     fs->failures += refused == 0;
+    storage_check_space(storage_of(fs->host.port));
+}
+
+bool store_has_room(struct store *s, uint64_t bytes)
+{
+    struct file_store *fs = fs_of(store_local(s));
+    if (s->kind != STORE_FILE || storage_has_room(storage_of(fs->host.port), bytes))
+        return true;
+    if (fs->unadmitted == 0)
+        fs_log(fs, 3, "New messages are refused: %s", store_rc_text(STORE_NO_SPACE));
+    fs->unadmitted = bytes;
+    return false;
 }
 
 enum store_rc fs_rollback_cause(const struct file_store *fs)
@@ -22,6 +35,8 @@ void fs_probe_disk(struct file_store *fs)
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
     struct block *b;
+    if (fs->unadmitted > 0 && storage_has_room(storage_of(fs->host.port), fs->unadmitted))
+        fs->unadmitted = 0;
     if (fs->failure == STORE_OK || (fs->refused > 0 && fs_room(fs, fs->refused, &b) != STORE_OK))
         return;
     block_path(last_block(fs), ".blk.tmp", path);
@@ -39,4 +54,6 @@ void fs_status(struct store *s, struct store_status *st)
                   : block_job_is_pending(fs, BLOCK_JOB_COMPRESS) ? fs->compact_left
                                                                  : fs->maintain_left;
     st->backlog = left > 0 && st->failure == STORE_OK;
+    if (st->failure == STORE_OK && fs->unadmitted > 0)
+        st->failure = STORE_NO_SPACE;
 }

@@ -365,7 +365,8 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
         rc = convert_blocks(fs);
     if (rc == STORE_OK)
         rc = start_at(fs, o->first_seq);
-    if (rc == STORE_OK)
+    bool recovered = rc == STORE_OK;
+    if (recovered)
         rc = fs_settle(fs);
     fs->durable_seq = fs->last;
     /* One that did not fit has served its purpose, and must not begin to fit now that the blocks are in
@@ -375,6 +376,10 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
     if (rc == STORE_OK)
         drop_batches(fs);
     fs->quiet = false;
+    if (recovered && files_full(fs->failed)) { /* The store serves reads, and maintenance tries again. */
+        rc = fs_reload(fs);
+        return fs->loaded ? STORE_OK : rc;
+    }
     return rc;
 }
 

@@ -391,6 +391,7 @@ struct file_store {
     bool loaded;                /* ... but what is durable is loaded since: only the disk is missing */
     enum store_rc failure;      /* store_status.failure */
     enum store_rc last_failure; /* the same, but never cleared */
+    uint64_t unadmitted;        /* the bytes that store_has_room has refused last; 0 once they fit */
     size_t refused;             /* size of a record for which there was no space; 0: none */
     unsigned failures;          /* counts those that were followed by a rollback */
     bool meta_in_doubt;         /* a write of meta.inf has failed, and the journal may still hold it */

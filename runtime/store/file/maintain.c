@@ -64,7 +64,8 @@ static bool compaction_is_due(struct file_store *fs, const struct block *b, int6
         return false;
     if (b->msgs == 0 || !is_minor(b))
         return true;
-    if (is_being_evicted(b, now))
+    /* The copy must not take the headroom from the acks that are emptying the block. */
+    if (is_being_evicted(b, now) || !storage_has_room(storage_of(fs->host.port), b->bytes))
         return false;
     if (fs->minor_at != 0 && now > fs->minor_at && now - fs->minor_at < MINOR_APART)
         return false;

@@ -223,6 +223,7 @@ enum store_rc fs_purge_all_first(struct file_store *fs, uint64_t first_seq, stru
     if (c->work == NULL)
         return STORE_NO_MEMORY;
     c->work->tidies = true;
+    c->work->failures = fs->failures;
     enum store_rc rc = purge_all(fs, first_seq, &c->count, c->work);
     if (rc == STORE_OK)
         return STORE_MORE;

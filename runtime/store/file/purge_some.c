@@ -260,6 +260,8 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         slice subject = any ? SLICE_LIT(">") : filter;
         if (below == 1)
             return STORE_OK;
+        if (budget != STORE_AT_ONCE) /* A request, unlike a rollup, may be meant to free the disk. */
+            storage_check_space(storage_of(fs->host.port));
         if (all && (below == 0 || below > fs->last))
             return budget == STORE_AT_ONCE ? fs_purge_all(fs, below, &c->count)
                                            : fs_purge_all_first(fs, below, c);
@@ -272,11 +274,16 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         c->work->at = w.at;
         c->work->last = w.last;
         c->work->left = w.left;
+        c->work->failures = fs->failures;
         fs_drop_index(fs);
-    } else if (c->work->tidies) {
+    } else if (c->work->tidies && c->work->failures == fs->failures) {
         return fs_purge_all_next(fs, budget, c);
     }
-    enum store_rc rc = purge_on(fs, c->work, budget, &c->count);
+    enum store_rc rc =
+        c->work->failures == fs->failures ? purge_on(fs, c->work, budget, &c->count) : STORE_OK;
+    if (c->work->failures !=
+        fs->failures) /* The rollback may have brought back what earlier pieces removed. */
+        rc = fs_rollback_cause(fs);
     if (rc != STORE_MORE && rc != STORE_AGAIN)
         work_end(&fs->works, c);
     return rc;

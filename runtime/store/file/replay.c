@@ -175,6 +175,26 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
     return rc;
 }
 
+/* On a full disk an fsync has to do, so that the stream opens and can be purged. */
+static enum store_rc renew(struct file_store *fs, uint32_t number)
+{
+    char path[DISK_PATH_MAX];
+    enum store_rc rc = fs_renew_block(fs, number, UINT64_MAX);
+    snprintf(path, sizeof path, "%s/%u.blk", fs->msgs, number);
+    return files_full(rc) ? files_renew_or_sync(fs->host.disk, path, fs->msgs) : rc;
+}
+
+/* Without room for the void entry the store writes that later, as it does for its own bytes in the journal.
+ * Giving up the claims may delete the old segments, which makes room. */
+static enum store_rc end_claims(struct file_store *fs)
+{
+    enum store_rc rc = fs_void_claims(fs);
+    if (!files_full(rc))
+        return rc;
+    fs->journaled = true;
+    return files_rc(storage_claimed(fs->host.port, fs->dir));
+}
+
 /* A copy of each block that was written to takes its place: the killed process may have written the same
  * bytes, and its sync have failed. */
 static enum store_rc renew_touched(struct replay *rp)
@@ -184,7 +204,7 @@ static enum store_rc renew_touched(struct replay *rp)
     for (uint64_t from = 0; rc == STORE_OK && seqset_next_run(&rp->touched, from, &first, &last);
          from = last + 1) {
         for (uint64_t n = first; rc == STORE_OK && n <= last; n++)
-            rc = fs_renew_block(rp->fs, (uint32_t)n, UINT64_MAX);
+            rc = renew(rp->fs, (uint32_t)n);
     }
     return rc == STORE_NOT_FOUND ? STORE_IO : rc; /* it was there a moment ago */
 }
@@ -203,5 +223,5 @@ enum store_rc fs_replay(struct file_store *fs)
     seqset_free(&rp.touched);
     free(rp.sound);
     buf_free(&rp.plain);
-    return renewed == STORE_OK ? fs_void_claims(fs) : renewed;
+    return renewed == STORE_OK ? end_claims(fs) : renewed;
 }

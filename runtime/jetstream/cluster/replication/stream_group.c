@@ -215,9 +215,16 @@ static bool on_propose_tier(void *ctx, slice record)
     return stream_group_remove(g, &e);
 }
 
+static void step_down(void *ctx)
+{
+    struct stream_group *g = ctx;
+    g->sink.step_down(g->sink.ctx);
+}
+
 struct stream_log stream_group_log(struct stream_group *g)
 {
     return (struct stream_log){.ctx = g,
+                               .step_down = step_down,
                                .propose = on_propose,
                                .decides = g->decides,
                                .replays = true,

@@ -143,10 +143,9 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
     n->root.random_ctx = n->shards[0].host.random_ctx;
     if (self.member && slice_eq(found->owner.server, self.server))
         n->former_server = arena_copy(n->arena, found->owner.former_server);
+    storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
     enum store_rc rc =
         arena_failed(n->arena) ? STORE_NO_MEMORY : owner_claim(&n->root, found, &self, js_node_wall(n));
-    if (rc == STORE_OK)
-        storage_begin(n->writer.storage);
     return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);
 }
 

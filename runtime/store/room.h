@@ -1,0 +1,14 @@
+/* room.h: tells whether the disk has room for new messages.
+ *
+ * A store appends for as long as the disk lets it, because a replica must apply what its group has committed.
+ * So whoever admits a message asks first. For all kinds of store. Owner thread: the store's. */
+#ifndef STORE_ROOM_H
+#define STORE_ROOM_H
+
+#include "store/store.h"
+
+/* Returns false if writing `bytes` would take the space that is kept for acks, purges and deletions.
+ * store_status then reports STORE_NO_SPACE until there is room. Asks the disk only while space is scarce. */
+bool store_has_room(struct store *, uint64_t bytes);
+
+#endif

@@ -1,0 +1,69 @@
+/* Keeps room on the disk for the changes that free it: acks, purges, deletions and the replay at a start.
+ *
+ * The *headroom* is free space that new messages may not take. Other programs ignore that, so a *reserve*
+ * file holds more space, and is deleted when half of the headroom is gone. The file has no content, only
+ * allocated blocks. All functions may be called on any thread. */
+#include "store/files.h"
+#include "store/storage_private.h"
+
+#define RESERVE_FILE  "midge.reserve"
+#define HEADROOM_MAX  (UINT64_C(64) << 20)
+#define HEADROOM_PART 8                     /* of a small disk */
+#define RESERVE_PART  4                     /* of the headroom */
+#define SEGMENT_PART  8                     /* of the headroom: the size of a segment while space is scarce */
+#define SCARCE_BELOW  4                     /* headrooms */
+#define AMPLE         (UINT64_C(256) << 30) /* free bytes at which no reserve is taken */
+
+void storage_drop_reserve(struct storage *st)
+{
+    char path[DISK_PATH_MAX];
+    if (st->opt.keeps_room && files_path(path, st->dir, RESERVE_FILE))
+        (void)disk_unlink(st->opt.disk, path); /* A file that stays becomes the next reserve. */
+    st->has_reserve = false;
+}
+
+/* A file system that cannot allocate ahead leaves the file empty. The headroom still applies there. */
+static void take_reserve(struct storage *st, uint64_t size)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_file *f;
+    if (!files_path(path, st->dir, RESERVE_FILE) ||
+        disk_open(st->opt.disk, path, DISK_WRITE | DISK_CREATE, &f) < 0)
+        return;
+    st->has_reserve = !files_full(files_rc(disk_reserve(f, size)));
+    disk_close(f);
+}
+
+static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom)
+{
+    if (atomic_exchange(&st->adjusts_reserve, true))
+        return;
+    if (st->has_reserve && space < headroom / 2) {
+        storage_drop_reserve(st);
+        storage_warn(st, "JetStream has released its reserve of space: the disk of \"%s\" is full", st->dir);
+    } else if (!st->has_reserve && space >= headroom && space < AMPLE) {
+        take_reserve(st, headroom / RESERVE_PART);
+    }
+    st->adjusts_reserve = false;
+}
+
+uint64_t storage_check_space(struct storage *st)
+{
+    uint64_t space, total;
+    if (!st->opt.keeps_room || disk_space(st->opt.disk, st->dir, &space, &total) < 0 || total == 0)
+        return UINT64_MAX; /* The writes report a full disk. */
+    uint64_t headroom = total / HEADROOM_PART < HEADROOM_MAX ? total / HEADROOM_PART : HEADROOM_MAX;
+    st->scarce_segment = space < SCARCE_BELOW * headroom ? headroom / SEGMENT_PART + DISK_PAGE : 0;
+    adjust_reserve(st, space, headroom);
+    return space > headroom ? space - headroom : 0;
+}
+
+bool storage_is_scarce(const struct storage *st)
+{
+    return st->scarce_segment > 0;
+}
+
+bool storage_has_room(struct storage *st, uint64_t bytes)
+{
+    return !storage_is_scarce(st) || storage_check_space(st) > bytes;
+}

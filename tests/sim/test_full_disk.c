@@ -1,0 +1,315 @@
+/* What a server does on a full disk, and at a start that finds a journal without the owner's record. */
+#include "jetstream/directory/owner.h"
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "store/storage_edit.h"
+#include "unit.h"
+
+#define API      "$JS.API."
+#define ROOT     "/data/jetstream/"
+#define NO_SPACE "no space left on device"
+#define CAPACITY (UINT64_C(8) << 20)
+#define QUEUE    "\"retention\":\"workqueue\""
+
+static struct cluster_rig rig;
+static const char *const modes[] = {"", "key: \"secret\"", "sync_interval: \"2m\""};
+
+static struct sim_disk *disk(unsigned server)
+{
+    return sim_server_disk(rig.servers[server]);
+}
+
+static void open_small(uint64_t seed, unsigned servers, const char *jetstream)
+{
+    rig_open(&rig, seed, servers, jetstream);
+    for (unsigned i = 0; i < servers; i++)
+        sim_disk_limit(disk(i), CAPACITY, 0);
+}
+
+/* Another program takes all free space. */
+static void fill(unsigned server)
+{
+    sim_disk_limit(disk(server), sim_disk_used(disk(server)), 0);
+}
+
+static void crash(enum sim_end how)
+{
+    (how == SIM_END_POWER ? sim_disk_crash : sim_disk_kill)(disk(0));
+    sim_server_end(rig.servers[0], how);
+    sim_disk_start(disk(0));
+}
+
+static bool stream_has(const char *text)
+{
+    return rig_await(&rig, 0, API "STREAM.INFO.S", "", text);
+}
+
+static bool create(const char *config)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],%s}", config);
+    return rig_await(&rig, 0, API "STREAM.CREATE.S", body, "\"created\"");
+}
+
+static bool create_with_durable(const char *config)
+{
+    return create(config) &&
+           rig_await(
+               &rig, 0, API "CONSUMER.CREATE.S.C",
+               "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
+               "num_pending");
+}
+
+/* Fetches so many messages, and has the ack of each confirmed. */
+static bool work(unsigned count)
+{
+    bool good = true;
+    for (unsigned i = 0; good && i < count; i++) {
+        char ack[128];
+        good = rig_expect(&rig, 0, API "CONSUMER.MSG.NEXT.S.C", "1", "$JS.ACK.") &&
+               sscanf(strstr(rig.reply, "$JS.ACK."), "%127s", ack) == 1 &&
+               rig_expect(&rig, 0, ack, "+ACK", "MSG");
+    }
+    return good;
+}
+
+/* Publishes until ten messages in a row are refused for lack of space. Returns how many were stored. */
+static unsigned flood(void)
+{
+    char body[900] = {0};
+    unsigned stored = 0, refused = 0;
+    memset(body, 'x', sizeof body - 1);
+    for (unsigned i = 0; refused < 10 && i < stored + 200; i++) {
+        const char *reply = rig_request(&rig, 0, false, "s.a", body, RIG_SECOND);
+        bool good = strstr(reply, "\"seq\"") != NULL && strstr(reply, "\"error\"") == NULL;
+        stored += good;
+        refused = strstr(reply, NO_SPACE) != NULL ? refused + 1 : 0;
+        if (!good)
+            rig_run(&rig, 100 * RIG_MS);
+    }
+    CU_ASSERT_EQUAL(refused, 10);
+    return stored;
+}
+
+/* ---- a start ---- */
+
+static void confirm_changes(void)
+{
+    CU_ASSERT_FATAL(create_with_durable("\"num_replicas\":1") && rig_publish(&rig, 0, 1, 20, 1, 100) &&
+                    work(3));
+}
+
+static bool has_changes(void)
+{
+    return stream_has("\"messages\":20,") &&
+           rig_await(&rig, 0, API "CONSUMER.INFO.S.C", "", "\"ack_floor\":{\"consumer_seq\":3,");
+}
+
+static void remove_file(const char *path)
+{
+    CU_ASSERT_EQUAL(disk_unlink(sim_disk_base(disk(0)), path), 0);
+}
+
+static void journal_is_replayed_without_the_owners_record(void)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        rig_open(&rig, seed, 1, modes[seed % 2]);
+        confirm_changes();
+        crash(SIM_END_POWER);
+        remove_file(ROOT OWNER_FILE);
+        rig_start(&rig, 0);
+        CU_ASSERT(has_changes());
+        rig_close(&rig);
+    }
+}
+
+static void note_warning(void *text, const char *line)
+{
+    snprintf(text, 256, "%.255s", line);
+}
+
+static bool file_is(struct disk *d, const char *path, const char *text)
+{
+    struct byte_buf there = {0};
+    bool same = files_read(d, path, 100, &there) == STORE_OK && slice_eq_str(buf_view(&there), text);
+    buf_free(&there);
+    return same;
+}
+
+/* The journal creates, replaces or removes `edited`, and then another server writes `written`. */
+static void play_other_server(enum journal_kind kind, const char *edited, const char *written)
+{
+    char warning[256] = "";
+    struct storage *st;
+    struct storage_edits edits = {0};
+    rig_open(&rig, 1, 1, ""); /* for its clock */
+    struct sim_disk *sim = sim_disk_new(sim_server_sched(rig.servers[0]));
+    struct disk *d = sim_disk_base(sim);
+    const struct storage_options o = {
+        .disk = d, .dir = "/j", .witness = "gone", .warn = note_warning, .warn_ctx = warning};
+    sim_disk_mkdirs(sim, "/j/S/msgs");
+    sim_disk_mkdirs(sim, "/j/T");
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &st), 0);
+    struct storage_port *port = storage_port_new(st, NULL, NULL);
+    storage_edits_add(&edits, kind, edited, NULL, strcmp(edited, "/j/S") == 0, SLICE_LIT("ours"));
+    storage_edits_add(&edits, JOURNAL_PUT, "/j/T/meta.inf", NULL, 0, SLICE_LIT("ours"));
+    CU_ASSERT_EQUAL(storage_edit_later(port, "/j", &edits), 0);
+    sim_disk_kill(sim);
+    storage_port_free(port);
+    CU_ASSERT(storage_close(st) < 0);
+    sim_disk_start(sim);
+    rig_run(&rig, RIG_SECOND);
+    sim_disk_mkdirs(sim, "/j/S/msgs");
+    if (kind == JOURNAL_WRITE)
+        CU_ASSERT_EQUAL(disk_unlink(d, edited), 0);
+    CU_ASSERT_EQUAL(files_write_plain(d, written, SLICE_LIT("theirs")), STORE_OK);
+    CU_ASSERT_EQUAL(files_write_plain(d, "/j/T/meta.inf", SLICE_LIT("ou")), STORE_OK); /* new, but torn */
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &st), 0);
+    CU_ASSERT(file_is(d, written, "theirs") && file_is(d, "/j/T/meta.inf", "ours"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(warning, "skips the journal's changes of \"S"));
+    CU_ASSERT_EQUAL(storage_close(st), 0);
+    sim_disk_free(sim);
+    rig_close(&rig);
+}
+
+static void another_servers_files_are_kept(void)
+{
+    play_other_server(JOURNAL_PUT, "/j/S/meta.inf", "/j/S/meta.inf");
+    play_other_server(JOURNAL_PUT, "/j/S/o.dat", "/j/S/o.dat");
+    play_other_server(JOURNAL_PUT, "/j/S/msgs/1.key", "/j/S/msgs/1.key");
+    play_other_server(JOURNAL_WRITE, "/j/S/msgs/1.blk", "/j/S/msgs/index.db");
+    play_other_server(JOURNAL_REMOVE, "/j/S/msgs/1.blk", "/j/S/msgs/1.blk");
+    play_other_server(JOURNAL_REMOVE, "/j/S", "/j/S/msgs/1.blk");
+    play_other_server(JOURNAL_REMOVE, "/j/S", "/j/S/meta.inf");
+}
+
+static void server_starts_on_a_full_disk(void)
+{
+    enum { POWER_CUT, KILL, KILL_WITHOUT_RESERVE, CASES };
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        open_small(seed, 1, modes[seed % 2]);
+        confirm_changes();
+        if (seed % CASES == KILL_WITHOUT_RESERVE)
+            remove_file(ROOT "midge.reserve");
+        fill(0);
+        crash(seed % CASES == POWER_CUT ? SIM_END_POWER : SIM_END_KILL);
+        rig_start(&rig, 0);
+        CU_ASSERT(has_changes());
+        sim_disk_limit(disk(0), 0, 0);
+        CU_ASSERT(rig_await(&rig, 0, "s.a", "x", "\"seq\":21"));
+        rig_close(&rig);
+    }
+}
+
+/* ---- freeing the disk ---- */
+
+static void workers_drain_a_queue_that_filled_the_disk(void)
+{
+    for (unsigned mode = 0; mode < 3; mode++) {
+        open_small(1, 1, modes[mode]);
+        CU_ASSERT_FATAL(create_with_durable(QUEUE));
+        unsigned stored = flood();
+        CU_ASSERT(stored > 5000 && rig_await_monitor(&rig, 0, "HEALTHZ", NO_SPACE));
+        CU_ASSERT(work(stored) && stream_has("\"messages\":0,"));
+        CU_ASSERT(rig_await_monitor(&rig, 0, "HEALTHZ", "\"status\":\"ok\""));
+        rig_close(&rig);
+    }
+}
+
+static void purge_and_delete(unsigned servers, const char *jetstream)
+{
+    open_small(1, servers, jetstream);
+    CU_ASSERT_FATAL(create(servers > 1 ? "\"num_replicas\":3" : "\"num_replicas\":1"));
+    flood();
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.PURGE.S", "{\"keep\":100}", "success") &&
+              stream_has("\"messages\":100,"));
+    flood();
+    if (servers == 1)
+        fill(0);
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.PURGE.S", "{\"filter\":\"s.a\"}", "success") &&
+              stream_has("\"messages\":0,"));
+    CU_ASSERT(flood() > 0);
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.DELETE.S", "", "success"));
+    rig_close(&rig);
+}
+
+static void full_server_purges_and_deletes(void)
+{
+    purge_and_delete(1, modes[0]);
+    purge_and_delete(1, modes[1]);
+}
+
+static void full_cluster_purges_and_deletes(void)
+{
+    purge_and_delete(3, "");
+}
+
+static void cluster_that_others_filled_purges(void)
+{
+    open_small(1, 3, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":3") && rig_publish(&rig, 0, 1, 1000, 1, 900));
+    for (unsigned i = 0; i < 3; i++)
+        fill(i);
+    CU_ASSERT(rig_await(&rig, 0, API "STREAM.PURGE.S", "", "success"));
+    rig_close(&rig);
+}
+
+static void leader_without_room_steps_down(void)
+{
+    char body[900] = {0};
+    bool good = true;
+    memset(body, 'x', sizeof body - 1);
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":3") && rig_lead(&rig, 1));
+    sim_disk_limit(disk(1), CAPACITY / 4, 0);
+    for (unsigned i = 0; good && i < 3000; i++)
+        good = rig_await(&rig, 0, "s.a", body, "{\"stream\":\"S\"");
+    CU_ASSERT(good);
+    rig_close(&rig);
+}
+
+/* ---- rollbacks ---- */
+
+static void fail_block_writes(uint64_t times)
+{
+    sim_disk_fail(disk(0), (struct sim_disk_rule){
+                               .ops = SIM_OP(SIM_WRITE), .path = "*.blk", .times = times, .error = -ENOSPC});
+}
+
+static void removal_of_an_acknowledged_job_is_repeated(void)
+{
+    rig_open(&rig, 1, 1, modes[2]);
+    CU_ASSERT_FATAL(create_with_durable(QUEUE) && rig_publish(&rig, 0, 1, 20, 1, 100));
+    fail_block_writes(0);
+    CU_ASSERT(work(5));
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT(stream_has("\"messages\":20,"));
+    sim_disk_heal(disk(0));
+    CU_ASSERT(stream_has("\"messages\":15,"));
+    rig_close(&rig);
+}
+
+static void purge_that_was_rolled_back_reports_it(void)
+{
+    rig_open(&rig, 1, 1, modes[2]);
+    CU_ASSERT_FATAL(create("\"num_replicas\":1") && rig_publish(&rig, 0, 1, 30000, 1, 20));
+    fail_block_writes(1);
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.PURGE.S", "{\"keep\":100}", NO_SPACE));
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.PURGE.S", "{\"keep\":100}", "success") &&
+              stream_has("\"messages\":100,"));
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(journal_is_replayed_without_the_owners_record),
+    UNIT_TEST(another_servers_files_are_kept),
+    UNIT_TEST(server_starts_on_a_full_disk),
+    UNIT_TEST(workers_drain_a_queue_that_filled_the_disk),
+    UNIT_TEST(full_server_purges_and_deletes),
+    UNIT_TEST(full_cluster_purges_and_deletes),
+    UNIT_TEST(cluster_that_others_filled_purges),
+    UNIT_TEST(leader_without_room_steps_down),
+    UNIT_TEST(removal_of_an_acknowledged_job_is_repeated),
+    UNIT_TEST(purge_that_was_rolled_back_reports_it),
+};
+UNIT_MAIN("a full disk", tests)
