@@ -230,6 +230,16 @@ static enum store_rc apply_to_manifest(struct tier *t, struct tier_record record
     return rc;
 }
 
+/* Without a log, a crash could otherwise keep the cut of the disk, and bring older remote messages back. */
+static void cut_remote_durably(struct tier *t)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
+    if (t->view.replicated || !manifest_cut(&t->manifest, SLICE_EMPTY, t->manifest.split + 1))
+        return;
+    tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
+    (void)tier_save_now(t); /* A full disk needs the cut all the more, and the save is repeated. */
+}
+
 /* The leader's cuts enforce the limits, on the disk too. */
 static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice bytes)
 {
@@ -238,6 +248,8 @@ static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice
     uint64_t below = take_uv(&r), dropped;
     if (r.bad || filter.len > 0 || below == 0 || below > local_state(t).last + 1)
         return STORE_BAD_STATE;
+    if (below > t->manifest.split)
+        cut_remote_durably(t);
     enum store_rc rc = has_front(t, below - 1) ? store_compact(t->local, below, &dropped) : STORE_OK;
     return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
 }
@@ -257,18 +269,20 @@ static enum store_rc apply_recall(struct tier *t, struct tier_record record)
 static enum store_rc apply_numbered(struct tier *t, struct tier_record record, slice bytes)
 {
     enum tier_record_kind kind = record.kind;
+    uint64_t before = t->manifest.version;
     enum store_rc rc = kind == TIER_REPLACE || kind == TIER_RECALL ? finish_evictions(t) : STORE_OK;
     if (rc == STORE_OK)
         rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, SAVE_SOON);
     if (rc == STORE_OK && kind == TIER_ADOPT)
         rc = finish_evictions(t);
-    if (rc != STORE_OK)
+    if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */
         return rc;
     t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;
     upload_check_recorded(t);
-    t->options.hooks.ready(
-        t->options.hooks.ctx); /* A reader may wait for an object that has been replaced. */
-    return tier_place_limits(t);
+    /* A reader may wait for an object that has been replaced. */
+    t->options.hooks.ready(t->options.hooks.ctx);
+    enum store_rc placed = tier_place_limits(t);
+    return rc != STORE_OK ? rc : placed;
 }
 
 enum store_rc tier_apply(struct tier *t, slice bytes)

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define NOTE_MAX   (UINT64_C(1) << 30)
+#define NOTE_HEAD  3 /* texts before the keys */
 #define RETRY      (5 * TIER_SECOND)
 #define RETRY_LONG (30 * TIER_SECOND)
 
@@ -17,6 +18,15 @@ static bool note_path(const struct tier_service *s, const struct manifest *m, ch
                       char path[DISK_PATH_MAX])
 {
     return files_path(dir, s->dir, "deleted") && files_path(path, dir, strrchr(m->prefix, '/') + 1);
+}
+
+/* Returns NULL at the end. */
+static const char *take_text(slice *note)
+{
+    const char *text = (const char *)slice_ptr(*note), *end = memchr(text, '\0', note->len);
+    if (end != NULL)
+        *note = slice_from(*note, (size_t)(end - text) + 1);
+    return end != NULL ? text : NULL;
 }
 
 /* ---- writing notes ---- */
@@ -41,6 +51,20 @@ static void put_marker(struct byte_buf *note, const struct manifest *m, uint32_t
     put_text(note, key);
 }
 
+/* After a crash a deleted stream may run once more, with the older manifest of a replica that was away. */
+static void put_earlier_keys(struct tier_service *s, const struct manifest *m, struct byte_buf *note)
+{
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    struct byte_buf earlier = {0};
+    if (note_path(s, m, dir, path) && files_read(s->env->disk, path, NOTE_MAX, &earlier) == STORE_OK) {
+        slice keys = buf_view(&earlier);
+        for (int i = 0; i < NOTE_HEAD; i++)
+            (void)take_text(&keys);
+        buf_slice(note, keys);
+    }
+    buf_free(&earlier);
+}
+
 /* Checkpoints come first, so that nobody recovers a stream whose segments are going. */
 static enum store_rc write_note(struct tier_service *s, const struct manifest *m, const char *stream_dir)
 {
@@ -57,6 +81,7 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
         put_key(&note, m, m->garbage[i].object);
     for (size_t i = 0; i < m->count; i++)
         put_key(&note, m, m->segments[i]->object);
+    put_earlier_keys(s, m, &note);
     for (uint32_t i = 1; i <= m->recoveries; i++)
         put_marker(&note, m, i);
     enum store_rc rc = note.failed                   ? STORE_NO_MEMORY
@@ -109,15 +134,6 @@ enum store_rc reaper_pardon(struct tier_service *s, const struct manifest *m)
 }
 
 /* ---- carrying them out ---- */
-
-/* Returns NULL at the end. */
-static const char *take_text(slice *note)
-{
-    const char *text = (const char *)slice_ptr(*note), *end = memchr(text, '\0', note->len);
-    if (end != NULL)
-        *note = slice_from(*note, (size_t)(end - text) + 1);
-    return end != NULL ? text : NULL;
-}
 
 /* A deletion removes meta.inf first, and a crash may leave the other files. */
 static bool is_gone(struct tier_service *s, const char *dir, const char *prefix)
