@@ -254,14 +254,15 @@ static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice
     return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
 }
 
-/* The manifest is saved at once, because a start drops the local messages that tier.db calls evicted. */
+/* The manifest is saved at once, because a start drops the local messages that tier.db calls evicted.
+ * Until that succeeds no later change is durable, because it may remove one of the recalled messages. */
 static enum store_rc apply_recall(struct tier *t, struct tier_record record)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     t->muted = true;
     enum store_rc rc = tier_recall_store(t, record.fields);
     if (rc == STORE_OK)
-        rc = apply_to_manifest(t, record, SLICE_EMPTY, SAVE_SOON);
+        rc = apply_to_manifest(t, record, SLICE_EMPTY, SAVE_REMOVAL);
     t->muted = false;
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
