@@ -393,6 +393,20 @@ static void rewritten_blocks_hold_up_no_loop(void)
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", STREAM(",\"compression\":\"s2\"")), 0);
 }
 
+static void purge_with_a_sync_interval_holds_up_no_loop(void)
+{
+    static struct run r;
+    begin_counting(&r, 1, "sync_interval: \"2m\"");
+    CU_ASSERT_FATAL(take_step(&r, &steps[0]) && ask(&r, "s.a", "1", "\"seq\"") &&
+                    ask(&r, "s.a", "2", "\"seq\""));
+    CU_ASSERT(ask(&r, API "STREAM.PURGE.S", "", "success"));
+    CU_ASSERT_EQUAL(r.in_sequence, 1);
+    CU_ASSERT_EQUAL(on_loops(&r), 0);
+    crash(&r, SIM_END_POWER);
+    CU_ASSERT(rig_await(&r.rig, 0, STREAM_INFO, "", "\"messages\":0,\"bytes\":0,\"first_seq\":3"));
+    rig_close(&r.rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(r1_kill),
     UNIT_TEST(r1_power_cut),
@@ -402,6 +416,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(r3_fsyncs),
     UNIT_TEST(job_fsyncs),
     UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
+    UNIT_TEST(purge_with_a_sync_interval_holds_up_no_loop),
     UNIT_TEST(rewritten_blocks_hold_up_no_loop),
 };
 UNIT_MAIN("the guarantees of durability", tests)

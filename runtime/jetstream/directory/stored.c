@@ -94,6 +94,8 @@ void stored_log_unsupported(struct stored_account a, const char *dir, const char
 static bool read_consumer_document(struct found_consumer *c, slice json, struct js_failure *why)
 {
     struct js_failure strict = {0};
+    if (json.len == 0) /* The strict reader would return a consumer without a name. */
+        return js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "meta.inf is empty");
     if (!consumer_meta_read(json, true, &c->created, &c->name, &c->config, &strict) &&
         !consumer_meta_read(json, false, &c->created, &c->name, &c->config, why))
         return false;

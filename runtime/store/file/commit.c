@@ -363,7 +363,9 @@ static enum store_rc add_name(struct block *b, struct storage_edits *edits)
 static enum store_rc name_by_journal(struct file_store *fs, struct commit *c)
 {
     struct storage_job *j = &c->job;
-    if (!fs_names_by_journal(fs) || (j->unlink_count == 0 && (j->direct || !c->block->new_name)))
+    bool purges = fs->unlinks_purge && j->unlink_count > 0;
+    fs->unlinks_purge &= !purges;
+    if (!(purges || fs_names_by_journal(fs)) || (j->unlink_count == 0 && (j->direct || !c->block->new_name)))
         return STORE_OK;
     enum store_rc rc = c->block->new_name ? add_name(c->block, &j->edits) : STORE_OK;
     for (size_t i = 0; i < j->unlink_count; i++) {

@@ -376,8 +376,9 @@ struct file_store {
     uint64_t durable_seq;
     struct commit commit;
     struct upkeep upkeep;
-    bool unlinks_lead; /* with a sync interval: no later record may be written before the unlinks */
-    bool journaled;    /* the storage's journal may hold bytes or names of its blocks */
+    bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */
+    bool unlinks_lead;  /* with a sync interval: no later record may be written before the unlinks */
+    bool journaled;     /* the storage's journal may hold bytes or names of its blocks */
     uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
     uint64_t removed_many_at;
     slice next_meta;    /* while fs_write_meta waits: the document for the job that completes the records */

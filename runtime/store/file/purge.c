@@ -134,6 +134,12 @@ static enum store_rc unlink_all_but_last(struct file_store *fs)
     files_free_list(&l);
     for (size_t i = 0; i + 1 < fs->block_count; i++)
         fs_unlink_later(fs, fs->blocks[i], false);
+    for (size_t i = 0; i < fs->unlink_count;
+         i++) { /* Earlier unlinks rely on records that are never synced now. */
+        fs->unlinks[i].block = last_block(fs)->index;
+        fs->unlinks[i].end = last_block(fs)->raw;
+    }
+    fs->unlinks_lead = fs->unlinks_purge = true;
     return STORE_OK;
 }
 
@@ -168,6 +174,13 @@ static void forget_subjects(struct file_store *fs, struct store_work *rest)
     fs->subjects = fresh;
 }
 
+/* With a sync interval the shard writes by itself, so there is usually no job to wait for. */
+static enum store_rc write_pending(struct file_store *fs)
+{
+    enum store_rc rc = fs_commit(&fs->base);
+    return rc == STORE_OK && (fs->commit.out || fs->durable != fs->written) ? fs_commit_and_wait(fs) : rc;
+}
+
 /* `rest`: takes what is left to do; NULL: all is done at once. */
 static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64_t *purged,
                                struct store_work *rest)
@@ -181,13 +194,16 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
         return STORE_OK;
     uint64_t last = first_seq > fs->last + 1 ? first_seq - 1 : fs->last;
     bool moved = last > fs->last;
-    enum store_rc rc = fs_names_by_journal(fs) ? fs_commit_and_wait(fs) : fs_sync_now(&fs->base);
+    bool by_journal = fs_is_small(fs);
+    enum store_rc rc = fs_names_by_journal(fs) ? fs_commit_and_wait(fs)
+                       : by_journal            ? write_pending(fs)
+                                               : fs_sync_now(&fs->base);
     if (rc == STORE_OK)
         rc = fs_new_block(fs);
     if (rc == STORE_OK)
         rc = fs_tombstone(fs, last, fs->last_ts_set ? fs->last_ts : RECORD_TIME_NONE);
     if (rc == STORE_OK)
-        rc = drop_all_but_last(fs, fs_names_by_journal(fs) && fs_is_small(fs), rest != NULL);
+        rc = drop_all_but_last(fs, by_journal, rest != NULL);
     if (rc != STORE_OK) {
         fs_reload(fs); /* whichever folder there is now says what the store holds */
         return rc;

@@ -57,6 +57,7 @@ void fs_forget_unlinks(struct file_store *fs)
     for (size_t i = 0; i < fs->unlink_count; i++)
         free(fs->unlinks[i].path);
     fs->unlink_count = 0;
+    fs->unlinks_purge = false;
 }
 
 /* The key goes behind its block: without it the block could not be read. */
