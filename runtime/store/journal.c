@@ -22,6 +22,7 @@
 struct leftover {
     uint64_t generation;
     bool old_name; /* of version 1 */
+    bool has_edits;
     struct byte_buf bytes;
     size_t live; /* claims that point into it */
 };
@@ -196,7 +197,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
 {
     uint64_t generation = j->left[index].generation;
     struct journal_entry e;
-    size_t n, whole = j->edit_count;
+    size_t n, before = j->edit_count, whole = before;
     int rc = 0;
     for (; rc == 0 && (n = read_entry(s, key, generation, &e)) > 0; s = slice_from(s, n)) {
         if (e.kind == JOURNAL_VOID || e.kind == JOURNAL_REMOVE || e.kind == JOURNAL_MKDIR)
@@ -207,6 +208,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
             whole = j->edit_count;
     }
     j->edit_count = whole;
+    j->left[index].has_edits = whole > before;
     return rc == 0 && j->edit_count > 0 ? read_past_damage(j, s, key, generation) : rc;
 }
 
@@ -337,6 +339,30 @@ const struct journal_entry *journal_edits(const struct journal *j, size_t *count
     return j->edits;
 }
 
+int journal_secure_edits(struct journal *j)
+{
+    char path[DISK_PATH_MAX];
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < j->left_count; i++) {
+        if (j->left[i].has_edits && segment_path(j, j->left[i].generation, path))
+            rc = files_errno(files_renew_or_sync(j->disk, path, j->dir));
+    }
+    return rc;
+}
+
+/* A crash in journal_secure_edits may have left a copy. One that stays only takes space. */
+static void drop_copies(struct journal *j)
+{
+    char path[DISK_PATH_MAX], copy[DISK_PATH_MAX + sizeof ".tmp"];
+    struct disk_stat there;
+    for (size_t i = 0; i < j->left_count; i++) {
+        segment_path(j, j->left[i].generation, path);
+        snprintf(copy, sizeof copy, "%s.tmp", path);
+        if (disk_stat(j->disk, copy, &there) == 0)
+            (void)disk_unlink(j->disk, copy);
+    }
+}
+
 static bool has_leftovers(const struct journal *j)
 {
     for (size_t i = 0; i < j->left_count; i++) {
@@ -348,6 +374,7 @@ static bool has_leftovers(const struct journal *j)
 
 int journal_replayed(struct journal *j)
 {
+    drop_copies(j);
     int rc = drop_leftovers(j);
     j->may_repeat = j->edit_count > 0 && has_leftovers(j);
     free(j->edits);

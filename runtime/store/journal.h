@@ -78,6 +78,9 @@ int journal_retire(struct journal *, uint64_t generation, bool reuses);
 /* Returns the edits that a crash has left, in order, and sets *count. They are valid until journal_replayed.
  */
 const struct journal_entry *journal_edits(const struct journal *, size_t *count);
+/* Replaces the segments with those edits by synced copies. The page cache may show a group whose fsync failed
+ * or never ran, and a power cut during its replay would leave torn files and nothing to repair them. */
+int journal_secure_edits(struct journal *);
 /* Those edits are durable in their files. Removes the leftover segments without claims. A later start may
  * repeat the edits of the others, until this process has begun a segment. Call it before journal_roll. */
 int journal_replayed(struct journal *);

@@ -305,7 +305,7 @@ static int finish_job(struct storage *st, struct storage_job *j)
         rc = disk_sync_dir(st->opt.disk, j->new_names);
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
-    j->safe = rc == 0;
+    j->safe |= rc == 0;
     if (rc == 0 && j->journaled)
         rc = storage_edits_apply(st, &j->edits);
     return rc == 0 ? remove_files(st->opt.disk, j) : rc;

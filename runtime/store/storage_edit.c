@@ -417,13 +417,15 @@ static bool only_removes(const struct storage_edits *l)
     return removes;
 }
 
-static int remove_in_order(struct storage *st, const struct storage_job *j)
+/* The job's records stand in for the removed files, so no later failure may make its store cut them off. */
+static int remove_in_order(struct storage *st, struct storage_job *j)
 {
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < j->write_count; i++)
         rc = storage_sync_file(j->writes[i].file);
     for (size_t i = 0; rc == 0 && i < j->edits.count; i++) {
         const struct journal_entry *e = &j->edits.items[i];
+        j->safe |= e->kind == JOURNAL_REMOVE;
         pthread_mutex_lock(&st->edit_lock);
         if (e->kind == JOURNAL_REMOVE && !removes_file(e))
             rc = files_errno(meta_remove(st->opt.disk, path_of(e)));
@@ -438,7 +440,7 @@ static int remove_in_order(struct storage *st, const struct storage_job *j)
 
 /* The journal gets the removals afterwards, when there may be room. That must succeed if it has earlier edits
  * of those paths, which a start would repeat. */
-int storage_edits_without_journal(struct storage *st, const struct storage_job *j, int rc)
+int storage_edits_without_journal(struct storage *st, struct storage_job *j, int rc)
 {
     const struct storage_edits *l = &j->edits;
     bool has_edits = false;

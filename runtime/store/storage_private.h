@@ -177,7 +177,7 @@ int storage_edits_begin(struct storage *st, const struct storage_edits *);
 int storage_edits_apply(struct storage *st, const struct storage_edits *);
 /* After the journal has failed with `rc`: a job that only removes is done with fsyncs of its own, because it
  * may be what frees a full disk. Returns the job's result. */
-int storage_edits_without_journal(struct storage *st, const struct storage_job *, int rc);
+int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Lists the paths of the edits as dirty. That precedes their write to the journal, which may fail and still
  * leave them there. */
 int storage_edits_list(struct storage *st, const struct storage_edits *);

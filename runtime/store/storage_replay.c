@@ -157,6 +157,8 @@ int storage_replay_edits(struct storage *st)
             "JetStream found a journal without %s, and replays it where no other server has written since",
             st->opt.witness);
         rc = storage_skip_foreign(st, edits, count, counts);
+    } else if (rc == 0 && !st->opt.dry_run) { /* A copy would lose the mtime that the other branch needs. */
+        rc = journal_secure_edits(st->journal);
     }
     for (size_t i = 0; rc == 0 && i < count; i++)
         rc = counts[i] ? repeat(&r, &edits[i]) : 0;

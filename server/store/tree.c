@@ -83,7 +83,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         return false;
     }
     const struct storage_options so = {
-        .disk = t->disk, .dir = root, .witness = OWNER_FILE, .warn = tree_warn};
+        .disk = t->disk, .dir = root, .dry_run = true, .witness = OWNER_FILE, .warn = tree_warn};
     int opened = storage_open(&so, &t->storage); /* The journal may create and remove streams. */
     enum store_rc rc = files_list_dir(t->disk, root, &l);
     if (rc != STORE_OK) {

@@ -183,6 +183,42 @@ static void another_servers_files_are_kept(void)
     play_other_server(JOURNAL_REMOVE, "/j/S", "/j/S/meta.inf");
 }
 
+/* The fsync of an edit fails, the process is killed, and the power fails in call `cut` of the next start. */
+static void play_cut_replay(uint64_t cut)
+{
+    struct storage *st;
+    struct sim_disk *sim = sim_disk_new(sim_server_sched(rig.servers[0]));
+    const struct storage_options o = {.disk = sim_disk_base(sim), .dir = "/j"};
+    sim_disk_mkdirs(sim, "/j");
+    CU_ASSERT_EQUAL(files_write(o.disk, "/j/f", SLICE_LIT("old"), "/j"), STORE_OK);
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &st), 0);
+    storage_begin(st);
+    struct storage_port *port = storage_port_new(st, NULL, NULL);
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
+    CU_ASSERT_EQUAL(storage_put_later(port, "/j/f", SLICE_LIT("new")), 0);
+    sim_disk_kill(sim);
+    storage_port_free(port);
+    storage_close(st);
+    sim_disk_start(sim);
+    sim_disk_cut_at(sim, cut);
+    if (storage_open(&o, &st) == 0)
+        storage_close(st);
+    sim_disk_cut_at(sim, 0);
+    sim_disk_start(sim);
+    CU_ASSERT_EQUAL_FATAL(storage_open(&o, &st), 0);
+    CU_ASSERT(file_is(o.disk, "/j/f", "old") || file_is(o.disk, "/j/f", "new"));
+    CU_ASSERT_EQUAL(storage_close(st), 0);
+    sim_disk_free(sim);
+}
+
+static void replay_of_an_unsynced_edit_tears_no_file(void)
+{
+    rig_open(&rig, 1, 1, ""); /* for its random numbers */
+    for (uint64_t i = 0; i < 2000; i++)
+        play_cut_replay(1 + i % 16);
+    rig_close(&rig);
+}
+
 static void server_starts_on_a_full_disk(void)
 {
     enum { POWER_CUT, KILL, KILL_WITHOUT_RESERVE, CASES };
@@ -303,6 +339,7 @@ static void purge_that_was_rolled_back_reports_it(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(journal_is_replayed_without_the_owners_record),
     UNIT_TEST(another_servers_files_are_kept),
+    UNIT_TEST(replay_of_an_unsynced_edit_tears_no_file),
     UNIT_TEST(server_starts_on_a_full_disk),
     UNIT_TEST(workers_drain_a_queue_that_filled_the_disk),
     UNIT_TEST(full_server_purges_and_deletes),

@@ -71,7 +71,7 @@ static void test_failing_calls(void)
 /* Histories that once lost or revived a message. */
 static void test_former_failures(void)
 {
-    static const uint64_t seeds[] = {248, 874, 1313, 1377, 2435};
+    static const uint64_t seeds[] = {248, 874, 1313, 1377, 2435, 881045, 881378, 883341};
     for (size_t i = 0; i < 2 * sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct crash_model_counts c = {0};

@@ -614,7 +614,7 @@ static void test_purge_is_made_durable(void)
         uint64_t purged;
         struct store_state st;
         start(&r, seed);
-        r.o.sync = STORE_SYNC_INTERVAL; /* Such a store purges by moving its directory. */
+        r.o.sync = STORE_SYNC_NEVER; /* Such a store purges by moving its directory. */
         up(&r);
         put(&r, "aaaa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);

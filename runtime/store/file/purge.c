@@ -194,7 +194,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
         return STORE_OK;
     uint64_t last = first_seq > fs->last + 1 ? first_seq - 1 : fs->last;
     bool moved = last > fs->last;
-    bool by_journal = fs_is_small(fs);
+    bool by_journal = fs->sync != STORE_SYNC_NEVER && fs_is_small(fs);
     enum store_rc rc = fs_names_by_journal(fs) ? fs_commit_and_wait(fs)
                        : by_journal            ? write_pending(fs)
                                                : fs_sync_now(&fs->base);

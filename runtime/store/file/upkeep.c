@@ -66,6 +66,10 @@ static int write_index(struct storage_job *job)
 {
     struct file_store *fs = store_of(job);
     struct upkeep *u = &fs->upkeep;
+    /* A start that finds a current index.db takes the names of its blocks for durable. */
+    int rc = job->new_names != NULL ? disk_sync_dir(fs->host.disk, fs->msgs) : 0;
+    if (rc < 0)
+        return rc;
     u->index_rc = write_named(fs, "index.db", &u->index);
     if (u->index_rc == STORE_OK && (u->ttls.len > 0 || u->ttls.failed))
         u->index_rc = write_named(fs, "thw.db", &u->ttls);
