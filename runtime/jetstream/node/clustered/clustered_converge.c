@@ -39,8 +39,9 @@ struct converging {
     /* The progress of the peers. A peer has the data when it reports a sequence of at least `bar`. */
     char token[CLUSTERED_TOKEN];
     uint64_t term, bar;
-    int64_t asked, moved; /* monotonic times of the last query and the last progress */
-    int64_t leaderless;   /* since when the group has no leader; 0: it has one */
+    int64_t asked, moved;  /* monotonic times of the last query and the last progress */
+    int64_t leaderless;    /* since when the group has no leader; 0: it has one */
+    size_t removed_online; /* A removed server that returns gets the time of an election again. */
     struct holder holders[PEER_SET_MAX];
     size_t holder_count;
 
@@ -343,10 +344,13 @@ static bool is_gone(const struct converging *g, slice id)
 static bool evict(struct converging *g, const struct asset_group *group)
 {
     const struct codec_json_strings *gone = &group->desired.removed;
-    g->peer_count = 0;
+    size_t was_online = g->removed_online;
+    g->removed_online = g->peer_count = 0;
+    for (size_t i = 0; i < gone->count; i++)
+        g->removed_online += js_clustered_is_online(g->clustered, gone->items[i]);
     if (!g->view.leaderless || !slice_eq_str(group->name, g->view.group))
         g->leaderless = 0;
-    else if (g->leaderless == 0)
+    else if (g->leaderless == 0 || g->removed_online > was_online)
         g->leaderless = g->clustered->node->api_loop->now;
     for (size_t i = 0; g->leaderless != 0 && group->has_desired && i < gone->count && i < PEER_SET_MAX; i++) {
         if (gone->items[i].len == 8 && is_gone(g, gone->items[i]))
@@ -354,6 +358,10 @@ static bool evict(struct converging *g, const struct asset_group *group)
     }
     if (g->peer_count == 0)
         return false;
+    log_limited_key(
+        g->clustered->node->options.log, LOG_WRN, group->name,
+        "JetStream cluster '%.*s > %.*s' has no quorum, and gives up what only its removed replicas hold",
+        LOG_SLICE(g->account), LOG_SLICE(g->name));
     go_there(g, CONVERGE_EVICT);
     return true;
 }
