@@ -211,7 +211,7 @@ set_target_properties(liveness-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_B
 midge_test(test_liveness_sim test_liveness_sim.c)
 target_compile_definitions(test_liveness_sim PRIVATE LIVENESS_SEEDS=${share})
 foreach(function js_cluster_quorum_agrees_on_time raft_doubt_cleared ack_window_size read_index_turn
-    read_index_on_sequence)
+    read_index_on_sequence js_cluster_time)
     target_link_options(test_liveness_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 

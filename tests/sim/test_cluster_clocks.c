@@ -96,6 +96,42 @@ static void two_clocks_that_are_wrong_in_turn_are_no_quorum(void)
     rig_close(&rig);
 }
 
+/* A publish comes directly after the leader's clock has stepped, also beside a dead server. In the last two
+ * rounds all clocks step, as when their machine resumes. */
+static void a_message_gets_the_time_of_the_majority(void)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        open_stream("\"num_replicas\":3");
+        if (i / 2 == 1)
+            rig_kill(&rig, 1);
+        for (unsigned server = i < 4 ? 2 : 0; server < 3; server++)
+            skew(server, i % 2 == 0 ? DAY : -DAY);
+        CU_ASSERT(rig_expect(&rig, 0, "s.0", "now", "\"seq\":11"));
+        rig_run(&rig, 6 * RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "",
+                             i < 4    ? "\"last_ts\":\"2026-01-01"
+                             : i == 4 ? "\"last_ts\":\"2026-01-02"
+                                      : "\"last_ts\":\"2025-12-31"));
+        CU_ASSERT_EQUAL(strstr(rig_monitor(&rig, 2, "HEALTHZ"), "system clock") != NULL, i < 4);
+        CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 0, "HEALTHZ"), "\"ok\""));
+        rig_close(&rig);
+    }
+}
+
+static void a_wrong_clock_fires_no_schedule(void)
+{
+    static const char headers[] =
+        "NATS/1.0\r\nNats-Schedule: @at 2026-01-01T01:00:00Z\r\nNats-Schedule-Target: s.due\r\n\r\n";
+    open_stream("\"num_replicas\":3,\"allow_msg_schedules\":true");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "HPUB s.plan _A.1 %zu %zu\r\n%s\r\n", strlen(headers), strlen(headers), headers);
+    sim_client_expect(c, "\"seq\":11");
+    skew(2, DAY);
+    rig_run(&rig, 6 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"last_seq\":11,"));
+    rig_close(&rig);
+}
+
 static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C";
 
 static void create_consumer(void)
@@ -110,7 +146,7 @@ static void skew_all(int64_t ns)
 {
     for (unsigned server = 0; server < rig.count; server++)
         skew(server, ns);
-    rig_run(&rig, 2 * RIG_SECOND);
+    rig_run(&rig, 3 * RIG_SECOND);
 }
 
 /* The clocks are corrected while the followers run, while all servers are stopped, or just before that. */
@@ -229,6 +265,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(expiry_follows_a_step_of_all_clocks),
     UNIT_TEST(nothing_expires_while_no_quorum_agrees),
     UNIT_TEST(two_clocks_that_are_wrong_in_turn_are_no_quorum),
+    UNIT_TEST(a_message_gets_the_time_of_the_majority),
+    UNIT_TEST(a_wrong_clock_fires_no_schedule),
     UNIT_TEST(an_ack_wait_keeps_its_length_when_the_clocks_are_corrected),
     UNIT_TEST(copies_go_on_after_timestamps_from_the_future),
     UNIT_TEST(an_ack_wait_keeps_its_length_under_the_next_leader),

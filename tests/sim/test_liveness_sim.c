@@ -24,6 +24,12 @@ bool __wrap_js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const s
     return bug == OWN_CLOCK || __real_js_cluster_quorum_agrees_on_time(c, g, offset);
 }
 
+WRAP(js_cluster_time);
+struct js_cluster_time __wrap_js_cluster_time(const struct js_cluster *c, int64_t own)
+{
+    return __real_js_cluster_time(bug == OWN_CLOCK ? NULL : c, own);
+}
+
 WRAP(raft_doubt_cleared);
 void __wrap_raft_doubt_cleared(struct raft *r, uint64_t term)
 {

@@ -142,13 +142,17 @@ void js_clock_follow(struct js_shard *s)
         return;
     s->clock_checked = s->loop->now;
     int64_t error, step = measure(s->loop->env, &error) - atomic_load(&s->clock_offset);
-    if (llabs(step) <= STEP_MIN_NS + error)
+    step = llabs(step) <= STEP_MIN_NS + error ? 0 : step;
+    const struct js_cluster_time time =
+        js_cluster_time(s->node->cluster, atomic_load(&s->clock_offset) + step);
+    if (step == 0 && time.offset == s->cluster_time.offset && time.known == s->cluster_time.known)
         return;
+    s->cluster_time = time;
     atomic_fetch_add(&s->clock_offset, step);
     if (s == s->node->api_shard && llabs(step) >= STEP_LOGGED_NS)
         log_wrn(s->node->options.log, "The system clock was stepped by %+.3f s", (double)step / 1e9);
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next)
-        hosted_stream_set_wall_offset(h, atomic_load(&s->clock_offset));
+        hosted_stream_follow_clock(h);
 }
 
 /* ---- time ---- */
@@ -257,6 +261,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     s->poll.fn = run_poll;
     int64_t error;
     atomic_store(&s->clock_offset, measure(o->env, &error));
+    s->cluster_time = js_cluster_time(NULL, atomic_load(&s->clock_offset));
     s->host = (struct store_host){.disk = o->env->disk,
                                   .port = storage_port_new(w->storage, notify, s),
                                   .cache = store_cache_new(cache),

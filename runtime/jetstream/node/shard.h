@@ -7,6 +7,7 @@
 #ifndef JETSTREAM_NODE_SHARD_H
 #define JETSTREAM_NODE_SHARD_H
 
+#include "jetstream/cluster/groups/manager.h"
 #include "base/container_of.h"
 #include "base/long_work.h"
 #include "base/names.h"
@@ -50,11 +51,12 @@ struct js_shard {
     struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
-    _Atomic int64_t clock_offset;  /* [any] shard.c */
-    int64_t clock_checked;         /* the loop's time in the turn that last measured that offset */
-    struct names zones;            /* that schedules have named */
-    struct net_timer round;        /* runs the next step of `upkeep` */
-    struct hosted_stream *streams; /* all that were prepared and are not released */
+    struct js_cluster_time cluster_time; /* of its replicated streams */
+    _Atomic int64_t clock_offset;        /* [any] shard.c */
+    int64_t clock_checked;               /* the loop's time in the turn that last measured that offset */
+    struct names zones;                  /* that schedules have named */
+    struct net_timer round;              /* runs the next step of `upkeep` */
+    struct hosted_stream *streams;       /* all that were prepared and are not released */
     struct hosted_stream *next_maintained;
     struct js_view_walk *walks;       /* iterations over `streams` in progress; view.h */
     struct long_work upkeep;          /* the stores that have a backlog of maintenance */

@@ -52,11 +52,11 @@ const char *js_group_explain(const struct js_cluster *c, const struct raft_group
         if (!s.awaited)
             continue;
         if (len == 0)
-            len =
-                snprintf(text, JS_HEALTH_TEXT,
-                         "%s: this server has no record of its votes, and counts after a quorum of the other "
-                         "members has committed an entry or after a reply from %.*s",
-                         error, LOG_SLICE(name));
+            len = snprintf(
+                text, JS_HEALTH_TEXT,
+                "%s: this server has no record of its votes, and counts after a quorum of the other "
+                "members has committed an entry under a leader of this version, or after a reply from %.*s",
+                error, LOG_SLICE(name));
         else
             len += snprintf(text + len, (size_t)(JS_HEALTH_TEXT - len), " and %.*s", LOG_SLICE(name));
     }

@@ -234,6 +234,7 @@ struct js_cluster *js_cluster_new(const struct js_cluster_options *o)
     c->self = js_peer_id(o->server);
     if (keep_options(c, o) && make_shards(c) && (c->peers = js_peers_new(c)) != NULL) {
         js_hub_open(c);
+        js_clocks_trust_own(c);
         return c;
     }
     js_cluster_free(c);

@@ -137,6 +137,14 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t by
 
 /* ---- clocks ---- */
 
+struct js_cluster_time {
+    int64_t offset; /* from this server's monotonic clock */
+    bool known;     /* false after a step of the wall clock, until the peers have confirmed or disputed it */
+};
+/* [any] Returns the time of replicated streams, given the offset of this server's wall clock. That is its own
+ * time, unless a majority of the servers has another. The cluster may be NULL. */
+struct js_cluster_time js_cluster_time(const struct js_cluster *, int64_t own);
+
 /* [shard] Returns whether the wall clocks of a quorum of the group are within 10 s of the one that is
  * `offset` ahead of this server's monotonic clock. A peer whose clock is unknown does not count. */
 bool js_cluster_quorum_agrees_on_time(const struct js_cluster *, const struct raft_group *, int64_t offset);
@@ -193,6 +201,9 @@ struct js_cluster_options {
     bool has_hub;
     const struct js_meta_upper *meta; /* NULL: the meta group's entries are stored but ignored */
     void *meta_ctx;
+    /* [each loop] Reports that js_cluster_time is known again after a step. It gets meta_ctx, and may be
+     * NULL. */
+    void (*time_is_known)(struct net_loop *, void *ctx);
 };
 
 /* Creates the manager and copies the strings of the options. Returns NULL on allocation failure. */

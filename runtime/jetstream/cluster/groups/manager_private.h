@@ -130,7 +130,12 @@ void peer_event_to_peer(const struct peer_event *, int64_t now, struct js_peer *
 struct js_clocks {
     int64_t ahead;             /* of the median of the online servers, in ns */
     unsigned differing_checks; /* in a row */
+    /* [any] Offsets from the monotonic clock: the time of the replicated streams, and this server's wall
+     * clock when that was chosen. */
+    _Atomic int64_t chosen, checked;
 };
+/* Gives the replicated streams this server's time. Call it before they start. */
+void js_clocks_trust_own(struct js_cluster *);
 /* Compares the clocks, logs a change of the result, and hands over the groups while this server's clock is
  * wrong. Call it once a second. */
 void js_clocks_check(struct js_cluster *);

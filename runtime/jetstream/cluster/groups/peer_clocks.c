@@ -92,33 +92,108 @@ static void log_difference(const struct js_cluster *c)
                 (double)llabs(c->clocks.ahead) / 1e9, c->clocks.ahead > 0 ? "ahead of" : "behind");
 }
 
-void js_clocks_check(struct js_cluster *c)
+/* The clocks of this server and its peers. */
+struct tally {
+    int64_t own, clocks[CLOCKS_MAX];
+    size_t count, agreeing; /* with `own`; both include this server */
+};
+
+static void add_clocks(const struct js_cluster *c, struct tally *t, bool online)
 {
     const struct js_peers *all = js_cluster_peers(c);
-    int64_t own = env_wall_ns(c->options.env) - env_mono_ns(c->options.env), clocks[CLOCKS_MAX] = {own};
-    size_t count = 1, agreeing = 1;
-    for (size_t i = 0; i < all->count && count < CLOCKS_MAX; i++) {
-        if (counts(c, &all->list[i])) {
-            clocks[count++] = all->list[i].clock;
-            agreeing += confirms(&all->list[i], own);
+    for (const struct js_peer *p = all->list; p < all->list + all->count && t->count < CLOCKS_MAX; p++) {
+        if (p->id != c->self && p->jetstream && p->has_clock && p->online == online) {
+            t->clocks[t->count++] = p->clock;
+            t->agreeing += confirms(p, t->own);
         }
     }
-    qsort(clocks, count, sizeof clocks[0], compare_clocks);
-    int64_t median = clocks[(count - 1) / 2];
-    bool was_wrong = js_clocks_differ(c);
-    c->clocks.ahead = own - median;
-    if (agree(own, median) && (count <= 2 || agreeing > count / 2)) {
-        c->clocks.differing_checks = 0;
-        if (was_wrong)
-            log_inf(c->options.log, "The system clock agrees with those of the other servers again");
-    } else if (!was_wrong) {
-        js_meta_request_statsz(c);
-        if (++c->clocks.differing_checks == CHECKS_TO_CONFIRM)
-            log_difference(c);
+}
+
+/* Chooses the time of the replicated streams while the peers dispute this server's clock. That needs a report
+ * from after its last step, because all clocks may have stepped together. */
+static void choose_time(struct js_cluster *c, const struct tally *t, int64_t median)
+{
+    const struct js_peers *all = js_cluster_peers(c);
+    size_t near = 0;
+    bool any_news = false, news_of_median = false;
+    for (size_t i = 0; i < t->count; i++)
+        near += agree(t->clocks[i], median);
+    for (const struct js_peer *p = all->list; p < all->list + all->count; p++) {
+        bool news = counts(c, p) && agree(p->own_clock, t->own);
+        any_news |= news;
+        news_of_median |= news && agree(p->clock, median);
     }
-    /* Of two clocks, either may be the wrong one. */
-    if (js_clocks_differ(c) && count > 2 && !agree(own, median))
+    bool has_majority = near > t->count / 2 && news_of_median;
+    if (has_majority && !agree(atomic_load(&c->clocks.chosen), median))
+        atomic_store(&c->clocks.chosen, median);
+    if (has_majority || (any_news && js_clocks_differ(c)))
+        atomic_store(&c->clocks.checked, t->own);
+}
+
+static int64_t own_clock(const struct js_cluster *c)
+{
+    return env_wall_ns(c->options.env) - env_mono_ns(c->options.env);
+}
+
+void js_clocks_trust_own(struct js_cluster *c)
+{
+    int64_t own = own_clock(c);
+    atomic_store(&c->clocks.chosen, own);
+    atomic_store(&c->clocks.checked, own);
+}
+
+/* Returns the median. Sets *count to the number of clocks that it rests on. */
+static int64_t compare(struct js_cluster *c, int64_t own, size_t *count)
+{
+    struct tally t = {.own = own, .clocks = {own}, .count = 1, .agreeing = 1};
+    add_clocks(c, &t, true);
+    if (t.count == 2 && !agree(t.clocks[0], t.clocks[1])) /* The last reports of the others break the tie. */
+        add_clocks(c, &t, false);
+    qsort(t.clocks, t.count, sizeof t.clocks[0], compare_clocks);
+    int64_t median = t.clocks[(t.count - 1) / 2];
+    *count = t.count;
+    c->clocks.ahead = own - median;
+    if (agree(own, median) && t.agreeing > t.count / 2) {
+        if (js_clocks_differ(c))
+            log_inf(c->options.log, "The system clock agrees with those of the other servers again");
+        c->clocks.differing_checks = 0;
+        js_clocks_trust_own(c);
+        return median;
+    }
+    js_meta_request_statsz(c);
+    if (!js_clocks_differ(c) && ++c->clocks.differing_checks == CHECKS_TO_CONFIRM)
+        log_difference(c);
+    if (c->clocks.differing_checks > 1)
+        choose_time(c, &t, median);
+    return median;
+}
+
+static void notified(void *ctx)
+{
+    (void)ctx;
+}
+
+/* The publishes that have waited for the time are stored before a handover. Of two clocks, either may be the
+ * wrong one. */
+void js_clocks_check(struct js_cluster *c)
+{
+    size_t count;
+    int64_t own = own_clock(c);
+    bool was_known = js_cluster_time(c, own).known;
+    int64_t median = compare(c, own, &count);
+    if (!was_known && js_cluster_time(c, own).known && c->options.time_is_known != NULL)
+        (void)net_gather(c->options.loops, c->options.time_is_known, notified,
+                         c->options.meta_ctx); /* or their next tick */
+    else if (js_clocks_differ(c) && count > 2 && !agree(own, median))
         hand_over(c, median);
+}
+
+struct js_cluster_time js_cluster_time(const struct js_cluster *c, int64_t own)
+{
+    int64_t checked = c == NULL ? own : atomic_load(&c->clocks.checked);
+    int64_t chosen = c == NULL ? own : atomic_load(&c->clocks.chosen);
+    return agree(own, chosen) ? (struct js_cluster_time){own, true}
+                              : (struct js_cluster_time){chosen, agree(own, checked)};
 }
 
 bool js_clocks_differ(const struct js_cluster *c)

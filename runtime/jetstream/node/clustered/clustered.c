@@ -29,6 +29,12 @@ static bool make_clustered(struct js_node *n)
     return true;
 }
 
+static void follow_time(struct net_loop *l, void *clustered)
+{
+    if (!l->stopping)
+        js_clock_follow(&((struct js_clustered *)clustered)->node->shards[l->index]);
+}
+
 bool js_clustered_open(struct js_node *n)
 {
     const struct js_node_options *o = &n->options;
@@ -60,6 +66,7 @@ bool js_clustered_open(struct js_node *n)
         .has_hub = o->clustering.has_hub,
         .meta = &js_clustered_upper,
         .meta_ctx = n->clustered,
+        .time_is_known = follow_time,
     };
     n->cluster = js_cluster_new(&co);
     if (n->cluster == NULL)

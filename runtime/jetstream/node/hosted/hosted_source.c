@@ -132,9 +132,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
         return true;
-    if (hosted_stream_awaits_interest(s->stream))
+    if (hosted_stream_holds_messages(s->stream))
         return false;
-    js_clock_follow(s->stream->shard);
     int64_t now = js_shard_now(s->stream->shard);
     const struct sourcing_msg in = {.tag = l->tag,
                                     .subject = l->shown.len > 0 ? l->shown : l->subject,

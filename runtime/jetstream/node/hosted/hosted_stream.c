@@ -203,9 +203,11 @@ static void prefetch_subjects(struct hosted_stream *h, const struct internal_msg
         store_prefetch(s, subjects, count);
 }
 
-bool hosted_stream_awaits_interest(const struct hosted_stream *h)
+bool hosted_stream_holds_messages(struct hosted_stream *h)
 {
-    return h->prepared_consumers.count > 0 && stream_config(h->engine)->retention == RETENTION_INTEREST;
+    js_clock_follow(h->shard);
+    return (h->replica != NULL && !h->shard->cluster_time.known) ||
+           (h->prepared_consumers.count > 0 && stream_config(h->engine)->retention == RETENTION_INTEREST);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -219,9 +221,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         return true;
     }
     if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table ||
-        hosted_stream_awaits_interest(h))
+        (l->tag != TAG_DIRECT && hosted_stream_holds_messages(h)))
         return false; /* resume_waiting offers the message again, also after the other refusals below. */
-    js_clock_follow(h->shard);
     int64_t now = js_shard_now(h->shard);
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
@@ -367,12 +368,17 @@ void hosted_stream_reload(struct hosted_stream *h)
     hosted_source_reload(h);
 }
 
-void hosted_stream_set_wall_offset(struct hosted_stream *h, int64_t offset)
+static int64_t wall_offset(const struct hosted_stream *h)
+{
+    return h->replica != NULL ? h->shard->cluster_time.offset : atomic_load(&h->shard->clock_offset);
+}
+
+void hosted_stream_follow_clock(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     if (h->engine == NULL)
         return;
-    stream_set_wall_offset(h->engine, offset, js_shard_now(h->shard));
+    stream_set_wall_offset(h->engine, wall_offset(h), js_shard_now(h->shard));
     for (size_t i = 0; i < h->consumers.count; i++)
         hosted_consumer_wake(h->consumers.items[i].value);
     hosted_stream_wake(h);
@@ -508,8 +514,7 @@ static bool may_expire(void *ctx)
     const struct raft_group *g = replica_group(h);
     if (h->replica == NULL)
         return true;
-    return g != NULL &&
-           js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, atomic_load(&h->shard->clock_offset));
+    return g != NULL && js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, wall_offset(h));
 }
 
 static bool find_zone(void *shard, slice name, struct schedule_zone *out)
@@ -528,7 +533,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
     hash_name8(h->account->name, hash);
     struct stream_options o = {.config = c,
                                .created = created,
-                               .wall_offset = atomic_load(&h->shard->clock_offset),
+                               .wall_offset = wall_offset(h),
                                .domain = node->options.domain,
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),

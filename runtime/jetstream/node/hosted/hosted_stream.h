@@ -204,9 +204,9 @@ bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, stru
 /* Applies a reload: the batch limits, and the account's current imports. */
 void hosted_stream_reload(struct hosted_stream *);
 /* Gives the engines the shard's new clock offset (shard.c), and a turn. */
-void hosted_stream_set_wall_offset(struct hosted_stream *, int64_t offset);
-/* Returns whether messages must wait, because they would find no interest until some consumers are open. */
-bool hosted_stream_awaits_interest(const struct hosted_stream *);
+void hosted_stream_follow_clock(struct hosted_stream *);
+/* Returns whether new messages must wait for the time, or for consumers whose interest keeps them. */
+bool hosted_stream_holds_messages(struct hosted_stream *);
 /* Lets the store of an open stream do one step of maintenance. */
 void hosted_stream_maintain(struct hosted_stream *, int64_t now);
 /* Schedules one hosted_stream_run for the end of the loop's turn. */
