@@ -375,8 +375,7 @@ static const char *unwrap(struct file_store *fs, struct byte_buf *file, bool *ke
     return NULL;
 }
 
-/* Reads the sizes of the files. A block without one has lost its messages. So has one with an empty file,
- * which a replay of the journal may have created in place of a lost one. */
+/* Sizes of the files; a block without one has lost its messages. */
 static bool find_files(struct file_store *fs)
 {
     bool all = true;
@@ -385,7 +384,7 @@ static bool find_files(struct file_store *fs)
         char path[DISK_PATH_MAX];
         struct disk_stat st;
         block_path(b, ".blk", path);
-        if (disk_stat(fs->host.disk, path, &st) < 0 || (st.size == 0 && b->bytes > 0)) {
+        if (disk_stat(fs->host.disk, path, &st) < 0) {
             fs_log(fs, 2, "Stream state detected prior state, could not locate msg block %u", b->index);
             uint64_t first, last, bytes = b->bytes;
             for (uint64_t from = b->first; block_live_run(b, from, &first, &last); from = last + 1) {

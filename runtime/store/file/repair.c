@@ -141,10 +141,24 @@ uint64_t store_repair_missing(struct store *s)
     return count;
 }
 
+/* A replay of the journal may have created an empty file in place of a lost one. The scrub skips such a
+ * block, and loading it reports its messages as lost. */
+static void check_empty_files(struct file_store *fs)
+{
+    for (size_t i = 0; i < fs->block_count; i++) {
+        struct image *m;
+        struct block *b = fs->blocks[i];
+        if (b->raw == 0 && b->msgs > 0 && block_load(b, &m) != STORE_OK)
+            fs_repair_note_lost(fs, 0);
+    }
+}
+
 void store_repair_guard(struct store *s, enum store_guard guard)
 {
     struct file_store *fs = file_of(s);
     bool was_held = fs_repair_guard_read(fs, STORE_OK) != STORE_OK;
+    if (guard != STORE_GUARD_OFF && !fs->repair.has_peers)
+        check_empty_files(fs);
     fs->repair.guard = guard;
     fs->repair.has_peers = guard != STORE_GUARD_OFF;
     if (guard != STORE_GUARD_OFF)
