@@ -269,6 +269,22 @@ static void a_learner_that_is_added_in_a_catch_up_ends_with_it(void)
     probe_free(p);
 }
 
+/* The leader lost the entry that removes this member, which a later assignment has made a learner. */
+static void a_learner_with_its_uncommitted_removal_may_campaign(void)
+{
+    struct probe *p = probe_follower(log_112, 2);
+    struct raft_entry e = {RAFT_REMOVE_PEER, SLICE_LIT("AAAAAAAA")};
+    struct raft_append ae = {
+        .leader = probe_id('B'), .term = 2, .commit = 3, .pterm = 2, .pindex = 3, .entries = &e, .count = 1};
+    probe_append_entry(p, (struct raft_addr){.place = RAFT_TO_APPEND},
+                       (struct raft_addr){RAFT_TO_REPLY, "replyBBB"}, &ae);
+    step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
+    CU_ASSERT_FATAL(probe_status(p).pindex == 4 && probe_status(p).learner);
+    probe_vote_request(p, 3, 2, 3, 'B');
+    CU_ASSERT(!probe_status(p).learner);
+    probe_free(p);
+}
+
 /* Who is added now has never had a vote that counted, whatever it forgot. */
 static void who_is_added_has_no_earlier_vote(void)
 {
@@ -578,6 +594,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(what_is_stored_is_processed),
     UNIT_TEST(drain_and_replay_goes_back),
     UNIT_TEST(a_learner_that_is_added_in_a_catch_up_ends_with_it),
+    UNIT_TEST(a_learner_with_its_uncommitted_removal_may_campaign),
     UNIT_TEST(who_is_added_has_no_earlier_vote),
     UNIT_TEST(a_leader_waits_for_the_members_that_join),
     UNIT_TEST(who_is_cut_off_waits),
