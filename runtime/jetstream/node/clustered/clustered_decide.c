@@ -83,9 +83,9 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
 {
     slice stream = t->kind == JS_STREAM_CREATE ? t->stream_config.name : t->stream;
     const struct asset_stream *s = meta_engine_stream(meta_lead_table(c->lead), t->account, stream);
-    const struct asset_consumer *a =
-        s == NULL || t->kind != JS_CONSUMER_DELETE ? NULL : names_get(&s->consumers, t->consumer);
-    const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->now->group : &s->now->group;
+    const struct consumer_assignment *a =
+        s == NULL || t->kind != JS_CONSUMER_DELETE ? NULL : meta_engine_consumer(s, t->consumer);
+    const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->group : &s->now->group;
     return g != NULL && js_clustered_online(c, g) == 0;
 }
 
@@ -167,6 +167,7 @@ static bool is_here(struct js_clustered *c, const struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct asset_consumer *a = s == NULL ? NULL : names_get(&s->consumers, t->consumer);
+    a = a != NULL && a->now != NULL ? a : NULL; /* A catch-up may have staged its removal. */
     const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->now->group : &s->now->group;
     if (g != NULL && g->peers.count > 1 &&
         (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||

@@ -82,9 +82,9 @@ static void put_gone(const struct js_clustered *c, const struct asset_group *g, 
 static bool answer_gone(struct js_clustered *c, struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
-    const struct asset_consumer *a =
-        s == NULL || t->kind != JS_CONSUMER_INFO ? NULL : names_get(&s->consumers, t->consumer);
-    const struct asset_group *g = a != NULL ? &a->now->group : s == NULL ? NULL : &s->now->group;
+    const struct consumer_assignment *a =
+        s == NULL || t->kind != JS_CONSUMER_INFO ? NULL : meta_engine_consumer(s, t->consumer);
+    const struct asset_group *g = a != NULL ? &a->group : s == NULL ? NULL : &s->now->group;
     static const struct consumer_state nothing = {.pending = {0}};
     struct js_failure why = {0};
     int64_t now = js_node_wall(c->node);
@@ -96,8 +96,8 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
     if (a != NULL && codec_out_ok(&cluster)) {
         codec_json_object(&w);
-        consumer_follower_info_write(&w, s->name, a->name, js_time_ns(a->now->created), &a->now->config,
-                                     &nothing, codec_out_slice(&cluster), now, true);
+        consumer_follower_info_write(&w, s->name, a->name, js_time_ns(a->created), &a->config, &nothing,
+                                     codec_out_slice(&cluster), now, true);
         codec_json_object_end(&w);
     }
     const struct js_task_result said = {
