@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define DEPTH_MAX 8
+#define DEPTH_MAX 16
 #define PIECE     ((size_t)64 * 1024)
 #define READS_MAX 8
 
