@@ -117,9 +117,8 @@ int tool_rename(struct tool *t)
     if (ok)
         fputs("The store has its new names. Start the server with them.\n", t->out);
     if (ok && n->server != NULL)
-        fputs("When /healthz replies 200, send the old name to $JS.API.SERVER.REMOVE. Wait until all "
-              "replicas are\n"
-              "current before you rename the next server.\n",
+        fputs("When /healthz replies 200, run 'midge cluster remove' with the old name. Wait until all\n"
+              "replicas are current before you rename the next server.\n",
               t->out);
     return end(t, &s, ok);
 }
