@@ -10,17 +10,60 @@
 static const struct flag ls_flags[] = {FLAG_JSON, FLAGS_END};
 static const struct flag rm_flags[] = {FLAG_FORCE, FLAGS_END};
 
-/* Returns the first record at or after *seq, and stores its sequence there. Returns an empty slice at the
- * end. */
-static slice next_record(int64_t *seq)
+/* A message of SESSIONS: the record of a session, or its membership in the group of a shared subscription. */
+struct stored {
+    int64_t seq;
+    slice subject, json;
+};
+
+/* Moves `m` to the next message that matches the filter. Returns false at the end. */
+static bool next_stored(slice filter, struct stored *m)
 {
-    slice reply = api_try(SLICE_LIT("STREAM.MSG.GET." SESSIONS),
-                          cli_format("{\"seq\":%lld,\"next_by_subj\":\">\"}", (long long)*seq));
+    slice reply = api_try(
+        SLICE_LIT("STREAM.MSG.GET." SESSIONS),
+        json_set(cli_format("{\"seq\":%lld}", (long long)m->seq + 1), "next_by_subj", json_of_text(filter)));
     if (api_error(reply) == API_NO_MESSAGE || api_error(reply) == API_STREAM_NOT_FOUND)
-        return SLICE_EMPTY;
-    *seq = json_get_int(api_check(reply, SLICE_LIT("MQTT sessions")), "message.seq");
-    slice record = json_get_bytes(reply, "message.data");
-    return record.len > 0 ? record : SLICE_LIT("{}");
+        return false;
+    m->seq = json_get_int(api_check(reply, SLICE_LIT("MQTT sessions")), "message.seq");
+    m->subject = json_get_text(reply, "message.subject");
+    slice data = json_get_bytes(reply, "message.data");
+    m->json = data.len > 0 ? data : SLICE_LIT("{}");
+    return true;
+}
+
+/* Removes the last token and its dot from the subject, and returns the token. */
+static slice take_last_token(slice *subject)
+{
+    size_t at = subject->len;
+    while (at > 0 && subject->ptr[at - 1] != '.')
+        at--;
+    slice token = slice_from(*subject, at);
+    subject->len = at > 0 ? at - 1 : 0;
+    return token;
+}
+
+static bool has_shared_filter(slice record)
+{
+    for (struct json_walk w = json_walk_of(json_get(record, "subs")); json_next(&w);) {
+        if (slice_starts(w.key, SLICE_LIT("$share.")))
+            return true;
+    }
+    return false;
+}
+
+/* The memberships of the record on PREFIX.HASH are on PREFIX.$share.CONSUMER.HASH (mqtt/consumer.c). */
+static bool next_membership(const struct stored *session, struct stored *membership)
+{
+    slice prefix = session->subject, hash = take_last_token(&prefix);
+    return has_shared_filter(session->json) &&
+           next_stored(cli_format("%.*s.$share.*.%.*s", CLI_S(prefix), CLI_S(hash)), membership);
+}
+
+static slice consumer_of(const struct stored *membership)
+{
+    slice subject = membership->subject;
+    take_last_token(&subject);
+    return take_last_token(&subject);
 }
 
 /* Returns the array of the session's filters, as NATS subjects. */
@@ -61,17 +104,23 @@ static const char *form_of(slice record)
     return queue ? "queue" : consumers ? "consumers" : "none";
 }
 
-static int64_t queued_for(slice record)
+static int64_t queued_in(slice consumer)
+{
+    slice info = api_try(cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(consumer)), SLICE_EMPTY);
+    if (api_error(info) == API_CONSUMER_NOT_FOUND)
+        return 0;
+    api_check(info, SLICE_LIT("an MQTT session"));
+    return json_get_int(info, "num_pending") + json_get_int(info, "num_ack_pending");
+}
+
+/* Counts the messages in the session's consumers and in those of its groups. */
+static int64_t queued_for(const struct stored *session)
 {
     int64_t queued = 0;
-    for (struct json_walk w = json_walk_of(json_get(record, "cons")); json_next(&w);) {
-        slice info = api_try(
-            cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(json_get_text(w.value, "durable_name"))),
-            SLICE_EMPTY);
-        if (api_error(info) != API_CONSUMER_NOT_FOUND)
-            queued += json_get_int(api_check(info, SLICE_LIT("an MQTT session")), "num_pending") +
-                      json_get_int(info, "num_ack_pending");
-    }
+    for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
+        queued += queued_in(json_get_text(w.value, "durable_name"));
+    for (struct stored membership = {0}; next_membership(session, &membership);)
+        queued += queued_in(consumer_of(&membership));
     return queued;
 }
 
@@ -80,14 +129,13 @@ static void run_ls(void)
     struct output_table t = output_table_of("CLIENT ID,QUEUED,DROPPED,FORM,FILTERS");
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
-    slice record;
     codec_json_array(&all);
-    for (int64_t seq = 1; (record = next_record(&seq)).len > 0; seq++) {
-        slice id = json_get_text(record, "id"), filters = filters_of(record);
+    for (struct stored session = {0}; next_stored(SLICE_LIT(">"), &session);) {
+        slice record = session.json, id = json_get_text(record, "id"), filters = filters_of(record);
         if (id.len == 0)
             continue;
         slice queue = ask_queue(record, "queue", "info");
-        int64_t queued = queued_for(record) + json_get_int(queue, "num_pending"),
+        int64_t queued = queued_for(&session) + json_get_int(queue, "num_pending"),
                 dropped = json_get_int(queue, "dropped");
         output_table_add(&t, (slice[]){id, output_count(queued), output_count(dropped),
                                        slice_str(form_of(record)), json_get_list(filters, "")});
@@ -119,9 +167,8 @@ static bool is_connected(slice id)
     return false;
 }
 
-static void delete_consumer(const char *stream, slice config)
+static void delete_consumer(const char *stream, slice name)
 {
-    slice name = json_get_text(config, "durable_name");
     slice reply = name.len == 0
                       ? SLICE_EMPTY
                       : api_try(cli_format("CONSUMER.DELETE.%s.%.*s", stream, CLI_S(name)), SLICE_EMPTY);
@@ -129,29 +176,65 @@ static void delete_consumer(const char *stream, slice config)
         api_check(reply, SLICE_LIT("the session's consumer"));
 }
 
+static void delete_stored(const struct stored *m)
+{
+    api_call(SLICE_LIT("the session's record"), SLICE_LIT("STREAM.MSG.DELETE." SESSIONS),
+             cli_format("{\"seq\":%lld,\"no_erase\":true}", (long long)m->seq));
+}
+
+static bool has_other_member(const struct stored *membership)
+{
+    slice group = membership->subject;
+    take_last_token(&group);
+    for (struct stored other = {0}; next_stored(cli_format("%.*s.*", CLI_S(group)), &other);) {
+        if (other.seq != membership->seq)
+            return true;
+    }
+    return false;
+}
+
+/* The last member deletes the group's consumer first, because only the membership leads to it. Any other
+ * member checks again afterwards, because the rest may have left at the same time. */
+static void leave_group(const struct stored *membership)
+{
+    bool is_last = !has_other_member(membership);
+    if (is_last)
+        delete_consumer("$MQTT_msgs", consumer_of(membership));
+    delete_stored(membership);
+    if (!is_last && !has_other_member(membership))
+        delete_consumer("$MQTT_msgs", consumer_of(membership));
+}
+
+static struct stored find_session(slice id)
+{
+    for (struct stored session = {0}; id.len > 0 && next_stored(SLICE_LIT(">"), &session);) {
+        if (slice_eq(json_get_text(session.json, "id"), id))
+            return session;
+    }
+    cli_fail(CLI_NOT_FOUND, "there is no MQTT session %.*s", CLI_S(id));
+}
+
 /* The record goes last, so an interrupted command can be run again. */
 static void run_rm(void)
 {
-    slice id = slice_str(operand(0)), record;
-    int64_t seq = 1;
+    slice id = slice_str(operand(0));
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED,
                  "the Go server keeps sessions in its memory, so only their clients can end them");
-    while ((record = next_record(&seq)).len > 0 && !slice_eq(json_get_text(record, "id"), id))
-        seq++;
-    if (record.len == 0 || id.len == 0)
-        cli_fail(CLI_NOT_FOUND, "there is no MQTT session %s", operand(0));
+    const struct stored session = find_session(id);
+    slice record = session.json;
     output_confirm("end the MQTT session %s, with its queued messages", operand(0));
     if (is_connected(id))
         cli_fail(CLI_FAILED, "the client %s is connected; its session can be ended after it has left",
                  operand(0));
     for (struct json_walk w = json_walk_of(json_get(record, "cons")); json_next(&w);)
-        delete_consumer("$MQTT_msgs", w.value);
+        delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));
+    for (struct stored membership = {0}; next_membership(&session, &membership);)
+        leave_group(&membership);
     ask_queue(record, "queue", "delete");
     ask_queue(record, "queue_left", "delete");
-    delete_consumer("$MQTT_out", json_get(record, "pubrel"));
-    api_call(SLICE_LIT("the session's record"), SLICE_LIT("STREAM.MSG.DELETE." SESSIONS),
-             cli_format("{\"seq\":%lld,\"no_erase\":true}", (long long)seq));
+    delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
+    delete_stored(&session);
     output_line("Session %s was ended", operand(0));
 }
 

@@ -390,6 +390,37 @@ def test_mqtt_sessions(p):
     connect(b"d1", 0).close()
 
 
+def test_mqtt_groups(p):
+    if p.program == GO:  # The Go server has no shared subscriptions.
+        return
+    port = p.port()
+    p.serve(f"jetstream {{ store_dir: js, domain: edge }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
+
+    def visit(name, packet, reply):
+        with socket.create_connection(("127.0.0.1", port), timeout=60) as s, s.makefile("rb") as replies:
+            s.sendall(b"\x10\x0e\0\x04MQTT\x04\0\0\0\0\x02" + name + packet)
+            assert replies.read(4 + len(reply)) == b"\x20\x02\0\0" + reply
+            s.sendall(b"\xe0\0")
+            assert replies.read() == b""
+
+    def queued():
+        return {s["id"]: s["queued"] for s in p.json("mqtt", "ls")}
+    for name, group in (b"g1", b"g"), (b"g2", b"g"), (b"h1", b"h"):
+        visit(name, b"\x82\x11\0\x01\0\x0c$share/" + group + b"/a/#\x01", b"\x90\x03\0\x01\x01")
+    visit(b"pp", b"\x32\x08\0\x03a/b\0\x01x\x32\x06\0\x01a\0\x02y", b"\x40\x02\0\x01\x40\x02\0\x02")
+    left = {"g1": 2, "g2": 2, "h1": 2, "pp": 0}
+    while queued() != left:
+        time.sleep(0.1)
+    for name, consumers in ("g1", 4), ("g2", 2), ("h1", 0):
+        p.run("mqtt", "rm", name, "-f")
+        del left[name]
+        assert queued() == left
+        assert len(p.json("consumer", "ls", "$MQTT_msgs")) == consumers
+    assert p.json("stream", "info", "$MQTT_sess")["state"]["messages"] == 1
+    while p.json("stream", "info", "$MQTT_msgs")["state"]["messages"] > 0:
+        time.sleep(0.1)
+
+
 def on_alarm(*_):
     raise TimeoutError
 
