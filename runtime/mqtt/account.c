@@ -133,12 +133,37 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
         ask_next(a);
 }
 
+static void load_retained(struct mqtt_account *a)
+{
+    mqtt_retained_load(a, a->building.loop, end_building);
+}
+
+static void on_pong(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_account *a = ctx;
+    struct mqtt_js_response pong;
+    if (!mqtt_parse_response(r, &pong) || !mqtt_restore_queues(a, a->building.loop, &pong, load_retained))
+        load_retained(a);
+    free(pong.memory);
+}
+
+/* Logins wait for this, so that a lost queue misses none of their messages. A failure is left to
+ * mqtt_link_tick. */
+static void restore_queues(struct mqtt_account *a)
+{
+    char subject[MQTT_NAME];
+    const struct mqtt_request ping = mqtt_link_ping(a, subject);
+    if (!a->had_records || !mqtt_link_is_known(a) ||
+        !mqtt_send_request(a, a->building.loop, &ping, on_pong, a))
+        load_retained(a);
+}
+
 static void ask_next(struct mqtt_account *a)
 {
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[1024];
     if (b->at == SPECS) {
-        mqtt_retained_load(a, b->loop, end_building);
+        restore_queues(a);
         return;
     }
     const struct stream_spec *s = &specs[b->at];

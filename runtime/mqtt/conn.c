@@ -347,8 +347,11 @@ static void on_leaving(struct client *c, enum close_reason why)
 
 static void on_reauthorized(struct client *c)
 {
-    if (mqtt_of(c)->greeted && mqtt_of(c)->session != NULL)
-        mqtt_filters_authorize(mqtt_of(c)->session);
+    struct mqtt_session *s = mqtt_of(c)->session;
+    if (!mqtt_of(c)->greeted || s == NULL)
+        return;
+    mqtt_filters_authorize(s);
+    mqtt_filters_resume(s);
 }
 
 static void on_free(struct client *c)

@@ -41,8 +41,9 @@ static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_
     slice subject = key, group = mqtt_take_group(&subject), parent = mqtt_parent_of(subject);
     if (parent.len == 0 || !client_may_subscribe_part(c, parent, group))
         return true;
-    bool ok = mqtt_parent_id(key, &sid).len > 0 &&
-              client_add_sub(c, parent, group, codec_out_slice(&sid), DELIVERY_MQTT, flags, options) != NULL;
+    bool ok = mqtt_parent_id(key, &sid).len > 0 && (sid_map_find(&c->subs, codec_out_slice(&sid)) != NULL ||
+                                                    client_add_sub(c, parent, group, codec_out_slice(&sid),
+                                                                   DELIVERY_MQTT, flags, options) != NULL);
     free(sid.ptr);
     return ok;
 }
@@ -62,7 +63,7 @@ bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options)
     const struct sub *before = sid_map_find(&c->subs, key);
     if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
         before->max == options)
-        return true;
+        return listen_to_parent(c, key, flags, options);
     mqtt_unlisten(c, key);
     if (client_add_sub(c, subject, group, key, DELIVERY_MQTT, flags, options) != NULL &&
         listen_to_parent(c, key, flags, options))
@@ -234,4 +235,15 @@ void mqtt_filters_authorize(struct mqtt_session *s)
     }
     if (s->reader != NULL)
         mqtt_feed_sync(s->reader);
+}
+
+void mqtt_filters_resume(struct mqtt_session *s)
+{
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (client_may_subscribe_part(s->client, f->subject, f->group) &&
+            mqtt_listen(s->client, f->link.key, f->qos, f->options))
+            mqtt_filter_authorize(s, f);
+    }
+    mqtt_each_feed(s, mqtt_feed_sync);
 }

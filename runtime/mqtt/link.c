@@ -55,6 +55,14 @@ void mqtt_link_opened(struct mqtt_account *a, uint64_t id)
         atomic_store(&a->link.id, SEVERAL_LINKS);
 }
 
+struct mqtt_request mqtt_link_ping(const struct mqtt_account *a, char subject[MQTT_NAME])
+{
+    return (struct mqtt_request){.kind = "QR",
+                                 .subject = mqtt_link_subject(a, "ping", subject),
+                                 .body = slice_str(a->link.inbox),
+                                 .timeout = PING_TIMEOUT};
+}
+
 static void on_pong(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_account *a = ctx;
@@ -64,6 +72,8 @@ static void on_pong(void *ctx, const struct mqtt_reply *reply)
         a->link.in_doubt = true;
     else if (atomic_exchange(&a->link.id, answer.link) != answer.link)
         mqtt_signal_all(a, MQTT_SIGNAL_LINK, answer.link);
+    if (ok)
+        mqtt_restore_queues(a, &a->host->clients->loops->loops[0], &answer, NULL);
     free(answer.memory);
 }
 
@@ -81,11 +91,9 @@ static void on_lookup(void *ctx, const struct mqtt_reply *reply)
 void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l)
 {
     char subject[MQTT_NAME];
-    const struct mqtt_request ping = {.kind = "QR",
-                                      .subject = mqtt_link_subject(a, "ping", subject),
-                                      .body = slice_str(a->link.inbox),
-                                      .timeout = PING_TIMEOUT};
-    if (a->link.readers > 0)
+    const struct mqtt_request ping = mqtt_link_ping(a, subject);
+    bool may_lack_queues = !a->host->alone || (a->had_records && a->link.restored == 0);
+    if (a->link.readers > 0 || (mqtt_uses_queues(a) && may_lack_queues))
         (void)mqtt_send_request(a, l, &ping, on_pong, a);
     bool wanted = a->link.in_doubt || (!mqtt_link_is_known(a) && !a->host->uses_consumers);
     if (wanted && l->now >= a->link.lookup_at && mqtt_send_request(a, l, &MQTT_LINK_LOOKUP, on_lookup, a)) {

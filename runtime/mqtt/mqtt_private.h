@@ -153,6 +153,7 @@ struct mqtt_js_response {
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;
+    bool evicts; /* of a ping: the stream has limits that can remove the entries of queues */
     slice domain;
     struct mqtt_js_config {
         int64_t replicas;
@@ -208,6 +209,9 @@ struct mqtt_link {
     atomic_uint readers;      /* sessions that have a ticket */
     atomic_bool in_doubt;     /* a request got no reply, so the address is to be looked up again */
     int64_t lookup_at;        /* [first loop] */
+    /* These two belong to the loop that opens the account, and then to the first. */
+    uint64_t restored; /* the link id under which no queue is left to restore; 0: none */
+    bool restoring;
     char inbox[MQTT_NAME];
 };
 
@@ -280,8 +284,16 @@ slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
 /* Notes the link id under which a session has opened its queue. */
 void mqtt_link_opened(struct mqtt_account *a, uint64_t id);
+/* Returns a ping, whose subject is written to `subject`. */
+struct mqtt_request mqtt_link_ping(const struct mqtt_account *a, char subject[MQTT_NAME]);
 /* [first loop] Pings the leader, and looks for an address if there is none. Call it every two seconds. */
 void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l);
+
+/* restore.c: [loop] Starts to create missing queues from their records, if the reply to a ping comes from a
+ * new leader of a stream with limits. Returns whether it did; `done`, unless NULL, then runs at the end. The
+ * next ping repeats a pass that has failed. */
+bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,
+                         void (*done)(struct mqtt_account *));
 
 /* ---- session takeover between servers: takeover.c ---- */
 

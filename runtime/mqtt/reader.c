@@ -217,19 +217,12 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 }
 
 /* While the session still has the consumers that its queue replaces, the queue starts where they stood. */
-static void open_queue(struct mqtt_session *s)
+void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {
-    struct byte_buf body = {0};
-    struct queue_spec spec = {.name = slice_str(s->hash),
-                              .label = slice_str(s->id),
-                              .session = (uint64_t)s->lifecycle.created,
-                              .fence = fence_of(s),
-                              .may_create = s->loop->now - s->saved_at < PROOF_LIFETIME};
-    if (s->client != NULL) {
-        spec.inbox = slice_str(s->account->link.inbox);
-        spec.credit = s->reading.granted = credit_of(s);
-    }
-    queue_spec_write(&body, &spec);
+    spec.name = slice_str(s->hash);
+    spec.label = slice_str(s->id);
+    spec.session = (uint64_t)s->lifecycle.created;
+    queue_spec_write(body, &spec);
     MQTT_EACH_FILTER(s, f)
     {
         for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
@@ -239,9 +232,21 @@ static void open_queue(struct mqtt_session *s)
                 .paused = f->paused,
                 .has_position = s->strays != NULL,
                 .position = s->strays != NULL ? mqtt_filter_floor(s, f, part) : 0};
-            queue_filter_write(&body, &filter);
+            queue_filter_write(body, &filter);
         }
     }
+}
+
+static void open_queue(struct mqtt_session *s)
+{
+    struct byte_buf body = {0};
+    struct queue_spec spec = {.fence = fence_of(s),
+                              .may_create = s->loop->now - s->saved_at < PROOF_LIFETIME};
+    if (s->client != NULL) {
+        spec.inbox = slice_str(s->account->link.inbox);
+        spec.credit = s->reading.granted = credit_of(s);
+    }
+    mqtt_reader_write_spec(s, spec, &body);
     s->reading.outdated = false;
     ask(s->reader, "open", &body, on_opened);
     buf_free(&body);

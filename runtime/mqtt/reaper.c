@@ -300,13 +300,7 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
 
 static void scan_next(struct mqtt_reaper *r)
 {
-    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
-    mqtt_record_subject(r->account, "*", subject);
-    snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\"%s\"}", (unsigned long long)r->scanned + 1,
-             subject);
-    const struct mqtt_request q = {
-        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(body)};
-    r->scanning = !r->stopped && mqtt_send_request(r->account, r->loop, &q, on_scanned, r);
+    r->scanning = !r->stopped && mqtt_request_next_record(r->account, r->loop, r->scanned, on_scanned, r);
 }
 
 /* ---- other servers ---- */

@@ -219,6 +219,18 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
     return slice_str(out);
 }
 
+bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64_t after, mqtt_reply_fn *fn,
+                              void *ctx)
+{
+    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
+    mqtt_record_subject(a, "*", subject);
+    snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\"%s\"}", (unsigned long long)after + 1,
+             subject);
+    const struct mqtt_request q = {
+        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(body)};
+    return mqtt_send_request(a, l, &q, fn, ctx);
+}
+
 void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx)
 {
     char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];

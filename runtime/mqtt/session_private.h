@@ -170,6 +170,8 @@ slice mqtt_parent_id(slice key, struct codec_out *out);
 void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f);
 /* Suspends the feeds that new permissions forbid. */
 void mqtt_filters_authorize(struct mqtt_session *s);
+/* Subscribes again to the filters that new permissions allow, and resumes their feeds. */
+void mqtt_filters_resume(struct mqtt_session *s);
 /* Calls `fn` for each feed of the session. */
 void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f));
 /* Frees all filters and feeds; `delete_consumers` says whether their consumers go too. The queue is empty. */
@@ -236,6 +238,8 @@ void mqtt_reader_request(struct mqtt_feed *f);
 void mqtt_reader_stop(struct mqtt_session *s);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
+/* Writes the body of `open`: the spec with the session's identity and filters. */
+void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
 void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and room to the queue, if there is news. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
@@ -459,6 +463,9 @@ void mqtt_session_close(struct mqtt_session *s);
 /* Deletes the session's consumers and staged messages. The next step waits for that, and must check
  * `abandoned`. */
 void mqtt_session_empty(struct mqtt_session *s);
+/* [loop] Requests the first record after this sequence, like mqtt_send_request. */
+bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64_t after, mqtt_reply_fn *fn,
+                              void *ctx);
 /* Forgets what was loaded from the record. */
 void mqtt_session_unload(struct mqtt_session *s);
 

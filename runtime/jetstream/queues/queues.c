@@ -141,6 +141,8 @@ static void on_removed(struct stream_holder *h, uint64_t seq, slice subject)
         q->entry = 0;
         q->dirty = !q->deleted;
         queue_watch(t, q);
+        if (q->dirty)
+            queue_wake(t, q);
     }
 }
 
@@ -238,8 +240,22 @@ static void tick(struct queues *t)
 
 /* ---- the turn ---- */
 
+/* A restart loses the messages of a queue without an entry, so one that a limit has removed is replaced at
+ * once. In a stream that has mostly entries that is left to the tick, because they could evict each other
+ * without end. */
+static void replace_entry(struct queues *t, struct queue *q)
+{
+    struct store_state st;
+    if (q->entry != 0 || !q->dirty || q->writing > 0)
+        return;
+    store_state(stream_store(t->stream), &st);
+    if (st.msgs >= 2 * t->term.count)
+        queue_write(t, q);
+}
+
 static enum store_rc serve_queue(struct queues *t, struct queue *q)
 {
+    replace_entry(t, q);
     enum store_rc rc = queue_count(t, q);
     if (rc == STORE_OK)
         rc = queue_send(t, q);

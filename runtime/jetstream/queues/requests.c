@@ -287,6 +287,10 @@ static void on_ping(struct queues *t, const struct stream_message *m)
         return;
     }
     put_number(&b, "{\"link\":", l->id);
+    const struct stream_config *c = stream_config(t->stream);
+    if (c->max_age > 0 || c->max_msgs > 0 ||
+        c->max_bytes > 0) /* These remove entries too (mqtt/restore.c). */
+        put_number(&b, ",\"evicts\":true,\"seq\":", stream_last_proposed(t->stream));
     reply_now(t, m->reply, &b);
 }
 

@@ -1,0 +1,225 @@
+/* Creates the queues again whose entries a limit of $MQTT_msgs has removed while no leader could replace
+ * them.
+ *
+ * A pass reads all records, and opens each one's queue with fence 0. A queue that a session has opened
+ * refuses that fence, so a pass disturbs no session, writes no record, and may run on several servers at
+ * once. */
+#include "mqtt/session_private.h"
+
+#include <stdlib.h>
+
+enum { CHECKS_MAX = 256 };
+
+struct pass {
+    struct mqtt_account *account;
+    struct net_loop *loop;
+    void (*done)(struct mqtt_account *);
+    uint64_t link, stream_end; /* from the leader's reply to a ping */
+    uint64_t scanned;          /* the sequence of the last record that was read */
+    uint64_t reads_left;
+    unsigned checks, created;
+    bool reading, failed;
+};
+
+/* The requests about one queue. */
+struct check {
+    struct pass *pass;
+    int64_t session;
+    char hash[MQTT_HASH + 1];
+};
+
+static void advance(struct pass *p);
+
+static bool needs_queue(const struct mqtt_lifecycle *lifecycle)
+{
+    return lifecycle->form == MQTT_FORM_QUEUE && !lifecycle->clean;
+}
+
+/* ---- one queue ---- */
+
+/* Frees the body. Returns false if the request was not sent. */
+static bool ask_leader(struct check *c, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn)
+{
+    char subject[MQTT_NAME];
+    struct pass *p = c->pass;
+    const struct mqtt_request q = {
+        .kind = "QR", .subject = mqtt_link_subject(p->account, verb, subject), .body = buf_view(body)};
+    bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, c);
+    buf_free(body);
+    return sent;
+}
+
+static void end_check(struct check *c, bool ok)
+{
+    struct pass *p = c->pass;
+    free(c);
+    p->checks--;
+    p->failed |= !ok;
+    advance(p);
+}
+
+static void on_deleted(void *ctx, const struct mqtt_reply *reply)
+{
+    end_check(ctx, reply->failed == NULL);
+}
+
+/* The queue may have been missing because its session has just ended. */
+static void on_record_again(void *ctx, const struct mqtt_reply *reply)
+{
+    struct check *c = ctx;
+    struct mqtt_js_response answer;
+    struct mqtt_lifecycle lifecycle;
+    struct byte_buf body = {0};
+    char *id =
+        mqtt_parse_response(reply, &answer) ? mqtt_record_lifecycle(answer.message.data, &lifecycle) : NULL;
+    bool ended = id != NULL ? !needs_queue(&lifecycle) || lifecycle.created != c->session
+                            : answer.error.err_code == MQTT_JS_NO_MESSAGE;
+    free(id);
+    free(answer.memory);
+    if (!ended) {
+        c->pass->created++;
+        end_check(c, !answer.has_error);
+        return;
+    }
+    buf_slice(&body, slice_str(c->hash));
+    buf_uv(&body, 0);
+    if (!ask_leader(c, "delete", &body, on_deleted))
+        end_check(c, false);
+}
+
+static void on_opened(void *ctx, const struct mqtt_reply *reply)
+{
+    struct check *c = ctx;
+    struct pass *p = c->pass;
+    struct mqtt_js_response answer;
+    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
+    struct codec_out body = codec_out_on(room, sizeof room);
+    const struct mqtt_request q = {
+        .kind = "ML",
+        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+        .body = mqtt_last_msg_body(mqtt_record_subject(p->account, c->hash, subject), &body)};
+    bool ok = mqtt_parse_response(reply, &answer) || answer.error.err_code == QUEUE_FENCED;
+    free(answer.memory);
+    if (!answer.did_create)
+        end_check(c, ok);
+    else if (!mqtt_send_request(p->account, p->loop, &q, on_record_again, c))
+        end_check(c, false);
+}
+
+static bool start_check(struct pass *p, const struct mqtt_session *s)
+{
+    struct byte_buf body = {0};
+    struct check *c = malloc(sizeof *c);
+    if (c == NULL)
+        return false;
+    *c = (struct check){.pass = p, .session = s->lifecycle.created};
+    memcpy(c->hash, s->hash, sizeof c->hash);
+    mqtt_reader_write_spec(s, (struct queue_spec){.may_create = true}, &body);
+    if (!ask_leader(c, "open", &body, on_opened)) {
+        free(c);
+        return false;
+    }
+    p->checks++;
+    return true;
+}
+
+/* ---- the records ---- */
+
+/* Such positions may be those of a deleted stream. A login corrects them only if it creates the queue itself.
+ */
+static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
+{
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (f->positions[0] > stream_end || f->positions[1] > stream_end)
+            return true;
+    }
+    return false;
+}
+
+static void consider(struct pass *p, slice record)
+{
+    struct mqtt_lifecycle lifecycle;
+    char *id = mqtt_record_lifecycle(record, &lifecycle);
+    bool wanted = id != NULL && needs_queue(&lifecycle);
+    struct mqtt_session *s = wanted ? mqtt_session_new(p->account, p->loop, NULL, slice_str(id)) : NULL;
+    free(id);
+    if (s == NULL) {
+        p->failed |= wanted;
+        return;
+    }
+    if (mqtt_record_read(s, record) == NULL && !is_past(s, p->stream_end) && !start_check(p, s))
+        p->failed = true;
+    mqtt_session_finish(s);
+}
+
+static void on_record(void *ctx, const struct mqtt_reply *reply)
+{
+    struct pass *p = ctx;
+    struct mqtt_js_response answer;
+    p->reading = false;
+    if (mqtt_parse_response(reply, &answer) && answer.message.seq > p->scanned) {
+        p->scanned = answer.message.seq;
+        p->reads_left--;
+        consider(p, answer.message.data);
+    } else {
+        p->reads_left = 0;
+        p->failed |= answer.error.err_code != MQTT_JS_NO_MESSAGE;
+    }
+    free(answer.memory);
+    advance(p);
+}
+
+static void end_pass(struct pass *p)
+{
+    struct mqtt_account *a = p->account;
+    if (p->created > 0)
+        log_wrn(a->host->clients->log,
+                "Restored %u lost MQTT queues of account \"%.*s\" without their messages; "
+                "limits on $MQTT_msgs can remove queues",
+                p->created, LOG_SLICE(a->account->name));
+    a->link.restoring = false;
+    a->link.restored = p->failed ? 0 : p->link;
+    if (p->done != NULL)
+        p->done(a);
+    free(p);
+}
+
+static void advance(struct pass *p)
+{
+    if (!p->reading && p->reads_left > 0 && !p->failed && p->checks < CHECKS_MAX) {
+        p->reading = mqtt_request_next_record(p->account, p->loop, p->scanned, on_record, p);
+        p->failed = !p->reading;
+    }
+    if (!p->reading && p->checks == 0)
+        end_pass(p);
+}
+
+/* Connected sessions may save their records faster than the pass reads them, and they repair their own
+ * queues. So a pass reads at most twice as many records as there are. */
+static void on_stream_info(void *ctx, const struct mqtt_reply *reply)
+{
+    struct pass *p = ctx;
+    struct mqtt_js_response answer;
+    p->failed = !mqtt_parse_response(reply, &answer) || !answer.has_state;
+    p->reads_left = 2 * answer.state.messages;
+    free(answer.memory);
+    advance(p);
+}
+
+bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,
+                         void (*done)(struct mqtt_account *))
+{
+    if (a->link.restoring || a->link.restored == pong->link)
+        return false;
+    a->link.restored = pong->evicts ? 0 : pong->link;
+    struct pass *p = pong->evicts ? malloc(sizeof *p) : NULL;
+    if (p == NULL)
+        return false;
+    *p = (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};
+    const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")};
+    a->link.restoring = mqtt_send_request(a, l, &q, on_stream_info, p);
+    if (!a->link.restoring)
+        free(p);
+    return a->link.restoring;
+}
