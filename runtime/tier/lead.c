@@ -9,6 +9,7 @@ enum {
     SEGMENT_SMALLEST = 4 << 10,
     SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
     CHECKPOINT_RATE = 256 << 10, /* bytes a second */
+    PROPOSAL_MAX = 23 << 20,     /* in base64, this still fits a Raft entry */
     MERGE_COUNT = 8,
     MERGE_COUNT_MAX = 64,
 };
@@ -28,7 +29,10 @@ void tier_propose(struct tier *t, struct byte_buf *record)
         t->leading.proposed_until = t->view.now + TIER_PROPOSAL_NS;
     }
     tier_turn_in(t, TIER_PROPOSAL_NS);
-    if (rc == STORE_OK && t->view.replicated)
+    if (rc == STORE_OK && t->view.replicated && record->len > PROPOSAL_MAX)
+        tier_note(t, TIER_SAVING,
+                  "a message or the manifest is too large to replicate; scale the stream to one replica");
+    else if (rc == STORE_OK && t->view.replicated)
         (void)t->options.propose(t->options.hooks.ctx, buf_view(record)); /* A refusal counts as a loss. */
     else if (rc == STORE_OK)
         rc = tier_apply(t, buf_view(record));
@@ -298,7 +302,8 @@ void tier_lead(struct tier *t)
     confirm(t);
     tier_trim(t);
     drop_from(t, 0);
-    tier_collect_garbage(t);
+    if (t->settings.on || t->manifest.evicted == 0) /* The stream stays recoverable until a recall ends. */
+        tier_collect_garbage(t);
     if (!t->settings.on) {
         tier_recall_step(t);
         return;

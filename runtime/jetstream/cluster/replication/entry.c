@@ -3,6 +3,7 @@
 
 #include "base/s2.h"
 #include "jetstream/config/document.h"
+#include "raft/raft.h"
 
 #include <midge/json.h>
 
@@ -83,7 +84,8 @@ static enum entry_rc read_document(const struct codec_json_table *t, slice json,
                                    void *into)
 {
     struct codec_json_error error;
-    if (json.len > ENTRY_DOCUMENT_MAX)
+    /* A removal can carry a record of the tier, which may be as large as Raft lets a leader propose. */
+    if (json.len > (t == &remove_table ? RAFT_DATA_MAX : ENTRY_DOCUMENT_MAX))
         return ENTRY_BAD;
     size_t size = 256 + 4 * json.len;
     struct codec_arena arena = codec_arena_on(room_for(room, size), size);
