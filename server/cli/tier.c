@@ -220,9 +220,7 @@ static void run_recover(void)
     if (s->problem != NULL)
         cli_fail(CLI_FAILED, "stream %s: %s", name, s->problem);
     if (!has_begun(s, name, what)) {
-        output_confirm(
-            "The new stream %s takes over the objects, so the old one must never run again. Recover it",
-            name);
+        output_confirm("recover stream %s, which takes the objects away from the old stream", name);
         slice config = json_set(flags_apply(s->checkpoint.config), "sealed", SLICE_EMPTY);
         config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
         api_call(what, cli_format("STREAM.CREATE.%s", name),
