@@ -10,7 +10,8 @@ enum { BATCH = 64, DELETIONS = 2 };
 
 struct deletion {
     struct tier_job job;
-    char prefix[TIER_PREFIX_MAX], successor[BUCKET_KEY_MAX];
+    char prefix[TIER_PREFIX_MAX];
+    struct tier_claim claim;
     size_t count, done;
     struct {
         struct tier_object object;
@@ -22,7 +23,7 @@ static bool delete_objects(struct tier_job *job)
 {
     struct deletion *d = (struct deletion *)job;
     char key[BUCKET_KEY_MAX];
-    if (service_ownership(job->tier->service, d->successor, &job->error) != OWNED)
+    if (!service_check_claim(job->tier->service, &d->claim, &job->error))
         return false;
     for (; d->done < d->count; d->done++) {
         tier_key(d->prefix, d->items[d->done].object, key);
@@ -86,7 +87,7 @@ static void start_deletion(struct tier *t)
         return;
     }
     memcpy(d->prefix, t->manifest.prefix, sizeof d->prefix);
-    tier_owner_key(d->prefix, t->manifest.recoveries + 1, d->successor);
+    d->claim = tier_claim_of(&t->manifest);
     d->job = (struct tier_job){.work = delete_objects, .done = deletion_done};
     tier_start_job(t, &d->job, false);
 }

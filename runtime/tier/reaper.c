@@ -3,7 +3,10 @@
  * A *note* in the directory `deleted` lists the stream's directory, its prefix, its successor's marker and
  * its keys, each ended by a NUL. The note is written before the stream's files go, and takes effect once they
  * are gone. Its name is the stream's id. After the first pass the name also has the time of a second pass,
- * which catches uploads that completed late. */
+ * which catches uploads that completed late.
+ *
+ * The note of a stream without replicas ends in a *condition*: "?" and the key of a checkpoint that must
+ * exist. Replicas have none, because each of them deletes the checkpoint that the others would look for. */
 #include "store/files.h"
 #include "tier/tier_private.h"
 
@@ -66,7 +69,8 @@ static void put_earlier_keys(struct tier_service *s, const struct manifest *m, s
 }
 
 /* Checkpoints come first, so that nobody recovers a stream whose segments are going. */
-static enum store_rc write_note(struct tier_service *s, const struct manifest *m, const char *stream_dir)
+static enum store_rc write_note(struct tier_service *s, const struct manifest *m, const char *stream_dir,
+                                bool is_alone)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct byte_buf note = {0};
@@ -84,6 +88,10 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
     put_earlier_keys(s, m, &note);
     for (uint32_t i = 1; i <= m->recoveries; i++)
         put_marker(&note, m, i);
+    if (is_alone && m->checkpoint.version != 0) {
+        buf_u8(&note, '?');
+        put_key(&note, m, m->checkpoint);
+    }
     enum store_rc rc = note.failed                   ? STORE_NO_MEMORY
                        : !note_path(s, m, dir, path) ? STORE_INVALID
                                                      : files_make_dirs(s->env->disk, dir, true);
@@ -103,7 +111,8 @@ static void condemn_stream(struct tier_service *s, struct tier *open, const char
     enum store_rc rc =
         open != NULL ? STORE_OK : tier_file_read(s->env->disk, &s->keys, dir, &stored, &outdated);
     if (rc == STORE_OK)
-        rc = write_note(s, open != NULL ? &open->manifest : &stored, dir);
+        rc = write_note(s, open != NULL ? &open->manifest : &stored, dir,
+                        open != NULL && !open->view.replicated);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         log_err(s->log, "JetStream leaves any objects of the deleted stream \"%s\" in the tier: %s", dir,
                 store_rc_text(rc));
@@ -150,9 +159,28 @@ static bool is_gone(struct tier_service *s, const char *dir, const char *prefix)
     return gone;
 }
 
-/* Returns 0 when nothing is left to do, and otherwise how long to wait. */
-static int64_t delete_objects(struct tier_service *s, slice note)
+/* A condition that holds is removed durably, since the checkpoint is among the first objects to go. */
+static bool settle_condition(struct tier_service *s, const char *path, slice note, struct bucket_error *e)
 {
+    char dir[DISK_PATH_MAX];
+    const char *last = "";
+    slice rest = note;
+    for (const char *text; (text = take_text(&rest)) != NULL;)
+        last = text;
+    if (last[0] != '?')
+        return true;
+    if (!service_has_checkpoint(s, last + 1, e))
+        return false;
+    slice settled = slice_first(note, note.len - rest.len - strlen(last) - 1);
+    enum store_rc rc =
+        files_path(dir, s->dir, "deleted") ? files_write(s->env->disk, path, settled, dir) : STORE_INVALID;
+    return rc == STORE_OK || bucket_fail(e, "write %s: %s", path, store_rc_text(rc));
+}
+
+/* Returns 0 when nothing is left to do, and otherwise how long to wait. */
+static int64_t delete_objects(struct tier_service *s, const char *path, slice whole)
+{
+    slice note = whole;
     struct bucket_error e;
     const char *dir = take_text(&note), *prefix = take_text(&note), *successor = take_text(&note);
     if (dir == NULL || prefix == NULL || successor == NULL || !tier_prefix_is_valid(slice_str(prefix)))
@@ -160,7 +188,7 @@ static int64_t delete_objects(struct tier_service *s, slice note)
     if (!is_gone(s, dir, prefix))
         return RETRY;
     enum ownership ownership = service_ownership(s, successor, &e);
-    bool ok = ownership == OWNED;
+    bool ok = ownership == OWNED && settle_condition(s, path, whole, &e);
     for (const char *key; ok && (key = take_text(&note)) != NULL;)
         ok = !slice_starts(slice_str(key), slice_str(prefix)) || service_remove(s, key, &e);
     if (!ok)
@@ -180,7 +208,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
     if (due > wall)
         return due - wall < BUCKET_LATE_NS ? due - wall : BUCKET_LATE_NS;
     int64_t pause = files_read(s->env->disk, path, NOTE_MAX, &note) == STORE_OK
-                        ? delete_objects(s, buf_view(&note))
+                        ? delete_objects(s, path, buf_view(&note))
                         : RETRY_LONG;
     buf_free(&note);
     if (pause > 0)

@@ -89,6 +89,34 @@ enum ownership service_ownership(struct tier_service *s, const char *marker, str
     return found ? TAKEN_OVER : OWNED;
 }
 
+bool service_has_checkpoint(struct tier_service *s, const char *key, struct bucket_error *e)
+{
+    struct byte_buf bytes = {0};
+    bool found = service_get(s, key, 0, 1, &bytes, e);
+    buf_free(&bytes);
+    if (!found && e->absent)
+        bucket_fail(e,
+                    "its last checkpoint is missing, so the tier is not mounted or not shared, or this store "
+                    "is an old copy (%s)",
+                    key);
+    return found;
+}
+
+struct tier_claim tier_claim_of(const struct manifest *m)
+{
+    struct tier_claim claim = {0};
+    tier_owner_key(m->prefix, m->recoveries + 1, claim.successor);
+    if (m->checkpoint.version != 0)
+        tier_key(m->prefix, m->checkpoint, claim.checkpoint);
+    return claim;
+}
+
+bool service_check_claim(struct tier_service *s, const struct tier_claim *claim, struct bucket_error *e)
+{
+    return service_ownership(s, claim->successor, e) == OWNED &&
+           (claim->checkpoint[0] == '\0' || service_has_checkpoint(s, claim->checkpoint, e));
+}
+
 /* ---- upkeep ---- */
 
 /* Writes, reads and deletes a small object. Without the permission to list, S3 hides that a key is absent. */

@@ -52,6 +52,19 @@ enum ownership { OWNED, TAKEN_OVER, OWNER_UNKNOWN };
 /* Looks for the marker of a successor (tier_owner_key). Sets the error unless it returns OWNED. */
 enum ownership service_ownership(struct tier_service *, const char *marker, struct bucket_error *);
 
+/* Looks for a stream's last checkpoint. If that is absent, the bucket is not the one that the stream wrote
+ * to, or another copy of the stream has replaced it. Sets the error if it returns false. */
+bool service_has_checkpoint(struct tier_service *, const char *key, struct bucket_error *);
+
+/* The keys that show whether a leader may put and delete. */
+struct tier_claim {
+    char successor[BUCKET_KEY_MAX];
+    char checkpoint[BUCKET_KEY_MAX]; /* empty if the stream has none */
+};
+struct tier_claim tier_claim_of(const struct manifest *);
+/* Returns true if the bucket has the checkpoint and no successor's marker, and otherwise sets the error. */
+bool service_check_claim(struct tier_service *, const struct tier_claim *, struct bucket_error *);
+
 /* ---- disk_cache.c ---- */
 
 /* [job] Both read a part's intact bytes into an empty buffer. The first returns false if the cache lacks

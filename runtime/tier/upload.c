@@ -21,7 +21,8 @@ struct upload {
     enum tier_record_kind kind; /* TIER_ADD, TIER_REPLACE or TIER_CHECKPOINT */
     atomic_bool abandoned;
     uint64_t nonce;
-    char key[BUCKET_KEY_MAX], successor[BUCKET_KEY_MAX];
+    char key[BUCKET_KEY_MAX];
+    struct tier_claim claim;
     struct byte_buf object, fields; /* of its record */
     struct byte_buf checkpoint;     /* before the encoding */
 
@@ -83,7 +84,7 @@ static bool put(struct tier_job *job)
 {
     struct upload *u = (struct upload *)job;
     struct tier_service *service = job->tier->service;
-    bool ok = !atomic_load(&u->abandoned) && service_ownership(service, u->successor, &job->error) == OWNED &&
+    bool ok = !atomic_load(&u->abandoned) && service_check_claim(service, &u->claim, &job->error) &&
               service_put(service, u->key, buf_view(&u->object), &job->error);
     if (ok &&
         atomic_load(&u->abandoned)) /* The next leader, or the stream's deletion, may have been faster. */
@@ -288,7 +289,7 @@ static void put_when_announced(struct tier *t, struct upload *u)
     } else if (t->saving.saved_version >= m->pending.version &&
                tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at)) {
         tier_key(m->prefix, m->pending, u->key);
-        tier_owner_key(m->prefix, m->recoveries + 1, u->successor);
+        u->claim = tier_claim_of(m);
         start_job(t, u, PUTTING);
     }
 }

@@ -16,6 +16,7 @@
 #define DELETE  "$JS.API.STREAM.DELETE.S"
 #define SUCCESS "\"success\":true"
 #define EVICTED "\"local_bytes\":0,"
+#define MISSING "last checkpoint is missing"
 #define NEED    CU_ASSERT_TRUE_FATAL
 
 static struct cluster_rig rig, *const r = &rig;
@@ -320,6 +321,104 @@ static void the_last_of_each_subject_is_found(void)
     rig_close(r);
 }
 
+static void replicas_recall_large_records(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3");
+    evict(1, 2000, 2);
+    NEED(rig_await(r, 0, UPDATE, STREAM "\"num_replicas\":3}", "\"config\""));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(bucket->objects);
+    NEED(has_first(0) && rig_publish(r, 0, 2001, 2001, 2, 100));
+    for (unsigned i = 0; i < r->count; i++)
+        CU_ASSERT_TRUE(rig_await_copy(r, i, 2001));
+    rig_close(r);
+}
+
+static void replicas_adopt_a_large_manifest(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3");
+    evict(1, 1, 1);
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned i = 0; i < 2000; i++)
+        sim_client_send(c, "PUB s.%u.%0600d 0\r\n\r\n", i, 0);
+    NEED(rig_await(r, 0, INFO, "", "\"remote_messages\":2001,"));
+    rig_run(r, 20 * RIG_SECOND);
+    for (unsigned i = 0; i < r->count; i++) {
+        rig_stop(r, i);
+        sim_server_wipe(r->servers[i]);
+    }
+    for (unsigned i = 0; i < r->count; i++)
+        rig_start(r, i);
+    NEED(rig_await(r, 0, CREATE, recovering(STREAM "\"num_replicas\":3,", "A/S/", 2001), "\"config\""));
+    CU_ASSERT_TRUE(has_first(0));
+    rig_stop(r, 2);
+    sim_server_wipe(r->servers[2]);
+    rig_start(r, 2);
+    CU_ASSERT_TRUE(rig_await_copy(r, 2, 2001));
+    rig_close(r);
+}
+
+static struct sim_object *object_with(const char *suffix)
+{
+    struct sim_object *o = bucket->objects;
+    while (strstr(o->key, suffix) == NULL)
+        o = o->next;
+    return o;
+}
+
+static void a_recall_keeps_the_checkpoint_until_it_ends(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    object_with(".seg")->bytes.ptr[0] ^= 1;
+    NEED(rig_await(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+    rig_run(r, 10 * RIG_SECOND);
+    NEED(sim_bucket_count(bucket, ".ckpt") == 1);
+    object_with(".seg")->bytes.ptr[0] ^= 1;
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_TRUE(bucket->objects == NULL && has_first(0));
+    rig_close(r);
+}
+
+/* A server starts without its volume, or a new leader has a directory of its own. */
+static void a_leader_leaves_another_bucket_alone(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
+        NEED(servers == 1 || rig_lead(r, 1));
+        evict(1, 5, 1);
+        struct sim_object *real = bucket->objects;
+        bucket->objects = NULL;
+        if (servers == 1)
+            restart(0, SIM_END_STOP);
+        NEED((servers == 1 || rig_lead(r, 0)) && rig_publish(r, 0, 6, 10, 1, 100));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", MISSING));
+        NEED(rig_expect(r, 0, INFO, "", "\"remote_messages\":5,") && bucket->objects == NULL);
+        bucket->objects = real;
+        evict(11, 15, 1);
+        CU_ASSERT_TRUE(has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
+        rig_close(r);
+    }
+}
+
+static void an_old_copy_neither_writes_nor_deletes(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    char *version = strrchr(object_with(".ckpt")->key, '/') + 1;
+    *version = '1'; /* The original has replaced the checkpoint. */
+    unsigned objects = sim_bucket_count(bucket, "A/S/");
+    NEED(rig_publish(r, 0, 6, 10, 1, 100) && rig_await(r, 0, INFO, "", MISSING));
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    NEED(sim_bucket_count(bucket, "A/S/") == objects);
+    *version = '0';
+    rig_run(r, 40 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(bucket->objects);
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
@@ -335,5 +434,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_lost_server_spares_its_successor),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
     UNIT_TEST(the_last_of_each_subject_is_found),
+    UNIT_TEST(replicas_recall_large_records),
+    UNIT_TEST(replicas_adopt_a_large_manifest),
+    UNIT_TEST(a_recall_keeps_the_checkpoint_until_it_ends),
+    UNIT_TEST(a_leader_leaves_another_bucket_alone),
+    UNIT_TEST(an_old_copy_neither_writes_nor_deletes),
 };
 UNIT_MAIN("tiered streams", tests)
