@@ -48,7 +48,7 @@ struct simulation {
     char configs[SERVERS][512];
     uint64_t seed;
     bool leaves;   /* the other servers are leaf nodes of the first, and use its JetStream */
-    bool converts; /* each start of a server chooses the form of its sessions anew */
+    bool converts; /* each start of a server chooses the form of its sessions again */
     unsigned server_count, failures, steps;
     unsigned places[TOPICS][MESSAGES_MAX], last_place;
     struct peer peers[PEERS]; /* the last one publishes */
