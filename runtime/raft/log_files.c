@@ -186,10 +186,16 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     struct block *b = last_block(l);
     bool enough = b == NULL || b->full || (b->size > 0 && b->size + size > l->block_size);
     int rc = enough ? new_block(l) : open_tail(l);
+    if (rc == 0 && l->port != NULL)
+        rc = know_tail(l);
     if (rc != 0)
         return rc;
     b = last_block(l);
-    uint8_t *rec = scratch(l, (size_t)size);
+    /* The record is encoded in the buffer that the journal will get. */
+    struct byte_buf *run = l->port != NULL ? log_runs_tail(&l->fresh, b->file, b->number, b->size) : NULL;
+    uint8_t *rec = l->port == NULL ? scratch(l, (size_t)size)
+                   : run != NULL   ? buf_room(run, (size_t)size)
+                                   : NULL;
     if (rec == NULL)
         return -ENOMEM;
     record_encode_message(rec, &b->sums, base->last + 1, wall_ns, SLICE_EMPTY, SLICE_EMPTY, body);
@@ -200,13 +206,8 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     ssize_t n = disk_pwrite(l->tail, rec, (size_t)size, b->size);
     if (n < 0)
         return (int)n;
-    if (l->port != NULL) {
-        rc = know_tail(l);
-        if (rc == 0)
-            rc = log_runs_append(&l->fresh, b->file, b->number, b->size, slice_make(rec, (size_t)size));
-        if (rc != 0)
-            return rc;
-    }
+    if (run != NULL)
+        run->len += (size_t)size;
     rc = log_push_place(l, (struct place){.block = b->number, .size = (uint32_t)size, .at = b->size});
     if (rc != 0)
         return rc;

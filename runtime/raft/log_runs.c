@@ -36,16 +36,15 @@ static struct log_run *push(struct log_runs *r, struct storage_file *file, uint3
     return run;
 }
 
-int log_runs_append(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at, slice bytes)
+struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at)
 {
     struct log_run *run = find(r, block);
     if (run == NULL)
         run = push(r, file, block, at);
     if (run == NULL)
-        return -ENOMEM;
+        return NULL;
     assert(run->at + run->bytes.len == at);
-    buf_slice(&run->bytes, bytes);
-    return run->bytes.failed ? -ENOMEM : 0;
+    return &run->bytes;
 }
 
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size)

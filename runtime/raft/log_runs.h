@@ -21,8 +21,9 @@ struct log_runs {
     size_t count, cap;
 };
 
-/* The block grew: by `bytes`, from `at` on. -ENOMEM. */
-int log_runs_append(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at, slice bytes);
+/* Returns the buffer to which the caller appends the block's bytes from `at` on, or NULL on allocation
+ * failure. */
+struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at);
 /* It was cut to `size`. -ENOMEM. */
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size);
 /* It is gone. */

@@ -149,6 +149,7 @@ struct raft {
     bool op_emitted;
     bool state_dirty, peers_dirty, promise_wanted;
     struct raft_pos promise;       /* the highest ever asked for */
+    struct raft_pos acknowledged;  /* the last index that the leader of that term was sent */
     struct raft_pos promise_asked; /* the log end when it was last asked for */
     struct raft_pos durable;       /* the promise that the disk has last confirmed */
     bool forgot_log, forgot_vote;  /* see doubt.c */

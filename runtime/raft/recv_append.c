@@ -127,6 +127,7 @@ static void respond(struct raft *r, struct raft_addr reply, uint64_t term, uint6
         if (!raft_may_acknowledge(r, index))
             return;
         raft_want_promise(r);
+        r->acknowledged = (struct raft_pos){r->term, index};
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, index);
     } else if (reply.place != RAFT_TO_NOBODY) {
         raft_send(r, reply, RAFT_NOWHERE, &msg);
@@ -323,7 +324,13 @@ void raft_recv_append(struct raft *r, const struct raft_append *ae, struct raft_
         return;
     if (live || raft_catchup_reached(r))
         raft_doubt_matched(r);
+    uint64_t committed = r->commit;
     raft_commit_to(r, ae->commit < matched ? ae->commit : matched);
+    /* A heartbeat that announces the commit of acknowledged entries needs no reply. The next one gets a
+     * reply, in case the acknowledgement was lost. */
+    if (live && ae->count == 0 && r->commit > committed && r->acknowledged.term == r->term &&
+        r->acknowledged.index == matched)
+        return;
     if (live)
         respond(r, reply, raft_map_term(&r->log, matched), matched, true);
     else

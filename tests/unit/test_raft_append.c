@@ -60,7 +60,9 @@ static void a_heartbeat_stores_nothing_and_moves_the_commit(void)
     CU_ASSERT(up != NULL && up->index == 1 && up->upto == 2);
     probe_append(p, 'B', 2, 2, 3, 99, 0); /* never beyond what is known to be the leader's */
     CU_ASSERT(probe_status(p).commit == 3);
+    CU_ASSERT_PTR_NULL(probe_sent(p, RAFT_MSG_APPEND_RESPONSE)); /* It only announced a commit. */
     probe_append(p, 'B', 2, 2, 3, 1, 0);
+    CU_ASSERT(probe_answer(p)->success && probe_answer(p)->index == 3);
     CU_ASSERT(probe_status(p).commit == 3);
     probe_free(p);
 }
@@ -184,7 +186,7 @@ static void an_empty_log_takes_the_leaders_word_for_its_end(void)
     CU_ASSERT(probe_find(p, RAFT_DO_APPEND) != NULL && probe_find(p, RAFT_DO_APPEND)->index == 6);
     CU_ASSERT(probe_answer(p)->success && probe_answer(p)->index == 6);
     probe_append(p, 'B', 4, 4, 6, 6, 0);
-    CU_ASSERT(probe_answer(p)->success && probe_status(p).commit == 6);
+    CU_ASSERT(probe_status(p).commit == 6 && probe_sent(p, RAFT_MSG_APPEND_RESPONSE) == NULL);
     probe_free(p);
 
     /* So does a restart: the snapshot's file has the earlier term still. */

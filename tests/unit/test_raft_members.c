@@ -608,7 +608,7 @@ static void a_follower_that_is_behind_stops_taking_entries(void)
         probe_append(p, 'B', 2, 2, i, i, 1);
     CU_ASSERT(probe_status(p).pindex == 100001 && probe_status(p).commit == 100000);
     probe_append(p, 'B', 2, 2, 100001, 100001, 0);
-    CU_ASSERT(probe_answer(p)->success && !probe_status(p).overrun);
+    CU_ASSERT(probe_status(p).commit == 100001 && !probe_status(p).overrun);
     probe_append(p, 'B', 2, 2, 100001, 100001, 1); /* 100,001 are not applied now */
     CU_ASSERT(probe_find(p, RAFT_DO_SEND) == NULL && probe_find(p, RAFT_DO_APPEND) == NULL);
     CU_ASSERT(probe_status(p).overrun && probe_note(p, RAFT_NOTE_OVERRUN) != NULL);
