@@ -51,7 +51,7 @@ struct js_node_options {
     int64_t max_storage; /* bytes; -1: no limit */
     enum store_sync sync;
     int64_t sync_interval_ns;  /* 0: two minutes */
-    size_t cache;              /* bytes of the read caches of all shards together; 0: 64 MiB */
+    size_t cache;              /* bytes of the read caches of all shards together; 0: the default */
     struct store_keys keys;    /* the node sets `info` for each account */
     struct tier_service *tier; /* the node creates it, and the caller gives it a bucket */
     struct js_server_limits limits;

@@ -2,8 +2,9 @@
 
 #include <stdarg.h>
 
-#define CACHE          ((size_t)64 << 20)
-#define MAINTAINED_MAX 64 /* streams looked after in one tick */
+#define CACHE_PER_SHARD  ((size_t)8 << 20)
+#define CACHE_SHARDS_MIN 8
+#define MAINTAINED_MAX   64 /* streams looked after in one tick */
 
 /* ---- the storage threads ---- */
 
@@ -252,7 +253,9 @@ static void random_bytes(void *ctx, void *buf, size_t len)
 bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_node_options *o,
                    struct js_writer *w, unsigned index)
 {
-    w->cache.budget = o->cache != 0 ? o->cache : CACHE;
+    unsigned shards = o->loops->count - 1; /* The API loop has no streams. */
+    w->cache.budget =
+        o->cache != 0 ? o->cache : CACHE_PER_SHARD * (shards < CACHE_SHARDS_MIN ? CACHE_SHARDS_MIN : shards);
     size_t cache = w->cache.budget / o->loops->count;
     s->node = node;
     s->loop = &o->loops->loops[index];
