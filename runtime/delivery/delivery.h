@@ -167,7 +167,7 @@ struct delivery_ops {
     /* [any loop] Local kinds: offers the message to `sub`. May set m->body. */
     enum delivery_verdict (*take)(struct delivery *d, struct origin *from, struct sub *sub,
                                   struct message *m);
-    /* [any loop] DELIVERY_CLIENT: offers a run to `sub`, and returns how many of its first messages were
+    /* [any loop] Optional: offers a run to `sub`, and returns how many of its first messages were
      * taken. */
     size_t (*take_run)(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run);
     /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
@@ -183,6 +183,10 @@ struct delivery_service {
     enum delivery_verdict (*take)(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m);
     bool traces; /* it adds its own trace events and takes trace-only messages (msg_trace_part_new) */
+    /* Optional: returns whether it has room for a run (run.h). Then `take_run` takes all its messages. */
+    bool (*takes_runs)(struct delivery_service *s);
+    void (*take_run)(struct delivery_service *s, struct delivery *d, struct origin *from,
+                     struct message_run run);
 };
 extern const struct delivery_ops delivery_service_ops; /* of DELIVERY_SERVICE */
 

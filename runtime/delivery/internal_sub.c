@@ -4,6 +4,7 @@
 #include "delivery/msg_trace.h"
 #include "net/await.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static uint8_t *copy(uint8_t *to, slice *s)
@@ -35,6 +36,15 @@ static void write_letter(struct internal_msg *l, const struct message *m, struct
         copy(copy(at, &l->hdr), &l->data);
 }
 
+static inline struct internal_msg envelope(const struct delivery *d, const struct origin *from,
+                                           const struct sub *sub)
+{
+    return (struct internal_msg){.tag = sub->max,
+                                 .from = from->from,
+                                 .client = from->client == NULL ? 0 : from->client->cid,
+                                 .came = d->loop->now};
+}
+
 static enum delivery_verdict letter_take(struct delivery *d, struct origin *from, struct sub *sub,
                                          struct message *m)
 {
@@ -50,16 +60,34 @@ static enum delivery_verdict letter_take(struct delivery *d, struct origin *from
     struct internal_msg *l = mailbox_room(&box->mail, room_for(m, shared));
     if (l == NULL)
         return DELIVERY_NO;
-    *l =
-        (struct internal_msg){.tag = sub->max, .from = from->from, .came = d->loop->now, .traced = m->traced};
-    if (from->client != NULL)
-        l->client = from->client->cid;
+    *l = envelope(d, from, sub);
+    l->traced = m->traced;
     write_letter(l, m, shared);
     mailbox_put(&box->mail, &d->loop->touched);
     return DELIVERY_YES;
 }
 
-const struct delivery_ops internal_sub_ops = {.take = letter_take};
+/* Only for a queue without a filter or a choice. The messages of a run are too small to be shared. */
+static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
+{
+    struct internal_sub *box = (struct internal_sub *)sub->target;
+    size_t taken = 0;
+    assert(box->wants == NULL && box->choose == NULL);
+    for (; taken < run.count && !sub_closed(sub); taken++) {
+        const struct message m = message_of_run(run, taken);
+        struct internal_msg *l =
+            (taken == 0 ? mailbox_room : mailbox_more_room)(&box->mail, room_for(&m, NULL));
+        if (l == NULL)
+            break;
+        *l = envelope(d, from, sub);
+        write_letter(l, &m, NULL);
+    }
+    if (taken > 0)
+        mailbox_put(&box->mail, &d->loop->touched);
+    return taken;
+}
+
+const struct delivery_ops internal_sub_ops = {.take = letter_take, .take_run = take_run};
 
 /* ---- the owner ---- */
 

@@ -163,9 +163,8 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
 
 void message_frame_run(struct message_run run, slice sid, struct outbox *to, struct touched *t)
 {
-    for (const struct run_item *i = run.items; i < run.items + run.count && to->state == OUTBOX_OPEN; i++) {
-        const struct message m = {
-            .subject = run.subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
+    for (size_t i = 0; i < run.count && to->state == OUTBOX_OPEN; i++) {
+        const struct message m = message_of_run(run, i);
         frame_plain(&m, sid, to, t);
     }
 }

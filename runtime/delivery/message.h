@@ -71,6 +71,13 @@ struct message_run {
     size_t count;
 };
 
+static inline struct message message_of_run(struct message_run run, size_t index)
+{
+    const struct run_item *i = &run.items[index];
+    return (struct message){
+        .subject = run.subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
+}
+
 /* Does what message_frame does for each message of the run. */
 void message_frame_run(struct message_run, slice sid, struct outbox *to, struct touched *t);
 

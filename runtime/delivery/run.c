@@ -2,21 +2,29 @@
 
 #include <string.h>
 
-/* The clients that have been seen, in an open-addressed table. */
+/* The targets that have been seen, in an open-addressed table. */
 struct receivers {
     size_t mask;
     const void *slots[2 * RUN_RECEIVERS_MAX];
 };
 
-/* Adds the subscriptions' targets. Returns false if one is no client, or is there already. */
-static bool add_clients(struct receivers *seen, struct sub *const *subs, uint32_t count)
+static bool takes_runs(const struct sub *sub)
+{
+    if (delivery_kind(sub) != DELIVERY_SERVICE)
+        return delivery_kind(sub) == DELIVERY_CLIENT;
+    struct delivery_service *service = (struct delivery_service *)sub->target;
+    return service->takes_runs != NULL && service->takes_runs(service);
+}
+
+/* Adds the subscriptions' targets. Returns false if one takes no runs, or is there already. */
+static bool add_targets(struct receivers *seen, struct sub *const *subs, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         const void *target = subs[i]->target;
         size_t at = (size_t)((uintptr_t)target * UINT64_C(0x9e3779b97f4a7c15) >> 40) & seen->mask;
         while (seen->slots[at] != NULL && seen->slots[at] != target)
             at = (at + 1) & seen->mask;
-        if (delivery_kind(subs[i]) != DELIVERY_CLIENT || seen->slots[at] != NULL)
+        if (!takes_runs(subs[i]) || seen->slots[at] != NULL)
             return false;
         seen->slots[at] = target;
     }
@@ -38,15 +46,19 @@ bool delivery_run_begin(struct delivery *d, const struct origin *from, struct ac
     struct receivers seen;
     seen.mask = size - 1;
     memset(seen.slots, 0, size * sizeof seen.slots[0]);
-    bool possible = add_clients(&seen, r->plain, r->plain_count);
+    bool possible = add_targets(&seen, r->plain, r->plain_count);
     for (uint32_t i = 0; i < r->group_count && possible; i++)
-        possible = add_clients(&seen, r->groups[i].members, r->groups[i].count);
+        possible = add_targets(&seen, r->groups[i].members, r->groups[i].count);
     return possible;
 }
 
 static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
 {
-    return d->ops[DELIVERY_CLIENT]->take_run(d, from, sub, run);
+    if (delivery_kind(sub) == DELIVERY_CLIENT)
+        return d->ops[DELIVERY_CLIENT]->take_run(d, from, sub, run);
+    struct delivery_service *service = (struct delivery_service *)sub->target;
+    service->take_run(service, d, from, run);
+    return run.count;
 }
 
 /* Returns how many messages the members have taken. */

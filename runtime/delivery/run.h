@@ -1,8 +1,8 @@
 /* run.h: delivery of a *run*, which is a series of small messages of one client with the same subject and no
- * headers. The subject is matched once, and each receiver's outbox is locked and counted once.
+ * headers. The subject is matched once, and each receiver's outbox or mailbox is locked and counted once.
  *
  * Every receiver sees the order of publication. A run is therefore possible only if all receivers are clients
- * of this server, and none has two matching subscriptions. The members of a queue group get equal,
+ * or streams of this server, and none has two matching subscriptions. The members of a queue group get equal,
  * consecutive parts of a run, beginning with a random member.
  *
  * All calls run on the publisher's loop, which must be online. Nothing is allocated or kept. */

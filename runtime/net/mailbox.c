@@ -75,22 +75,28 @@ size_t mailbox_count(struct mailbox *m)
     return count;
 }
 
-void *mailbox_room(struct mailbox *m, size_t size)
+void *mailbox_more_room(struct mailbox *m, size_t size)
 {
     size_t whole = (sizeof(struct entry) + size + ALIGN - 1) / ALIGN * ALIGN;
-    latch_take(&m->lock);
     bool fits = !m->closed && m->count < m->max_count && (m->bytes + whole <= m->max_bytes || m->count == 0);
     struct mail_chunk *c = fits ? chunk_with(m, whole) : NULL;
-    if (c == NULL) {
-        latch_release(&m->lock);
+    if (c == NULL)
         return NULL;
-    }
     struct entry *e = (struct entry *)(void *)(c->data + c->len);
     e->size = whole;
     c->len += whole;
     m->count++;
     m->bytes += whole;
     return e + 1;
+}
+
+void *mailbox_room(struct mailbox *m, size_t size)
+{
+    latch_take(&m->lock);
+    void *room = mailbox_more_room(m, size);
+    if (room == NULL)
+        latch_release(&m->lock);
+    return room;
 }
 
 void mailbox_put(struct mailbox *m, struct touched *t)

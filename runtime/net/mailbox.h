@@ -43,6 +43,8 @@ void mailbox_init(struct mailbox *m, struct net_loop *owner, size_t max_count, s
 /* [any loop] Room for an entry of `size` bytes (aligned for any type), to be filled at once: NULL when the
  * mailbox is full or closed, or there is no memory. Not NULL: the lock is held until mailbox_put. */
 void *mailbox_room(struct mailbox *m, size_t size);
+/* Adds another entry between those two calls. The lock stays held even if it returns NULL. */
+void *mailbox_more_room(struct mailbox *m, size_t size);
 void mailbox_put(struct mailbox *m, struct touched *t);
 
 /* [any] How many entries are not done with. */

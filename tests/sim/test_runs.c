@@ -22,7 +22,7 @@ static void start(const char *more)
 {
     char config[512];
     snprintf(config, sizeof config, "host: \"10.0.0.1\"\n%s\n", more);
-    server = sim_server_new(1, 2, config);
+    server = sim_server_with_disk(1, 2, config);
     publisher = sim_client_new(server, true);
     in_runs = 0;
 }
@@ -124,11 +124,42 @@ static void a_weighted_mapping_decides_for_each_message(void)
     sim_server_free(server);
 }
 
+/* Publishes a burst to a new stream, and checks that each message is acknowledged with its own sequence. */
+static void burst_to_stream(const char *options)
+{
+    static const char config[] = "{\"name\":\"S\",\"subjects\":[\"a\"],\"storage\":\"memory\"}";
+    unsigned seen[BURST + 1] = {0};
+    char text[96];
+    start(options);
+    struct sim_client *c = subscriber("SUB a 1\r\n");
+    sim_client_send(publisher, "SUB inbox.* 1\r\nPUB $JS.API.STREAM.CREATE.S inbox.0 %zu\r\n%s\r\n",
+                    strlen(config), config);
+    sim_client_expect(publisher, "did_create");
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB a inbox.%u 3\r\n%03u\r\n", n, n);
+    for (unsigned n = 1; n <= BURST; n++) {
+        snprintf(text, sizeof text, "MSG inbox.%u 1 %d\r\n{\"stream\":\"S\",\"seq\":%u}", n,
+                 22 + (n > 9) + (n > 99), n);
+        sim_client_expect(publisher, text);
+    }
+    CU_ASSERT_EQUAL(take_in_order(c, seen), BURST);
+    sim_server_free(server);
+}
+
+static void a_stream_takes_runs_unless_they_could_fill_its_queue(void)
+{
+    burst_to_stream("jetstream { store_dir: \"/store\" }");
+    CU_ASSERT(in_runs > BURST / 2);
+    burst_to_stream("jetstream { store_dir: \"/store\", max_buffered_msgs: 128 }");
+    CU_ASSERT_EQUAL(in_runs, 0);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(each_subscriber_and_one_member_get_each_message),
     UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),
     UNIT_TEST(each_request_without_a_receiver_gets_its_status),
     UNIT_TEST(no_message_of_a_burst_passes_a_guard),
+    UNIT_TEST(a_stream_takes_runs_unless_they_could_fill_its_queue),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };
 UNIT_MAIN("runs of messages", tests)

@@ -1,5 +1,6 @@
 #include "base/time_text.h"
 #include "delivery/msg_trace.h"
+#include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
 
 #define STALL_NS                                                                               \
@@ -41,9 +42,9 @@ static bool post(struct hosted_stream *h, struct delivery *d, struct origin *fro
     return taken;
 }
 
-static void count(struct hosted_stream *h, size_t size)
+static void count(struct hosted_stream *h, size_t msgs, size_t size)
 {
-    atomic_fetch_add_explicit(&h->waiting, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&h->waiting, msgs, memory_order_relaxed);
     atomic_fetch_add_explicit(&h->waiting_bytes, size, memory_order_relaxed);
 }
 
@@ -53,18 +54,23 @@ static void uncount(struct hosted_stream *h, size_t size)
     atomic_fetch_sub_explicit(&h->waiting_bytes, size, memory_order_relaxed);
 }
 
+static bool accepts(struct hosted_stream *h, slice hdr)
+{
+    return atomic_load_explicit(&h->accepts_publishes, memory_order_relaxed) &&
+           !(h->name[0] == '$' && hosted_is_staged_elsewhere(h, hdr));
+}
+
 static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!atomic_load_explicit(&h->accepts_publishes, memory_order_relaxed) ||
-        (h->name[0] == '$' && hosted_is_staged_elsewhere(h, m->hdr)))
+    if (!accepts(h, m->hdr))
         return DELIVERY_NO;
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->waiting_bytes, memory_order_relaxed);
     bool too_many = msgs >= o->max_buffered_msgs, too_much = bytes + size > o->max_buffered_size;
-    count(h, size);
+    count(h, 1, size);
     if (too_many || too_much || !post(h, d, from, m)) {
         uncount(h, size);
         refuse(h, d, m, too_many);
@@ -74,10 +80,34 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     return DELIVERY_YES;
 }
 
+/* A publisher can be stalled only between runs, so a run must not fill the queue beyond its half. */
+static bool takes_runs(struct delivery_service *ingress)
+{
+    struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
+    const struct js_node_options *o = &h->shard->node->options;
+    return accepts(h, SLICE_EMPTY) && h->waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
+           h->waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2;
+}
+
+static void take_run(struct delivery_service *ingress, struct delivery *d, struct origin *from,
+                     struct message_run run)
+{
+    struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
+    size_t size = 0;
+    for (size_t i = 0; i < run.count; i++)
+        size += run.subject.len + run.items[i].reply.len + run.items[i].data.len;
+    count(h, run.count, size);
+    for (size_t i = internal_sub_ops.take_run(d, from, h->enqueue_sub, run); i < run.count; i++) {
+        const struct message m = message_of_run(run, i);
+        uncount(h, size_of(&m));
+        refuse(h, d, &m, false);
+    }
+}
+
 bool js_ingest_init(struct hosted_stream *h)
 {
-    h->ingress.take = take;
-    h->ingress.traces = true;
+    h->ingress = (struct delivery_service){
+        .take = take, .takes_runs = takes_runs, .take_run = take_run, .traces = true};
     h->enqueue_sub = js_enqueue_sub_new(&h->box);
     return h->enqueue_sub != NULL;
 }
