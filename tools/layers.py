@@ -19,7 +19,7 @@ import sys
 LAYERS = [
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
     "websocket", "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
-    "jetstream/queues", "jetstream/meta", "jetstream/api", "jetstream/cluster", "jetstream/directory",
+    "jetstream/queues", "jetstream/meta", "jetstream/api", "jetstream/directory", "jetstream/cluster",
     "jetstream/node", "mqtt",
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')

@@ -17,6 +17,11 @@ static const struct flag remove_flags[] = {
     {"id", FLAG_SWITCH, NULL, NULL, "SERVER is a peer ID, as `midge cluster info` shows it"},
     FLAG_FORCE,
     FLAGS_END};
+static const struct flag purge_flags[] = {
+    {"unseen", FLAG_SWITCH, NULL, NULL,
+     "also delete streams that are not served, or on a server that is offline"},
+    FLAG_FORCE,
+    FLAGS_END};
 static const struct flag step_down_flags[] = {
     {"preferred host", FLAG_TEXT, "SERVER", "placement.preferred", "the server that should lead"},
     {"force f", FLAG_SWITCH, NULL, NULL, NULL},
@@ -220,10 +225,48 @@ static void run_cancel_move(void)
     output_line("The move of stream %s was cancelled", stream);
 }
 
+/* Shows what each server has of the account. Returns false if one may have streams that no client can see. */
+static bool show_holdings(const char *account)
+{
+    struct replies r = gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"),
+                              json_set(with_text("account", account), "streams", SLICE_LIT("true")));
+    bool all_seen = true;
+    for (size_t i = 0; i < r.count; i++) {
+        slice server = json_get_text(r.items[i], "server.name");
+        long long unserved = json_get_int(r.items[i], "data.midge_unserved_streams");
+        for (struct json_walk a = json_walk_of(json_get(r.items[i], "data.account_details"));
+             json_next(&a);) {
+            for (struct json_walk s = json_walk_of(json_get(a.value, "stream_detail")); json_next(&s);)
+                output_line("Server %.*s has stream %.*s with %lld messages", CLI_S(server),
+                            CLI_S(json_get_text(s.value, "name")),
+                            (long long)json_get_int(s.value, "state.messages"));
+        }
+        if (unserved > 0)
+            output_line("Server %.*s has streams of %s on its disk that it does not serve: %lld",
+                        CLI_S(server), account, unserved);
+        bool failed = json_get(r.items[i], "error").len > 0;
+        if (failed)
+            output_line("Server %.*s: %.*s", CLI_S(server),
+                        CLI_S(json_get_text(r.items[i], "error.description")));
+        all_seen = all_seen && unserved == 0 && !failed;
+    }
+    for (struct json_walk w = json_walk_of(json_get(meta_group(&r), "replicas")); json_next(&w);) {
+        if (has_answered(&r, json_get_text(w.value, "name")))
+            continue;
+        output_line("Server %.*s has not replied", CLI_S(json_get_text(w.value, "name")));
+        all_seen = false;
+    }
+    return all_seen;
+}
+
 static void run_purge_account(void)
 {
     const char *account = operand_name(0, "account");
     need_system_account();
+    if (!show_holdings(account) && !flag_on("unseen"))
+        cli_fail(CLI_FAILED,
+                 "nothing was deleted: start all servers and move those streams with `midge store "
+                 "move-account`, or delete them too with --unseen");
     output_confirm("delete all streams of account %s", account);
     api_call(cli_format("account %s", account), cli_format("ACCOUNT.PURGE.%s", account), SLICE_EMPTY);
     output_line("The streams of account %s, if it has any, are being deleted", account);
@@ -262,7 +305,7 @@ const struct command cluster_commands[] = {
     {"move", "ACCOUNT STREAM SERVER", run_move, NULL, NULL, "Move a stream off a server (system account).",
      NULL},
     {"cancel-move", "STREAM", run_cancel_move, cancel_flags, NULL, "Cancel the move of a stream.", NULL},
-    {"purge-account", "ACCOUNT", run_purge_account, force_flags, NULL,
+    {"purge-account", "ACCOUNT", run_purge_account, purge_flags, NULL,
      "Delete all streams of an account (system account).", NULL},
     {"rescue", "QUORUM", run_rescue, force_flags, NULL,
      "Lower the meta group's quorum after it is lost (system account).", NULL},

@@ -43,6 +43,7 @@ struct jsz {
     bool refused;        /* leader_only is set, and this server is not the meta leader */
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
+    uint64_t unserved; /* the streams on the disk of `options.account`, if that has no JetStream */
 };
 
 /* Creates the state for a request, with a copy of the options. On allocation failure it ends the request and

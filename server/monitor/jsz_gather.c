@@ -215,6 +215,13 @@ bool jsz_shows(const struct jsz *z, slice account)
     return false;
 }
 
+static void count_unserved(void *ctx, slice account, slice stream)
+{
+    struct jsz *z = ctx;
+    (void)stream;
+    z->unserved += slice_eq(account, z->options.account);
+}
+
 /* On the loop that knows the accounts. */
 static void on_accounts(struct net_task *task, struct net_loop *l)
 {
@@ -233,6 +240,8 @@ static void on_accounts(struct net_task *task, struct net_loop *l)
     if (z->account_count > 1)
         qsort(z->accounts, z->account_count, sizeof *z->accounts, by_name);
     choose_page(z);
+    if (z->options.account.len > 0 && z->shown == 0)
+        js_view_unserved(z->node, count_unserved, z);
     struct net_loops *loops = l->group;
     for (unsigned i = 0, n = g->count; i < n; i++) /* the last one may free g */
         net_post(&loops->loops[i], &g->parts[i].task);

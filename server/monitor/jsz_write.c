@@ -175,6 +175,8 @@ void jsz_write(struct jsz *z)
         if (z->shown > 0)
             put_accounts(z, list, count);
         codec_json_put_uint(w, "total", z->stats.accounts);
+        if (z->unserved > 0)
+            codec_json_put_uint(w, "midge_unserved_streams", z->unserved);
     }
     codec_json_object_end(w);
     free(list);

@@ -85,12 +85,16 @@ int tool_owner(struct tool *t)
     if (!begin(t, &s, false))
         return end(t, &s, false);
     const struct store_owner *o = &s.change.found.owner;
+    char id[OWNER_CLUSTER_ID_MAX];
+    (void)owner_read_cluster_id(&s.root, o->system_account,
+                                id); /* A server treats an unreadable one as none, too. */
     const struct {
         const char *key;
         slice value;
     } rows[] = {{"role", o->member ? SLICE_LIT("member") : SLICE_LIT("single")},
                 {"server", o->server},
                 {"cluster", o->cluster},
+                {"cluster_id", slice_str(id)},
                 {"domain", o->domain},
                 {"system_account", o->system_account},
                 {"former_server", o->former_server},

@@ -125,7 +125,7 @@ static const struct command commands[] = {
      "usage: midge store make-single [options] STORE_DIR\n\n"
      "Makes a member's store a single server's. Each replica becomes the only copy of its stream, and the "
      "Raft\n"
-     "groups are set aside.\n"},
+     "groups are set aside. The store can then join another cluster, which adopts its streams.\n"},
     {"restore", tool_restore, 2,
      "usage: midge store restore [options] STORE_DIR ID\n\n"
      "Brings back a stream or consumer that is set aside. Its name must be free. A stream gets one "

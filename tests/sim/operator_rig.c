@@ -8,12 +8,15 @@ enum { CONFIG_MAX = 1024 };
 
 static const char *config_text(const struct operator_config *c, unsigned server, char text[CONFIG_MAX])
 {
+    char account[96] = "}\nauthorization { users: [{user: a, password: a}]";
+    if (strcmp(c->account, "$G") != 0)
+        snprintf(account, sizeof account, ", %s { jetstream: enabled, users: [{user: a, password: a}] }",
+                 c->account);
     int at = snprintf(text, CONFIG_MAX,
                       "server_name: %s\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: %s\n"
-                      "accounts { %s { users: [{user: s, password: s}] },"
-                      " %s { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+                      "accounts { %s { users: [{user: s, password: s}] } %s }\n"
                       "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G\n%s%s\n%s%s\n}\n",
-                      c->name, server + 1, c->system_account, c->system_account, c->account,
+                      c->name, server + 1, c->system_account, c->system_account, account,
                       c->domain != NULL ? "domain: " : "", c->domain != NULL ? c->domain : "",
                       c->key != NULL ? "key: " : "", c->key != NULL ? c->key : "");
     if (c->cluster != NULL)
@@ -62,11 +65,21 @@ void operator_end(struct operator_rig *o, unsigned server, enum sim_end how)
     sim_server_end(o->rig.servers[server], SIM_END_STOP);
 }
 
-bool operator_await_health(struct operator_rig *o, unsigned server)
+static bool await_health(struct operator_rig *o, unsigned server, const char *wanted)
 {
     char body[64];
     snprintf(body, sizeof body, "{\"server_name\":\"%s\",\"exact_match\":true}", o->configs[server].name);
-    return rig_await_system(&o->rig, server, "$SYS.REQ.SERVER.PING.HEALTHZ", body, "\"status\":\"ok\"");
+    return rig_await_system(&o->rig, server, "$SYS.REQ.SERVER.PING.HEALTHZ", body, wanted);
+}
+
+bool operator_await_health(struct operator_rig *o, unsigned server)
+{
+    return await_health(o, server, "\"status\":\"ok\"");
+}
+
+bool operator_await_kept_out(struct operator_rig *o, unsigned server)
+{
+    return await_health(o, server, "the store belongs to another cluster");
 }
 
 struct disk *operator_disk(struct operator_rig *o, unsigned server)
@@ -80,6 +93,51 @@ bool operator_is_refused(struct operator_rig *o, unsigned server, const struct o
     disk_unlink(sim_disk_base(disk), OPERATOR_DIR "/" DIR_LOCK_FILE); /* A crash leaves it. */
     uint64_t before = sim_disk_digest(disk);
     return !operator_start(o, server, c) && sim_disk_digest(disk) == before;
+}
+
+/* ---- another installation ---- */
+
+void operator_swap_volume(struct operator_rig *o, unsigned server)
+{
+    if (o->spares[server] == NULL) {
+        o->spares[server] = sim_server_beside(o->rig.servers[0], 1, "port: 4222\n");
+        sim_server_end(o->spares[server], SIM_END_STOP);
+    }
+    sim_server_swap_disks(o->rig.servers[server], o->spares[server]);
+}
+
+static bool make_foreign_stream(struct cluster_rig *rig, const char *name, const char *prefix, int replicas)
+{
+    char subject[64], body[160];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.%s", name);
+    snprintf(body, sizeof body, "{\"name\":\"%s\",\"subjects\":[\"%s.*\"],\"num_replicas\":%d}", name, prefix,
+             replicas);
+    bool ok = rig_await(rig, 0, subject, body, "\"state\"");
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.%s.c", name);
+    snprintf(body, sizeof body, "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"c\"}}", name);
+    ok = ok && rig_await(rig, 0, subject, body, "\"created\"");
+    snprintf(subject, sizeof subject, "%s.foreign", prefix);
+    return ok && rig_await(rig, 0, subject, OPERATOR_FOREIGN, "\"seq\":");
+}
+
+bool operator_make_foreign_volumes(struct operator_rig *o, unsigned term)
+{
+    bool ok = true;
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        o->spares[i] = NULL;
+        operator_swap_volume(o, i);
+        ok = ok && operator_start(o, i, NULL);
+    }
+    ok = ok && make_foreign_stream(&o->rig, "THREE", "THREE", 3) &&
+         make_foreign_stream(&o->rig, "ONE", "ONE", 1) && make_foreign_stream(&o->rig, "S", "s", 3);
+    rig_run(&o->rig, 3 * RIG_SECOND);
+    for (unsigned i = 0; ok && i < term; i++)
+        ok = rig_await_system(&o->rig, 0, "$JS.API.META.LEADER.STEPDOWN", "", "\"success\":true");
+    for (unsigned i = 0; ok && i < OPERATOR_SERVERS; i++) {
+        operator_end(o, i, SIM_END_STOP);
+        operator_swap_volume(o, i);
+    }
+    return ok;
 }
 
 /* ---- changes ---- */

@@ -8,14 +8,15 @@
 #include "jetstream/directory/changes.h"
 #include "sim/cluster_rig.h"
 
-#define OPERATOR_DIR "/data/jetstream"
+#define OPERATOR_DIR     "/data/jetstream"
+#define OPERATOR_FOREIGN "of-staging"
 
 enum { OPERATOR_SERVERS = 3 };
 
 struct operator_config {
     char name[16];
-    const char *cluster; /* NULL: a single server */
-    const char *system_account, *account;
+    const char *cluster;                  /* NULL: a single server */
+    const char *system_account, *account; /* the latter may be "$G" */
     bool without_first;       /* the routes omit the first machine, so the other two can found the cluster */
     const char *domain, *key; /* NULL: none */
 };
@@ -23,6 +24,7 @@ struct operator_config {
 struct operator_rig {
     struct cluster_rig rig;
     struct operator_config configs[OPERATOR_SERVERS]; /* s1 to s3 in cluster c, with the accounts SYS and A */
+    struct sim_server *spares[OPERATOR_SERVERS];      /* stopped machines that hold the volumes not in use */
     char refusal[SIM_REFUSAL_MAX];                    /* of the last start or change that failed */
 };
 
@@ -35,6 +37,15 @@ void operator_end(struct operator_rig *, unsigned server, enum sim_end);
 bool operator_await_health(struct operator_rig *, unsigned server);
 /* Returns whether the start is refused and has changed no file. */
 bool operator_is_refused(struct operator_rig *, unsigned server, const struct operator_config *);
+
+/* Runs another installation with the same names, and leaves its volumes as the spare ones. Its meta group has
+ * at least that term. It has the streams S, ONE and THREE, with a consumer c and the message OPERATOR_FOREIGN
+ * each. All servers must be stopped. */
+bool operator_make_foreign_volumes(struct operator_rig *, unsigned term);
+/* Exchanges a stopped server's volume for its spare one. */
+void operator_swap_volume(struct operator_rig *, unsigned server);
+/* Waits until the server's health check reports that the store is another cluster's. */
+bool operator_await_kept_out(struct operator_rig *, unsigned server);
 
 /* Runs a change on a stopped server's store. With `cut` above 0 the power fails in that call to the disk, and
  * the change is run again. */

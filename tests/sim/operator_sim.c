@@ -13,7 +13,7 @@ struct run {
     struct operator_rig o;
     struct sched *sched;
     FILE *log;
-    bool clustered;
+    bool clustered, has_foreign;
     struct {
         enum stream stream;
         bool acked, contested; /* contested: the cluster had another stream of that name */
@@ -267,6 +267,39 @@ static bool lose_raft_files(struct run *r, unsigned server)
                   "a deleted consumer has returned");
 }
 
+/* A member starts on the volume of another installation, in a rolling restart or after a full one. */
+static bool mount_foreign_volume(struct run *r, unsigned server)
+{
+    unsigned other = (server + 1) % OPERATOR_SERVERS, first = below(r, OPERATOR_SERVERS);
+    bool rolling = below(r, 2) == 0;
+    if (r->has_foreign) /* The simulator has machines for few volumes. */
+        return true;
+    r->has_foreign = true;
+    rig_run(&r->o.rig, 3 * RIG_SECOND); /* The cluster agrees on its ID. */
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        end_anyhow(r, i);
+    if (!expect(operator_make_foreign_volumes(&r->o, below(r, 12)), "the other installation fails"))
+        return false;
+    operator_swap_volume(&r->o, server);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        unsigned next = (first + i) % OPERATOR_SERVERS;
+        if (!(rolling && next == server) && !start(r, next))
+            return false;
+        rig_run(&r->o.rig, below(r, 2) * below(r, 8000) * RIG_MS);
+    }
+    if (rolling && (!await_health(r, other) || !start(r, server)))
+        return false;
+    publish(r, below(r, OPERATOR_SERVERS), ONE);
+    if (!expect(operator_await_kept_out(&r->o, server), "a foreign volume is not kept out") ||
+        !await_health(r, other) || !check_stream(r, other, THREE) ||
+        !expect(operator_items(&r->o, server) == 0, "a foreign volume's streams are set aside"))
+        return false;
+    publish(r, other, THREE);
+    end_anyhow(r, server);
+    operator_swap_volume(&r->o, server);
+    return start(r, server);
+}
+
 static bool step(struct run *r)
 {
     static const struct {
@@ -276,6 +309,7 @@ static bool step(struct run *r)
                  {"mistake", start_wrongly},
                  {"rename", rename_member},
                  {"system-account", switch_system_account},
+                 {"foreign volume", mount_foreign_volume},
                  {"repair", lose_raft_files}};
     unsigned server = below(r, OPERATOR_SERVERS), which = below(r, sizeof steps / sizeof steps[0]);
     trace(r, steps[which].name, server);

@@ -282,6 +282,11 @@ static void r3_power_cut(void)
 static void begin_counting(struct run *r, unsigned servers, const char *jetstream)
 {
     rig_open(&r->rig, 1, servers, jetstream);
+    if (servers > 1) { /* A cluster records its ID once, soon after its first stream. */
+        CU_ASSERT_FATAL(rig_await(&r->rig, 0, API "STREAM.CREATE.FIRST",
+                                  "{\"name\":\"FIRST\",\"storage\":\"memory\"}", "\"state\""));
+        rig_run(&r->rig, 3 * RIG_SECOND);
+    }
     r->counts = true;
     for (unsigned i = 0; i < servers; i++)
         sim_disk_on_call(sim_server_disk(r->rig.servers[i]), count_sync, &r->syncs[i]);

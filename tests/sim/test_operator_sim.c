@@ -7,12 +7,19 @@
 #include "sim/operator_sim.h"
 #include "unit.h"
 
-static enum { NO_BUG, ANY_SERVER_STARTS, SET_ASIDE_DELETES, NOTHING_IS_ANNOUNCED } bug;
+static enum { NO_BUG, ANY_SERVER_STARTS, SET_ASIDE_DELETES, ID_IS_FORGOTTEN, NOTHING_IS_ANNOUNCED } bug;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 __typeof__(owner_admits) __real_owner_admits, __wrap_owner_admits;
 __typeof__(set_aside) __real_set_aside, __wrap_set_aside;
 __typeof__(js_adopt_is_announced) __real_js_adopt_is_announced, __wrap_js_adopt_is_announced;
+__typeof__(owner_read_cluster_id) __real_owner_read_cluster_id, __wrap_owner_read_cluster_id;
+
+enum store_rc __wrap_owner_read_cluster_id(const struct store_root *r, slice system_account,
+                                           char id[OWNER_CLUSTER_ID_MAX])
+{
+    return bug == ID_IS_FORGOTTEN ? STORE_NOT_FOUND : __real_owner_read_cluster_id(r, system_account, id);
+}
 
 bool __wrap_owner_admits(const struct store_root *r, const struct owner_survey *v,
                          const struct store_owner *server, char err[OWNER_ERROR_MAX])

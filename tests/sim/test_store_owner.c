@@ -387,6 +387,176 @@ static void a_purge_frees_the_files_of_a_removed_account(void)
     rig_close(&o.rig);
 }
 
+/* ---- mistakes in a change ---- */
+
+static void stop_all(enum sim_end how)
+{
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        operator_end(&o, i, how);
+}
+
+static void a_second_rename_waits_for_the_removal_of_the_old_name(void)
+{
+    open_cluster("3", NULL);
+    operator_end(&o, 0, SIM_END_STOP);
+    snprintf(o.configs[0].name, sizeof o.configs[0].name, "new");
+    CU_ASSERT_FATAL(operator_change(&o, 0, operator_rename, "new", 0));
+    start(0);
+    CU_ASSERT(operator_await_health(&o, 0));
+    operator_end(&o, 1, SIM_END_STOP);
+    CU_ASSERT_FATAL(!operator_change(&o, 1, operator_rename, "newer", 0));
+    CU_ASSERT_PTR_NOT_NULL(strstr(o.refusal, "midge cluster remove s1"));
+    start(1);
+    CU_ASSERT(rig_await_system(&o.rig, 1, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s1\"}", "\"success\":true"));
+    rig_run(&o.rig, 2 * RIG_SECOND);
+    operator_end(&o, 1, SIM_END_STOP);
+    CU_ASSERT(operator_change(&o, 1, operator_rename, "newer", 0));
+    rig_close(&o.rig);
+}
+
+static void streams_in_a_mistyped_account_fail_the_health_check(void)
+{
+    unsigned s = open_cluster("1", NULL);
+    operator_end(&o, s, SIM_END_STOP);
+    CU_ASSERT_FATAL(operator_change(&o, s, operator_move_to_b, NULL, 0));
+    start(s);
+    rig_run(&o.rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_await_monitor(&o.rig, s, "HEALTHZ", "account \\\"B\\\": account missing"));
+    rig_close(&o.rig);
+}
+
+static bool move_from_default(struct store_change *c, const void *to)
+{
+    return change_account(c, SLICE_LIT("$G"), slice_str(to), SLICE_EMPTY);
+}
+
+static void a_moved_stream_is_not_created_before_its_server_starts(void)
+{
+    static const char config[] = "{\"name\":\"S\",\"subjects\":[\"s.>\"]}";
+    unsigned order[RIG_SERVERS_MAX];
+    open_rig(NULL);
+    o.configs[0].account = o.configs[1].account = o.configs[2].account = "$G";
+    start_all();
+    fill(0, "1");
+    rig_replicas(&o.rig, 0, order);
+    stop_all(SIM_END_STOP);
+    o.configs[0].account = o.configs[1].account = o.configs[2].account = "A";
+    CU_ASSERT_FATAL(operator_change(&o, order[0], move_from_default, "A", 0));
+    start(order[1]);
+    start(order[2]);
+    CU_ASSERT(operator_await_health(&o, order[1]));
+    CU_ASSERT(rig_expect(&o.rig, order[1], "$JS.API.STREAM.CREATE.S", config, "10008"));
+    start(order[0]);
+    for (int i = 0; i < 1000; i++) {
+        rig_request(&o.rig, order[1], false, "$JS.API.STREAM.CREATE.S", config, 5 * RIG_MS);
+        rig_run(&o.rig, RIG_MS);
+    }
+    demand_content(order[1]);
+    rig_close(&o.rig);
+}
+
+/* ---- the cluster ID ---- */
+
+#define ID_FILE OPERATOR_DIR "/SYS/_js_/_meta_/cluster.id"
+
+static void demand_one_id(void)
+{
+    char ids[OPERATOR_SERVERS][OWNER_CLUSTER_ID_MAX];
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        const struct store_root root = {.disk = operator_disk(&o, i), .dir = OPERATOR_DIR};
+        CU_ASSERT_FATAL(operator_await_health(&o, i));
+        rig_run(&o.rig, 3 * RIG_SECOND);
+        CU_ASSERT_EQUAL(owner_read_cluster_id(&root, SLICE_LIT("SYS"), ids[i]), STORE_OK);
+        CU_ASSERT_STRING_EQUAL(ids[i], ids[0]);
+    }
+}
+
+/* Leaves the first server stopped, with the volume of another installation whose term is higher. */
+static void open_with_foreign_volume(void)
+{
+    open_rig(NULL);
+    CU_ASSERT_FATAL(operator_make_foreign_volumes(&o, 10));
+    start_all();
+    fill(0, "3");
+    operator_end(&o, 0, SIM_END_STOP);
+    operator_swap_volume(&o, 0);
+    CU_ASSERT_FATAL(operator_await_health(&o, 1));
+}
+
+static void a_foreign_volume_is_kept_out_until_it_is_moved_on_purpose(void)
+{
+    open_with_foreign_volume();
+    start(0);
+    CU_ASSERT_FATAL(operator_await_kept_out(&o, 0));
+    for (unsigned i = 0; i < 30; i++) {
+        CU_ASSERT(rig_expect(&o.rig, i % 3, INFO, "", "\"messages\":3,"));
+        rig_run(&o.rig, RIG_SECOND);
+    }
+    CU_ASSERT_EQUAL(operator_items(&o, 0) + operator_items(&o, 1) + operator_items(&o, 2), 0);
+    operator_end(&o, 0, SIM_END_STOP);
+    CU_ASSERT_FATAL(operator_change(&o, 0, operator_make_single, NULL, 0));
+    start(0);
+    demand_one_id();
+    demand_content(0);
+    demand(1, "$JS.API.STREAM.INFO.THREE", "", "\"messages\":1,");
+    rig_close(&o.rig);
+}
+
+/* The member is online when the others appear, so only the filter protects it. */
+static void a_member_outlasts_a_majority_of_foreign_volumes(void)
+{
+    open_with_foreign_volume();
+    operator_end(&o, 1, SIM_END_STOP);
+    operator_swap_volume(&o, 1);
+    start(0);
+    start(1);
+    CU_ASSERT_FATAL(operator_await_kept_out(&o, 2));
+    rig_run(&o.rig, 30 * RIG_SECOND);
+    for (unsigned i = 0; i < 2; i++) {
+        operator_end(&o, i, SIM_END_KILL);
+        operator_swap_volume(&o, i);
+        start(i);
+    }
+    demand_one_id();
+    CU_ASSERT(rig_await_copy(&o.rig, 2, 3) && operator_items(&o, 2) == 0);
+    demand_content(2);
+    rig_close(&o.rig);
+}
+
+/* Only one server has recorded the ID. The stream from which it was derived is replaced while that is down.
+ */
+static void a_crash_during_the_agreement_causes_no_second_id(void)
+{
+    open_cluster("3", NULL);
+    stop_all(SIM_END_STOP);
+    CU_ASSERT_EQUAL(disk_unlink(operator_disk(&o, 1), ID_FILE), 0);
+    CU_ASSERT_EQUAL(files_replace(operator_disk(&o, 2), ID_FILE, SLICE_LIT("damaged1 damaged2\n")), STORE_OK);
+    start(1);
+    start(2);
+    demand(1, DELETE, "", "not found");
+    fill(1, "2");
+    rig_run(&o.rig, 30 * RIG_SECOND);
+    start(0);
+    demand_one_id();
+    rig_close(&o.rig);
+}
+
+/* A volume without an ID, as the Go server leaves it, can still replace the assignments. */
+static void a_stream_that_is_replaced_is_set_aside_with_its_consumer(void)
+{
+    open_with_foreign_volume();
+    operator_end(&o, 1, SIM_END_STOP);
+    operator_swap_volume(&o, 1);
+    for (unsigned i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL(disk_unlink(operator_disk(&o, i), ID_FILE), 0);
+        start(i);
+    }
+    rig_run(&o.rig, 60 * RIG_SECOND);
+    CU_ASSERT(operator_disk_has(&o, 2, OPERATOR_DIR "/A/set-aside", FIRST_MSG));
+    CU_ASSERT(operator_disk_has(&o, 2, OPERATOR_DIR "/A/set-aside", "\"durable_name\":\"c\""));
+    rig_close(&o.rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_refusal_names_both_values_and_the_command),
     UNIT_TEST(the_files_stand_in_for_a_missing_record),
@@ -403,5 +573,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_delete_frees_the_files_of_a_server_that_was_down),
     UNIT_TEST(a_scale_down_frees_the_files_of_a_server_that_was_down),
     UNIT_TEST(a_purge_frees_the_files_of_a_removed_account),
+    UNIT_TEST(a_second_rename_waits_for_the_removal_of_the_old_name),
+    UNIT_TEST(streams_in_a_mistyped_account_fail_the_health_check),
+    UNIT_TEST(a_moved_stream_is_not_created_before_its_server_starts),
+    UNIT_TEST(a_foreign_volume_is_kept_out_until_it_is_moved_on_purpose),
+    UNIT_TEST(a_member_outlasts_a_majority_of_foreign_volumes),
+    UNIT_TEST(a_crash_during_the_agreement_causes_no_second_id),
+    UNIT_TEST(a_stream_that_is_replaced_is_set_aside_with_its_consumer),
 };
 UNIT_MAIN("a store's owner, and what is set aside", tests)

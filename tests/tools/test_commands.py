@@ -326,6 +326,23 @@ def test_credentials(p):
     p.run("pub", "a", "x", "--creds", "marked.creds")
 
 
+def test_purge_account(p):
+    if p.program != MIDGE:
+        return
+    server, _ = p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S", "--subjects", "s")
+    server.terminate()
+    server.wait()
+    p.serve("jetstream { store_dir: js }\nno_auth_user: a\naccounts { $SYS { users: [{user: s, password: s}] }\n"
+            "A { jetstream: on, users: [{user: a, password: a}] } }")
+    purge, forgotten = ["cluster", "purge-account", "-f", "--user", "s", "--password", "s"], "js/jetstream/$G/streams/S"
+    assert "move-account" in p.run(*purge, "$G", code=REFUSED) and (p.dir / forgotten).exists()
+    assert "does not serve: 1" in p.run(*purge, "$G", "--unseen") and not (p.dir / forgotten).exists()
+    p.run("stream", "add", "T", "--subjects", "t")
+    p.run("pub", "-J", "t", "x")
+    assert "stream T with 1 messages" in p.run(*purge, "A")
+
+
 def test_cluster(p):
     routes, monitor, servers = [p.port() for _ in range(3)], p.port(), []
     for i, route in enumerate(routes):

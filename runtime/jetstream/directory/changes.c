@@ -70,6 +70,23 @@ static enum store_rc list_for_adoption(const struct store_change *c, const struc
 
 /* ---- the owner ---- */
 
+/* Refuses a new server name while the old name of an earlier rename is still a member. */
+static bool follows_no_rename(struct store_change *c, const struct store_owner *o, const char *server)
+{
+    char text[JS_NAME_MAX + 1];
+    slice old = owner_old_name(c->root, text);
+    if (server == NULL || old.len == 0 || slice_eq_str(o->server, server) ||
+        slice_eq_str(o->former_server, server) || slice_eq(o->server, old) ||
+        !owner_is_member(c->root, o->system_account, old))
+        return true;
+    return refuse(
+        c,
+        "the old name \"%s\" of a renamed server still counts toward quorums, and a second one could cost "
+        "them. Start this server under its present name, and run `midge cluster remove %s` first. If a "
+        "server uses that name again, delete \"%s/" OWNER_OLD_NAME_FILE "\" instead",
+        text, text, c->root->dir);
+}
+
 bool change_names(struct store_change *c, const struct store_names *names)
 {
     struct store_owner o = c->found.owner;
@@ -89,6 +106,8 @@ bool change_names(struct store_change *c, const struct store_names *names)
             c,
             "the cluster has a member \"%s\" already. Are two volumes swapped? Otherwise choose another name",
             names->server);
+    if (!follows_no_rename(c, &o, names->server))
+        return false;
     if (names->server != NULL) {
         o.former_server = o.former_server.len > 0 ? o.former_server : o.server;
         o.server = slice_str(names->server);

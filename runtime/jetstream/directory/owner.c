@@ -7,6 +7,7 @@
 #include "jetstream/directory/set_aside.h"
 #include "raft/files.h"
 #include "raft/log_keys.h"
+#include "store/storage_edit.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -57,6 +58,62 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
     if (rc == STORE_OK && !o->member && root_path(r, path, ADOPT_LIST_FILE) && root_has(r, path))
         rc = adopt_list_write(r->disk, r->dir, SLICE_EMPTY);
     return rc;
+}
+
+/* ---- the cluster ---- */
+
+/* The file is one line: the ID, a space, and the ID's hash. Damage must not make the store a foreign one. */
+#define ID_FILE "cluster.id"
+enum { ID_LEN = OWNER_CLUSTER_ID_MAX - 1, ID_LINE = 2 * (ID_LEN + 1) };
+
+static slice id_line(const void *id, char line[ID_LINE])
+{
+    memcpy(line, id, ID_LEN);
+    line[ID_LEN] = ' ';
+    hash_name8(slice_make(id, ID_LEN), line + ID_LEN + 1);
+    line[ID_LINE - 1] = '\n';
+    return slice_make(line, ID_LINE);
+}
+
+enum store_rc owner_read_cluster_id(const struct store_root *r, slice system_account,
+                                    char id[OWNER_CLUSTER_ID_MAX])
+{
+    char path[DISK_PATH_MAX], line[ID_LINE] = "";
+    struct byte_buf file = {0};
+    enum store_rc rc = root_path(r, path, "%.*s/_js_/_meta_/" ID_FILE, ROOT_TEXT(system_account))
+                           ? files_read(r->disk, path, ID_LINE, &file)
+                           : STORE_INVALID;
+    if (rc == STORE_OK && (file.len != ID_LINE || !slice_eq(buf_view(&file), id_line(file.ptr, line))))
+        rc = STORE_CORRUPT;
+    snprintf(id, OWNER_CLUSTER_ID_MAX, "%.*s", rc == STORE_OK ? ID_LEN : 0, line);
+    buf_free(&file);
+    return rc;
+}
+
+enum store_rc owner_write_cluster_id(const struct store_root *r, struct storage_port *port,
+                                     slice system_account, const char id[OWNER_CLUSTER_ID_MAX])
+{
+    char path[DISK_PATH_MAX], line[ID_LINE];
+    if (!root_path(r, path, "%.*s/_js_/_meta_/" ID_FILE, ROOT_TEXT(system_account)))
+        return STORE_INVALID;
+    return files_rc(storage_put_later(port, path, id_line(id, line)));
+}
+
+enum store_rc owner_note_old_name(const struct store_root *r, slice name)
+{
+    char path[DISK_PATH_MAX];
+    return root_path(r, path, OWNER_OLD_NAME_FILE) ? files_replace(r->disk, path, name) : STORE_INVALID;
+}
+
+slice owner_old_name(const struct store_root *r, char text[JS_NAME_MAX + 1])
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf file = {0};
+    bool read =
+        root_path(r, path, OWNER_OLD_NAME_FILE) && files_read(r->disk, path, JS_NAME_MAX, &file) == STORE_OK;
+    snprintf(text, JS_NAME_MAX + 1, "%.*s", ROOT_TEXT(read ? buf_view(&file) : SLICE_EMPTY));
+    buf_free(&file);
+    return slice_str(text);
 }
 
 /* ---- what the files show ---- */

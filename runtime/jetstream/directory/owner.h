@@ -20,9 +20,10 @@
 
 #include "jetstream/directory/root.h"
 
-#define OWNER_FILE ROOT_STAGING "/" ROOT_OWN_PREFIX "owner"
+#define OWNER_FILE          ROOT_STAGING "/" ROOT_OWN_PREFIX "owner"
+#define OWNER_OLD_NAME_FILE ROOT_STAGING "/" ROOT_OWN_PREFIX "renamed"
 
-enum { OWNER_ERROR_MAX = 1536 };
+enum { OWNER_ERROR_MAX = 1536, OWNER_CLUSTER_ID_MAX = 9 };
 
 /* A document (document.h) if it was read; otherwise the caller owns the strings. */
 struct store_owner {
@@ -71,6 +72,20 @@ enum store_rc owner_claim(const struct store_root *, const struct owner_survey *
 enum store_rc owner_write(const struct store_root *, const struct store_owner *);
 /* Moves the Raft groups from one system account to another. Groups that are there already are set aside. */
 enum store_rc owner_move_groups(const struct store_root *, slice from, slice to, int64_t now);
+
+/* Reads the cluster ID (cluster/groups/cluster_id.c). Its file is in the meta group's directory, so a store
+ * has it for as long as it has that log. On failure `id` is empty. */
+enum store_rc owner_read_cluster_id(const struct store_root *, slice system_account,
+                                    char id[OWNER_CLUSTER_ID_MAX]);
+/* [owner of the port] Writes the cluster ID with the next group commit, and does not wait for that. */
+enum store_rc owner_write_cluster_id(const struct store_root *, struct storage_port *, slice system_account,
+                                     const char id[OWNER_CLUSTER_ID_MAX]);
+
+/* Notes the name that a member of the cluster had before its rename, or forgets it if the name is empty. The
+ * file is not fsynced: it only serves to refuse a second rename while that name counts toward quorums. */
+enum store_rc owner_note_old_name(const struct store_root *, slice name);
+/* Returns that name in `text`, or an empty slice if none can be read. */
+slice owner_old_name(const struct store_root *, char text[JS_NAME_MAX + 1]);
 
 /* Appends a space and the text as one word of a shell command. */
 void owner_put_word(struct codec_out *, slice text);

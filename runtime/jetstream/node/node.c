@@ -11,7 +11,7 @@
 
 bool js_node_is_off(const struct js_node *n)
 {
-    return n->off || (n->clustered != NULL && n->clustered->expelled);
+    return n->off || (n->clustered != NULL && js_clustered_is_excluded(n->clustered));
 }
 
 struct js_shard *js_node_next_shard(struct js_node *n)

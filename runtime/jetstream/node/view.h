@@ -43,10 +43,12 @@ enum js_view_missing js_view_missing(const struct js_node *, slice account, slic
  * counts toward its quorum. Otherwise returns an error for the health check, which may lie in `text`. */
 const char *js_view_member_error(const struct js_node *, char text[JS_HEALTH_TEXT]);
 typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream);
-/* [API loop] Calls `fn` for each stream that is assigned to this server and does not run. On a standalone
- * server those are the stored streams of accounts without JetStream, and the call reads the disk. An account
- * that the server lacks is reported once, with an empty stream. */
+/* [API loop] Calls `fn` for each stream that is assigned to this server and does not run, and for those of
+ * js_view_unserved that a standalone server has or a member is to offer. An account that the server lacks is
+ * reported once, with an empty stream. */
 void js_view_absent(const struct js_node *, js_view_absent_fn fn, void *ctx);
+/* [API loop] Calls `fn` for each stream on the disk whose account is missing or has no JetStream. */
+void js_view_unserved(const struct js_node *, js_view_absent_fn fn, void *ctx);
 /* [API loop] Returns whether streams of the store directory are still being read or opened. */
 bool js_view_is_recovering(const struct js_node *);
 /* [API loop] Calls `fn` for each stream in the store directory whose recovery has failed or not finished. The

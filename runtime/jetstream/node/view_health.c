@@ -20,15 +20,9 @@ const char *js_view_member_error(const struct js_node *n, char text[JS_HEALTH_TE
     return error != NULL || c->settled ? error : "JetStream is still recovering meta layer";
 }
 
-/* Returns whether the server has the account. In operator mode it requests one that is not loaded. */
-static bool has_account(const struct js_node *n, slice name)
-{
-    return accounts_lookup(n->options.accounts, name) != NULL;
-}
-
 static bool is_assigned(const struct js_clustered *c, const struct asset_stream *s)
 {
-    return s->now != NULL && s->stopped == NULL && s->now->restore_state.len == 0 &&
+    return s->stopped == NULL && s->now->restore_state.len == 0 &&
            asset_group_has(&s->now->group, slice_str(c->self));
 }
 
@@ -45,44 +39,49 @@ static bool has_engine(const struct js_node *n, const struct asset_stream *s)
     return state == HOSTED_STREAM_PREPARED || state == HOSTED_STREAM_OPEN;
 }
 
-static void find_assigned(const struct js_node *n, js_view_absent_fn fn, void *ctx)
+struct search {
+    const struct js_node *node;
+    js_view_absent_fn fn;
+    void *ctx;
+    char missing[JS_NAME_MAX + 1]; /* the account that was last reported as missing */
+};
+
+/* Reports a stream, or its account if that is missing. In operator mode the lookup requests the account. */
+static void report(struct search *s, slice account, slice stream)
 {
-    const struct names *accounts = meta_engine_accounts(n->clustered->table);
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++) {
-            const struct asset_stream *s = streams->items[j].value;
-            if (!is_assigned(n->clustered, s) || has_engine(n, s))
-                continue;
-            bool known = has_account(n, s->account);
-            fn(ctx, s->account, known ? s->name : SLICE_EMPTY);
-            if (!known)
-                break;
-        }
-    }
+    if (slice_eq_str(account, s->missing))
+        return;
+    bool known = accounts_lookup(s->node->options.accounts, account) != NULL;
+    if (!known)
+        snprintf(s->missing, sizeof s->missing, "%.*s", ROOT_TEXT(account));
+    s->fn(s->ctx, account, known ? stream : SLICE_EMPTY);
+}
+
+static void report_unassigned(void *ctx, slice account, slice stream)
+{
+    struct search *s = ctx;
+    const struct js_clustered *c = s->node->clustered;
+    if (c == NULL || js_adopt_is_listed(c, &(struct asset_name){.account = account, .stream = stream}))
+        report(s, account, stream);
 }
 
 static void find_stored_of(const struct js_node *n, const char *account, js_view_absent_fn fn, void *ctx)
 {
     char dir[DISK_PATH_MAX];
     struct files_list streams = {0};
-    bool listed = (size_t)snprintf(dir, sizeof dir, "%s/%s/streams", n->dir, account) < sizeof dir &&
-                  files_list_dir(n->options.env->disk, dir, &streams) == STORE_OK;
+    bool listed = root_path(&n->root, dir, "%s/streams", account) &&
+                  files_list_dir(n->root.disk, dir, &streams) == STORE_OK;
     for (size_t i = 0; listed && i < streams.count; i++) {
-        if (!streams.is_dir[i] || streams.names[i][0] == '.')
-            continue;
-        bool known = has_account(n, slice_str(account));
-        fn(ctx, slice_str(account), known ? slice_str(streams.names[i]) : SLICE_EMPTY);
-        if (!known)
-            break;
+        if (streams.is_dir[i] && streams.names[i][0] != '.')
+            fn(ctx, slice_str(account), slice_str(streams.names[i]));
     }
     files_free_list(&streams);
 }
 
-static void find_stored(const struct js_node *n, js_view_absent_fn fn, void *ctx)
+void js_view_unserved(const struct js_node *n, js_view_absent_fn fn, void *ctx)
 {
     struct files_list dirs = {0};
-    bool listed = files_list_dir(n->options.env->disk, n->dir, &dirs) == STORE_OK;
+    bool listed = files_list_dir(n->root.disk, n->dir, &dirs) == STORE_OK;
     for (size_t i = 0; listed && i < dirs.count; i++) {
         const struct js_account *a = js_account_find(n, slice_str(dirs.names[i]));
         if (dirs.is_dir[i] && (a == NULL || a->state == JS_ACCOUNT_OFF))
@@ -94,8 +93,14 @@ static void find_stored(const struct js_node *n, js_view_absent_fn fn, void *ctx
 void js_view_absent(const struct js_node *n, js_view_absent_fn fn, void *ctx)
 {
     JS_ASSERT_API_LOOP(n);
-    if (n->clustered == NULL)
-        find_stored(n, fn, ctx);
-    else if (n->clustered->table != NULL)
-        find_assigned(n, fn, ctx);
+    const struct js_clustered *c = n->clustered;
+    struct search s = {.node = n, .fn = fn, .ctx = ctx};
+    if (c == NULL || (c->table != NULL && !js_adopt_is_complete(c)))
+        js_view_unserved(n, report_unassigned, &s);
+    if (c == NULL || c->table == NULL)
+        return;
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        if (is_assigned(c, w.stream) && !has_engine(n, w.stream))
+            report(&s, w.stream->account, w.stream->name);
+    }
 }

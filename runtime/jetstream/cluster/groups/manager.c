@@ -149,15 +149,22 @@ static void look(void *ctx)
 {
     struct js_cluster *c = ctx;
     const struct js_cluster_options *o = &c->options;
-    if (!o->connected(o->connected_ctx) && !js_hub_leads(c)) {
+    bool connected = o->connected(o->connected_ctx) || js_hub_leads(c);
+    if (!connected)
         log_limited(o->log, LOG_WRN, "Waiting for routing to be established...");
-    } else {
+    if (js_identity_may_join(c, connected)) {
         atomic_store(&c->online, true);
         if (net_gather(o->loops, online_here, NULL, c) == 0)
             return;
         atomic_store(&c->online, false);
     }
     net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
+}
+
+void js_cluster_look_now(struct js_cluster *c)
+{
+    if (!atomic_load(&c->online) && c->options.connected(c->options.connected_ctx))
+        net_arm(c->api_loop, &c->look, c->api_loop->now, look, c);
 }
 
 struct link_task {
@@ -251,7 +258,7 @@ int js_cluster_start(struct js_cluster *c, unsigned expected)
     const struct js_wire *w = &c->wires[c->api_loop->index];
     if (!w->open)
         return -ENOTCONN;
-    if (!js_peers_listen(c->peers, w->account))
+    if (!js_peers_listen(c->peers, w->account) || !js_identity_open(c))
         return -ENOMEM;
     net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
     return js_meta_open(c, expected);
@@ -275,6 +282,7 @@ void js_cluster_stop(struct js_cluster *c, unsigned loop)
     if (l == c->api_loop) {
         net_disarm(l, &c->look);
         js_meta_close(c);
+        js_identity_close(c);
         js_peers_close(c->peers);
     }
     raft_shard_stop(c->shards[loop], note_stopped, &stopped);

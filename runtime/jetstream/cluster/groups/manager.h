@@ -167,6 +167,10 @@ struct js_meta_upper {
     struct raft_upper raft;
     /* Reports that a server has come online, gone offline, or become eligible for placement. May be NULL. */
     void (*peers_changed)(void *ctx);
+    /* Returns the earliest creation time of the committed streams, or 0 if there are none. May be NULL. */
+    int64_t (*oldest_stream)(void *ctx);
+    /* Reports a change of js_cluster_is_kept_out. May be NULL. */
+    void (*kept_out_changed)(void *ctx);
 };
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */
@@ -174,6 +178,9 @@ struct raft_group *js_cluster_meta(const struct js_cluster *);
 /* [API loop] Returns NULL if this server is current with the meta leader, or else an error that begins with
  * the Go server's text and may lie in `text`. */
 const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEALTH_TEXT]);
+/* [API loop] Returns whether the store belongs to another cluster than the one around this server, which must
+ * then run no streams and serve no requests. */
+bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if this server leads the meta group. */
 bool js_cluster_leads(const struct js_cluster *);
 /* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.

@@ -44,6 +44,8 @@ bool js_wire_open(struct js_wire *, struct js_cluster *, unsigned loop);
 /* Call the first on the transport's loop when it ends, and the second after all loops have ended. */
 void js_wire_close(struct js_wire *);
 void js_wire_free(struct js_wire *);
+/* [its loop] Publishes a message that this transport does not receive itself. */
+void js_wire_publish(struct js_wire *, struct account *, slice subject, slice reply, slice body);
 /* [its loop] Lets the group vote and campaign, at once or when the server comes online. */
 void js_wire_join(struct js_wire *, struct raft_group *);
 /* [its loop] Releases the groups that waited for the server to come online. */
@@ -189,6 +191,41 @@ void js_hub_save(struct js_cluster *);
 /* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
 bool js_hub_leads(const struct js_cluster *);
 
+/* ---- cluster_id.c: keeps out the stores of other installations; all on the API loop ---- */
+
+/* Hellos share the queue of the meta group's messages, which keeps their order. */
+#define JS_HELLO_SUBJECT "$NRG.ID._meta_"
+#define JS_HELLO_TAG     UINT32_MAX
+#define JS_KEPT_OUT_TEXT "JetStream is disabled, because the store belongs to another cluster"
+
+struct js_hello {
+    raft_id server, id, leader; /* 0: the server has no ID, or no leader */
+    uint64_t term;
+    int64_t until; /* monotonic */
+    bool logged;
+};
+struct js_identity {
+    raft_id id; /* eight characters, like a server's; 0: none yet */
+    bool kept_out;
+    int64_t join_at; /* when this server comes online although no quorum has stated its ID */
+    struct sub *sub;
+    struct js_hello hellos[RAFT_PEERS_MAX];
+    size_t count;
+};
+/* Reads the ID and subscribes, before the meta group opens. Returns false on allocation failure. */
+bool js_identity_open(struct js_cluster *);
+void js_identity_close(struct js_cluster *);
+/* Returns whether this server may come online, and otherwise requests the others' IDs. */
+bool js_identity_may_join(struct js_cluster *, bool connected);
+/* Handles a hello. Returns true if this server has no leader, and a quorum has stated its ID. */
+bool js_identity_receive(struct js_cluster *, const struct internal_msg *);
+/* Sends a hello if the meta group's next message, on that subject, needs one. */
+void js_identity_precede(struct js_cluster *, slice subject);
+/* Returns whether the meta group may receive the message. */
+bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
+/* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
+void js_identity_tick(struct js_cluster *, const struct raft_status *);
+
 /* ---- manager.c ---- */
 
 struct js_cluster {
@@ -202,12 +239,15 @@ struct js_cluster {
     struct peer_table *peers;
     struct js_meta_group meta;
     struct js_hub hub;
+    struct js_identity identity;
     struct js_clocks clocks;
     atomic_bool online;        /* another server has been connected, so groups may vote */
     atomic_bool parent_synced; /* the parent directory of the groups has been fsynced */
     struct net_timer look;
 };
 
+/* [API loop] Checks in the next turn whether this server can come online, unless it is. */
+void js_cluster_look_now(struct js_cluster *);
 /* Converts a group's configuration to that of its Raft node. The result points into the argument. */
 struct raft_node_config js_group_node_config(const struct js_group_config *);
 /* [that loop] Completes the configuration with the server's settings, and writes the group's directory

@@ -19,19 +19,10 @@
 
 /* ---- who leads ---- */
 
-static void publish(const struct js_cluster *c, slice subject, slice data)
-{
-    const struct js_wire *w = &c->wires[c->api_loop->index];
-    struct origin from = {.from = FROM_INTERNAL};
-    struct message_sizes sizes;
-    struct message m = {.subject = subject, .data = data};
-    message_sizes(&m, &sizes);
-    delivery_publish(w->delivery, &from, w->account, &m);
-}
-
 void js_meta_request_statsz(const struct js_cluster *c)
 {
-    publish(c, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY);
+    struct js_wire *w = &c->wires[c->api_loop->index];
+    js_wire_publish(w, w->account, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY, SLICE_EMPTY);
 }
 
 static void advise_elected(const struct js_cluster *c)
@@ -230,6 +221,7 @@ static void watch(void *ctx)
         m->size_checked = c->api_loop->now;
         check_size(c);
     }
+    js_identity_tick(c, &s);
     js_clocks_check(c);
     net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
 }
@@ -314,6 +306,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
     js_group_status(c->meta.group, &s);
     if (s.role == RAFT_CLOSED)
         return "JetStream meta layer is not running";
+    if (c->identity.kept_out)
+        return JS_KEPT_OUT_TEXT;
     if (s.leader == 0)
         return js_group_explain(c, c->meta.group, "JetStream has not established contact with a meta leader",
                                 text);

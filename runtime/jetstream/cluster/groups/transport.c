@@ -101,14 +101,26 @@ static void wire_subscribe(void *ctx, struct raft_group *g, slice subject, bool 
         drop(w, g, subject);
 }
 
-static void wire_send(void *ctx, struct raft_group *g, slice subject, slice reply, slice body)
+void js_wire_publish(struct js_wire *w, struct account *a, slice subject, slice reply, slice body)
 {
-    struct js_wire *w = ctx;
     struct origin from = {.from = FROM_INTERNAL, .self = &w->box, .no_echo = true};
     struct message_sizes sizes;
     struct message m = {.subject = subject, .reply = reply, .data = body};
     message_sizes(&m, &sizes);
-    delivery_publish(w->delivery, &from, js_wire_account(w, g), &m);
+    delivery_publish(w->delivery, &from, a, &m);
+}
+
+static bool is_meta(const struct js_wire *w, const struct raft_group *g)
+{
+    return w->delivery->loop == w->cluster->api_loop && g == w->cluster->meta.group;
+}
+
+static void wire_send(void *ctx, struct raft_group *g, slice subject, slice reply, slice body)
+{
+    struct js_wire *w = ctx;
+    if (is_meta(w, g))
+        js_identity_precede(w->cluster, subject);
+    js_wire_publish(w, js_wire_account(w, g), subject, reply, body);
 }
 
 static void forget_offline(struct js_wire *w, const struct raft_group *g)
@@ -144,7 +156,10 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     w->read_through = l->came;
     if (w->delivery->loop == w->cluster->api_loop)
         js_hub_save(w->cluster);
-    if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject))
+    if (l->tag == JS_HELLO_TAG && js_identity_receive(w->cluster, l))
+        js_cluster_look_now(w->cluster);
+    if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject) &&
+        (!is_meta(w, e->group) || js_identity_admits(w->cluster, l)))
         raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
     return true;
 }

@@ -199,17 +199,12 @@ bool meta_lead_rename_server(struct meta_lead *l, slice former, slice peer, stru
 {
     const struct placement_state *placement_view = lead_refresh(l, false);
     const struct placement_member *m = placement_member(placement_view, peer);
-    const struct names *accounts = meta_engine_accounts(l->ahead);
     if (m == NULL || m->peer == NULL || placement_online(placement_view, former))
         return true; /* The server repeats its request. */
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++) {
-            const struct asset_stream *s = streams->items[j].value;
-            if (!group_has_log(&s->now->group) && asset_group_has(&s->now->group, former) &&
-                !hand_over(l, s, m, f))
-                return false;
-        }
+    for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);) {
+        const struct asset_group *g = &w.stream->now->group;
+        if (!group_has_log(g) && asset_group_has(g, former) && !hand_over(l, w.stream, m, f))
+            return false;
     }
     return true;
 }
@@ -248,15 +243,10 @@ static bool rename_cluster(struct meta_lead *l, const struct asset_stream *s, sl
 bool meta_lead_rename_clusters(struct meta_lead *l, struct js_failure *f)
 {
     const struct placement_state *placement_view = lead_refresh(l, false);
-    const struct names *accounts = meta_engine_accounts(l->ahead);
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++) {
-            const struct asset_stream *s = streams->items[j].value;
-            slice name = new_cluster_of(placement_view, &s->now->group);
-            if (name.len > 0 && !rename_cluster(l, s, name, f))
-                return false;
-        }
+    for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);) {
+        slice name = new_cluster_of(placement_view, &w.stream->now->group);
+        if (name.len > 0 && !rename_cluster(l, w.stream, name, f))
+            return false;
     }
     return true;
 }

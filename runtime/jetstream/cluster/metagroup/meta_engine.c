@@ -401,3 +401,17 @@ const struct names *meta_engine_streams(const struct meta_engine *e, slice accou
     const struct account_node *a = names_get(&e->accounts, account);
     return a == NULL ? NULL : &a->streams;
 }
+
+bool meta_walk_next(struct meta_walk *w)
+{
+    const struct names *accounts = meta_engine_accounts(w->table);
+    for (; w->account < accounts->count; w->account++, w->next = 0) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[w->account].value);
+        while (w->next < streams->count) {
+            w->stream = streams->items[w->next++].value;
+            if (w->stream->now != NULL)
+                return true;
+        }
+    }
+    return false;
+}

@@ -112,4 +112,13 @@ const struct names *meta_engine_streams(const struct meta_engine *, slice accoun
 const struct names *meta_engine_accounts(const struct meta_engine *);
 const struct names *meta_engine_streams_of(const void *account);
 
+/* A walk over the assigned streams of all accounts. Set only `table`, which must keep its set of streams. */
+struct meta_walk {
+    const struct meta_engine *table;
+    size_t account, next;
+    const struct asset_stream *stream;
+};
+/* Advances `stream`. Returns false after the last one. */
+bool meta_walk_next(struct meta_walk *);
+
 #endif

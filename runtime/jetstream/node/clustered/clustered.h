@@ -344,6 +344,15 @@ void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
 void js_clustered_server_removed(struct js_clustered *, raft_id);
 /* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
 void js_clustered_members_changed(struct js_clustered *);
+/* Returns whether this server runs nothing, because it was removed or has the store of another cluster. */
+static inline bool js_clustered_is_excluded(const struct js_clustered *c)
+{
+    return c->expelled || js_cluster_is_kept_out(c->node->cluster);
+}
+/* Closes or opens this server's streams after that has changed. */
+void js_clustered_exclusion_changed(void *clustered);
+/* Notes and logs the old name of a renamed server while it is a member, and otherwise forgets it. */
+void js_clustered_note_old_name(struct js_clustered *, slice name);
 /* [the shard's loop] Publishes an advisory about this server in the system account, if it has subscribers.
  * `put` may be NULL, or writes the fields that follow the server's name and ID. */
 void js_clustered_advise(const struct js_shard *, slice subject, const char *type,

@@ -42,7 +42,7 @@ static void on_fetched(struct net_task *task, struct net_loop *l)
 {
     struct awaited_account *a = (struct awaited_account *)task;
     net_enter(l);
-    release(a->clustered, a, !a->clustered->ended && !a->clustered->expelled);
+    release(a->clustered, a, !a->clustered->ended && !js_clustered_is_excluded(a->clustered));
 }
 
 static struct awaited_account *fetch(struct js_clustered *c, slice account)

@@ -12,6 +12,8 @@
 #define ANNOUNCE "ADOPTION.PENDING"
 /* The body is the server's ID, and then the former one. */
 #define RENAMED "SERVER.RENAMED"
+/* The body is the former name of a server whose rename is complete. */
+#define OLD_NAME "SERVER.OLD_NAME"
 
 #define OFFER_PAUSE_MIN   (NS_PER_SECOND / 4)
 #define OFFER_PAUSE_MAX   (2 * NS_PER_SECOND)
@@ -164,6 +166,11 @@ static void advance(struct js_clustered *c, const struct adopt_group *g, struct 
     const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->stream);
     bool on = a != NULL && a->state == JS_ACCOUNT_ON;
     size_t before = p->left.len;
+    if (!on && p->offers)
+        log_limited_key(c->node->options.log, LOG_WRN, g->account,
+                        "JetStream does not run the stored streams of account '%.*s': the account is "
+                        "missing, or has no JetStream",
+                        LOG_SLICE(g->account));
     if (!on || !p->current)
         buf_slice(&p->left, g->entries);
     else if (s != NULL)
@@ -219,14 +226,9 @@ bool js_adopt_is_on_former_name(const struct js_clustered *c, const struct asset
 
 static bool former_name_has_streams(const struct js_clustered *c)
 {
-    const struct names *accounts = meta_engine_accounts(c->table);
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++) {
-            const struct asset_stream *s = streams->items[j].value;
-            if (s->now != NULL && js_adopt_is_on_former_name(c, &s->now->group))
-                return true;
-        }
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        if (js_adopt_is_on_former_name(c, &w.stream->now->group))
+            return true;
     }
     return false;
 }
@@ -245,6 +247,7 @@ static enum store_rc advance_rename(struct js_clustered *c, bool offers)
     if (rc != STORE_OK)
         return rc;
     c->adoption->former[0] = '\0';
+    js_clustered_publish(c, SLICE_LIT(PREFIX OLD_NAME), SLICE_EMPTY, n->former_server);
     log_inf(
         n->options.log,
         "JetStream has taken over the streams that server \"%.*s\" had alone. To have its replicas replaced, "
@@ -474,6 +477,8 @@ bool js_adopt_receive(struct js_clustered *c, slice what, slice body)
     bool ok = true;
     if (slice_eq_str(what, ANNOUNCE))
         on_announcement(c, body);
+    else if (slice_eq_str(what, OLD_NAME))
+        js_clustered_note_old_name(c, body);
     else if (slice_eq_str(what, OFFER))
         ok = c->lead == NULL || on_offer(c, body, &why);
     else if (slice_eq_str(what, OFFER_CONSUMER))

@@ -80,13 +80,31 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
 }
 
+/* After accounts were added, the server of a stream of the default account may bring it in one of them. It
+ * announces that before it replies to the meta leader. */
+static bool may_have_moved(const struct js_clustered *c, const struct meta_engine *table, slice stream)
+{
+    const struct asset_stream *old = meta_engine_stream(table, SLICE_LIT("$G"), stream);
+    if (old == NULL || meta_account(c->node->meta, old->account) != NULL || old->now->group.peers.count != 1)
+        return false;
+    const struct raft *meta = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
+    struct raft_peer_status p;
+    for (size_t i = 0; raft_peer_at(meta, i, &p); i++) {
+        if (slice_eq(old->now->group.peers.items[0], slice_make(&p.id, sizeof p.id)))
+            return !p.caught_up || !js_clustered_online(c, &old->now->group);
+    }
+    return false;
+}
+
 /* Returns whether the meta leader would decide a request without an asset that a server is about to bring. */
 static bool awaits_adoption(const struct js_clustered *c, const struct meta_engine *table,
                             enum js_request_scope asked, slice account, slice stream, slice consumer)
 {
-    if (asked == JS_SCOPE_SYSTEM || stream.len == 0 || !js_adopt_is_announced(c, account, stream))
+    if (asked == JS_SCOPE_SYSTEM || stream.len == 0)
         return false;
     const struct asset_stream *s = meta_engine_stream(table, account, stream);
+    if (!js_adopt_is_announced(c, account, stream))
+        return s == NULL && may_have_moved(c, table, stream);
     return s == NULL || asked == JS_SCOPE_META ||
            (consumer.len > 0 && meta_engine_consumer(s, consumer) == NULL);
 }
@@ -202,7 +220,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_clustered *c = (struct js_clustered *)box;
-    if (c->expelled || js_cluster_meta(c->node->cluster) == NULL) /* The start has failed. */
+    if (js_clustered_is_excluded(c) || js_cluster_meta(c->node->cluster) == NULL) /* The start has failed. */
         return true;
     switch (l->tag) {
     case TAG_API:

@@ -335,9 +335,21 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
     later(c, RAFT_NOTE_LEADER, 0); /* if we lead still, or again */
 }
 
+static int64_t oldest_stream(void *ctx)
+{
+    int64_t oldest = 0;
+    for (struct meta_walk w = {.table = ((struct js_clustered *)ctx)->table}; meta_walk_next(&w);) {
+        int64_t created = js_time_ns(w.stream->now->created);
+        oldest = created > 0 && (oldest == 0 || created < oldest) ? created : oldest;
+    }
+    return oldest;
+}
+
 const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
-    .peers_changed = js_clustered_wake_deferred};
+    .peers_changed = js_clustered_wake_deferred,
+    .oldest_stream = oldest_stream,
+    .kept_out_changed = js_clustered_exclusion_changed};
 
 /* ---- lifecycle ---- */
 

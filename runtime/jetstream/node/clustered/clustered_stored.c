@@ -149,13 +149,16 @@ enum js_stored js_stored_review(struct js_clustered *c, const struct asset_name 
     return v.state == JS_STORED_NONE ? remove_stream(c, &s, v.why) : v.state;
 }
 
-/* Within one stream a name is only assigned again after a delete. */
+/* Within one stream a name is only assigned again after a delete. The directory may still be that of an
+ * earlier stream, which its loop is about to set aside with its consumers. */
 void js_stored_review_consumer(struct js_clustered *c, const struct meta_change *m)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_name name = {m->account, m->stream->config.name, m->consumer->name};
     struct js_account *a = js_account_find(c->node, m->account);
-    int64_t stored = a == NULL ? STORE_TIME_NONE : stored_created(js_stored(a), name.stream, name.consumer),
+    if (a == NULL || stored_created(js_stored(a), name.stream, SLICE_EMPTY) != js_time_ns(m->stream->created))
+        return;
+    int64_t stored = stored_created(js_stored(a), name.stream, name.consumer),
             assigned = js_time_ns(m->consumer->created);
     if (stored == STORE_TIME_NONE || stored == assigned)
         return;

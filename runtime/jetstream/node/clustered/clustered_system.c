@@ -114,15 +114,39 @@ static void leave(struct js_clustered *c)
     js_accounts_apply_config(c->node);
 }
 
+void js_clustered_exclusion_changed(void *clustered)
+{
+    struct js_clustered *c = clustered;
+    js_accounts_apply_config(c->node);
+    if (c->settled)
+        js_clustered_rebuild_view(c, c->table);
+}
+
+void js_clustered_note_old_name(struct js_clustered *c, slice name)
+{
+    bool counts = find(c, &(struct js_replace_request){.peer = name}) != 0;
+    enum store_rc rc = owner_note_old_name(&c->node->root, counts ? name : SLICE_EMPTY);
+    if (rc != STORE_OK)
+        log_wrn(c->node->options.log, "JetStream could not note a server's rename: %s", store_rc_text(rc));
+    if (counts)
+        log_wrn(
+            c->node->options.log,
+            "JetStream counts \"%.*s\", the old name of a renamed server, toward its quorums. Remove it with "
+            "`midge cluster remove` before you stop another server",
+            LOG_SLICE(name));
+}
+
 void js_clustered_members_changed(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
+    char old[JS_NAME_MAX + 1];
+    if (owner_old_name(&c->node->root, old).len > 0)
+        js_clustered_note_old_name(c, slice_str(old));
     if (!c->expelled || !is_member(c))
         return;
     log_inf(c->node->options.log, "JetStream is enabled again, our server was admitted to the cluster");
     c->expelled = false;
-    js_accounts_apply_config(c->node);
-    js_clustered_rebuild_view(c, c->table);
+    js_clustered_exclusion_changed(c);
 }
 
 void js_clustered_server_removed(struct js_clustered *c, raft_id id)

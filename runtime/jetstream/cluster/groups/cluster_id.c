@@ -1,0 +1,317 @@
+/* Keeps the meta groups of two installations apart, although their servers have the same names.
+ *
+ * The *cluster ID* names the history of a meta log, and is stored beside it (owner.h). The Go server's Raft
+ * messages have no room for it, so a server states it in a *hello*: before each vote request and append entry
+ * of the meta group, and on request. A server is *foreign* while its latest hello has another ID than ours. A
+ * server without an ID is foreign to nobody, and nobody is foreign to it.
+ *
+ *   1. The leader chooses the ID after every member has stated, in the leader's term, that it has none. If
+ *      some have one and agree, the leader takes theirs. So a leader that crashes causes no second ID.
+ *   2. A follower takes its leader's ID when it is current.
+ *   3. The vote requests and append entries of a foreign server are dropped, and it counts as offline.
+ *   4. A server with an ID comes online, and opens its streams, only after it has compared IDs.
+ *   5. A server without a quorum is *kept out* if a foreign server has a leader. That ends without a restart,
+ *      when a quorum has its ID or the foreign servers have gone.
+ *
+ * The ID is a hash of the oldest stream's creation time. So groups that were founded apart still merge while
+ * one has never had a stream, and a cluster that has lost all copies of its ID usually gets the same again.
+ */
+#include "jetstream/cluster/groups/manager_private.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/directory/owner.h"
+#include "raft/wire.h"
+
+#include <midge/raft.h>
+#include <stdio.h>
+
+#define HELLO_TTL (5 * RAFT_S)
+#define GRACE     RAFT_S /* for the replies to a hello; the Go server and midge 0.2.0 send none */
+
+/* The offsets in a hello. Later releases may append fields. */
+enum { AT_SERVER = 0, AT_ID = 8, AT_LEADER = 16, AT_TERM = 24, AT_WANTS_REPLY = 32, HELLO_SIZE };
+
+static struct js_wire *wire_of(const struct js_cluster *c)
+{
+    return &c->wires[c->api_loop->index];
+}
+
+static struct store_root root_of(const struct js_cluster *c)
+{
+    return (struct store_root){.disk = c->options.env->disk, .dir = c->options.dir};
+}
+
+static void send_hello(struct js_cluster *c, bool wants_reply)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    uint8_t body[HELLO_SIZE] = {[AT_WANTS_REPLY] = wants_reply};
+    memcpy(body + AT_SERVER, &c->self, sizeof c->self);
+    memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
+    memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
+    put_u64(body + AT_TERM, s.term);
+    js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
+                    slice_make(body, sizeof body));
+}
+
+/* ---- what the others have stated ---- */
+
+/* Returns the server's latest hello, or NULL if it has expired at that time. */
+static const struct js_hello *hello_of(const struct js_cluster *c, raft_id server, int64_t now)
+{
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->server == server)
+            return h->until > now ? h : NULL;
+    }
+    return NULL;
+}
+
+/* Replaces the server's earlier hello or, in a full table, the oldest one. */
+static void keep_hello(struct js_identity *d, const struct js_hello *h)
+{
+    size_t at = 0, oldest = 0;
+    for (; at < d->count && d->hellos[at].server != h->server; at++)
+        oldest = d->hellos[at].until < d->hellos[oldest].until ? at : oldest;
+    d->count += at == d->count && at < RAFT_PEERS_MAX;
+    d->hellos[at < RAFT_PEERS_MAX ? at : oldest] = *h;
+}
+
+static bool is_foreign(const struct js_cluster *c, const struct js_hello *h)
+{
+    return h != NULL && h->id != 0 && c->identity.id != 0 && h->id != c->identity.id;
+}
+
+struct census {
+    const struct js_hello *foreign; /* one with a leader, if there is one; or NULL */
+    bool quorum_agrees;             /* a quorum has stated our ID */
+    bool quorum_possible;           /* a quorum is online and not foreign */
+};
+
+static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
+{
+    const struct js_hello *foreign = NULL;
+    int64_t now = c->api_loop->now;
+    uint32_t agree = 0, possible = 0;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->until > now && is_foreign(c, h) && (foreign == NULL || h->leader != 0))
+            foreign = h;
+    }
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        const struct js_hello *h = hello_of(c, s->peers.ids[i], now);
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c), s->peers.ids[i]);
+        agree += s->peers.ids[i] == c->self || (h != NULL && h->id == c->identity.id);
+        possible += h != NULL ? !is_foreign(c, h) : p != NULL && p->online;
+    }
+    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum};
+}
+
+/* ---- agreeing on the ID ---- */
+
+/* A server that crashes before the write is durable has no ID again, which the rules allow at any time. */
+static void record(struct js_cluster *c, raft_id id)
+{
+    const struct store_root root = root_of(c);
+    char text[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(id, text);
+    enum store_rc rc =
+        owner_write_cluster_id(&root, c->options.ports[c->api_loop->index], wire_of(c)->account->name, text);
+    if (rc != STORE_OK) { /* The next hello repeats the attempt. */
+        log_limited(c->options.log, LOG_WRN, "JetStream could not record the cluster ID: %s",
+                    store_rc_text(rc));
+        return;
+    }
+    c->identity.id = id;
+    log_inf(c->options.log, "JetStream cluster ID is %s", text);
+    send_hello(c, false);
+}
+
+/* Returns 0 while the cluster has no stream. */
+static raft_id derive(const struct js_cluster *c)
+{
+    const struct js_meta_upper *upper = c->options.meta;
+    int64_t created =
+        upper == NULL || upper->oldest_stream == NULL ? 0 : upper->oldest_stream(c->options.meta_ctx);
+    uint8_t bytes[8];
+    put_u64(bytes, (uint64_t)created);
+    return created == 0 ? 0 : js_peer_id(slice_make(bytes, sizeof bytes));
+}
+
+static void choose(struct js_cluster *c, const struct raft_status *s)
+{
+    raft_id id = 0;
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        const struct js_hello *h = hello_of(c, s->peers.ids[i], c->api_loop->now);
+        if (s->peers.ids[i] == c->self)
+            continue;
+        if (h == NULL || h->leader != c->self || h->term != s->term || (h->id != 0 && id != 0 && h->id != id))
+            return;
+        id = h->id != 0 ? h->id : id;
+    }
+    id = id != 0 ? id : derive(c);
+    if (id != 0)
+        record(c, id);
+}
+
+/* ---- keeping out ---- */
+
+static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign)
+{
+    const struct store_root root = root_of(c);
+    struct codec_out command = js_out();
+    char ours[OWNER_CLUSTER_ID_MAX], theirs[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(c->identity.id, ours);
+    raft_id_text(foreign->id, theirs);
+    owner_put_command(&command, &root, "make-single");
+    log_err(c->options.log,
+            JS_KEPT_OUT_TEXT ": the cluster ID is %s in the store and %s in the cluster. Correct the volume, "
+                             "store_dir or the routes, or stop the server and move its streams to this "
+                             "cluster on purpose with: %.*s",
+            ours, theirs, ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
+    free(command.ptr);
+}
+
+/* The server's name is known after its first STATSZ event. */
+static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
+{
+    const struct js_peer *p = js_peers_find(js_cluster_peers(c), h->server);
+    char ours[OWNER_CLUSTER_ID_MAX], theirs[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(c->identity.id, ours);
+    raft_id_text(h->id, theirs);
+    if (p != NULL && !c->identity.kept_out)
+        log_wrn(c->options.log,
+                "JetStream ignores server \"%.*s\": its store has the cluster ID %s, and ours has %s",
+                LOG_SLICE(p->name), theirs, ours);
+    return p != NULL;
+}
+
+/* Applies rule 5. */
+static struct census review(struct js_cluster *c)
+{
+    struct js_identity *d = &c->identity;
+    const struct raft_status s = js_group_state(c->meta.group);
+    const struct census seen = take_census(c, &s);
+    bool out = seen.foreign != NULL && s.leader == 0 && !seen.quorum_agrees &&
+               (d->kept_out || seen.foreign->leader != 0);
+    if (out == d->kept_out)
+        return seen;
+    d->kept_out = out;
+    if (out)
+        log_kept_out(c, seen.foreign);
+    else
+        log_inf(c->options.log, "JetStream is no longer kept out by servers with another cluster ID");
+    if (c->options.meta != NULL && c->options.meta->kept_out_changed != NULL)
+        c->options.meta->kept_out_changed(c->options.meta_ctx);
+    return seen;
+}
+
+bool js_cluster_is_kept_out(const struct js_cluster *c)
+{
+    return c->identity.kept_out;
+}
+
+bool js_identity_may_join(struct js_cluster *c, bool connected)
+{
+    struct js_identity *d = &c->identity;
+    if (d->id == 0 || c->meta.group == NULL)
+        return connected;
+    const struct census seen = review(c);
+    if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
+        d->join_at = c->api_loop->now + GRACE;
+    send_hello(c, !seen.quorum_agrees);
+    return connected && (seen.quorum_agrees || c->api_loop->now >= d->join_at);
+}
+
+/* ---- messages ---- */
+
+bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
+{
+    struct js_identity *d = &c->identity;
+    const char *body = (const char *)m->data.ptr;
+    if (c->meta.group == NULL || m->data.len < HELLO_SIZE)
+        return false;
+    const struct raft_status s = js_group_state(c->meta.group);
+    struct js_hello h = {.server = raft_id_of(body + AT_SERVER),
+                         .id = raft_id_of(body + AT_ID),
+                         .leader = raft_id_of(body + AT_LEADER),
+                         .term = get_u64(m->data.ptr + AT_TERM),
+                         .until = m->came + HELLO_TTL};
+    const struct js_hello *before = hello_of(c, h.server, m->came);
+    bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
+    h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));
+    keep_hello(d, &h);
+    if (foreign || was_foreign)
+        js_peers_linked(c->peers, h.server, !foreign);
+    if (d->id == 0 && s.leading)
+        choose(c, &s);
+    else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
+             s.current)
+        record(c, h.id);
+    if (body[AT_WANTS_REPLY] != 0)
+        send_hello(c, false);
+    return d->id != 0 && s.leader == 0 && review(c).quorum_agrees;
+}
+
+static enum raft_place place_of(slice subject)
+{
+    return raft_wire_address(subject, SLICE_LIT("_meta_")).place;
+}
+
+void js_identity_precede(struct js_cluster *c, slice subject)
+{
+    enum raft_place to = place_of(subject);
+    if (c->identity.id != 0 && (to == RAFT_TO_VOTE || to == RAFT_TO_APPEND))
+        send_hello(c, false);
+}
+
+/* Returns the sender of a vote request or a live append entry, and otherwise 0. All other messages of the
+ * group follow from one of these. */
+static raft_id sender_of(const struct internal_msg *m)
+{
+    enum raft_place to = place_of(m->subject);
+    struct codec_raft_event vote;
+    if (to == RAFT_TO_VOTE && codec_raft_decode(CODEC_RAFT_VOTE_REQUEST, m->data, &vote))
+        return raft_id_of((const char *)vote.vote_request.candidate);
+    return to == RAFT_TO_APPEND && m->data.len >= CODEC_RAFT_ID_LEN ? raft_id_of((const char *)m->data.ptr)
+                                                                    : 0;
+}
+
+bool js_identity_admits(const struct js_cluster *c, const struct internal_msg *m)
+{
+    return !c->identity.kept_out && !is_foreign(c, hello_of(c, sender_of(m), m->came));
+}
+
+void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
+{
+    /* Followers hear only their leader. Beside a foreign server they must know their quorum before an
+     * election. */
+    bool has_foreign = review(c).foreign != NULL;
+    if (c->identity.id != 0 ? s->leader == 0 || has_foreign : s->leading && derive(c) != 0)
+        send_hello(c, true);
+}
+
+/* ---- lifecycle ---- */
+
+bool js_identity_open(struct js_cluster *c)
+{
+    struct js_identity *d = &c->identity;
+    struct js_wire *w = wire_of(c);
+    const struct store_root root = root_of(c);
+    char text[OWNER_CLUSTER_ID_MAX];
+    enum store_rc rc = owner_read_cluster_id(&root, w->account->name, text);
+    if (rc == STORE_OK)
+        d->id = raft_id_of(text);
+    else if (rc != STORE_NOT_FOUND)
+        log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
+                store_rc_text(rc));
+    d->sub =
+        internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);
+    return d->sub != NULL;
+}
+
+void js_identity_close(struct js_cluster *c)
+{
+    if (c->identity.sub != NULL)
+        internal_sub_unsubscribe(&wire_of(c)->box, wire_of(c)->account, c->identity.sub);
+    c->identity.sub = NULL;
+}
