@@ -122,8 +122,7 @@ static char *shape(const char *path, char *answer, bool sorted)
         char *quote = strchr(line, '"'), *colon = strstr(line, "\": "), key[64];
         if (quote != NULL && colon != NULL) {
             snprintf(key, sizeof key, "%.*s", (int)(colon - quote - 1), quote + 1);
-            if (strcmp(key, "midge_version") == 0 || strcmp(key, "midge_commit") == 0 ||
-                strncmp(key, "midge_store_", 12) == 0 || strncmp(key, "midge_set_aside_", 16) == 0)
+            if (strncmp(key, "midge_", strlen("midge_")) == 0) /* midge's own members */
                 continue;
             if (is_volatile(path, key) && colon[3] != '{' && colon[3] != '[')
                 mask(colon + 3);
