@@ -288,6 +288,6 @@ set_target_properties(operator-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_B
 midge_test(test_store_owner test_store_owner.c)
 midge_test(test_operator_sim test_operator_sim.c)
 target_compile_definitions(test_operator_sim PRIVATE OPERATOR_SIM_SEEDS=${share})
-foreach(function owner_admits owner_read_cluster_id set_aside js_adopt_is_announced)
+foreach(function owner_admits owner_read_cluster_id set_aside announcements_have_stream)
     target_link_options(test_operator_sim PRIVATE -Wl,--wrap=${function})
 endforeach()

@@ -12,7 +12,7 @@ static enum { NO_BUG, ANY_SERVER_STARTS, SET_ASIDE_DELETES, ID_IS_FORGOTTEN, NOT
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 __typeof__(owner_admits) __real_owner_admits, __wrap_owner_admits;
 __typeof__(set_aside) __real_set_aside, __wrap_set_aside;
-__typeof__(js_adopt_is_announced) __real_js_adopt_is_announced, __wrap_js_adopt_is_announced;
+__typeof__(announcements_have_stream) __real_announcements_have_stream, __wrap_announcements_have_stream;
 __typeof__(owner_read_cluster_id) __real_owner_read_cluster_id, __wrap_owner_read_cluster_id;
 
 enum store_rc __wrap_owner_read_cluster_id(const struct store_root *r, slice system_account,
@@ -37,9 +37,10 @@ enum store_rc __wrap_set_aside(const struct store_root *r, const struct asset_na
     return root_delete(r, path);
 }
 
-bool __wrap_js_adopt_is_announced(const struct js_clustered *c, slice account, slice stream)
+bool __wrap_announcements_have_stream(const struct announcements *all, slice account, slice stream,
+                                      int64_t now)
 {
-    return bug != NOTHING_IS_ANNOUNCED && __real_js_adopt_is_announced(c, account, stream);
+    return bug != NOTHING_IS_ANNOUNCED && __real_announcements_have_stream(all, account, stream, now);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 

@@ -1,5 +1,5 @@
 /* How the leader of a group brings it to where it is to be. covers: JC-110 JC-111 JC-113 JC-114 */
-#include "jetstream/cluster/metagroup/converge.h"
+#include "jetstream/cluster/metagroup/migration.h"
 #include "unit.h"
 
 /* Servers are letters: "abc". A capital one in `raft` has the log and the data. */
@@ -162,6 +162,34 @@ static void expels(void)
     IS("yield b", .assigned = "bcd", .desired = "bcd", .members = "bc", .raft = "ABC", .replicas = 3);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(grows), UNIT_TEST(shrinks), UNIT_TEST(moves),
-                                         UNIT_TEST(expels)};
+/* b and c were removed from the stream while they were down. An eviction just after their start would let
+ * both sides elect a leader. */
+static void a_removed_server_that_returns_gets_the_time_of_an_election(void)
+{
+    slice removed[5];
+    raft_id members[] = {raft_id_of(ids[0]), raft_id_of(ids[1]), raft_id_of(ids[2])}, out[PEER_SET_MAX];
+    struct js_peer known[] = {{.id = members[1]}, {.id = members[2]}};
+    const struct js_peers servers = {2, known};
+    struct raft_status meta = {.peers = {.count = 3, .ids = members}};
+    const struct asset_group g = {.has_desired = true, .desired.removed = list("bc", removed)};
+    struct converge_view view = {.leaderless = true};
+    struct migration m = {0};
+    add(&view, "Abc", true);
+    view.peers[1].silent = view.peers[2].silent = INT64_MAX;
+    for (int64_t second = 1; second <= 20; second++) {
+        known[0].online = second >= 9;
+        known[1].online = second >= 10;
+        CU_ASSERT_EQUAL(migration_evictions(&m, &view, &g, &servers, &meta, second * RAFT_S, out),
+                        second < 20 ? 0 : 2);
+    }
+    view.peers[1].silent = view.peers[2].silent = 0;
+    CU_ASSERT_EQUAL(migration_evictions(&m, &view, &g, &servers, &meta, 21 * RAFT_S, out), 0);
+    meta.peers.count = 2; /* c has left the cluster. */
+    CU_ASSERT(migration_evictions(&m, &view, &g, &servers, &meta, 22 * RAFT_S, out) == 1 &&
+              out[0] == members[2]);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(grows), UNIT_TEST(shrinks), UNIT_TEST(moves), UNIT_TEST(expels),
+    UNIT_TEST(a_removed_server_that_returns_gets_the_time_of_an_election)};
 UNIT_MAIN("converge", tests)

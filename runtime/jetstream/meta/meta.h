@@ -42,6 +42,10 @@ struct meta_limits {
     struct js_account_limits tier[JS_REPLICAS_MAX + 1];
 };
 
+struct account_jetstream;
+/* Returns the limits that an account has in the configuration or in its JWT. */
+struct meta_limits meta_limits_of(const struct account_jetstream *);
+
 /* Totals over a set of streams. The reserved bytes wrap around at 16 EiB. */
 struct meta_totals {
     uint64_t streams;

@@ -2,6 +2,52 @@
 #include "jetstream/meta/meta_private.h"
 #include "jetstream/config/tier_settings.h"
 
+#include "account/accounts.h"
+#include "identity/claims.h"
+
+static int64_t or_none(int64_t n)
+{
+    return n > 0 ? n : -1;
+}
+
+/* Copies a JWT's tiers. "R3" is for streams with three replicas; a tier with another name has no effect. */
+static void take_tiers(const struct claim_account_limits *from, struct meta_limits *to)
+{
+    *to = (struct meta_limits){.tiered = true};
+    for (size_t i = 0; i < from->tier_count; i++) {
+        const struct claim_jetstream *l = &from->tiers[i].limits;
+        slice name = from->tiers[i].name;
+        int r = name.len == 2 && name.ptr[0] == 'R' ? name.ptr[1] - '0' : 0;
+        if (r < 1 || r > JS_REPLICAS_MAX)
+            continue;
+        to->has[r] = true;
+        to->tier[r] = (struct js_account_limits){.max_memory = l->memory,
+                                                 .max_storage = l->disk,
+                                                 .max_streams = or_none(l->streams),
+                                                 .max_consumers = or_none(l->consumers),
+                                                 .max_ack_pending = or_none(l->max_ack_pending),
+                                                 .memory_max_stream_bytes = or_none(l->memory_max_stream),
+                                                 .storage_max_stream_bytes = or_none(l->disk_max_stream),
+                                                 .max_bytes_required = l->max_bytes_required};
+    }
+}
+
+struct meta_limits meta_limits_of(const struct account_jetstream *js)
+{
+    struct meta_limits limits = {.has = {true},
+                                 .tier = {{.max_memory = js->max_memory,
+                                           .max_storage = js->max_storage,
+                                           .max_streams = js->max_streams,
+                                           .max_consumers = js->max_consumers,
+                                           .max_ack_pending = js->max_ack_pending,
+                                           .memory_max_stream_bytes = js->memory_max_stream_bytes,
+                                           .storage_max_stream_bytes = js->storage_max_stream_bytes,
+                                           .max_bytes_required = js->max_bytes_required}}};
+    if (js->tiered != NULL)
+        take_tiers(js->tiered, &limits);
+    return limits;
+}
+
 const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)
 {
     int64_t tier = !a->limits.tiered ? 0 : replicas <= 0 ? 1 : replicas;

@@ -80,3 +80,22 @@ size_t usage_report_write(uint8_t body[USAGE_REPORT_MAX], const struct account_u
     }
     return USAGE_REPORT_MAX;
 }
+
+void usage_report_add(struct usage_report *sum, const struct usage_report *r)
+{
+    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
+        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
+            sum->bytes[tier][kind] = usage_sum(sum->bytes[tier][kind], r->bytes[tier][kind]);
+    }
+    sum->requests += r->requests;
+    sum->errors += r->errors;
+}
+
+void usage_report_apply(struct account_usage *u, struct usage_report sum)
+{
+    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
+        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
+            atomic_store_explicit(&u->remote[tier][kind], (int64_t)sum.bytes[tier][kind],
+                                  memory_order_relaxed);
+    }
+}

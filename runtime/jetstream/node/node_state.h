@@ -5,8 +5,7 @@
  *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
  *   shard.c       worker loops and clocks      checks.c   assertions
  *   held_queue.c  requests that wait
- *   post.c        calls between loops          set_aside_watch.c  what is set aside_watch.c  items set
- * aside
+ *   post.c        calls between loops          set_aside_watch.c  what is set aside
  *
  * Each subdirectory has one header with the map of its files: hosted.h, replica.h, clustered.h, recovery.h
  * and backup.h. They all include this one.

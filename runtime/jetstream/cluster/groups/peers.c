@@ -3,6 +3,7 @@
 #include "base/container_of.h"
 #include "store/format/hash.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define SECOND      INT64_C(1000000000)
@@ -66,6 +67,15 @@ const struct js_peer *js_peers_named(const struct js_peers *all, slice name_or_i
     }
     return name_or_id.len == sizeof(raft_id) ? js_peers_find(all, raft_id_of((const char *)name_or_id.ptr))
                                              : NULL;
+}
+
+bool js_peer_is_older(const struct js_peer *p, unsigned version)
+{
+    char text[32];
+    unsigned v[3] = {0};
+    snprintf(text, sizeof text, "%.*s", (int)p->version.len, (const char *)slice_ptr(p->version));
+    return sscanf(text, "%u.%u.%u", &v[0], &v[1], &v[2]) >= 2 &&
+           v[0] * 1000000 + v[1] * 1000 + v[2] < version;
 }
 
 const struct js_peers *js_peers_now(const struct peer_table *b)

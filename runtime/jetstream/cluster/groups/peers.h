@@ -63,4 +63,7 @@ const struct js_peer *js_peers_find(const struct js_peers *, raft_id);
 /* Returns the server with this name or eight-character id, or NULL. */
 const struct js_peer *js_peers_named(const struct js_peers *, slice name_or_id);
 
+/* Returns whether the server has announced a version below major * 1000000 + minor * 1000 + patch. */
+bool js_peer_is_older(const struct js_peer *, unsigned version);
+
 #endif

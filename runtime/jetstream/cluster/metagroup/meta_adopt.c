@@ -2,6 +2,7 @@
 #include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/meta/meta.h"
 
 #include "base/s2.h"
 
@@ -163,6 +164,59 @@ bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct str
     a.sync = lead_sync(l, sync);
     a.group = *regroup_done(&d);
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+struct offer {
+    void *memory;
+    slice account, stream, peer;
+    struct js_time created;
+    slice config; /* JSON */
+};
+
+#define F struct offer
+static const struct codec_json_field offer_rows[] = {
+    FIELD(F, account, CODEC_JSON_T_STRING, KEEP), FIELD(F, stream, CODEC_JSON_T_STRING, KEEP),
+    FIELD(F, peer, CODEC_JSON_T_STRING, OMIT),    FIELD_TIME_FIXED(F, created, "created"),
+    FIELD(F, config, CODEC_JSON_T_RAW, KEEP),
+};
+#undef F
+static const struct codec_json_table offer_table = CODEC_JSON_TABLE("midge.adopt", struct offer, offer_rows);
+
+void meta_offer_write(struct codec_out *out, slice account, slice stream, slice peer, int64_t created,
+                      const struct stream_config *config)
+{
+    struct codec_out json = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&json);
+    stream_config_write(&w, config);
+    const struct offer o = {NULL, account, stream, peer, js_time_at(created), codec_out_slice(&json)};
+    w = codec_json_writer_on(out);
+    if (codec_out_ok(&json))
+        codec_json_write(&w, &offer_table, &o);
+    else
+        out->len = out->cap + 1;
+    free(json.ptr);
+}
+
+bool meta_lead_take_offer(struct meta_lead *l, slice body,
+                          struct meta_account *(*find)(void *ctx, slice name), void *ctx,
+                          struct js_failure *f)
+{
+    struct offer o = {0};
+    struct stream_config config;
+    struct js_failure unread = {0};
+    bool ok = true;
+    if (!js_document_read(&offer_table, &o, body, true, &unread))
+        return true;
+    struct meta_account *a = find(ctx, o.account);
+    if (a != NULL && meta_stream(a, o.stream) == NULL &&
+        stream_config_read(o.config, false, &config, &unread)) {
+        if (config.num_replicas <= 1 &&
+            !subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))
+            ok = meta_lead_adopt_stream(l, o.account, &config, js_time_ns(o.created), o.peer, f);
+        stream_config_free(&config);
+    }
+    js_document_free(&offer_table, &o);
+    return ok;
 }
 
 /* Returns the same group without a log, on the member alone. It points into the builder. */

@@ -25,7 +25,7 @@ struct meta_lead_options {
     const struct meta_engine *table; /* must include all entries committed before the election */
     void *ctx;
     /* Fills in the meta group's current members and the placement settings. The engine then computes each
-     * member's load in place. The members must stay valid until the next call. */
+     * member's load in place. The members must stay valid until the engine returns. */
     void (*look)(void *ctx, struct placement_state *);
     /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
      * private table is wrong, and the owner must free the engine. */
@@ -105,6 +105,14 @@ bool meta_lead_reconcile(struct meta_lead *, bool consumer, slice body, int64_t 
  * caller has checked that its name and subjects are free. */
 bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stream_config *, int64_t created,
                             slice peer, struct js_failure *);
+struct meta_account;
+/* Does that for a server's offer, unless it is invalid, `find` returns no view of its account, or its name or
+ * subjects are taken there. The server sees the outcome in the table. */
+bool meta_lead_take_offer(struct meta_lead *, slice body, struct meta_account *(*find)(void *ctx, slice name),
+                          void *ctx, struct js_failure *);
+/* [any server] Appends the body of such an offer. After an allocation failure codec_out_ok is false. */
+void meta_offer_write(struct codec_out *, slice account, slice stream, slice peer, int64_t created,
+                      const struct stream_config *);
 /* Handle CONSUMER.ASSIGNMENT.CREATE, for a consumer from a backup, and CONSUMER.ASSIGNMENT.DELETE, for an
  * inactive one. Both ignore invalid and obsolete requests. */
 bool meta_lead_adopt_consumer(struct meta_lead *, slice body, struct js_failure *);

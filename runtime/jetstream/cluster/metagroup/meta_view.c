@@ -204,3 +204,28 @@ void meta_view_put_desired(const struct js_peers *peers, struct codec_json_write
     }
     codec_json_object_end(w);
 }
+
+void meta_view_put_offline(const struct js_peers *peers, slice cluster, const struct asset_group *g,
+                           struct codec_out *out)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_object(&w);
+    codec_json_put_string(&w, "name", cluster);
+    codec_json_put_string(&w, "raft_group", g->name);
+    codec_json_key(&w, SLICE_LIT("replicas"));
+    codec_json_array(&w);
+    for (size_t i = 0; i < g->peers.count; i++) {
+        const struct js_peer *p = js_peers_find(peers, raft_id_of((const char *)g->peers.items[i].ptr));
+        if (p == NULL)
+            continue;
+        codec_json_object(&w);
+        codec_json_put_string(&w, "name", p->name);
+        codec_json_put_bool(&w, "current", false);
+        codec_json_put_bool(&w, "offline", true);
+        codec_json_put_int(&w, "active", 0);
+        codec_json_put_string(&w, "peer", g->peers.items[i]);
+        codec_json_object_end(&w);
+    }
+    codec_json_array_end(&w);
+    codec_json_object_end(&w);
+}

@@ -23,4 +23,8 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
 void meta_view_put_desired(const struct js_peers *, struct codec_json_writer *, const struct group_desired *,
                            const char *doing, const char *type);
 
+/* Appends the object `cluster` of the info of a group whose servers are all offline. */
+void meta_view_put_offline(const struct js_peers *, slice cluster, const struct asset_group *,
+                           struct codec_out *);
+
 #endif

@@ -90,7 +90,8 @@ bool js_node_joins(struct js_node *n, bool same_domain)
 static int start_meta_group(struct js_clustered *c)
 {
     const struct js_node *n = c->node;
-    if (!js_deleted_open(c) || !js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
+    js_deleted_open(c);
+    if (!js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
         return -ENOMEM;
     return js_cluster_start(n->cluster, n->options.clustering.expected);
 }
@@ -136,7 +137,8 @@ void js_clustered_free(struct js_node *n)
     js_converge_free(c);
     js_stored_free(c);
     js_adopt_free(c);
-    js_deleted_free(c);
+    announcements_free(&c->announcements);
+    buf_free(&c->deleted.kept);
     free(c);
 }
 

@@ -16,22 +16,23 @@
  *   clustered_api.c       incoming requests         clustered_reopen.c     replicas that have failed
  *   clustered_accounts.c  accounts to be fetched    clustered_waiter.c     replies after a commit
  *   clustered_late.c      delayed requests          clustered_converge.c   moving and scaling
- *   clustered_deferred.c  requests that wait        clustered_converge_info.c  the state of that
+ *   clustered_deferred.c  requests that wait        clustered_usage.c      usage reports
  *   clustered_decide.c    proposals and reports     clustered_restored.c   restored streams
  *   clustered_query.c     infos of other servers    clustered_stored.c     directories on disk
  *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
  *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
- *   clustered_usage.c     usage reports
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
 #define JETSTREAM_NODE_CLUSTERED_H
 
 #include "base/table.h"
+#include "jetstream/cluster/metagroup/announcements.h"
 #include "jetstream/cluster/metagroup/api_responder.h"
 #include "jetstream/cluster/metagroup/meta_lead.h"
 #include "jetstream/cluster/metagroup/meta_view.h"
 #include "jetstream/cluster/metagroup/served.h"
+#include "jetstream/cluster/metagroup/tombstones.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -77,7 +78,6 @@ struct js_clustered {
     uint64_t proposed, committed; /* counts of the entries that this server has proposed as the leader */
     uint64_t entries;             /* applied since the last snapshot */
     struct placement_member members[RAFT_PEERS_MAX]; /* the input of placement */
-    struct js_peer shown[RAFT_PEERS_MAX];            /* what `members` point to */
     raft_id met[PEER_SET_MAX]; /* the servers that the leader last found available for placement */
     size_t met_count;
     /* [any loop] All changes through this index were posted to their streams. */
@@ -88,13 +88,14 @@ struct js_clustered {
     struct net_timer snapshot, late, usage;
     struct clustered_stored *stored;     /* clustered_stored.c */
     struct clustered_adoption *adoption; /* clustered_adopt.c */
-    struct clustered_deleted *deleted;   /* clustered_deleted.c */
+    struct announcements announcements;  /* also this server's own */
+    struct tombstones deleted;           /* clustered_deleted.c */
+    size_t next_queried;                 /* the item with which its next query begins */
     struct clustered_query *queries;     /* clustered_query.c */
     struct clustered_deferred *deferred; /* clustered_deferred.c */
     struct converging *converging;       /* clustered_converge.c */
     struct clustered_reopen *reopens;    /* clustered_reopen.c */
     struct names usages;                 /* clustered_usage.c */
-    size_t usage_count;
     unsigned usage_step;
     struct ledger catchups; /* [any loop] bytes in flight to replicas that are catching up */
 
@@ -278,11 +279,6 @@ void js_clustered_report(struct js_clustered *, slice subject, slice body);
  *
  * A random token, the last part of the reply subject, matches replies to their query. */
 
-/* Names a stream, or its consumer if that name is not empty. */
-struct clustered_asset {
-    slice account, stream, consumer;
-};
-
 /* A task that waits for the replies of other servers. */
 struct clustered_query {
     struct clustered_query *next;
@@ -304,7 +300,7 @@ struct js_task *js_clustered_query_free(struct clustered_query *);
 void js_clustered_query(struct js_clustered *, struct js_task *);
 /* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
 void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],
-                             const struct clustered_asset *, slice body);
+                             const struct asset_name *, slice body);
 /* Passes a reply to the task, backup or migration that has its token. Drops a reply that nothing waits for.
  */
 void js_clustered_on_reply(struct js_clustered *, slice subject, slice body);
@@ -327,8 +323,7 @@ void js_clustered_backup(struct js_clustered *, struct js_task *);
 void js_clustered_backup_on_reply(struct clustered_query *, slice body);
 /* Serves another server's query for a consumer's whole state, to which only the consumer's leader replies.
  * Returns false if the query is to be served as one for the info. */
-bool js_clustered_backup_on_query(struct js_clustered *, const struct clustered_asset *, slice reply,
-                                  slice body);
+bool js_clustered_backup_on_query(struct js_clustered *, const struct asset_name *, slice reply, slice body);
 
 /* ==== clustered_system.c: the requests of operators: removal or evacuation of a server,
  * and the rescue of a meta group that has lost its quorum. */
@@ -464,9 +459,6 @@ bool js_converge_on_reply(struct js_clustered *, slice token, slice body);
 /* Returns false unless `body` queries the state of this server's replica. Otherwise the stream's loop sends
  * the reply, if the stream is ready. */
 bool js_converge_on_query(struct js_clustered *, const struct asset_stream *, slice reply, slice body);
-/* Returns a description of a stream's current step, valid for this turn, and sets *type to its kind. Returns
- * NULL if the stream is not migrating or this server does not lead it. */
-const char *js_converge_status(struct js_clustered *, slice account, slice stream, const char **type);
 /* Adds the field `desired` to `cluster`, a complete JSON object of a stream's info, if the stream migrates.
  */
 void js_converge_add_info(struct js_clustered *, slice account, slice stream, struct codec_out *cluster);
@@ -562,34 +554,20 @@ void js_stored_review_consumer(struct js_clustered *, const struct meta_change *
 /* Returns why a hosted stream has to go after a change that removes it or takes it from this server. */
 enum js_removal_reason js_stored_reason(const struct js_clustered *, const struct meta_change *);
 
-/* ==== clustered_deleted.c: remembers which streams the cluster has deleted on request.
- *
- * A snapshot of the table does not say why it lacks a stream: a client may have deleted it, or the other
- * servers may have lost their disks. So each server keeps *tombstones* for the last removals that it has
- * applied, 15,000 or more with three replicas each, in the file "midge.deleted". A server that lacks the
- * tombstone sets the stream aside, queries the others, and discards the item when one of them confirms the
- * delete. Go servers do not reply. */
+/* ==== clustered_deleted.c: keeps the tombstones (metagroup/tombstones.h) in the file "midge.deleted", and
+ * shares them. A server that lacks one sets the stream aside, queries the others, and discards the item when
+ * one of them confirms the delete. Go servers do not reply. */
 
-/* Reads the file. An unreadable one counts as empty. Returns false on allocation failure. */
-bool js_deleted_open(struct js_clustered *);
-/* Notes the stream that a meta entry removes, if it does. Call it before the entry is applied. */
-void js_deleted_note(struct js_clustered *, slice entry);
+/* Reads the file. An unreadable one counts as empty. */
+void js_deleted_open(struct js_clustered *);
 /* Writes new tombstones. Call it before a snapshot replaces their entries. */
 void js_deleted_save(struct js_clustered *);
-/* Returns whether the stream with that creation time is known to be deleted, while it was assigned to `peer`
- * unless that is empty. Only such a delete covers a server's copy: after a server is removed, its streams
- * with one replica start again elsewhere, empty, and a delete of those does not mean its messages. */
-bool js_deleted_has(const struct js_clustered *, slice account, slice stream, int64_t created, slice peer);
-
 /* Queries the other servers about the streams that are set aside for lack of an assignment. */
 void js_deleted_query(struct js_clustered *);
 /* Has every server that is online discard what it has set aside of an account. */
 void js_deleted_purge(struct js_clustered *, slice account);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_deleted_receive(struct js_clustered *, slice what, slice body);
-
-/* [after the loops have ended] Frees the tombstones. */
-void js_deleted_free(struct js_clustered *);
 
 /* ==== clustered_adopt.c: has the cluster assign to this server the streams that it brings along.
  *
@@ -624,10 +602,6 @@ bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_
 
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_adopt_receive(struct js_clustered *, slice what, slice body);
-/* Returns whether a server has announced that it brings this stream. */
-bool js_adopt_is_announced(const struct js_clustered *, slice account, slice stream);
-/* Returns whether the server of that name has announced what it brings. */
-bool js_adopt_has_announced(const struct js_clustered *, slice server);
 
 /* ==== clustered_usage.c: exchanges the accounts' usage of storage and of the API between servers.
  *

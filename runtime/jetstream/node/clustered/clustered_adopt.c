@@ -1,48 +1,23 @@
 #include "jetstream/cluster/metagroup/group_builder.h"
-#include "jetstream/config/fields.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #define PREFIX "$SYS.JSC."
-/* The body is a struct offer. */
+/* The body is that of meta_offer_write. */
 #define OFFER "STREAM.ASSIGNMENT.ADOPT"
 /* The body is the stream's creation time as a u64, and then that of CLUSTERED_CREATE_CONSUMER. */
 #define OFFER_CONSUMER "CONSUMER.ASSIGNMENT.ADOPT"
-/* The body is the server's ID, a NUL byte, and entries for streams as in adopt_list.h. */
+/* The body is described in announcements.h. */
 #define ANNOUNCE "ADOPTION.PENDING"
 /* The body is the server's ID, and then the former one. */
 #define RENAMED "SERVER.RENAMED"
 /* The body is the former name of a server whose rename is complete. */
 #define OLD_NAME "SERVER.OLD_NAME"
 
-#define OFFER_PAUSE_MIN   (NS_PER_SECOND / 4)
-#define OFFER_PAUSE_MAX   (2 * NS_PER_SECOND)
-#define ANNOUNCEMENT_TTL  (3 * NS_PER_SECOND)
-#define WARN_EVERY        (30 * NS_PER_SECOND)
-#define ANNOUNCEMENT_MAX  ((size_t)512 << 10) /* bytes; further streams are not announced */
-#define ANNOUNCEMENTS_MAX 32
-#define ID_LEN            8
-
-struct offer {
-    void *memory;
-    slice account, stream, peer;
-    struct js_time created;
-    slice config; /* JSON */
-};
-
-#define F struct offer
-static const struct codec_json_field rows[] = {
-    FIELD(F, account, CODEC_JSON_T_STRING, KEEP), FIELD(F, stream, CODEC_JSON_T_STRING, KEEP),
-    FIELD(F, peer, CODEC_JSON_T_STRING, OMIT),    FIELD_TIME_FIXED(F, created, "created"),
-    FIELD(F, config, CODEC_JSON_T_RAW, KEEP),
-};
-#undef F
-static const struct codec_json_table table = CODEC_JSON_TABLE("midge.adopt", struct offer, rows);
-
-struct announcement {
-    struct byte_buf body;
-    int64_t until; /* monotonic */
-};
+#define OFFER_PAUSE_MIN (NS_PER_SECOND / 4)
+#define OFFER_PAUSE_MAX (2 * NS_PER_SECOND)
+#define WARN_EVERY      (30 * NS_PER_SECOND)
+#define ID_LEN          8
 
 struct clustered_adoption {
     struct byte_buf list;
@@ -50,7 +25,6 @@ struct clustered_adoption {
     char former[ID_LEN + 1]; /* the ID before a rename; empty: none */
     bool undecided;          /* something is listed for an account with JetStream, or `former` is set */
     int64_t offer_at, offer_pause, warn_at;
-    struct announcement heard[ANNOUNCEMENTS_MAX]; /* also this server's own */
 };
 
 /* ---- offers ---- */
@@ -61,25 +35,6 @@ struct progress {
     struct byte_buf left;      /* the next list */
     struct byte_buf announced; /* the next announcement */
 };
-
-static void offer_stream(struct js_clustered *c, const struct asset_name *name, int64_t created,
-                         const struct stream_config *config)
-{
-    struct codec_out json = js_out(), out = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&json);
-    stream_config_write(&w, config);
-    const struct offer o = {.account = name->account,
-                            .stream = name->stream,
-                            .peer = slice_str(c->self),
-                            .created = js_time_at(created),
-                            .config = codec_out_slice(&json)};
-    w = codec_json_writer_on(&out);
-    if (codec_out_ok(&json)) {
-        codec_json_write(&w, &table, &o);
-        js_clustered_send(c, SLICE_LIT(PREFIX OFFER), &out);
-    }
-    free(json.ptr);
-}
 
 /* Offers the listed consumers that the table lacks, and keeps them on the list. While the table lacks their
  * stream too, `s` is NULL and the offers name the stream's creation time. They follow the stream's offer at
@@ -132,7 +87,9 @@ static void advance_stream(struct js_clustered *c, struct js_account *a, const s
                     ROOT_TEXT(g->account), ROOT_TEXT(g->stream), path);
         return;
     }
-    offer_stream(c, &name, created, &config);
+    struct codec_out body = js_out();
+    meta_offer_write(&body, g->account, g->stream, slice_str(c->self), created, &config);
+    js_clustered_send(c, SLICE_LIT(PREFIX OFFER), &body);
     stream_config_free(&config);
     adopt_list_add(&p->left, g->account, g->stream, SLICE_EMPTY);
     offer_consumers(c, a, g, NULL, created, &p->left);
@@ -383,91 +340,18 @@ void js_adopt_free(struct js_clustered *c)
     struct clustered_adoption *d = c->adoption;
     if (d == NULL)
         return;
-    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++)
-        buf_free(&d->heard[i].body);
     adopt_index_free(&d->index);
     buf_free(&d->list);
     free(d);
 }
 
-/* ---- announcements ---- */
-
-/* Returns the body, or an empty slice after it has expired. */
-static slice body_of(const struct js_clustered *c, const struct announcement *a)
-{
-    return a->until > c->node->api_loop->now ? buf_view(&a->body) : SLICE_EMPTY;
-}
-
-static void on_announcement(struct js_clustered *c, slice body)
-{
-    struct announcement *place = NULL;
-    if (body.len <= ID_LEN || body.len > 2 * ANNOUNCEMENT_MAX)
-        return;
-    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
-        struct announcement *a = &c->adoption->heard[i];
-        slice known = body_of(c, a);
-        if (slice_starts(known, slice_first(body, ID_LEN)) || (place == NULL && known.len == 0))
-            place = a;
-    }
-    if (place == NULL)
-        return;
-    buf_free(&place->body);
-    buf_slice(&place->body, body);
-    place->until = c->node->api_loop->now + ANNOUNCEMENT_TTL;
-}
-
-bool js_adopt_is_announced(const struct js_clustered *c, slice account, slice stream)
-{
-    char entry[2 * JS_NAME_MAX + 3] = ""; /* begins with the NUL byte of the entry before */
-    size_t len = 0;
-    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
-        slice body = body_of(c, &c->adoption->heard[i]);
-        if (body.len <= ID_LEN + 1)
-            continue;
-        if (len == 0) {
-            snprintf(entry + 1, sizeof entry - 1, "%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream));
-            len = 1 + strlen(entry + 1) + 1;
-        }
-        if (memmem(body.ptr, body.len, entry, len) != NULL)
-            return true;
-    }
-    return false;
-}
-
-bool js_adopt_has_announced(const struct js_clustered *c, slice server)
-{
-    char id[ID_LEN + 1];
-    raft_id_text(js_peer_id(server), id);
-    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
-        if (slice_starts(body_of(c, &c->adoption->heard[i]), slice_str(id)))
-            return true;
-    }
-    return false;
-}
-
 /* ---- the leader ---- */
 
-/* The server that offers a stream sees from the table that its name or its subjects are taken. */
-static bool on_offer(struct js_clustered *c, slice body, struct js_failure *why)
+static struct meta_account *account_for_offer(void *ctx, slice name)
 {
-    struct offer o = {0};
-    struct stream_config config;
-    struct js_failure unread = {0};
-    bool ok = true;
-    if (!js_document_read(&table, &o, body, true, &unread))
-        return true;
-    struct meta_account *a = !root_is_name(o.account) || js_clustered_lacks_account(c, o.account)
-                                 ? NULL
-                                 : meta_account(c->node->meta, o.account);
-    if (a != NULL && meta_stream(a, o.stream) == NULL &&
-        stream_config_read(o.config, false, &config, &unread)) {
-        if (config.num_replicas <= 1 &&
-            !subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))
-            ok = meta_lead_adopt_stream(c->lead, o.account, &config, js_time_ns(o.created), o.peer, why);
-        stream_config_free(&config);
-    }
-    js_document_free(&table, &o);
-    return ok;
+    struct js_clustered *c = ctx;
+    return !root_is_name(name) || js_clustered_lacks_account(c, name) ? NULL
+                                                                      : meta_account(c->node->meta, name);
 }
 
 bool js_adopt_receive(struct js_clustered *c, slice what, slice body)
@@ -476,11 +360,11 @@ bool js_adopt_receive(struct js_clustered *c, slice what, slice body)
     struct js_failure why = {0};
     bool ok = true;
     if (slice_eq_str(what, ANNOUNCE))
-        on_announcement(c, body);
+        announcements_note(&c->announcements, body, c->node->api_loop->now);
     else if (slice_eq_str(what, OLD_NAME))
         js_clustered_note_old_name(c, body);
     else if (slice_eq_str(what, OFFER))
-        ok = c->lead == NULL || on_offer(c, body, &why);
+        ok = c->lead == NULL || meta_lead_take_offer(c->lead, body, account_for_offer, c, &why);
     else if (slice_eq_str(what, OFFER_CONSUMER))
         ok = c->lead == NULL || body.len < 8 ||
              meta_lead_adopt_consumer_of(c->lead, (int64_t)get_u64(body.ptr), slice_from(body, 8), &why);

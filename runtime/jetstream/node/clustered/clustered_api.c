@@ -49,15 +49,9 @@ static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
 /* Nobody leads the cluster, and that will last. */
 static bool is_leaderless(const struct js_clustered *c)
 {
-    size_t online = 0;
-    if (c->lead != NULL || c->leaderless == 0)
-        return false;
-    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-    for (uint32_t i = 0; i < s.peers.count; i++) {
-        const struct js_peer *p = js_node_peer(c->node, s.peers.ids[i]);
-        online += p != NULL && p->online;
-    }
-    return has_waited(c, c->leaderless, online >= s.quorum);
+    return c->lead == NULL && c->leaderless != 0 &&
+           has_waited(c, c->leaderless,
+                      js_cluster_quorum_is_online(c->node->cluster, js_cluster_meta(c->node->cluster)));
 }
 
 enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
@@ -103,7 +97,7 @@ static bool awaits_adoption(const struct js_clustered *c, const struct meta_engi
     if (asked == JS_SCOPE_SYSTEM || stream.len == 0)
         return false;
     const struct asset_stream *s = meta_engine_stream(table, account, stream);
-    if (!js_adopt_is_announced(c, account, stream))
+    if (!announcements_have_stream(&c->announcements, account, stream, c->node->api_loop->now))
         return s == NULL && may_have_moved(c, table, stream);
     return s == NULL || asked == JS_SCOPE_META ||
            (consumer.len > 0 && meta_engine_consumer(s, consumer) == NULL);
@@ -208,7 +202,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         return;
     c->needs_lead = false;
     if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
-        !js_adopt_has_announced(c, info.server))
+        !announcements_have_server(&c->announcements, info.server, c->node->api_loop->now))
         js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, js_node_wall(c->node));
     else
         js_api_request(c->node->api, &r, js_node_wall(c->node));

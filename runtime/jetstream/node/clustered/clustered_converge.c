@@ -4,26 +4,17 @@
  *     [API loop]       timer --> inspect                 decide (cluster/metagroup/converge.h) --> act
  *     [stream's loop]               '--> Raft group --'                                     '--> Raft group
  */
-#include "jetstream/cluster/metagroup/converge.h"
-#include "jetstream/cluster/replication/peer_state.h"
+#include "jetstream/cluster/metagroup/migration.h"
 #include "jetstream/node/replica/replica.h"
 
-#define SOON      (NS_PER_SECOND / 20)
-#define LATER     (NS_PER_SECOND / 2)
-#define RETRY     (5 * NS_PER_SECOND) /* a report that has changed nothing */
-#define ASK       (2 * NS_PER_SECOND)
-#define LONG_WAIT 12u                  /* steps that only waited: about five seconds */
-#define STALLED   (6 * NS_PER_SECOND)  /* without progress: most of the new servers are enough */
-#define SILENT    (10 * NS_PER_SECOND) /* longer than an election takes, in which all that are there speak */
+#define SOON        (NS_PER_SECOND / 20)
+#define LATER       (NS_PER_SECOND / 2)
+#define RETRY       (5 * NS_PER_SECOND) /* a report that has changed nothing */
+#define LONG_WAIT   12u                 /* steps that only waited: about five seconds */
+#define STATE_QUERY "{\"state\":true}"
 
 /* Steps in addition to those of enum converge_act. */
 enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_HEARTBEAT };
-
-/* A peer, and the last sequence that it has reported. */
-struct holder {
-    char id[9];
-    uint64_t last;
-};
 
 struct converging {
     struct net_task post; /* must be first */
@@ -35,15 +26,8 @@ struct converging {
     bool gone; /* it has ended, and is freed when it returns */
     bool led;  /* this server led the group at the last inspection */
     slice account, name, consumer;
-
-    /* The progress of the peers. A peer has the data when it reports a sequence of at least `bar`. */
     char token[CLUSTERED_TOKEN];
-    uint64_t term, bar;
-    int64_t asked, moved;  /* monotonic times of the last query and the last progress */
-    int64_t leaderless;    /* since when the group has no leader; 0: it has one */
-    size_t removed_online; /* A removed server that returns gets the time of an election again. */
-    struct holder holders[PEER_SET_MAX];
-    size_t holder_count;
+    struct migration migration;
 
     /* The current step and its result. */
     struct converge_view view;
@@ -180,36 +164,36 @@ static void begin(void *ctx)
 
 /* ---- who has the messages ---- */
 
-static void ask(struct converging *g)
+/* [stream's loop] The text of the query is its reply subject. */
+static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
-    struct js_clustered *c = g->clustered;
-    int64_t now = c->node->api_loop->now;
-    if (g->asked != 0 && now - g->asked < ASK / 5)
-        return;
-    if (g->asked == 0) {
-        g->bar = g->view.last;
-        g->moved = now;
+    struct js_node *n = h->shard->node;
+    struct account *system = js_node_system(n);
+    struct codec_out out = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    const struct stream_info_options plain = {0};
+    if (hosted_stream_is_ready(h) && system != NULL) {
+        codec_json_object(&w);
+        codec_json_put_string(&w, "peer", slice_str(n->clustered->self));
+        codec_json_key(&w, SLICE_LIT("state"));
+        stream_state_write(h->engine, &w, &plain);
+        codec_json_object_end(&w);
+        const struct js_outgoing to = {.to = q->text, .data = codec_out_slice(&out)};
+        if (codec_out_ok(&out))
+            js_shard_send(h->shard, system, &to);
     }
-    g->asked = now;
-    js_clustered_send_query(c, g->token, &(struct clustered_asset){g->account, g->name, SLICE_EMPTY},
-                            SLICE_LIT("{\"state\":true}"));
+    free(out.ptr);
 }
 
-static void note(struct converging *g, const struct peer_state *told)
+bool js_converge_on_query(struct js_clustered *c, const struct asset_stream *s, slice reply, slice body)
 {
-    struct holder *h = g->holders;
-    while (h < g->holders + g->holder_count && memcmp(h->id, told->peer, 8) != 0)
-        h++;
-    if (h == g->holders + PEER_SET_MAX)
-        return;
-    if (h == g->holders + g->holder_count) {
-        *h = (struct holder){.last = 0};
-        memcpy(h->id, told->peer, 8);
-        g->holder_count++;
-    }
-    if (told->last > h->last)
-        g->moved = g->clustered->node->api_loop->now;
-    h->last = told->last;
+    JS_ASSERT_API_LOOP(c->node);
+    struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
+    if (!slice_eq_str(body, STATE_QUERY))
+        return false;
+    if (h != NULL) /* Without a reply the leader repeats its query. */
+        js_call_stream(h->shard, h, send_state, (struct js_args){.text = reply});
+    return true;
 }
 
 bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
@@ -221,73 +205,13 @@ bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
         g = g->next;
     if (g == NULL || !peer_state_read(body, &told))
         return g != NULL;
-    if (told.named)
-        note(g, &told);
+    migration_note(&g->migration, &told, c->node->api_loop->now);
     if (!g->away)
         again(g, SOON);
     return true;
 }
 
 /* ---- decisions ---- */
-
-struct scene {
-    struct converge_input s;
-    struct peer_set meta, online, hosts, holders;
-    char ids[RAFT_PEERS_MAX][9];
-};
-
-static void see_servers(const struct js_clustered *c, struct scene *to)
-{
-    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-    for (uint32_t i = 0; i < s.peers.count && i < PEER_SET_MAX; i++) {
-        raft_id_text(s.peers.ids[i], to->ids[i]);
-        slice id = slice_make(to->ids[i], 8);
-        peer_set_add(&to->meta, id);
-        if (js_clustered_is_online((void *)(uintptr_t)c, id))
-            peer_set_add(&to->online, id);
-    }
-    to->s.meta = &to->meta;
-    to->s.online = &to->online;
-}
-
-/* Its consumers keep their servers, and the stream on them, until they have moved. */
-static void see_consumers(const struct asset_stream *s, struct scene *to)
-{
-    const struct asset_group wanted = {.peers = s->now->group.desired.peers};
-    for (size_t i = 0; i < s->consumers.count; i++) {
-        const struct asset_consumer *c = s->consumers.items[i].value;
-        const struct codec_json_strings *on = &c->now->group.peers;
-        for (size_t j = 0; c->stopped == NULL && j < on->count; j++) {
-            peer_set_add(&to->hosts, on->items[j]);
-            if (!asset_group_has(&wanted, on->items[j]))
-                to->s.straggler = c->name;
-        }
-    }
-    to->s.hosts = &to->hosts;
-}
-
-static void see_holders(const struct converging *g, struct scene *to)
-{
-    for (size_t i = 0; i < g->holder_count; i++) {
-        if (g->asked != 0 && g->holders[i].last >= g->bar)
-            peer_set_add(&to->holders, slice_make(g->holders[i].id, 8));
-    }
-    to->s.holders = &to->holders;
-    to->s.patient = g->clustered->node->api_loop->now - g->moved < STALLED;
-}
-
-static bool lacks_word(const struct scene *s)
-{
-    for (size_t i = 0; i < s->s.view->count; i++) {
-        const struct converge_peer *p = &s->s.view->peers[i];
-        slice id = slice_make(p->id, 8);
-        const struct asset_group wanted = {.peers = s->s.group->desired.peers};
-        if (p->member && !slice_eq(id, s->s.self) && asset_group_has(&wanted, id) &&
-            !peer_set_has(&s->holders, id))
-            return true;
-    }
-    return false;
-}
 
 static void report(const struct converging *g, const struct converge_input *s,
                    const struct converge_step *step)
@@ -301,7 +225,7 @@ static void report(const struct converging *g, const struct converge_input *s,
                       &out);
 }
 
-static void take_step(struct converging *g, const struct scene *s, const struct converge_step *step)
+static void take_step(struct converging *g, const struct converge_input *s, const struct converge_step *step)
 {
     g->peers[0] = step->peer.len == 8 ? raft_id_of((const char *)step->peer.ptr) : 0;
     log_dbg(g->clustered->node->options.log, "JetStream cluster '%.*s > %.*s%s%.*s': %s %.*s",
@@ -314,7 +238,7 @@ static void take_step(struct converging *g, const struct scene *s, const struct 
     switch (step->act) {
     case CONVERGE_REPORT:
     case CONVERGE_BLOCKED:
-        report(g, &s->s, step);
+        report(g, s, step);
         again(g, RETRY);
         return;
     case CONVERGE_ADD:
@@ -328,83 +252,57 @@ static void take_step(struct converging *g, const struct scene *s, const struct 
     }
 }
 
-/* It has left the cluster, or does not even take part in elections. */
-static bool is_gone(const struct converging *g, slice id)
+static void evict(struct converging *g, const struct asset_group *group, const struct raft_status *meta)
 {
-    const struct converge_peer *p = g->view.peers;
-    const struct raft_status meta = js_group_state(js_cluster_meta(g->clustered->node->cluster));
-    bool known = js_group_has_member(&meta, raft_id_of((const char *)id.ptr));
-    while (p < g->view.peers + g->view.count && !slice_eq(slice_make(p->id, 8), id))
-        p++;
-    bool silent = p == g->view.peers + g->view.count || p->silent >= SILENT;
-    return !known || (silent && g->clustered->node->api_loop->now - g->leaderless >= SILENT);
-}
-
-/* Nobody leads, and too few are left who could elect: those who were removed for good do not count. */
-static bool evict(struct converging *g, const struct asset_group *group)
-{
-    const struct codec_json_strings *gone = &group->desired.removed;
-    size_t was_online = g->removed_online;
-    g->removed_online = g->peer_count = 0;
-    for (size_t i = 0; i < gone->count; i++)
-        g->removed_online += js_clustered_is_online(g->clustered, gone->items[i]);
-    if (!g->view.leaderless || !slice_eq_str(group->name, g->view.group))
-        g->leaderless = 0;
-    else if (g->leaderless == 0 || g->removed_online > was_online)
-        g->leaderless = g->clustered->node->api_loop->now;
-    for (size_t i = 0; g->leaderless != 0 && group->has_desired && i < gone->count && i < PEER_SET_MAX; i++) {
-        if (gone->items[i].len == 8 && is_gone(g, gone->items[i]))
-            g->peers[g->peer_count++] = raft_id_of((const char *)gone->items[i].ptr);
+    const struct js_node *n = g->clustered->node;
+    g->peer_count = migration_evictions(&g->migration, &g->view, group, js_cluster_peers(n->cluster), meta,
+                                        n->api_loop->now, g->peers);
+    if (g->peer_count == 0) {
+        again(g, LATER);
+        return;
     }
-    if (g->peer_count == 0)
-        return false;
     log_limited_key(
-        g->clustered->node->options.log, LOG_WRN, group->name,
+        n->options.log, LOG_WRN, group->name,
         "JetStream cluster '%.*s > %.*s' has no quorum, and gives up what only its removed replicas hold",
         LOG_SLICE(g->account), LOG_SLICE(g->name));
     go_there(g, CONVERGE_EVICT);
-    return true;
+}
+
+static size_t replicas_of(const struct stream_assignment *s, const struct consumer_assignment *a)
+{
+    int64_t replicas = a != NULL ? consumer_config_replicas(&a->config, &s->config) : s->config.num_replicas;
+    return replicas < 1 ? 1 : (size_t)replicas;
 }
 
 static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
 {
     struct js_clustered *c = g->clustered;
-    const struct asset_group *group = a != NULL ? &a->group : &s->now->group;
+    const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
+    struct peer_set members = {0}, online = {0};
     struct converge_step step;
+    struct converge_input in = {.self = slice_str(c->self),
+                                .view = &g->view,
+                                .group = a != NULL ? &a->group : &s->now->group,
+                                .replicas = replicas_of(s->now, a),
+                                .meta = &members,
+                                .online = &online,
+                                .waited = g->waits >= LONG_WAIT,
+                                .stream = a != NULL ? &s->now->group : NULL};
     if (g->view.term == 0) {
-        if (!evict(g, group))
-            again(g, LATER);
+        evict(g, in.group, &meta);
         return;
     }
-    g->leaderless = 0;
-    if (g->view.term != g->term) { /* what others have said was said to another one */
-        g->term = g->view.term;
-        g->asked = 0;
-        g->holder_count = 0;
+    for (uint32_t i = 0; i < meta.peers.count && i < PEER_SET_MAX; i++) {
+        slice id = slice_make(&meta.peers.ids[i], sizeof(raft_id));
+        peer_set_add(&members, id);
+        if (js_clustered_is_online(c, id))
+            peer_set_add(&online, id);
     }
-    struct scene *to = calloc(1, sizeof *to);
-    if (to == NULL) {
-        again(g, LATER);
-        return;
-    }
-    int64_t replicas =
-        a != NULL ? consumer_config_replicas(&a->config, &s->now->config) : s->now->config.num_replicas;
-    to->s = (struct converge_input){.self = slice_str(c->self),
-                                    .view = &g->view,
-                                    .group = group,
-                                    .waited = g->waits >= LONG_WAIT,
-                                    .replicas = replicas < 1 ? 1 : (size_t)replicas,
-                                    .stream = a != NULL ? &s->now->group : NULL};
-    see_servers(c, to);
-    if (a == NULL) {
-        see_consumers(s, to);
-        see_holders(g, to);
-        if (lacks_word(to))
-            ask(g);
-    }
-    converge_next(&to->s, &step);
-    take_step(g, to, &step);
-    free(to);
+    if (migration_prepare(&g->migration, &in, a == NULL ? s : NULL, c->node->api_loop->now))
+        js_clustered_send_query(c, g->token, &(struct asset_name){g->account, g->name, SLICE_EMPTY},
+                                SLICE_LIT(STATE_QUERY));
+    converge_next(&in, &step);
+    take_step(g, &in, &step);
 }
 
 /* Decides or schedules the next step. */
@@ -480,10 +378,8 @@ void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     slice consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
     const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &s->group;
     bool here = m->effect == META_RUN || js_clustered_lingers(c, m);
-    int64_t replicas = m->consumer != NULL ? consumer_config_replicas(&m->consumer->config, &s->config)
-                                           : s->config.num_replicas;
     struct converging **at = find(c, m->account, s->config.name, consumer);
-    bool needed = here && converge_needed(g, replicas < 1 ? 1 : (size_t)replicas);
+    bool needed = here && converge_needed(g, replicas_of(s, m->consumer));
     if (needed && *at == NULL)
         add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)
@@ -513,11 +409,22 @@ void js_converge_free(struct js_clustered *c)
     }
 }
 
-const char *js_converge_status(struct js_clustered *c, slice account, slice stream, const char **type)
+void js_converge_add_info(struct js_clustered *c, slice account, slice stream, struct codec_out *cluster)
 {
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    if (s == NULL || s->now == NULL || !s->now->group.has_desired || cluster->len < 2)
+        return;
     const struct converging *g = *find(c, account, stream, SLICE_EMPTY);
-    if (g == NULL || g->type == NULL || !g->led)
-        return NULL;
-    *type = g->type;
-    return g->text;
+    const char *type = g != NULL && g->led ? g->type : NULL;
+    struct codec_out desired = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&desired);
+    meta_view_put_desired(js_cluster_peers(c->node->cluster), &w, &s->now->group.desired,
+                          type != NULL ? g->text : NULL, type);
+    if (codec_out_ok(&desired)) {
+        cluster->len--; /* its brace */
+        codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
+        codec_out_put(cluster, codec_out_slice(&desired));
+        codec_out_byte(cluster, '}');
+    }
+    free(desired.ptr);
 }

@@ -54,49 +54,23 @@ static void save(void *ctx)
 
 /* ---- the leader's view ---- */
 
-/* Servers do not tell how much room they have while they hold no replicas: the leader of a mixed cluster
- * would place some on them. Among themselves each has enough; where another one tells it, streams go there.
- */
-static bool any_peer_reports_space(const struct js_peers *peers)
-{
-    for (size_t i = 0; i < peers->count; i++) {
-        if (peers->list[i].selectable)
-            return true;
-    }
-    return false;
-}
-
-static void show_peer(struct js_peer *shown, const struct js_peer *p, bool told)
-{
-    *shown = *p;
-    if (told || !p->jetstream)
-        return;
-    shown->selectable = true;
-    shown->max_memory = shown->max_storage = INT64_MAX;
-}
-
 static void look(void *ctx, struct placement_state *out)
 {
     struct js_clustered *c = ctx;
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
-    bool told = any_peer_reports_space(peers);
     *out = (struct placement_state){.members = c->members,
                                     .unique_tag = c->node->options.clustering.unique_tag,
                                     .max_ha_assets = atomic_load(&c->node->max_ha_assets)};
     const struct raft_status s = js_group_state(g);
     for (uint32_t i = 0; i < s.peers.count && out->count < RAFT_PEERS_MAX; i++) {
-        const struct js_peer *p = js_peers_find(peers, s.peers.ids[i]);
         struct placement_member *m = &c->members[out->count];
         struct raft_peer_status at;
-        *m = (struct placement_member){.caught_up = s.peers.ids[i] == js_cluster_self(c->node->cluster)};
+        *m = (struct placement_member){.peer = js_peers_find(peers, s.peers.ids[i]),
+                                       .caught_up = s.peers.ids[i] == js_cluster_self(c->node->cluster)};
         raft_id_text(s.peers.ids[i], m->text);
         for (size_t j = 0; raft_peer_at(raft_node_raft(raft_group_node(g)), j, &at); j++)
             m->caught_up |= at.id == s.peers.ids[i] && at.caught_up;
-        if (p != NULL) {
-            show_peer(&c->shown[out->count], p, told);
-            m->peer = &c->shown[out->count];
-        }
         out->count++;
     }
     env_random(c->node->options.env, &out->seed, sizeof(out->seed));
@@ -111,7 +85,7 @@ static bool propose(void *ctx, slice entry)
 }
 
 /* The servers that streams may be placed on; those that were not met before, too. */
-static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct peer_set *joined)
+static void meet(struct js_clustered *c, struct peer_set *joined)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     raft_id now[PEER_SET_MAX] = {0};
@@ -124,10 +98,8 @@ static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct pee
             continue;
         while (at < c->met_count && c->met[at] != p->id)
             at++;
-        if (at == c->met_count) {
-            raft_id_text(p->id, texts[count]);
-            peer_set_add(joined, slice_make(texts[count], 8));
-        }
+        if (at == c->met_count)
+            peer_set_add(joined, slice_make(&p->id, sizeof p->id));
         now[count++] = p->id;
     }
     memcpy(c->met, now, count * sizeof *now);
@@ -137,12 +109,11 @@ static void meet(struct js_clustered *c, char texts[PEER_SET_MAX][9], struct pee
 void js_clustered_use_new_servers(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    char texts[PEER_SET_MAX][9];
     struct peer_set joined = {0};
     struct js_failure why = {0};
     if (c->lead == NULL)
         return;
-    meet(c, texts, &joined);
+    meet(c, &joined);
     if (joined.count > 0 && (!meta_lead_rename_clusters(c->lead, &why) ||
                              !meta_lead_repair(c->lead, &joined, js_node_wall(c->node), &why)))
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
@@ -164,8 +135,7 @@ static void lead(struct js_clustered *c)
     if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
         !meta_lead_repair(c->lead, NULL, js_node_wall(c->node), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
-    char texts[PEER_SET_MAX][9];
-    meet(c, texts, &(struct peer_set){0});
+    meet(c, &(struct peer_set){0});
     if (is_long(c))
         save_now(c, false);
     if (c->lead != NULL)
@@ -253,7 +223,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
         if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
             later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)entries[i].data.ptr));
         if (entries[i].type == RAFT_NORMAL)
-            js_deleted_note(c, entries[i].data);
+            tombstones_note(&c->deleted, c->table, entries[i].data);
         if (entries[i].type == RAFT_NORMAL && !meta_engine_apply(c->table, entries[i].data, &why)) {
             fail(c, &why);
             break;

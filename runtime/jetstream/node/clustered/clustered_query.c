@@ -37,7 +37,7 @@ static void give_up(void *ctx)
     js_task_end(n, js_clustered_query_free(ctx), JS_ERR_CLUSTER_INCOMPLETE);
 }
 
-void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], const struct clustered_asset *w,
+void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], const struct asset_name *w,
                              slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -54,30 +54,6 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
 
 /* ---- assets whose servers are all offline ---- */
 
-static void put_gone(const struct js_clustered *c, const struct asset_group *g, struct codec_out *out)
-{
-    struct codec_json_writer w = codec_json_writer_on(out);
-    codec_json_object(&w);
-    codec_json_put_string(&w, "name", c->node->options.clustering.name);
-    codec_json_put_string(&w, "raft_group", g->name);
-    codec_json_key(&w, SLICE_LIT("replicas"));
-    codec_json_array(&w);
-    for (size_t i = 0; i < g->peers.count; i++) {
-        const struct js_peer *p = js_node_peer(c->node, raft_id_of((const char *)g->peers.items[i].ptr));
-        if (p == NULL)
-            continue;
-        codec_json_object(&w);
-        codec_json_put_string(&w, "name", p->name);
-        codec_json_put_bool(&w, "current", false);
-        codec_json_put_bool(&w, "offline", true);
-        codec_json_put_int(&w, "active", 0);
-        codec_json_put_string(&w, "peer", g->peers.items[i]);
-        codec_json_object_end(&w);
-    }
-    codec_json_array_end(&w);
-    codec_json_object_end(&w);
-}
-
 /* Completes the task with what the table knows. Returns false if a server of the asset is online. */
 static bool answer_gone(struct js_clustered *c, struct js_task *t)
 {
@@ -92,7 +68,7 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
         return false;
     struct codec_out cluster = js_out(), object = js_out();
     struct codec_json_writer w = codec_json_writer_on(&object);
-    put_gone(c, g, &cluster);
+    meta_view_put_offline(js_cluster_peers(c->node->cluster), c->node->options.clustering.name, g, &cluster);
     js_fail(&why, JS_ERR_CLUSTER_INCOMPLETE);
     if (a != NULL && codec_out_ok(&cluster)) {
         codec_json_object(&w);
@@ -119,8 +95,7 @@ void js_clustered_query(struct js_clustered *c, struct js_task *t)
         return;
     js_clustered_send_query(
         c, a->token,
-        &(struct clustered_asset){t->account, t->stream,
-                                  t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
+        &(struct asset_name){t->account, t->stream, t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
         SLICE_EMPTY);
 }
 
@@ -181,8 +156,8 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
         (!consumer && js_converge_on_query(c, s, l->reply, l->data)) ||
         js_clustered_role(c, s, a) != API_LEADS)
         return;
-    if (consumer && js_clustered_backup_on_query(c, &(struct clustered_asset){part[0], part[1], part[2]},
-                                                 l->reply, l->data))
+    if (consumer &&
+        js_clustered_backup_on_query(c, &(struct asset_name){part[0], part[1], part[2]}, l->reply, l->data))
         return;
     const struct js_api_request r = {
         .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};

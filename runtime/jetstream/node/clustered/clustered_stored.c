@@ -55,7 +55,7 @@ static struct verdict judge_listed(const struct js_clustered *c, const struct st
 {
     slice self = slice_str(c->self);
     if (s->config.num_replicas > 1 ||
-        js_deleted_has(c, s->name->account, s->name->stream, s->created, SLICE_EMPTY))
+        tombstones_have(&c->deleted, s->name->account, s->name->stream, s->created, SLICE_EMPTY))
         return removed(JS_REMOVAL_FORMER_REPLICA);
     if (s->assigned == NULL && has_rival_subjects(c, s))
         return removed(JS_REMOVAL_SUBJECTS_TAKEN);
@@ -94,9 +94,10 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
     if (js_adopt_is_listed(c, s->name))
         return judge_listed(c, s);
     if (!is_stream(s->assigned, s))
-        return removed(js_deleted_has(c, s->name->account, s->name->stream, s->created, slice_str(c->self))
-                           ? JS_REMOVAL_DELETED
-                           : JS_REMOVAL_UNASSIGNED);
+        return removed(
+            tombstones_have(&c->deleted, s->name->account, s->name->stream, s->created, slice_str(c->self))
+                ? JS_REMOVAL_DELETED
+                : JS_REMOVAL_UNASSIGNED);
     if (js_clustered_runs_here(c, &s->assigned->group))
         return (struct verdict){.state = may_be_ahead(c, s) ? JS_STORED_WAITS : JS_STORED_RUNS};
     if (js_adopt_is_on_former_name(c, &s->assigned->group))
@@ -171,7 +172,8 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *c, const stru
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     if (m->effect == META_REMOVED)
-        return js_deleted_has(c, m->account, last->config.name, js_time_ns(last->created), slice_str(c->self))
+        return tombstones_have(&c->deleted, m->account, last->config.name, js_time_ns(last->created),
+                               slice_str(c->self))
                    ? JS_REMOVAL_DELETED
                    : JS_REMOVAL_UNASSIGNED;
     return group_has_log(&last->group) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;

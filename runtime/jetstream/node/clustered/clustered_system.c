@@ -7,13 +7,11 @@
 static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 {
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-    for (uint32_t i = 0; i < s.peers.count; i++) {
-        bool by_id = r->id.len == 8 && raft_id_of((const char *)r->id.ptr) == s.peers.ids[i];
-        /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
-        if (r->id.len > 0 ? by_id : js_peer_id(r->peer) == s.peers.ids[i])
-            return s.peers.ids[i];
-    }
-    return 0;
+    /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
+    raft_id id = r->id.len == 0   ? js_peer_id(r->peer)
+                 : r->id.len == 8 ? raft_id_of((const char *)r->id.ptr)
+                                  : 0;
+    return js_group_has_member(&s, id) ? id : 0;
 }
 
 static void answer(struct js_clustered *c, struct js_task *t, const struct js_failure *why)

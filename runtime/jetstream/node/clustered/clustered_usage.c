@@ -10,126 +10,67 @@ enum {
 
 /* The latest report of one server about one account. */
 struct report {
-    struct report *next;
-    raft_id peer;
     struct usage_report usage;
-};
-
-struct account_reports {
-    struct report *first;
-    uint8_t name[]; /* its key in js_clustered.usages */
+    uint8_t key[]; /* in js_clustered.usages: "ACCOUNT.PEER", as in the report's subject */
 };
 
 /* ---- what the others have ---- */
 
-/* "$JSC.ARU.<account>.<id>" */
-static bool split(slice subject, slice *account, slice *peer)
+/* Returns the meta group's status, which has no peers while the group is not running. */
+static struct raft_status members_of(const struct js_clustered *c)
 {
-    slice rest = slice_from(subject, sizeof("$JSC.ARU.") - 1);
-    if (rest.len < 10 || rest.ptr[rest.len - 9] != '.')
-        return false;
-    *peer = slice_make(rest.ptr + rest.len - 8, 8);
-    *account = slice_first(rest, rest.len - 9);
-    return true;
-}
-
-/* Returns the place of a server's report, or NULL if there is no room for another. */
-static struct report *report_of(struct js_clustered *c, slice account, raft_id peer)
-{
-    struct account_reports *all = names_get(&c->usages, account);
-    struct report *r = all == NULL ? NULL : all->first;
-    while (r != NULL && r->peer != peer)
-        r = r->next;
-    if (r != NULL || c->usage_count == REPORTS_MAX)
-        return r;
-    if (all == NULL) {
-        all = calloc(1, sizeof *all + account.len);
-        if (all == NULL ||
-            !names_put(&c->usages, slice_make(memcpy(all->name, account.ptr, account.len), account.len),
-                       all)) {
-            free(all);
-            return NULL;
-        }
-    }
-    r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
-    *r = (struct report){.next = all->first, .peer = peer};
-    all->first = r;
-    c->usage_count++;
-    return r;
-}
-
-/* Fills in the meta group's status, which has no peers while the group is not running. */
-static void get_members(const struct js_clustered *c, struct raft_status *s)
-{
-    s->peers.count = 0;
-    if (js_cluster_meta(c->node->cluster) != NULL)
-        js_group_status(js_cluster_meta(c->node->cluster), s);
+    const struct raft_group *meta = js_cluster_meta(c->node->cluster);
+    return meta != NULL ? js_group_state(meta) : (struct raft_status){.peers.count = 0};
 }
 
 /* Returns the sum of the members' reports about an account. */
-static struct usage_report sum_reports(const struct js_clustered *c, const struct raft_status *members,
-                                       slice account)
+static struct usage_report sum_reports(const struct js_clustered *c, slice account)
 {
-    const struct account_reports *all = names_get(&c->usages, account);
+    const struct raft_status s = members_of(c);
     struct usage_report sum = {0};
-    for (const struct report *r = all == NULL ? NULL : all->first; r != NULL; r = r->next) {
-        if (!js_group_has_member(members, r->peer))
-            continue;
-        for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
-            for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
-                sum.bytes[tier][kind] = usage_sum(sum.bytes[tier][kind], r->usage.bytes[tier][kind]);
-        }
-        sum.requests += r->usage.requests;
-        sum.errors += r->usage.errors;
+    char key[DISK_PATH_MAX];
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        snprintf(key, sizeof key, "%.*s.%.8s", ROOT_TEXT(account), (const char *)&s.peers.ids[i]);
+        const struct report *r = names_get(&c->usages, slice_str(key));
+        if (r != NULL)
+            usage_report_add(&sum, &r->usage);
     }
     return sum;
-}
-
-/* Makes the reports visible to the account's streams. */
-static void apply_reports(const struct js_clustered *c, const struct raft_status *members,
-                          struct js_account *a)
-{
-    struct usage_report sum = sum_reports(c, members, a->account->name);
-    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
-        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
-            atomic_store_explicit(&a->usage.remote[tier][kind], (int64_t)sum.bytes[tier][kind],
-                                  memory_order_relaxed);
-    }
 }
 
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    slice account, peer;
-    if (!split(subject, &account, &peer) || slice_eq_str(peer, c->self))
+    const struct raft_status members = members_of(c);
+    slice key = slice_from(subject, sizeof("$JSC.ARU.") - 1);
+    struct usage_report usage = {0};
+    if (key.len < 10 || key.ptr[key.len - 9] != '.' || slice_eq_str(slice_from(key, key.len - 8), c->self))
         return;
-    struct report received = {.peer = raft_id_of((const char *)peer.ptr)};
-    if (!usage_report_read(body, &received.usage)) {
+    if (!usage_report_read(body, &usage)) {
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("usage report"), "%s",
                         body.len < USAGE_REPORT_MIN ? "Ignoring remote usage update with size too short"
                                                     : "Received corrupt remote usage update");
         return;
     }
-    struct raft_status members;
-    get_members(c, &members);
-    struct report *kept =
-        js_group_has_member(&members, received.peer) ? report_of(c, account, received.peer) : NULL;
-    if (kept == NULL)
+    if (!js_group_has_member(&members, raft_id_of((const char *)key.ptr + key.len - 8)))
         return;
-    received.next = kept->next;
-    *kept = received;
-    struct js_account *a = js_account_find(c->node, account);
+    struct report *r = names_get(&c->usages, key);
+    if (r == NULL) {
+        if (c->usages.count == REPORTS_MAX || !names_reserve(&c->usages) ||
+            (r = malloc(sizeof *r + key.len)) == NULL)
+            return;
+        (void)names_put(&c->usages, slice_make(memcpy(r->key, key.ptr, key.len), key.len),
+                        r); /* The room is reserved. */
+    }
+    r->usage = usage;
+    struct js_account *a = js_account_find(c->node, slice_first(key, key.len - 9));
     if (a != NULL)
-        apply_reports(c, &members, a);
+        usage_report_apply(&a->usage, sum_reports(c, a->account->name));
 }
 
 void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigned tier, struct js_usage *to)
 {
-    struct raft_status members;
-    get_members(c, &members);
-    struct usage_report sum = sum_reports(c, &members, account);
+    struct usage_report sum = sum_reports(c, account);
     to->memory += sum.bytes[tier][STORE_MEMORY];
     to->storage += sum.bytes[tier][STORE_FILE];
     to->requests += sum.requests;
@@ -176,16 +117,14 @@ static bool has_new_bytes(struct js_account *a)
 void js_clustered_usage_tick(void *ctx)
 {
     struct js_clustered *c = ctx;
-    struct raft_status members;
     bool new_round = c->usage_step == 0, any_limited = false;
-    get_members(c, &members);
     for (struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
         if (a->state != JS_ACCOUNT_ON)
             continue;
         bool limited = atomic_load(&a->usage.limited);
         any_limited = any_limited || limited;
         if (new_round) /* The members may have changed, or the account may be newer than its reports. */
-            apply_reports(c, &members, a);
+            usage_report_apply(&a->usage, sum_reports(c, a->account->name));
         if ((limited && has_new_bytes(a)) || new_round)
             publish_report(c, a, new_round);
     }
@@ -198,14 +137,7 @@ void js_clustered_usage_tick(void *ctx)
 
 void js_clustered_usage_free(struct js_clustered *c)
 {
-    for (size_t i = 0; i < c->usages.count; i++) {
-        struct account_reports *all = c->usages.items[i].value;
-        while (all->first != NULL) {
-            struct report *r = all->first;
-            all->first = r->next;
-            free(r);
-        }
-        free(all);
-    }
+    for (size_t i = 0; i < c->usages.count; i++)
+        free(c->usages.items[i].value);
     free(c->usages.items);
 }

@@ -49,15 +49,6 @@ void group_member_put(const struct group_member *m, raft_id leader, bool leads, 
     js_group_put_replicas(m->node->cluster, m->group, false, w);
 }
 
-bool js_peer_is_older(const struct js_peer *p, unsigned version)
-{
-    char text[32];
-    unsigned v[3] = {0};
-    snprintf(text, sizeof text, "%.*s", ROOT_TEXT(p->version));
-    return sscanf(text, "%u.%u.%u", &v[0], &v[1], &v[2]) >= 2 &&
-           v[0] * 1000000 + v[1] * 1000 + v[2] < version;
-}
-
 /* ---- the engines' callbacks ---- */
 
 enum raft_rc group_member_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)

@@ -29,9 +29,6 @@ void group_member_add_waiter(struct group_member *, struct js_waiter *, bool lea
 /* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
 void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
 
-/* Returns whether the server has announced a version below major * 1000000 + minor * 1000 + patch. */
-bool js_peer_is_older(const struct js_peer *, unsigned version);
-
 /* The callbacks that both replication engines need. Their context is a member. */
 enum raft_rc group_member_propose(void *, uint64_t term, const struct raft_entry *, size_t count);
 void group_member_applied(void *, uint64_t processed, uint64_t applied);
