@@ -13,6 +13,7 @@
 #define HEADER      48
 #define ENTRY_HEAD  32
 #define CONTINUED   1u /* a flag of an entry */
+#define OPENS_GROUP 2u /* another: all earlier entries were durable when this one was written */
 #define SEGMENT_MAX (4ULL << 30)
 #define SALT_SIZE   16
 #define SPARE       "midge.journal.spare"
@@ -70,6 +71,7 @@ struct journal {
     size_t edit_count;
     size_t edit_cap;
     bool may_repeat;
+    bool damaged;
 };
 
 /* Version 2 writes a zero before the number. A release that knows only version 1 would skip and delete a
@@ -90,6 +92,14 @@ static struct hash_key key_of(const uint8_t salt[SALT_SIZE])
 {
     struct hash_key k = {{get_u64(salt), get_u64(salt + 8), 0, 0}};
     return k;
+}
+
+/* The salt tells entries of a segment from anything else that could lie in a reused file. A directory never
+ * uses a generation twice, so that is salt enough: the checksums detect damage, not attacks. */
+static void make_salt(uint8_t salt[SALT_SIZE], uint64_t generation)
+{
+    put_u64(salt, generation * 0x9e3779b97f4a7c15u);
+    put_u64(salt + 8, ~generation);
 }
 
 /* ---- what a crash has left ---- */
@@ -179,16 +189,22 @@ static int add_edit(struct journal *j, const struct journal_entry *e)
     return 0;
 }
 
-/* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Two
- * kinds state what was durable before they were written, so they still cancel earlier edits: otherwise
- * damage could make an old removal hit the stream that has the name now. */
-static int read_past_damage(struct journal *j, slice s, const struct hash_key *key, uint64_t generation)
+/* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Three
+ * kinds state what was durable before they were written, so they still cancel earlier entries. Otherwise an
+ * old removal could hit the stream that has the name now, or old bytes a block that was rewritten. */
+static int read_past_damage(struct journal *j, slice s, uint64_t generation)
 {
+    uint8_t salt[SALT_SIZE];
     struct journal_entry e;
     int rc = 0;
+    make_salt(salt, generation);
+    const struct hash_key key = key_of(salt);
     while (rc == 0 && s.len >= ENTRY_HEAD + STORE_SUM_SIZE) {
-        size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, key, generation, &e) : 0;
-        if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_FORGET))
+        size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, &key, generation, &e) : 0;
+        j->damaged |= n > 0 && (get_u32(s.ptr + 20) & OPENS_GROUP) != 0;
+        if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_VOID))
+            drop_claims(j, e.path, e.block);
+        if (n > 0 && j->edit_count > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_FORGET))
             rc = add_edit(j, &(struct journal_entry){.kind = JOURNAL_FORGET, .path = e.path});
         s = slice_from(s, n > 0 ? n : 1);
     }
@@ -211,7 +227,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
     }
     j->edit_count = whole;
     j->left[index].has_edits = whole > before;
-    return rc == 0 && j->edit_count > 0 ? read_past_damage(j, s, key, generation) : rc;
+    return rc == 0 ? read_past_damage(j, s, generation) : rc;
 }
 
 static int read_segment(struct journal *j, size_t index)
@@ -219,10 +235,10 @@ static int read_segment(struct journal *j, size_t index)
     struct leftover *l = &j->left[index];
     slice s = buf_view(&l->bytes);
     if (s.len < HEADER || memcmp(s.ptr, MAGIC, 8) != 0 || get_u64(s.ptr + 16) != l->generation)
-        return 0; /* never finished: nothing was acknowledged through it */
+        return read_past_damage(j, s, l->generation); /* An unfinished segment has no entries. */
     struct hash_key key = key_of(s.ptr + 24);
     if (hash64(&key, s.ptr, HEADER - STORE_SUM_SIZE) != get_u64(s.ptr + HEADER - STORE_SUM_SIZE))
-        return 0;
+        return read_past_damage(j, s, l->generation);
     if (get_u32(s.ptr + 8) > VERSION)
         return -EPROTONOSUPPORT;
     /* The header names the first generation of its process, which had repeated all earlier edits. */
@@ -385,6 +401,11 @@ int journal_replayed(struct journal *j)
     return rc;
 }
 
+bool journal_was_damaged(const struct journal *j)
+{
+    return j->damaged;
+}
+
 bool journal_may_repeat(const struct journal *j)
 {
     return j->may_repeat;
@@ -440,11 +461,7 @@ static int write_header(struct journal *j)
     put_u32(h + 8, VERSION);
     put_u32(h + 12, (uint32_t)(j->generation - j->first));
     put_u64(h + 16, j->generation);
-    /* The salt tells entries of this segment from anything else that could lie in a reused file. The
-     * generation is never used twice in a folder, so it is salt enough; sums guard against damage, not
-     * against enemies. */
-    put_u64(h + 24, j->generation * 0x9e3779b97f4a7c15u);
-    put_u64(h + 32, ~j->generation);
+    make_salt(h + 24, j->generation);
     j->key = key_of(h + 24);
     put_u64(h + HEADER - STORE_SUM_SIZE, hash64(&j->key, h, HEADER - STORE_SUM_SIZE));
     return journal_flush(j);
@@ -571,6 +588,7 @@ void journal_add(struct journal *j, const struct journal_entry *e)
 {
     slice path = relative(j, e->path);
     size_t summed = ENTRY_HEAD + path.len + e->bytes.len;
+    uint32_t flags = (e->continued ? CONTINUED : 0) | (journal_group_size(j) == 0 ? OPENS_GROUP : 0);
     uint8_t *p = appender_room(&j->out, summed + STORE_SUM_SIZE);
     if (p == NULL)
         return;
@@ -579,7 +597,7 @@ void journal_add(struct journal *j, const struct journal_entry *e)
     put_u16(p + 6, (uint16_t)(e->kind + 1));
     put_u64(p + 8, j->generation);
     put_u32(p + 16, e->block);
-    put_u32(p + 20, e->continued ? CONTINUED : 0);
+    put_u32(p + 20, flags);
     put_u64(p + 24, e->offset);
     memcpy(p + ENTRY_HEAD, slice_ptr(path), path.len);
     memcpy(p + ENTRY_HEAD + path.len, slice_ptr(e->bytes), e->bytes.len);

@@ -84,6 +84,8 @@ int journal_secure_edits(struct journal *);
 /* Those edits are durable in their files. Removes the leftover segments without claims. A later start may
  * repeat the edits of the others, until this process has begun a segment. Call it before journal_roll. */
 int journal_replayed(struct journal *);
+/* [any thread] Returns true if a leftover segment has lost entries that were durable. */
+bool journal_was_damaged(const struct journal *);
 /* Returns true while a later start could repeat those edits. */
 bool journal_may_repeat(const struct journal *);
 

@@ -86,6 +86,11 @@ int storage_open(const struct storage_options *opt, struct storage **out)
         free(st);
         return rc;
     }
+    if (journal_was_damaged(st->journal))
+        storage_warn(st,
+                     "JetStream found damage in the journal in \"%s\". After a power cut, the changes that "
+                     "follow the damage may be lost",
+                     st->dir);
     st->may_repeat = journal_may_repeat(st->journal);
     queue_init(&st->waiting);
     queue_init(&st->bulk);
@@ -704,6 +709,11 @@ int storage_claimed(struct storage_port *p, const char *dir)
     int rc = journal_claimed(st->journal, slice_str(storage_relative(st, dir)));
     pthread_mutex_unlock(&st->claim_lock);
     return rc;
+}
+
+bool storage_lost_claims(const struct storage_port *p)
+{
+    return journal_was_damaged(p->storage->journal);
 }
 
 bool storage_has_claims(struct storage_port *p, const char *dir)

@@ -101,5 +101,7 @@ void storage_wait(struct storage_port *);
 int storage_claims(struct storage_port *, const char *dir, journal_claim_fn, void *ctx);
 int storage_claimed(struct storage_port *, const char *dir);
 bool storage_has_claims(struct storage_port *, const char *dir);
+/* Returns true if that journal was damaged, so that a hole in a block may precede acknowledged records. */
+bool storage_lost_claims(const struct storage_port *);
 
 #endif

@@ -71,7 +71,7 @@ void work_gone(struct store_work *list, slice subject, uint64_t seq)
     }
 }
 
-void work_anew(struct store_work *list, uint64_t last)
+void work_reset(struct store_work *list, uint64_t last)
 {
     for (struct store_work *w = list; w != NULL; w = w->next) {
         w->stale = true;

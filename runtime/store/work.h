@@ -19,10 +19,11 @@ struct store_work {
     uint64_t found;
     uint64_t left;     /* of a purge: how many may still go */
     uint64_t sure;     /* of a purge: the next messages match up to here */
+    uint64_t mark;     /* of a purge of everything: the changes that its next step waits for */
     unsigned failures; /* of a purge: the store's rollbacks when it began */
     bool counts;       /* `found` is the number of live matches in first..at - 1, */
     bool leave_out;    /* which are those not wanted; else those stored since are counted, too */
-    bool stale;        /* the store was emptied or loaded anew */
+    bool stale;        /* the store was emptied or reloaded */
     bool tidies;       /* all has gone; what is left is to free this, and files */
     struct subject_index *subjects;
 };
@@ -35,7 +36,7 @@ void work_end_all(struct store_work **list);
 /* A message on the subject was stored behind all others; one is gone. */
 void work_came(struct store_work *list, slice subject);
 void work_gone(struct store_work *list, slice subject, uint64_t seq);
-/* All may be different from what it was, and ends at `last`. */
-void work_anew(struct store_work *list, uint64_t last);
+/* Notes that the store was emptied or reloaded, and now ends at `last`. */
+void work_reset(struct store_work *list, uint64_t last);
 
 #endif

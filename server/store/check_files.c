@@ -115,7 +115,7 @@ static void walk_block(struct check *c, const char *name, struct byte_buf *plain
             add_damage(c, name, &d);
             continue;
         }
-        if (s.mended)
+        if (s.corrected)
             check_add(c, at_record(FINDING_DAMAGE, name, at, &r),
                       "the record is damaged, and its checksum allows a repair");
         b->messages += r.kind == RECORD_MESSAGE;

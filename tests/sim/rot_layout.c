@@ -107,7 +107,7 @@ void rot_layout_block(struct rot_layout *l, struct disk *d, const struct file_st
                                            .seq = r.seq,
                                            .kind = r.kind,
                                            .blind = blind ? at + RECORD_HEAD - 2 : UINT64_MAX});
-            whole |= rc == SALVAGE_DAMAGE || s.mended;
+            whole |= rc == SALVAGE_DAMAGE || s.corrected;
             l->broken |= rc == SALVAGE_DAMAGE;
         }
     }

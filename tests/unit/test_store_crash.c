@@ -83,6 +83,21 @@ static void test_former_failures(void)
     }
 }
 
+/* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. */
+static void test_damaged_journals(void)
+{
+    static const uint64_t seeds[] = {882872, 884178};
+    for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
+        char report[512];
+        struct rot_model_counts c = {0};
+        const struct rot_model_options o = {.seed = seeds[i], .rounds = ROT_ROUNDS};
+        if (!rot_model_run(&o, &c, report, sizeof report)) {
+            printf("seed %llu: %s\n", (unsigned long long)o.seed, report);
+            CU_FAIL("a former failure is back");
+        }
+    }
+}
+
 static void test_bit_rot(void)
 {
     unsigned long long first, last;
@@ -109,5 +124,6 @@ static void test_bit_rot(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts), UNIT_TEST(test_failing_calls),
-                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_bit_rot)};
+                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_damaged_journals),
+                                         UNIT_TEST(test_bit_rot)};
 UNIT_MAIN("store crash", tests)

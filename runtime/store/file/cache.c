@@ -118,8 +118,9 @@ void image_buf_release(struct image_buf *b)
     free(b);
 }
 
-/* A large buffer is kept for the next block: mapping 8 MiB anew costs more than filling it. Of two the larger
- * one is: else a first small one would stay that nobody wants, and each of the next be mapped and unmapped.
+/* A large buffer is kept for the next block: mapping 8 MiB again costs more than filling it. Of two the
+ * larger one is: else a first small one would stay that nobody wants, and each of the next be mapped and
+ * unmapped.
  */
 static void buf_recycle(struct store_cache *c, struct image_buf *b)
 {

@@ -149,7 +149,7 @@ static enum store_rc expire_ttl(struct expire_run *x)
         if (rc == STORE_OK && fs->limits.marker_ttl_ns > 0 && !ttl_add(fs, x->now + HAND_AGAIN, e.seq))
             rc = STORE_NO_MEMORY;
         if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
-            if (fs->generation == generation)     /* else a reload has it anew */
+            if (fs->generation == generation)     /* else a reload has rebuilt it */
                 (void)due_heap_push(&fs->ttl, e); /* into the room that it has just left */
             return rc;
         }

@@ -1,7 +1,7 @@
 /* What is not in memory is read by a job of the loop's pool, and the owner goes on (store.h, STORE_AGAIN).
  *
  * A job knows nothing of the store: it has its own copy of all it needs, and what it brings is looked at by
- * the owner. When that is of no use (the block was written anew, the store is gone) it is dropped, and who
+ * the owner. When that is of no use (the block was rewritten, the store is gone) it is dropped, and who
  * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
  * why. */
 #include "store/file/block_job.h"

@@ -7,7 +7,7 @@
  *   append.c    new records           block.c    the row of blocks        file_store.c  open, close, meta.inf
  *   remove.c    one message goes      load.c     block file -> image      recover.c     opening
  *   purge.c     many go               cache.c    images and their budget  rebuild.c     from blocks alone
- *   truncate.c  the end goes          rewrite.c  a block anew             index_file.c  index.db
+ *   truncate.c  the end goes          rewrite.c  block rewrite            index_file.c  index.db
  *   deletes.c   told and learned      commit.c   to the storage           replay.c      from the journal
  *   limits.c    what must go          read.c     messages out             salvage.c     damage in a block
  *   expire.c    what is too old       match.c    filters over blocks      lost.c        reported and repaired
@@ -646,7 +646,7 @@ enum store_rc fs_forget_subjects(struct file_store *, struct block *);
 enum store_rc fs_remove_lost(struct file_store *, uint64_t seq);
 /* Rebuilds the state from the blocks, without the messages that cannot be read. */
 enum store_rc fs_recount(struct file_store *);
-/* First and first_ts anew after the front changed. */
+/* Recomputes first and first_ts after the front changed. */
 enum store_rc fs_update_first(struct file_store *);
 
 /* purge.c */

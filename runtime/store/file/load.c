@@ -145,7 +145,7 @@ static void neutralize(struct image *m, const struct damage *d)
     }
 }
 
-/* A record was mended in memory: in the file, too, or with the next damage beside it both would be lost.
+/* A record was corrected in memory: in the file, too, or with the next damage beside it both would be lost.
  * Where that fails the next load tries again. */
 static void heal(const struct block *b, const struct image *m, size_t at, size_t size)
 {
@@ -187,7 +187,7 @@ static enum store_rc index_records(struct block *b, struct image *m)
     enum salvage_rc rc;
     m->count = 0;
     while ((rc = salvage_next(&s, &r, &at, &d)) != SALVAGE_END) {
-        if (s.mended && !b->compressed)
+        if (s.corrected && !b->compressed)
             heal(b, m, at, r.size);
         if (rc == SALVAGE_DAMAGE) {
             if (!b->damaged)

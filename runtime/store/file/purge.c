@@ -221,7 +221,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
     fs->first = last + 1;
     fs->first_ts = 0;
     fs->index_on_disk = false;
-    work_anew(fs->works, fs->last);
+    work_reset(fs->works, fs->last);
     fs_changed(fs);
     if (msgs > 0 || moved)
         fs_report(fs, -(int64_t)msgs, -(int64_t)bytes, 0, SLICE_EMPTY);

@@ -3,7 +3,8 @@
  * Every record of every block is read and checked. A record that is damaged costs itself: what is sound
  * behind it stays. The damaged block is kept aside as N.blk.damaged and rewritten without the damage, because
  * the Go server would cut it off there. In the last block, damage that ends in zeros is not damage but a
- * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends.
+ * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends. That
+ * does not hold if the journal, which should have filled the hole, was damaged.
  *
  * A power cut can also leave a hole of zeros in the middle of the last write. The tombstones directly after a
  * hole are dropped with it: the lost message may have caused them, by overwriting a key or by a rollup, and
@@ -148,9 +149,9 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
     struct damage d, open = {0};
     size_t at;
     enum salvage_rc rc;
-    bool mended = false, follows_hole = false;
+    bool corrected = false, follows_hole = false;
     while ((rc = salvage_next(&s, &r, &at, &d)) != SALVAGE_END) {
-        mended |= s.mended;
+        corrected |= s.corrected;
         if (open.len > 0) {
             report_damage(rb, b, &open, rc == SALVAGE_RECORD && r.kind != RECORD_TOMBSTONE ? r.seq : 0);
             open.len = 0;
@@ -174,7 +175,8 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
                 buf_bytes(&rb->sound, plain->ptr + at, r.size);
             continue;
         }
-        if (rb->is_last && (d.tail || ends_in_zeros(plain->ptr, &d))) {
+        if (rb->is_last &&
+            (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)))) {
             rb->torn = true;
             rb->good_end = d.at;
             fs_add_lost(rb->fs, 0, 0, plain->len - d.at);
@@ -187,7 +189,7 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
     }
     if (open.len > 0)
         report_damage(rb, b, &open, 0);
-    if (mended && !rb->damaged) {
+    if (corrected && !rb->damaged) {
         rb->damaged = true;
         buf_bytes(&rb->sound, plain->ptr, rb->torn ? rb->good_end : plain->len);
     }
@@ -209,7 +211,7 @@ static void move_aside(struct block *b, const char *what)
 }
 
 /* The file as the Go server can read it, too: without the damage, and the original beside it. */
-static enum store_rc mend_file(struct rebuild *rb, struct block *b, struct byte_buf *plain)
+static enum store_rc correct_file(struct rebuild *rb, struct block *b, struct byte_buf *plain)
 {
     struct file_store *fs = rb->fs;
     if (rb->damaged) {
@@ -254,7 +256,7 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
         return STORE_OK;
     }
     if (rc == STORE_OK)
-        rc = mend_file(rb, b, plain);
+        rc = correct_file(rb, b, plain);
     if (b->last > 0)
         see(rb, b->last, b->last_ts);
     if (b->msgs == 0) {
@@ -263,7 +265,7 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
         b->first = b->last + 1;
         seqset_clear(&b->deleted);
     }
-    if (rc == STORE_OK && !b->places.known) /* else the block was written anew */
+    if (rc == STORE_OK && !b->places.known) /* else the block was rewritten */
         places_learn(b, slice_make(plain->ptr, rb->torn ? rb->good_end : plain->len));
     b->tombs_known = true;
     if (b->base == 0) /* no message at all */

@@ -372,7 +372,7 @@ uint64_t fs_sound_size(const struct block *b, uint64_t size)
     return size;
 }
 
-static enum store_rc load_anew(struct file_store *fs)
+static enum store_rc load_from_files(struct file_store *fs)
 {
     fs_forget_all(fs);
     fs->generation++;
@@ -395,7 +395,7 @@ static enum store_rc load_anew(struct file_store *fs)
     return rc == STORE_OK ? cut : rc;
 }
 
-/* Everything anew from the files. What was not durable is gone; the difference is reported. While the disk
+/* Reloads everything from the files. What was not durable is gone; the difference is reported. While the disk
  * lets nothing be written there are only reads; then what is loaded stays, and only the rest is tried again.
  */
 enum store_rc fs_reload(struct file_store *fs)
@@ -408,7 +408,7 @@ enum store_rc fs_reload(struct file_store *fs)
     fs->quiet = true;
     if (fs_is_busy(fs))
         fs_wait_idle(fs);
-    enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_anew(fs);
+    enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_from_files(fs);
     fs->failed = STORE_OK;
     fs->listed_through = 0;
     fs->durable = ++fs->written;
@@ -426,7 +426,7 @@ enum store_rc fs_reload(struct file_store *fs)
         rc = fs_drop_index_now(fs);
     fs->quiet = false;
     fs->failed = rc;
-    work_anew(fs->works, fs->last);
+    work_reset(fs->works, fs->last);
     if (rc != STORE_OK)
         fs_log(fs, 3, "Cannot store messages: %s", store_rc_text(rc));
     if (fs->msg_count != msgs || fs->byte_count != bytes)

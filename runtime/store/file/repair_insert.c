@@ -216,7 +216,7 @@ static bool count_batch(struct block *b, const struct batch *batch)
     fs->age_from = 0;
     fs_update_first(fs);
     fs_forget_searches(fs);
-    work_anew(fs->works, fs->last);
+    work_reset(fs->works, fs->last);
     if (msgs > 0)
         fs_report(fs, (int64_t)msgs, (int64_t)bytes, 0, SLICE_EMPTY);
     return ok;

@@ -46,7 +46,7 @@ static bool add_extent(struct replay *rp, uint64_t first, uint64_t end)
     return true;
 }
 
-/* Read the block and find its sound records: those of the file, without what was mended on the way. */
+/* Read the block and find its sound records: those of the file, without what was corrected on the way. */
 static int look_at(struct replay *rp, struct block *b)
 {
     struct record r;
@@ -60,7 +60,7 @@ static int look_at(struct replay *rp, struct block *b)
     rp->sealed = b->compressed;
     struct salvage s = salvage_of(rp->plain.ptr, rc == STORE_OK && !rp->sealed ? rp->plain.len : 0, &b->hash);
     while (rc == STORE_OK && (walked = salvage_next(&s, &r, &at, &d)) != SALVAGE_END) {
-        if (walked == SALVAGE_RECORD && !s.mended && !add_extent(rp, at, at + r.size))
+        if (walked == SALVAGE_RECORD && !s.corrected && !add_extent(rp, at, at + r.size))
             rc = STORE_NO_MEMORY;
     }
     rp->seen = files_trouble(rc) ? 0 : b->index;
@@ -100,6 +100,16 @@ static size_t same_until(const struct replay *rp, const uint8_t *run, size_t len
     return at;
 }
 
+/* Returns true if writing the run would change an intact record. */
+static bool contradicts(const struct replay *rp, const uint8_t *run, size_t len, uint64_t offset)
+{
+    for (size_t at = 0; at < len && offset + at < rp->plain.len; at++) {
+        if (run[at] != rp->plain.ptr[offset + at] && sound_at(rp, offset + at) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* The records of the run are in the block now. */
 static int note_run(struct replay *rp, const uint8_t *run, size_t len, uint64_t offset)
 {
@@ -127,7 +137,7 @@ static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, co
     if (b->fs->encrypted && !b->plain_file && !crypt_block(&b->key, e->offset, run, run, len))
         rc = -ENOMEM;
     size_t at = rc == 0 ? same_until(rp, run, len, e->offset) : len;
-    rp->conflict = at < len && sound_at(rp, e->offset + at) != NULL;
+    rp->conflict = contradicts(rp, run + at, len - at, e->offset + at);
     if (rc == 0 && !rp->conflict) {
         ssize_t written = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = written < 0 ? (int)written : 0;

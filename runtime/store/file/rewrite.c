@@ -1,4 +1,4 @@
-/* A block anew: without what is deleted, compressed, erased, or under another key.
+/* Rewrites a block: without what is deleted, compressed, erased, or under another key.
  *
  * The new content is written beside the block, synced, and renamed over it. Under encryption it gets a new
  * key, because the same keystream must not cover two different contents. Two files can not be renamed at

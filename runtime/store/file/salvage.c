@@ -65,7 +65,7 @@ static size_t search(struct salvage *s, size_t at, size_t until)
 }
 
 /* The record at `at` is sound but for its length, which `next` implies: put it right. */
-static bool mend_length(struct salvage *s, size_t at, size_t next, struct record *r)
+static bool correct_length(struct salvage *s, size_t at, size_t next, struct record *r)
 {
     uint32_t was = get_u32(s->bytes + at);
     uint64_t size = next - at;
@@ -81,7 +81,7 @@ static bool mend_length(struct salvage *s, size_t at, size_t next, struct record
 }
 
 /* One bit of the record at `at` is wrong, not one of its length: put it right. */
-static bool mend_bit(struct salvage *s, size_t at, struct record *r)
+static bool correct_bit(struct salvage *s, size_t at, struct record *r)
 {
     if (s->len - at < RECORD_MIN)
         return false;
@@ -113,7 +113,7 @@ static void take_claims(const struct salvage *s, struct damage *d)
 enum salvage_rc salvage_next(struct salvage *s, struct record *r, size_t *place, struct damage *d)
 {
     size_t at = s->at;
-    s->mended = false;
+    s->corrected = false;
     if (at >= s->len)
         return SALVAGE_END;
     *place = at;
@@ -124,8 +124,8 @@ enum salvage_rc salvage_next(struct salvage *s, struct record *r, size_t *place,
     }
     size_t hopped = fault == RECORD_CHECKSUM ? hop(s, at) : 0;
     size_t until = hopped > 0 ? hopped : s->len, next = search(s, at, until);
-    if (mend_length(s, at, next, r) || mend_bit(s, at, r)) {
-        s->mended = true;
+    if (correct_length(s, at, next, r) || correct_bit(s, at, r)) {
+        s->corrected = true;
         s->at += r->size;
         return SALVAGE_RECORD;
     }

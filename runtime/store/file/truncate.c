@@ -1,5 +1,5 @@
 /* Everything above a sequence goes. Rare (a raft log that followed a wrong leader), so it takes the safe way:
- * bring the files into the wanted form, then open the store anew from them.
+ * bring the files into the wanted form, then reload the store from them.
  *
  * Order. First new blocks get the tombstones that would go with what is cut off, and are synced. Then blocks
  * are removed from the last one down, then the block that holds the new last sequence is cut, and last go the
@@ -186,7 +186,7 @@ static enum store_rc reset(struct file_store *fs, int64_t now)
 /* ---- what was removed stays removed ---- */
 
 /* Earlier versions and the Go server do not record removals by limits: what lives is noted before the store
- * is opened anew from them. */
+ * is reloaded from them. */
 struct live_runs {
     struct live_run {
         uint64_t first;
@@ -240,7 +240,7 @@ static enum store_rc drop_risen(struct file_store *fs, const struct live_runs *l
     return rc;
 }
 
-/* Open anew from files that end at c->last. Limits wait: what has come back must not crowd out what lives. */
+/* Reloads from files that end at c->last. Limits wait: what has come back must not crowd out what lives. */
 static enum store_rc reload_cut(struct file_store *fs, const struct live_runs *l)
 {
     struct store_limits limits = fs->limits;

@@ -3,7 +3,7 @@
  * A reader far from others needs some messages, not the 8 MiB around them. So each block keeps the places of
  * some of its records, and what lies between two of them is read, checked and kept like a block, only
  * smaller. Windows are for what is sound: wherever one is not, the whole block is read, which finds out what
- * is wrong, mends it and reports it (load.c), and a block that is damaged is always read whole. */
+ * is wrong, corrects it and reports it (load.c), and a block that is damaged is always read whole. */
 #include "store/file/fs_private.h"
 
 #include "store/file/unreadable.h"

@@ -115,7 +115,7 @@ static uint64_t drop_all(struct mem_store *ms, uint64_t last)
     ms->msgs = ms->bytes = 0;
     ms->last = last;
     ms->first = last + 1;
-    work_anew(ms->works, last);
+    work_reset(ms->works, last);
     if (msgs > 0 || moved)
         mem_report(ms, -(int64_t)msgs, -(int64_t)bytes, 0, SLICE_EMPTY);
     return msgs;
@@ -277,7 +277,7 @@ enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t b
     mem_ttl_sweep(ms); /* the sequences above will be used again */
     seqmap_remove_above(&ms->handed_up, last);
     ms->written++;
-    work_anew(ms->works, last);
+    work_reset(ms->works, last);
     return STORE_OK;
 }
 
