@@ -97,6 +97,11 @@ void raft_request_votes(struct raft *r)
             .term = r->term, .last_term = end.term, .last_index = end.index, .candidate = r->cfg.id}};
     if (raft_boot_founding(r))
         raft_ask_all(r); /* its answers come before the votes, which wait for a disk */
+    /* A request with an empty log promises nothing, so the voters' fsyncs may run beside the founder's. The
+     * founder counts no vote before its own is durable, and votes for an earlier process go to another inbox.
+     */
+    if (is_founding(r) && r->cfg.managed && end.index == 0 && !r->own_vote)
+        raft_send(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg);
     raft_send_when_durable(r, RAFT_AT(RAFT_TO_VOTE), r->vote_inbox, &msg, r->term, 0);
     if (!r->own_vote)
         raft_hold(r, &(struct raft_held){.type = RAFT_HELD_OWN_VOTE, .op = raft_disk_op(r), .term = r->term});
