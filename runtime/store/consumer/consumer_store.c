@@ -42,6 +42,7 @@ struct consumer_store {
     enum { DIR_NONE, DIR_TRIED, DIR_MADE } directory;
     struct byte_buf meta; /* the document, until it is durable */
     uint64_t meta_sum;    /* of the last document */
+    uint64_t sync_mark;   /* the changes that need an fsync in spite of the sync interval */
     uint64_t meta_mark;   /* of that change */
     uint64_t written, durable;
     struct byte_buf changed; /* the sequences for the next record; `failed` stands for all */
@@ -143,7 +144,8 @@ static bool is_outgrown(const struct state_log *log)
 static bool needs_checkpoint(const struct consumer_store *c)
 {
     bool is_old = c->log_since != STORE_TIME_NONE && (c->now >= checkpoint_time(c) || c->now < c->log_since);
-    return c->log.size == 0 || c->host.port == NULL || is_old || is_outgrown(&c->log);
+    return c->log.size == 0 || c->host.port == NULL || is_old || c->sync_mark > c->durable ||
+           is_outgrown(&c->log);
 }
 
 static void add_state(struct consumer_store *c, struct storage_edits *edits, bool checkpoint)
@@ -697,9 +699,15 @@ bool consumer_store_is_saved(const struct consumer_store *c)
     return c->written == c->durable && c->out == NULL;
 }
 
+void consumer_store_require_sync(struct consumer_store *c)
+{
+    if (c->sync_interval > 0)
+        c->sync_mark = c->written;
+}
+
 void consumer_store_when_durable(struct consumer_store *c, struct consumer_store_waiter *w, int64_t now)
 {
-    bool is_lazy = c->sync_interval > 0 && c->meta_mark <= c->durable;
+    bool is_lazy = c->sync_interval > 0 && c->sync_mark <= c->durable && c->meta_mark <= c->durable;
     c->now = now;
     if (c->out == NULL || c->out->mark < c->written)
         start_write(c, false);

@@ -1,8 +1,6 @@
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/node/hosted/hosted.h"
 
-#include "base/sync_exemption.h"
-
 #include <inttypes.h>
 
 #define REDRIVE_SUBJECT "$JSC.REDRIVE.%.*s.%s"
@@ -52,23 +50,10 @@ static bool store_again(struct hosted_stream *h, const struct consumer_message *
 
 /* ---- sending ---- */
 
-static bool save_marks(const struct hosted_consumer *c)
-{
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
-    return consumer_store_is_saved(c->instance.state) ||
-           consumer_store_sync_now(c->instance.state, js_shard_wall(c->stream->shard)) == STORE_OK;
-}
-
-enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const struct consumer_message *m,
-                                              slice inbox)
+static enum consumer_verdict send_now(struct hosted_consumer *c, const struct consumer_message *m,
+                                      const char *reply)
 {
     struct hosted_stream *h = c->stream;
-    char reply[96] = "";
-    if (inbox.len > 0)
-        snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
-    /* A dead letter must not be deleted before the mark of its message is durable. */
-    if (c->replica == NULL && m->how >= CONSUMER_SEND_REQUEST && !save_marks(c))
-        return CONSUMER_BACKPRESSURE;
     if (m->how == CONSUMER_SEND_STORE)
         return store_again(h, m, slice_str(reply)) ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;
     bool mapped = (m->how & (CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_REPLY)) == 0;
@@ -84,4 +69,47 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
                                         ? js_reply_has_interest(c, out.to)
                                         : js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
     return taken ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;
+}
+
+struct redrive_step {
+    struct hosted_stream *stream;
+    struct consumer_message message;
+    slice consumer, reply;
+    uint8_t bytes[];
+};
+
+/* A step that is not sent ends its redrive by a timeout. */
+static void send_step(void *ctx, enum store_rc rc)
+{
+    struct redrive_step *s = ctx;
+    struct hosted_consumer *c = rc == STORE_OK ? hosted_consumer_find(s->stream, s->consumer) : NULL;
+    if (c != NULL)
+        (void)send_now(c, &s->message, (const char *)s->reply.ptr);
+    free(s);
+}
+
+enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const struct consumer_message *m,
+                                              slice inbox)
+{
+    char reply[96] = "";
+    if (inbox.len > 0)
+        snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
+    if (c->replica != NULL || m->how < CONSUMER_SEND_REQUEST || consumer_store_is_saved(c->instance.state))
+        return send_now(c, m, reply);
+    /* A dead letter must not be deleted before the mark of its message is durable. */
+    slice name = consumer_name(c->engine);
+    struct redrive_step *s =
+        malloc(sizeof *s + name.len + sizeof reply + m->to.len + m->hdr.len + m->data.len);
+    if (s == NULL)
+        return CONSUMER_BACKPRESSURE;
+    uint8_t *at = s->bytes;
+    *s = (struct redrive_step){.stream = c->stream, .message.how = m->how};
+    s->consumer = bytes_keep(&at, name);
+    s->reply = bytes_keep(&at, slice_make(reply, sizeof reply));
+    s->message.to = bytes_keep(&at, m->to);
+    s->message.hdr = bytes_keep(&at, m->hdr);
+    s->message.data = bytes_keep(&at, m->data);
+    consumer_store_require_sync(c->instance.state);
+    js_when_saved(c->stream, name, send_step, s);
+    return CONSUMER_TAKEN;
 }
