@@ -128,17 +128,20 @@ void storage_port_free(struct storage_port *p)
 }
 
 static void run_group(struct storage *st, struct storage_job *jobs);
+static bool run_bulk_job(struct storage *st);
 
 int storage_close(struct storage *st)
 {
     st->opt.wake_bulk = NULL;
     st->opt.wake = NULL;
     st->retiring = NULL;
+    while (run_bulk_job(st)) {
+    }
     while (st->held.first != NULL)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
         run_group(st, queue_take_all(&st->waiting));
-    while (storage_sync_laggard(st) || storage_close_released(st)) {
+    while (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st)) {
     }
     storage_drop_reserve(st);
     int rc = storage_retire_all(st);
@@ -311,6 +314,8 @@ static int finish_job(struct storage *st, struct storage_job *j)
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
     j->safe |= rc == 0;
+    if (rc == 0 && j->removes_much)
+        storage_move_to_trash(st, j->dir);
     if (rc == 0 && j->journaled)
         rc = storage_edits_apply(st, &j->edits);
     return rc == 0 ? remove_files(st->opt.disk, j) : rc;
@@ -318,10 +323,13 @@ static int finish_job(struct storage *st, struct storage_job *j)
 
 static void free_detached(const struct storage *st, struct storage_job *j)
 {
-    if (j->rc < 0)
+    if (j->rc < 0 && j->dir != NULL)
         storage_warn(st, "JetStream could not write \"%s\": %s", j->dir, store_rc_text(files_rc(j->rc)));
     storage_edits_free(&j->edits);
-    free(j);
+    if (j->dispose != NULL)
+        j->dispose(j);
+    else
+        free(j);
 }
 
 /* Under the lock. */
@@ -358,13 +366,10 @@ static int begin_job(struct storage *st, const struct storage_job *j)
     return rc == 0 && !j->in_order ? write_all(j) : rc;
 }
 
-static void end_group(struct storage *st, struct storage_job *jobs, struct storage_file *files)
+static void complete_jobs(struct storage *st, struct storage_job *jobs)
 {
-    sync_each(jobs, files);
     for (struct storage_job *j = jobs; j != NULL; j = j->next)
         j->rc = finish_job(st, j);
-    for (struct storage_file *f = files; f != NULL; f = f->next_dirty)
-        f->in_group = false;
     while (jobs != NULL) {
         struct storage_job *next = jobs->next; /* deliver reuses the link, and its owner the job */
         if (jobs->rc < 0)
@@ -372,6 +377,31 @@ static void end_group(struct storage *st, struct storage_job *jobs, struct stora
         deliver(st, jobs);
         jobs = next;
     }
+}
+
+/* Returns true if nothing is left to do for the job after its fsync. */
+static bool only_appends(const struct storage_job *j)
+{
+    return j->edits.count == 0 && j->unlink_count == 0 && j->then == NULL && j->new_names == NULL &&
+           !j->settle && j->forget == NULL;
+}
+
+/* Creating or removing a consumer takes about 15 system calls. A PubAck does not wait for those, and the
+ * publisher's next message arrives in time for the next group. */
+static void end_group(struct storage *st, struct storage_job *jobs, struct storage_file *files)
+{
+    struct job_queue appends, others;
+    sync_each(jobs, files);
+    for (struct storage_file *f = files; f != NULL; f = f->next_dirty)
+        f->in_group = false;
+    queue_init(&appends);
+    queue_init(&others);
+    for (struct storage_job *j = jobs, *next; j != NULL; j = next) {
+        next = j->next;
+        queue_push(only_appends(j) ? &appends : &others, j);
+    }
+    complete_jobs(st, appends.first);
+    complete_jobs(st, others.first);
 }
 
 static void journal_lone_job(void *ctx)
@@ -455,15 +485,37 @@ bool storage_run(struct storage *st)
         run_and_linger(st, jobs);
     else if (jobs != NULL)
         run_group(st, jobs);
-    bool closed = st->opt.wake_bulk == NULL && (storage_sync_laggard(st) || storage_close_released(st));
+    bool closed = st->opt.wake_bulk == NULL &&
+                  (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st));
     return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);
 }
 
 /* ---- a name that is used again ---- */
 
+static bool overlap(slice a, slice b)
+{
+    return storage_is_within(a, b) || storage_is_within(b, a);
+}
+
+/* Returns true if the job has an edit at, below or above the path. */
 static bool is_related(const struct storage_job *j, slice path)
 {
-    return storage_is_within(path, slice_str(j->dir)) || storage_is_within(slice_str(j->dir), path);
+    if (!overlap(path, slice_str(j->dir)))
+        return false;
+    for (size_t i = 0; i < j->edits.count; i++) {
+        if (overlap(path, j->edits.items[i].path))
+            return true;
+    }
+    return false;
+}
+
+static bool conflicts(const struct storage_job *a, const struct storage_job *b)
+{
+    for (size_t i = 0; i < b->edits.count; i++) {
+        if (is_related(a, b->edits.items[i].path))
+            return true;
+    }
+    return false;
 }
 
 /* Under the lock. */
@@ -482,6 +534,8 @@ static bool is_held(struct storage *st, struct storage_job *j)
 {
     if (j->edits.count == 0 || st->opt.wake_bulk == NULL)
         return false;
+    if (j->bulk_before > st->bulk_done)
+        return true;
     const struct journal_entry *first = &j->edits.items[0];
     if (first->kind == JOURNAL_MKDIR && table_get(&st->edited, first->path) != NULL &&
         !has_unapplied(st, first->path)) {
@@ -489,7 +543,7 @@ static bool is_held(struct storage *st, struct storage_job *j)
         return true;
     }
     const struct storage_job *k = st->held.first;
-    while (k != NULL && !is_related(k, slice_str(j->dir)))
+    while (k != NULL && !conflicts(k, j))
         k = k->next;
     return k != NULL;
 }
@@ -501,7 +555,7 @@ static bool release_held(struct storage *st)
     pthread_mutex_lock(&st->lock);
     struct storage_job *j = st->held.first;
     pthread_mutex_unlock(&st->lock);
-    if (j == NULL)
+    if (j == NULL || j->bulk_before > st->bulk_done)
         return false;
     if (j->stage == JOB_RECREATES && storage_edits_begin(st, &j->edits) == 0)
         j->stage = JOB_REMOVAL_SYNCED;
@@ -514,19 +568,27 @@ static bool release_held(struct storage *st)
 
 /* ---- the bulk thread ---- */
 
-bool storage_run_bulk(struct storage *st)
+static bool run_bulk_job(struct storage *st)
 {
     size_t count;
-    bool released = release_held(st);
     pthread_mutex_lock(&st->lock);
     struct storage_job *j = queue_take(&st->bulk);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
-        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st) ||
-               released;
+        return false;
     j->next = NULL;
     j->rc = begin_job(st, j);
     end_group(st, j, group_files(j, &count));
+    st->bulk_done++;
+    return true;
+}
+
+bool storage_run_bulk(struct storage *st)
+{
+    bool worked = release_held(st);
+    worked |= storage_empty_trash(st);
+    if (!run_bulk_job(st))
+        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st) || worked;
     storage_close_released(st);
     storage_sync_retiring(st);
     return true;
@@ -548,6 +610,8 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     j->journaled = j->safe = false;
     bool bulk = j->direct && st->opt.wake_bulk != NULL;
     pthread_mutex_lock(&st->lock);
+    j->bulk_before = j->follows_bulk ? st->bulk_submitted : 0;
+    st->bulk_submitted += bulk;
     bool held = is_held(st, j);
     queue_push(bulk ? &st->bulk : held ? &st->held : &st->waiting, j);
     if (j->edits.count > 0) {

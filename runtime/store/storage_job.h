@@ -69,13 +69,19 @@ struct storage_job {
     const char *forget;         /* NULL, or a path: see storage_settle_edits */
     const char *unlink_dir;     /* their folder; with `sync` it is synced after that */
     void (*done)(struct storage_job *, int rc); /* on the port's thread; may submit again */
-    bool journaled; /* result: the sync was the journal's; the files follow by themselves */
-    bool safe;      /* result: all bytes are, even when something behind them has failed */
+    /* [any thread] If set, the storage calls this for a detached job in place of free(). */
+    void (*dispose)(struct storage_job *);
+    bool follows_bulk; /* a job with edits waits for the `direct` jobs that were submitted before it */
+    bool
+        removes_much; /* its edit removes the large store `dir`, whose blocks the bulk thread unlinks later */
+    bool journaled;   /* result: the sync was the journal's; the files follow by themselves */
+    bool safe;        /* result: all bytes are, even when something behind them has failed */
 
     struct storage_job *next;          /* from here on the storage's own */
     struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
     struct storage_port *port;         /* NULL: detached */
     enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED } stage; /* see is_held in storage.c */
+    uint64_t bulk_before;                                        /* for follows_bulk */
     int rc;
 };
 
@@ -88,7 +94,8 @@ void storage_submit(struct storage_port *, struct storage_job *);
  * the calls. */
 bool storage_do_now(struct storage_port *, struct storage_job *);
 /* Gives a submitted job with edits to the storage, which still runs it but does not call `done`. It frees the
- * edits, and the job with free(). The job's `dir` must lie in the same allocation. */
+ * edits, and the job with free(). The job's `dir` must lie in the same allocation. A job with
+ * `dispose` needs neither edits nor an allocation of its own. */
 void storage_detach(struct storage_port *, struct storage_job *);
 /* Submits a job and waits for it. Sets its `done`. Returns its result. */
 int storage_run_job(struct storage_port *, struct storage_job *);

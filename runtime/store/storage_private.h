@@ -6,6 +6,7 @@
  *   storage_replay.c  the edits that a crash has left in the journal
  *   storage_foreign.c the directories that another server has changed since
  *   storage_space.c   the space that is kept for freeing a full disk
+ *   storage_trash.c   the files of large deleted stores
  *   storage_parallel.c  many fsyncs at once
  *
  * What is not marked otherwise belongs to the thread of storage_run. */
@@ -90,6 +91,9 @@ struct storage {
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
     struct job_queue held;         /* under the lock: the bulk thread moves them to `waiting` */
+    uint64_t bulk_submitted;       /* under the lock: the jobs that have entered `bulk` */
+    _Atomic uint64_t bulk_done;    /* those of them that are completed */
+    struct trash *trash;           /* under the lock */
     struct storage_job *unapplied; /* under the lock: the newest job whose edits are not applied yet */
     struct table edited;           /* under the lock: storage_files by path */
     pthread_mutex_t edit_lock;     /* held while edits change files; taken before the lock */
@@ -200,6 +204,13 @@ bool storage_sync_laggard(struct storage *st);
 /* Syncs those directories. */
 int storage_catch_up_names(const struct storage_file *f);
 bool storage_is_within(slice path, slice dir);
+
+/* storage_trash.c */
+/* Renames a store whose removal the journal has, and leaves its files to storage_empty_trash. If that is not
+ * possible, or if space is scarce, the store stays for the edit to remove. */
+void storage_move_to_trash(struct storage *st, const char *dir);
+/* [bulk thread, if there is one] Unlinks one block. Returns false if there was nothing to do. */
+bool storage_empty_trash(struct storage *st);
 
 /* storage_replay.c */
 /* Repeats the edits of a leftover journal, and makes them durable. */

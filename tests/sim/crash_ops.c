@@ -1,6 +1,8 @@
 #include "sim/crash_world.h"
 
 #include "store/format/stream_state.h"
+#include "store/save_meta.h"
+#include "store/storage_edit.h"
 
 #define DATA_MAX 1200
 
@@ -110,6 +112,40 @@ static void do_remove(struct crash_stream *t)
         crash_fail(&t->book, "removed is %d, should be %d", got, want);
 }
 
+/* A store with this hook is used as a server does, which leaves its jobs to the storage. */
+static bool is_served(const struct crash_stream *t)
+{
+    return t->o.hooks.ready != NULL;
+}
+
+static bool goes_on(struct crash_world *m, enum store_rc rc)
+{
+    if (rc == STORE_AGAIN) {
+        storage_run(m->storage);
+        storage_poll(m->host.port);
+    }
+    return rc == STORE_AGAIN || rc == STORE_MORE;
+}
+
+static enum store_rc purge(struct crash_stream *t, slice filter, uint64_t under, uint64_t keep, uint64_t *got)
+{
+    struct store_cursor c = {0};
+    enum store_rc rc;
+    do
+        rc = store_purge_piece(t->s, filter, under, keep, is_served(t) ? UINT16_MAX : STORE_AT_ONCE, &c);
+    while (goes_on(t->m, rc));
+    *got = c.count;
+    return rc;
+}
+
+static enum store_rc update(struct crash_stream *t, const struct store_limits *l, slice meta)
+{
+    enum store_rc rc = STORE_OK;
+    while (is_served(t) && goes_on(t->m, rc = store_save_meta(t->s, meta))) {
+    }
+    return rc == STORE_OK ? store_update(t->s, l, is_served(t) ? SLICE_EMPTY : meta, t->m->now) : rc;
+}
+
 static void do_purge(struct crash_stream *t)
 {
     struct crash_world *m = t->m;
@@ -124,7 +160,7 @@ static void do_purge(struct crash_stream *t)
     crash_book_end(&t->book, false);
     TRACE(m, "    %s: purge '%s' under %llu keep %llu\n", t->name, filter, (unsigned long long)under,
           (unsigned long long)keep);
-    answer(t, "purge", store_purge(t->s, slice_str(filter), under, keep, &got), STORE_OK);
+    answer(t, "purge", purge(t, slice_str(filter), under, keep, &got), STORE_OK);
     if (!t->failed && got != want)
         crash_fail(&t->book, "purged %llu, should be %llu", (unsigned long long)got,
                    (unsigned long long)want);
@@ -182,7 +218,7 @@ static void do_update(struct crash_stream *t)
     naive_update(&t->book.n, &l, m->now);
     crash_book_end(&t->book, true);
     t->meta_tried = t->meta + 1;
-    enum store_rc rc = store_update(t->s, &l, crash_meta_text(t->meta_tried, text), m->now);
+    enum store_rc rc = update(t, &l, crash_meta_text(t->meta_tried, text));
     answer(t, "update", rc, STORE_OK);
     if (rc == STORE_OK)
         t->meta = t->meta_tried;
@@ -331,7 +367,8 @@ static void do_destroy(struct crash_stream *t)
     t->destroying = true;
     consumer_store_close(t->c, m->now);
     t->c = NULL;
-    enum store_rc rc = store_destroy(t->s);
+    enum store_rc rc = is_served(t) ? store_destroy_later(t->s) : store_destroy(t->s);
+    storage_await_edits(m->storage, t->o.dir);
     t->s = NULL;
     TRACE(m, "    %s: destroy: %s\n", t->name, store_rc_text(rc));
     if (sim_disk_is_off(m->disk))

@@ -8,6 +8,8 @@
 #include "sim/sim_seeds.h"
 #include "unit.h"
 
+#include <errno.h>
+
 #define API          "$JS.API."
 #define STREAM_INFO  API "STREAM.INFO.S"
 #define CONSUMER(op) API "CONSUMER." op ".S.C"
@@ -29,7 +31,7 @@ static const struct step {
      "did_create",
      STREAM_INFO,
      "\"messages\":0",
-     {1, 5}},
+     {1, 4}},
     {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 1}},
     {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 1}},
     {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 1}},
@@ -39,7 +41,7 @@ static const struct step {
      "num_pending",
      CONSUMER("INFO"),
      "\"num_pending\":3",
-     {1, 5}},
+     {1, 4}},
     {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}},
     {"confirmed ack",
      NULL,
@@ -69,6 +71,13 @@ static const struct step {
      STREAM_INFO,
      "\"messages\":2,",
      {1, 1}},
+    {"erase a message",
+     API "STREAM.MSG.DELETE.S",
+     "{\"seq\":1}",
+     "success",
+     STREAM_INFO,
+     "\"messages\":1,",
+     {4 + 5, 1}}, /* The five directories above the block are new. */
     {"update a stream",
      API "STREAM.UPDATE.S",
      STREAM(",\"max_msgs\":77"),
@@ -308,9 +317,7 @@ static void count_steps(unsigned servers)
         CU_ASSERT_FATAL(take_step(&r, s));
         printf("R%u, %s: %u fsyncs, %u on a loop\n", servers, s->name, r.in_sequence, on_loops(&r));
         CU_ASSERT(r.in_sequence <= s->fsyncs[servers > 1]);
-        /* A loop waits for one group commit: that of an update, or of a replica's writes before a purge. */
-        bool waits = strcmp(s->name, servers == 1 ? "update a stream" : "purge") == 0;
-        CU_ASSERT(on_loops(&r) <= (waits ? servers : 0));
+        CU_ASSERT_EQUAL(on_loops(&r), 0);
     }
     rig_close(&r.rig);
 }
@@ -366,6 +373,12 @@ static unsigned loop_fsyncs_under_load(unsigned servers, const char *jetstream, 
     const struct step create = {.subject = API "STREAM.CREATE.S", .body = config, .confirmed = "did_create"};
     begin_counting(&r, servers, jetstream);
     CU_ASSERT_FATAL(take_step(&r, &create) && ask(&r, "s.a", "1", "\"seq\""));
+    if (strstr(config, "%u") == NULL) { /* The stream has begun with one replica. */
+        CU_ASSERT_FATAL(take_step(
+            &r, &(struct step){.subject = API "STREAM.UPDATE.S", .body = STREAM(""), .confirmed = "config"}));
+        rig_run(&r.rig, 5 * RIG_SECOND);
+        memset(r.syncs, 0, sizeof r.syncs);
+    }
     struct sim_client *c = rig_client(&r.rig, 0, false);
     for (unsigned i = 0; i < MESSAGES; i++) {
         sim_client_send(c, "PUB s.%u %u\r\n", i % 50 == 0 ? i : 0, SIZE);
@@ -389,11 +402,17 @@ static void new_and_dropped_blocks_hold_up_no_loop(void)
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "key: \"secret\"", STREAM("")), 0);
 }
 
+static void snapshots_after_a_scale_up_hold_up_no_loop(void)
+{
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"), 0);
+}
+
 static void rewritten_blocks_hold_up_no_loop(void)
 {
     const char *bucket = STREAM(",\"max_msgs_per_subject\":1");
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", bucket), 0);
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "sync_interval: \"2m\"", bucket), 0);
+    CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "key: \"secret\"", bucket), 0);
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "", bucket), 0);
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(1, "", STREAM(",\"compression\":\"s2\"")), 0);
 }
@@ -412,7 +431,88 @@ static void purge_with_a_sync_interval_holds_up_no_loop(void)
     rig_close(&r.rig);
 }
 
+/* Each request finds a write of its stream with the storage: a small one, or one for the second thread. */
+static void requests_when_busy(unsigned servers, const char *jetstream, unsigned size)
+{
+    static struct run r;
+    begin_counting(&r, servers, jetstream);
+    CU_ASSERT_FATAL(take_step(&r, &steps[0]) && rig_publish(&r.rig, 0, 1, 3, 1, 100));
+    for (const struct step *s = steps + 1; s < steps + STEPS; s++) {
+        if (s->subject == NULL || strstr(s->subject, API "STREAM.") == NULL)
+            continue;
+        struct sim_client *c = rig_client(&r.rig, 0, false);
+        rig_run(&r.rig, 20 * RIG_MS);
+        hold_storage(&r, true);
+        sim_client_send(c, "PUB s.a %u\r\n", size);
+        for (unsigned k = 0; k < size / 1000; k++) {
+            sim_client_send(c, "%01000u", k);
+            rig_run(&r.rig, RIG_MS / 10);
+        }
+        sim_client_send(c, "\r\n");
+        sim_client_sync(c);
+        CU_ASSERT_FATAL(take_step(&r, s));
+        rig_run(&r.rig, 20 * RIG_MS);
+        printf("R%u with \"%s\", busy, %s: %u fsyncs on a loop\n", servers, jetstream, s->name, on_loops(&r));
+        CU_ASSERT_EQUAL(on_loops(&r), 0);
+    }
+    CU_ASSERT(take_step(&r, &steps[0]) && take_step(&r, &steps[1]));
+    crash(&r, SIM_END_KILL);
+    CU_ASSERT(rig_await(&r.rig, 0, STREAM_INFO, "", "\"messages\":1,"));
+    rig_close(&r.rig);
+}
+
+static void requests_of_a_busy_stream_hold_up_no_loop(void)
+{
+    requests_when_busy(1, "", 1000);
+    requests_when_busy(1, "", 600000);
+    requests_when_busy(1, "key: \"secret\"", 1000);
+    requests_when_busy(1, "sync_interval: \"2m\"", 1000);
+    requests_when_busy(3, "", 1000);
+}
+
+/* ---- failures ---- */
+
+/* Lets each call of the disk fail in turn. The reply is an error, or else it is true. */
+static void fail_each_call(const char *subject, const char *body, const char *confirmed, const char *effect)
+{
+    static struct cluster_rig rig;
+    unsigned refused = 0;
+    for (uint64_t n = 0; n < 40; n++) {
+        rig_open(&rig, 1, 1, "");
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, API "STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                                   "did_create") &&
+                        rig_publish(&rig, 0, 1, 6, 2, 100));
+        struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+        sim_disk_fail(disk, (struct sim_disk_rule){
+                                .ops = ~0u, .after = n / 2, .times = n % 2 ? 1000 : 1, .error = -EIO});
+        const char *reply = rig_request(&rig, 0, false, subject, body, RIG_SECOND);
+        bool failed = strstr(reply, "\"error\"") != NULL;
+        refused += failed;
+        CU_ASSERT(failed || strstr(reply, confirmed) != NULL);
+        /* A client that tries again must not get a confirmation from a store that could not be loaded. */
+        failed =
+            failed && strstr(rig_request(&rig, 0, false, subject, body, RIG_SECOND), "\"error\"") != NULL;
+        sim_disk_heal(disk);
+        rig_run(&rig, 3 * RIG_SECOND);
+        CU_ASSERT(!failed ||
+                  strstr(rig_request(&rig, 0, false, subject, body, RIG_SECOND), "\"error\"") == NULL);
+        CU_ASSERT(rig_expect(&rig, 0, STREAM_INFO, "", effect));
+        rig_close(&rig);
+    }
+    CU_ASSERT(refused > 0);
+}
+
+static void a_failed_request_gets_an_error(void)
+{
+    fail_each_call(API "STREAM.PURGE.S", "", "\"purged\":6", "\"messages\":0,");
+    fail_each_call(API "STREAM.PURGE.S", "{\"filter\":\"s.1\"}", "\"purged\":3", "\"messages\":3,");
+    fail_each_call(API "STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":2}",
+                   "\"max_msgs\":2", "\"messages\":2,");
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(requests_of_a_busy_stream_hold_up_no_loop),
+    UNIT_TEST(a_failed_request_gets_an_error),
     UNIT_TEST(r1_kill),
     UNIT_TEST(r1_power_cut),
     UNIT_TEST(r3_kill),
@@ -422,6 +522,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(job_fsyncs),
     UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
     UNIT_TEST(purge_with_a_sync_interval_holds_up_no_loop),
+    UNIT_TEST(snapshots_after_a_scale_up_hold_up_no_loop),
     UNIT_TEST(rewritten_blocks_hold_up_no_loop),
 };
 UNIT_MAIN("the guarantees of durability", tests)

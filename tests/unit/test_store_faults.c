@@ -614,12 +614,11 @@ static void test_purge_is_made_durable(void)
         uint64_t purged;
         struct store_state st;
         start(&r, seed);
-        r.o.sync = STORE_SYNC_NEVER; /* Such a store purges by moving its directory. */
+        r.o.sync = STORE_SYNC_NEVER; /* Such a store purges without the journal. */
         up(&r);
         put(&r, "aaaa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
-        fail(&r, SIM_OP(SIM_SYNC_DIR), "/js/S/__new_msgs__", 0, 1);
-        fail(&r, SIM_OP(SIM_SYNC_DIR), "/js/S/msgs", 1, 9);
+        fail(&r, SIM_OP(SIM_SYNC_DIR), "/js/S/msgs", seed % 2, 9);
         CU_ASSERT_EQUAL(store_purge(r.s, SLICE_EMPTY, 0, 0, &purged), STORE_IO);
         sim_disk_heal(r.sim);
         die(&r, true);

@@ -46,7 +46,7 @@ static uint64_t cost_of_puts(void)
     return sim_disk_counts(rig.disk)->bytes_read - before;
 }
 
-static void a_put_costs_no_more_after_a_restart(void)
+static void fill(void)
 {
     start_world(&rig, 1);
     rig.o = fixture_plain(&rig.f, rig.dir, sizeof rig.dir);
@@ -55,6 +55,33 @@ static void a_put_costs_no_more_after_a_restart(void)
     open_with_loop(&rig);
     for (uint64_t i = 0; i < KEYS * HISTORY; i++)
         put(i % KEYS);
+}
+
+static uint64_t cost_of_reads(uint64_t first_key)
+{
+    uint64_t before = sim_disk_counts(rig.disk)->bytes_read;
+    for (uint64_t key = first_key; key < KEYS; key += 97)
+        check_history(key);
+    return sim_disk_counts(rig.disk)->bytes_read - before;
+}
+
+static void a_read_costs_no_more_after_a_restart(void)
+{
+    fill();
+    CU_ASSERT_EQUAL(store_sync_now(rig.s), STORE_OK);
+    uint64_t before = cost_of_reads(1);
+    reopen(&rig);
+    (void)cost_of_reads(0);
+    uint64_t after = cost_of_reads(1);
+    printf("the reads take %llu bytes before the restart, and %llu after it\n", (unsigned long long)before,
+           (unsigned long long)after);
+    CU_ASSERT(after < 2 * before);
+    stop(&rig);
+}
+
+static void a_put_costs_no_more_after_a_restart(void)
+{
+    fill();
     uint64_t before = cost_of_puts();
     reopen(&rig);
     for (uint64_t key = 0; key < 200; key++) { /* The lists have gaps during the first of these. */
@@ -72,5 +99,6 @@ static void a_put_costs_no_more_after_a_restart(void)
     stop(&rig);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(a_put_costs_no_more_after_a_restart)};
+static const struct unit_test tests[] = {UNIT_TEST(a_put_costs_no_more_after_a_restart),
+                                         UNIT_TEST(a_read_costs_no_more_after_a_restart)};
 UNIT_MAIN("store, histories of keys", tests)

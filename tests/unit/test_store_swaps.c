@@ -30,7 +30,8 @@ static void count_call(void *ctx, enum sim_disk_op op, const char *path, uint64_
     (void)ctx;
     (void)bytes;
     swaps += op == SIM_RENAME && strstr(path, ".new") != NULL;
-    waits += (op == SIM_SYNC || op == SIM_SYNC_DIR) && sync_exemption_current() == SYNC_FOR_REWRITE;
+    if (strstr(path, ".key.tmp") == NULL) /* That is a new block, which has outrun the lagging storage. */
+        waits += (op == SIM_SYNC || op == SIM_SYNC_DIR) && sync_exemption_current() == SYNC_FOR_REWRITE;
 }
 
 static void put(void)
@@ -124,6 +125,7 @@ static const char *play(uint64_t seed, FILE *log)
     rig.o.limits.max_per_subject = 1;
     rig.o.compress = seed % 3 == 0;
     rig.o.sync = seed % 4 == 0 ? STORE_SYNC_INTERVAL : STORE_SYNC_ALWAYS;
+    rig.o.keys = seed % 5 < 2 ? fixture_rekeying(0) : (struct store_keys){0};
     rig.o.hooks.ready = on_turn_end;
     open_with_loop(&rig);
     sim_disk_on_call(rig.disk, count_call, NULL);

@@ -2,7 +2,10 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/stream/purge_report_private.h"
+#include "jetstream/stream/save_config.h"
+#include "jetstream/config/tier_settings.h"
 #include "store/absence.h"
+#include "store/save_meta.h"
 
 #include <inttypes.h>
 #include <midge/subject.h>
@@ -186,6 +189,29 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
 }
 
 /* ---- update ---- */
+
+/* A tier has to be attached, and to save its own state, in the same step as the document. */
+static bool saves_ahead(const struct stream *s, const struct stream_config *next)
+{
+    return s->ready && !is_replicated(s) && s->config.storage == STORE_FILE && s->tier == NULL &&
+           !stream_wants_tier(next) && next->num_replicas == s->config.num_replicas;
+}
+
+bool stream_try_update(struct stream *s, const struct stream_config *next, slice meta, stream_done_fn done,
+                       void *ctx, int64_t now)
+{
+    struct js_failure why = {0};
+    bool ahead = saves_ahead(s, next);
+    stream_roll_back(s, now);
+    enum store_rc rc = ahead ? store_save_meta(s->store, meta) : STORE_OK;
+    if (rc == STORE_OK) {
+        stream_update(s, next, ahead ? SLICE_EMPTY : meta, done, ctx, now);
+    } else if (rc != STORE_AGAIN) {
+        js_fail_text(&why, JS_ERR_STREAM_UPDATE, "%s", store_rc_text(rc));
+        done(ctx, &why, 0);
+    }
+    return rc != STORE_AGAIN;
+}
 
 void stream_update(struct stream *s, const struct stream_config *next, slice meta, stream_done_fn done,
                    void *ctx, int64_t now)

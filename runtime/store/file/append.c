@@ -108,7 +108,7 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
             return rc;
         b = last_block(fs);
     }
-    if (fs->encrypted && b->raw > fs->block_size / 2)
+    if (fs->encrypted && (b->msgs > 0 || b->raw > fs->block_size / 2)) /* A purge needs one, too. */
         upkeep_prepare_key(fs);
     enum store_rc rc = open_for_writing(b);
     if (rc == STORE_OK)

@@ -26,8 +26,16 @@ enum store_rc block_job_read(struct block_job *j, struct byte_buf *plain)
 
 void block_job_stage(struct block_job *j, slice content)
 {
-    j->is_staged = j->staged != NULL && disk_pwrite(j->staged, content.ptr, content.len, 0) >= 0 &&
-                   disk_sync(j->staged) == 0;
+    struct byte_buf cipher = {0};
+    bool ready = j->staged != NULL;
+    if (ready && j->new_key_size > 0) {
+        buf_slice(&cipher, content);
+        ready = !cipher.failed && crypt_block(&j->new_key, 0, cipher.ptr, cipher.ptr, cipher.len);
+        content = buf_view(&cipher);
+    }
+    j->is_staged =
+        ready && disk_pwrite(j->staged, content.ptr, content.len, 0) >= 0 && disk_sync(j->staged) == 0;
+    buf_free(&cipher);
 }
 
 static void work(void *ctx)
@@ -47,6 +55,7 @@ static void job_free(struct block_job *j)
     places_forget(&j->learned);
     seqset_free(&j->learned.deleted);
     crypt_forget(&j->key);
+    crypt_forget(&j->new_key);
     free(j);
 }
 
@@ -122,7 +131,7 @@ bool block_jobs_possible(const struct file_store *fs)
 bool block_jobs_take_all(const struct file_store *fs)
 {
     uint64_t bytes = 0;
-    if (!block_jobs_possible(fs) || fs->encrypted || storage_is_inline(fs->host.port))
+    if (!block_jobs_possible(fs) || storage_is_inline(fs->host.port))
         return false;
     for (size_t i = 0; i < fs->block_count; i++)
         bytes += fs->blocks[i]->raw;
@@ -157,13 +166,26 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
     return STORE_OK;
 }
 
-/* An encrypted block needs a new key, whose file has to be synced between the steps. */
+/* The same keystream must not cover two contents. The owner converts a block under another configuration. */
+static bool make_new_key(struct block_job *j)
+{
+    char context[512];
+    const struct file_store *fs = j->fs;
+    const struct block *b = j->block;
+    slice ctx = slice_make(context, block_key_context(b, context, sizeof context));
+    if (b->plain_file || b->rekey || b->key_waits ||
+        !keyring_make(&fs->keys, ctx, fs->host.random, fs->host.random_ctx, &j->new_key, j->new_key_file))
+        return false;
+    j->new_key_size = crypt_key_file_size(j->new_key.cipher);
+    return true;
+}
+
 void block_job_open_staged(struct block_job *j)
 {
     struct file_store *fs = j->fs;
     struct disk_file *file;
     char path[DISK_PATH_MAX];
-    if (fs->encrypted)
+    if (fs->encrypted && !(block_jobs_take_all(fs) && make_new_key(j)))
         return;
     block_path(j->block, ".new", path);
     if (disk_open(fs->host.disk, path, DISK_WRITE | DISK_CREATE | DISK_EXCL, &file) < 0)
@@ -177,13 +199,19 @@ static bool removals_are_synced(const struct block_job *j)
     return (j->fs->sync == STORE_SYNC_ALWAYS ? j->fs->durable : j->fs->upkeep.synced) >= j->mark;
 }
 
-bool block_job_can_swap(const struct block_job *j)
+static bool is_replaceable(const struct block_job *j)
 {
     const struct file_store *fs = j->fs;
     const struct block *b = j->block;
     return j->is_staged && fs->unlink_count + fs->commit.unlink_count == 0 && fs->failed == STORE_OK &&
            removals_are_synced(j) && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
-           !b->needs_sync && !b->new_name && !(fs->commit.out && fs->commit.block == b);
+           !b->needs_sync && !b->new_name && !block_awaits_erase(b) &&
+           !(fs->commit.out && fs->commit.block == b);
+}
+
+bool block_job_can_swap(const struct block_job *j)
+{
+    return is_replaceable(j) && (j->new_key_size == 0 || j->key_is_staged);
 }
 
 bool block_job_is_pending(const struct file_store *fs, enum block_job_kind kind)
@@ -219,9 +247,13 @@ static enum store_rc settle(struct block_job *j)
     fs->upkeep.sync_wanted |= fs->sync != STORE_SYNC_ALWAYS && !fs->upkeep.out && !removals_are_synced(j);
     if (!removals_are_synced(j) || fs->unlink_count > 0)
         rc = fs_commit(&fs->base);
-    if (rc != STORE_OK || fs->upkeep.out || fs->commit.block == j->block)
+    if (rc != STORE_OK || j->block == NULL || fs->upkeep.out || fs->commit.block == j->block)
         return rc;
-    return upkeep_settle_block(j->block);
+    if (!is_replaceable(j) || block_job_can_swap(j))
+        return upkeep_settle_block(j->block);
+    upkeep_stage_key(j->block, slice_make(j->new_key_file, j->new_key_size));
+    j->key_is_staged = true; /* A failure reloads the store. */
+    return STORE_OK;
 }
 
 void block_jobs_wake(struct file_store *fs)
@@ -245,7 +277,7 @@ enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind
     }
     bool settles = j->block != NULL && !is_last(j->block) && j->is_staged && block_jobs_take_all(fs);
     enum store_rc rc = settles ? settle(j) : STORE_OK;
-    if (rc == STORE_OK && settles && !block_job_can_swap(j) && fs_is_busy(fs)) {
+    if (rc == STORE_OK && settles && j->block != NULL && !block_job_can_swap(j) && fs_is_busy(fs)) {
         j->state = BLOCK_JOB_SETTLING;
         return STORE_OK;
     }

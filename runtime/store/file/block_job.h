@@ -46,10 +46,13 @@ struct block_job {
     char staged_path[DISK_PATH_MAX]; /* empty: the job has no staged file */
     uint64_t
         mark; /* the store's changes that the new content relies on; UINT64_MAX: not all have a record yet */
+    uint8_t new_key_file[CRYPT_KEY_FILE_MAX];
+    size_t new_key_size; /* 0: the staged file is not encrypted */
+    bool key_is_staged;  /* the upkeep has got it as N.key.new */
 
     /* The job owns the rest while it runs. */
     char path[DISK_PATH_MAX];
-    struct crypt_key key;
+    struct crypt_key key, new_key;
     struct block_file file;
     enum store_rc rc;
     struct disk_file *staged;

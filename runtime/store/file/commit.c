@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "store/file/doubt.h"
 #include "store/file/unreadable.h"
+#include "store/sync_mode.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -13,6 +14,7 @@
 #define DIRECT_FROM  (512u << 10) /* bytes of a job that are synced in their file */
 #define SMALL_BYTES  (UINT64_C(64) << 20)
 #define SMALL_BLOCKS 256
+#define DROPPED_MAX  64 /* unwritten blocks, each of which holds a descriptor */
 #define BACKLOG_MAX \
     ((size_t)2 * STORE_BLOCK_MAX) /* bytes not yet durable at which the owner waits for the disk */
 
@@ -22,10 +24,47 @@ static void submit_next(struct file_store *fs);
  * few. */
 static struct block *first_dirty(const struct file_store *fs)
 {
-    size_t i = fs->block_count - 1;
-    while (i > 0 && fs->blocks[i - 1]->handed < fs->blocks[i - 1]->raw)
-        i--;
-    return fs->blocks[i]->handed < fs->blocks[i]->raw ? fs->blocks[i] : NULL;
+    struct block *b = NULL;
+    for (size_t i = fs->block_count; i-- > 0;) {
+        if (fs->blocks[i]->handed < fs->blocks[i]->raw)
+            b = fs->blocks[i];
+        else if (fs->blocks[i]->raw > 0)
+            break;
+    }
+    return fs->dropped != NULL && (b == NULL || fs->dropped->index < b->index) ? fs->dropped : b;
+}
+
+bool fs_may_retire_unwritten(const struct file_store *fs)
+{
+    return fs_is_async(fs) && fs->sync == STORE_SYNC_ALWAYS && fs->dropped_count < DROPPED_MAX;
+}
+
+void fs_retire_block(struct block *b)
+{
+    struct file_store *fs = b->fs;
+    struct block **at = &fs->dropped;
+    if (b->durable == b->raw && fs->commit.block != b) {
+        block_free(b);
+        return;
+    }
+    places_forget(b);
+    while (*at != NULL && (*at)->index < b->index)
+        at = &(*at)->next_dropped;
+    b->next_dropped = *at;
+    *at = b;
+    fs->dropped_count++;
+}
+
+static void free_if_retired(struct file_store *fs, struct block *b)
+{
+    struct block **at = &fs->dropped;
+    while (*at != NULL && *at != b)
+        at = &(*at)->next_dropped;
+    if (*at == NULL || b->durable < b->raw)
+        return;
+    *at = b->next_dropped;
+    fs->dropped_count--;
+    block_free(b);
 }
 
 static void free_names(char **names, size_t count)
@@ -66,15 +105,43 @@ static void tell(struct file_store *fs, enum store_rc rc)
         fs->hooks.progress(fs->hooks.ctx, p, rc);
 }
 
+static void dispose_commit(struct storage_job *job)
+{
+    struct file_store *fs = CONTAINER_OF(job, struct file_store, commit.job);
+    if (fs->commit.write.file != NULL)
+        storage_file_release(fs->commit.write.file);
+    release_job(fs);
+}
+
+void fs_detach_commit(struct file_store *fs)
+{
+    fs->commit.job.dispose = dispose_commit;
+    storage_detach(fs->host.port, &fs->commit.job);
+}
+
+/* The records up to `mark` are on disk. */
+static void advance_watermark(struct file_store *fs, uint64_t mark, uint64_t last_seq)
+{
+    fs->committed = mark;
+    fs->durable = mark < fs_erase_mark(fs) ? mark : fs_erase_mark(fs) - 1;
+    fs->durable_seq = last_seq;
+    tell(fs, STORE_OK);
+}
+
+static void note_cut(const struct block *b)
+{
+    bool cut = b->durable < b->raw;
+    if (cut || b->needs_sync)
+        fs_note_cut(b->fs, (struct cut_file){.block = b->index, .size = cut ? b->durable : UINT64_MAX});
+}
+
 /* The files whose ends are not to be trusted. */
 static void note_cuts(struct file_store *fs)
 {
-    for (size_t i = 0; i < fs->block_count; i++) {
-        const struct block *b = fs->blocks[i];
-        bool cut = b->durable < b->raw;
-        if (cut || b->needs_sync)
-            fs_note_cut(fs, (struct cut_file){.block = b->index, .size = cut ? b->durable : UINT64_MAX});
-    }
+    for (const struct block *b = fs->dropped; b != NULL; b = b->next_dropped)
+        note_cut(b);
+    for (size_t i = 0; i < fs->block_count; i++)
+        note_cut(fs->blocks[i]);
 }
 
 /* Nothing behind the durable mark can be trusted to be on disk: the files are to be cut back to what is, and
@@ -110,7 +177,7 @@ static bool take_result(struct file_store *fs, int rc)
     bool grew = job->write_count > 0 && c->write.len > 0;
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
-    bool has_edits = job->edits.count > 0;
+    bool has_edits = job->edits.count > 0, voided = job->voids != 0;
     release_job(fs);
     if (safe) {
         fs->backlog -= end - b->durable;
@@ -125,7 +192,7 @@ static bool take_result(struct file_store *fs, int rc)
     if (wrote) /* else its file took no part in the sync */
         b->needs_sync = journaled || (!synced && (b->needs_sync || end > 0));
     fs->journaled |= journaled;
-    b->in_journal |= journaled;
+    b->in_journal = !voided && (b->in_journal || journaled);
     b->new_name &= !has_edits;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i]->index <= named; i++)
         fs->blocks[i]->new_name = false;
@@ -139,11 +206,9 @@ static bool take_result(struct file_store *fs, int rc)
         fs_may_need_care(b); /* A job can read it now. */
     settle_block(b);
     image_settled(fs->host.cache, b);
-    if (mark > 0) {
-        fs->durable = mark;
-        fs->durable_seq = last_seq;
-        tell(fs, STORE_OK);
-    }
+    free_if_retired(fs, b);
+    if (mark > 0)
+        advance_watermark(fs, mark, last_seq);
     return fs->commit_wanted;
 }
 
@@ -152,6 +217,7 @@ static void keep_up(struct file_store *fs)
     enum store_rc rc = fs->failed == STORE_OK ? upkeep_start(fs) : STORE_OK;
     if (rc != STORE_OK)
         fs_start_again(fs, rc);
+    fs_advance_meta(fs);
 }
 
 static void on_done(struct storage_job *job, int rc)
@@ -226,9 +292,7 @@ static uint64_t job_end(const struct file_store *fs, const struct block *b)
     return u->end < b->raw ? u->end : b->raw;
 }
 
-/* Submit a sync of a block's file, which has all its bytes already. STORE_NOT_FOUND: there is no file, which
- * is damage that is reported elsewhere. */
-static enum store_rc begin_sync(struct block *b)
+enum store_rc fs_submit_sync(struct block *b, bool marked)
 {
     struct file_store *fs = b->fs;
     struct commit *c = &fs->commit;
@@ -237,14 +301,13 @@ static enum store_rc begin_sync(struct block *b)
         if (rc < 0)
             return rc == -ENOENT ? STORE_NOT_FOUND : files_rc(rc);
     }
-    assert(!c->out && b->handed == b->raw);
-    bool marked = fs_needs_marker(b);
+    assert(!c->out && b->handed == b->durable);
     enum store_rc rc = marked ? doubt_mark(fs, b->index) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
     c->write = (struct storage_write){.file = b->file};
     c->block = b;
-    c->end = b->raw;
+    c->end = b->durable;
     c->named = last_block(fs)->index;
     c->out = true;
     c->job = (struct storage_job){.writes = &c->write,
@@ -257,13 +320,27 @@ static enum store_rc begin_sync(struct block *b)
     return STORE_OK;
 }
 
+void fs_submit_void(struct block *b)
+{
+    struct commit *c = &b->fs->commit;
+    assert(!c->out && !b->needs_sync);
+    c->block = b;
+    c->end = b->durable;
+    c->out = true;
+    c->job = (struct storage_job){.voids = b->index, .dir = b->fs->dir, .sync = true, .done = on_done};
+    storage_submit(b->fs->host.port, &c->job);
+}
+
 static struct block *block_numbered(const struct file_store *fs, uint32_t number)
 {
     for (size_t i = fs->block_count; i-- > 0;) {
         if (fs->blocks[i]->index == number)
             return fs->blocks[i];
     }
-    return NULL;
+    struct block *b = fs->dropped;
+    while (b != NULL && b->index != number)
+        b = b->next_dropped;
+    return b;
 }
 
 enum store_rc fs_renew_block(struct file_store *fs, uint32_t number, uint64_t size)
@@ -379,14 +456,19 @@ static enum store_rc name_by_journal(struct file_store *fs, struct commit *c)
     return rc == STORE_OK ? files_rc(j->edits.error) : rc;
 }
 
-/* The journal has the document after the records, so one fsync covers both. */
-static enum store_rc take_meta(struct file_store *fs, struct storage_job *j)
+/* Returns true if the step needed no job, so that the next one is wanted. */
+static bool continue_erase(struct file_store *fs)
 {
-    fs_add_meta(fs, &j->edits, fs->next_meta);
-    fs->next_meta = SLICE_EMPTY;
-    fs->meta_in_doubt = true; /* for the reload after a failure */
-    j->dir = fs->dir;
-    return files_rc(j->edits.error);
+    if (fs->upkeep.out) /* It may be syncing the block. */
+        return false;
+    enum store_rc rc = fs_erase_step(fs);
+    if (rc != STORE_OK)
+        fs_start_again(fs, rc);
+    if (rc != STORE_OK || fs->commit.out)
+        return false;
+    if (fs->committed > fs->durable)
+        advance_watermark(fs, fs->committed, fs->durable_seq);
+    return true;
 }
 
 /* One block a job: so the bytes of a new block reach the disk after all of the block before it. true: this
@@ -403,19 +485,18 @@ static bool submit_one(struct file_store *fs)
         fs_start_again(fs, renewed);
         return false;
     }
+    if (fs->erases != NULL && fs_erase_is_due(fs))
+        return continue_erase(fs);
     if (b == NULL && unlinks_due(fs) == 0) {
-        fs->commit_wanted = false;
-        if (fs->durable != fs->written) {
-            fs->durable = fs->written;
-            fs->durable_seq = fs->last;
-            tell(fs, STORE_OK);
-        }
-        return false;
+        fs->commit_wanted = fs->erases != NULL;
+        if (fs->durable != fs->written)
+            advance_watermark(fs, fs->written, fs->last);
+        return fs->erases != NULL;
     }
     if (b == NULL)
         b = last_block(fs);
     for (struct block *older; (older = to_sync_before(fs, b, job_end(fs, b))) != NULL;) {
-        enum store_rc rc = begin_sync(older);
+        enum store_rc rc = fs_submit_sync(older, fs_needs_marker(older));
         if (rc == STORE_OK)
             return false; /* on_done goes on here */
         if (rc != STORE_NOT_FOUND) {
@@ -433,14 +514,10 @@ static bool submit_one(struct file_store *fs)
     c->job.sync = fs->sync == STORE_SYNC_ALWAYS;
     /* Should it be synced for the files that go behind it; or it is so much that the journal costs more. */
     c->job.direct = !c->job.sync || c->end - b->handed >= DIRECT_FROM;
-    bool takes_meta = fs->next_meta.len > 0 && !c->job.direct && !fs->quiet && is_last(b) &&
-                      c->end == b->raw && unlinks_due(fs) == 0;
     enum store_rc rc = fill_write(c, b, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
-    if (rc == STORE_OK && takes_meta)
-        rc = take_meta(fs, &c->job);
     if (rc != STORE_OK) {
         release_job(fs);
         fs_start_again(fs, rc);
@@ -453,7 +530,7 @@ static bool submit_one(struct file_store *fs)
         c->last_seq = fs->last;
     }
     b->handed = c->end;
-    fs->commit_wanted = !whole;
+    fs->commit_wanted = !whole || fs->erases != NULL;
     if (storage_do_now(fs->host.port, &c->job))
         return take_result(fs, c->job.rc);
     storage_submit(fs->host.port, &c->job);
@@ -523,7 +600,7 @@ void fs_relieve(struct file_store *fs)
 /* Sync one block's file and wait for that. */
 static enum store_rc sync_block(struct block *b)
 {
-    enum store_rc rc = begin_sync(b);
+    enum store_rc rc = fs_submit_sync(b, fs_needs_marker(b));
     if (rc == STORE_NOT_FOUND)
         return STORE_OK;
     return rc == STORE_OK ? fs_wait_idle(b->fs) : rc;
@@ -591,12 +668,12 @@ enum store_rc fs_edit(struct file_store *fs, struct storage_edits *edits)
     return files_rc(rc);
 }
 
-bool fs_is_small(const struct file_store *fs)
+size_t fs_unlink_batch(const struct file_store *fs)
 {
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < fs->block_count && i < SMALL_BLOCKS; i++)
-        bytes += fs->blocks[i]->raw;
-    return fs->block_count <= SMALL_BLOCKS && bytes <= SMALL_BYTES;
+    size_t n = 0;
+    for (uint64_t bytes = 0; n < fs->block_count && n < SMALL_BLOCKS && bytes < SMALL_BYTES; n++)
+        bytes += fs->blocks[n]->raw;
+    return n;
 }
 
 enum store_rc fs_settle(struct file_store *fs)
@@ -605,6 +682,11 @@ enum store_rc fs_settle(struct file_store *fs)
     if (rc == STORE_OK && fs->journaled)
         rc = void_journal(fs);
     return rc == STORE_OK ? fs_sync_now(&fs->base) : rc;
+}
+
+bool store_syncs_each_commit(struct store *s)
+{
+    return s->kind != STORE_FILE || fs_of(store_local(s))->sync == STORE_SYNC_ALWAYS;
 }
 
 void fs_progress(struct store *s, struct store_progress *p)

@@ -66,8 +66,8 @@ static bool gains_enough(const struct block *b, const struct kept *k)
 }
 
 /* Replaces the block's file by the kept records if they are less than half of it. `staged` is NULL, or a
- * synced file that has them. */
-static enum store_rc take_kept(struct block *b, struct kept *k, const char *staged)
+ * job that has synced them. */
+static enum store_rc take_kept(struct block *b, struct kept *k, const struct block_job *staged)
 {
     struct file_store *fs = b->fs;
     b->tomb_bytes = k->tomb_bytes;
@@ -211,14 +211,14 @@ static enum store_rc apply(struct block_job *j)
     enum store_rc rc = b->msgs > 0 && !stays && !block_job_can_swap(j) ? fs_prepare_rewrite(j->fs) : STORE_OK;
     if (rc != STORE_OK || j->block != b) /* a reload after a failure has freed the block */
         return rc;
-    bool swaps = block_job_can_swap(j) || (j->is_staged && block_is_settled(b));
+    bool swaps = block_job_can_swap(j) || (j->is_staged && !j->fs->encrypted && block_is_settled(b));
     j->block = NULL; /* this change is no reason for another round */
     if (b->msgs == 0)
         return is_last(b) || b->damaged ? STORE_OK : apply_to_empty(compaction_of(j), b);
     if (j->rc != STORE_OK)
         rc = block_compact(b);
     else if (swaps || stays ? is_compactable(b) : may_compact(b))
-        rc = take_kept(b, &compaction_of(j)->kept, swaps ? j->staged_path : NULL);
+        rc = take_kept(b, &compaction_of(j)->kept, swaps ? j : NULL);
     if (j->fs->compress) /* the round has passed the block, which may still need compression */
         j->fs->maintain_left = j->fs->block_count;
     return rc;

@@ -43,7 +43,7 @@ static enum store_rc apply(struct block_job *j)
     bool swaps = block_job_can_swap(j);
     j->block = NULL; /* this rewrite is no reason for another round */
     if (swaps)
-        return block_swap_compressed(b, j->staged_path, compression_of(j)->sealed.len, &j->learned.places);
+        return block_swap_compressed(b, j, compression_of(j)->sealed.len, &j->learned.places);
     return block_take_compressed(b, &compression_of(j)->sealed, &j->learned.places);
 }
 

@@ -1,5 +1,5 @@
-/* A store goes with all its files. A small one is one removal in the journal. A large one is first hidden, so
- * that it never comes back, and then deleted a little at a time. */
+/* Deletes a store. That is one removal in the journal. A store that is a symbolic link, or that is deleted in
+ * pieces, is first hidden so that it never comes back, and then deleted with fsyncs of its own. */
 #include "store/file/fs_private.h"
 
 #include <errno.h>
@@ -37,6 +37,7 @@ static bool hide_folder(struct file_store *fs)
 static enum store_rc end_for_good(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
+    fs_abandon_meta(fs);
     fs_wait_idle(fs);
     (void)fs_settle(fs); /* what cannot be settled goes with the folder */
     (void)storage_settle_edits(fs->host.port, fs->dir);
@@ -74,69 +75,81 @@ static enum store_rc remove_files(struct file_store *fs)
 
 struct removal_job {
     struct storage_job job; /* first */
-    char dir[];
+    struct file_store *fs;
 };
 
-static bool goes_by_journal(struct file_store *fs)
+/* The store's other jobs, which are a part of it, have ended before this one. */
+static void free_removal(struct storage_job *job)
 {
-    return !fs->closed && fs_is_small(fs) && !disk_is_link(fs->host.disk, fs->dir);
+    fs_free_shell(((struct removal_job *)job)->fs);
+    free(job);
 }
 
-/* Closes the files, and returns the job that removes them; NULL on allocation failure. */
+/* Returns the job that removes the store, or NULL if the journal cannot do that. */
 static struct removal_job *prepare_removal(struct file_store *fs)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
-    size_t size = strlen(fs->dir) + 1;
-    struct removal_job *r = calloc(1, sizeof *r + size);
+    struct removal_job *r = fs->closed || disk_is_link(fs->host.disk, fs->dir) ? NULL : malloc(sizeof *r);
     if (r == NULL)
         return NULL;
-    memcpy(r->dir, fs->dir, size);
-    r->job = (struct storage_job){.dir = r->dir, .sync = true};
-    storage_edits_add(&r->job.edits, JOURNAL_REMOVE, r->dir, NULL, 1, SLICE_EMPTY);
-    if (r->job.edits.error != 0) {
-        storage_edits_free(&r->job.edits);
-        free(r);
-        return NULL;
-    }
-    fs_wait_idle(fs);
+    *r = (struct removal_job){{.dir = fs->dir, .sync = true, .dispose = free_removal}, fs};
+    storage_edits_add(&r->job.edits, JOURNAL_REMOVE, fs->dir, NULL, 1, SLICE_EMPTY);
+    if (r->job.edits.error == 0)
+        return r;
+    storage_edits_free(&r->job.edits);
+    free(r);
+    return NULL;
+}
+
+/* Closes the files, and leaves the jobs that are out to the storage. */
+static void close_for_removal(struct file_store *fs)
+{
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
     fs->closed = true;
-    while (fs->block_count > 0)
-        block_free(fs->blocks[--fs->block_count]);
-    return r;
+    if (fs->commit.out && fs->commit.write.file != NULL)
+        storage_file_hold(fs->commit.write.file);
+    fs_free_state(fs);
+    if (fs->commit.out)
+        fs_detach_commit(fs);
+    if (fs->upkeep.out)
+        upkeep_detach(fs);
 }
 
 enum store_rc store_destroy_later(struct store *s)
 {
     struct file_store *fs = fs_of(s);
-    bool later = s->kind == STORE_FILE && store_local(s) == s && !storage_is_inline(fs->host.port) &&
-                 goes_by_journal(fs);
+    bool later = s->kind == STORE_FILE && store_local(s) == s && !storage_is_inline(fs->host.port);
     struct removal_job *r = later ? prepare_removal(fs) : NULL;
     if (r == NULL)
         return store_destroy(s);
+    r->job.follows_bulk = (fs->commit.out && fs->commit.job.direct) || fs->upkeep.out;
+    r->job.removes_much = fs_unlink_batch(fs) < fs->block_count;
+    close_for_removal(fs);
     storage_submit(fs->host.port, &r->job);
     storage_detach(fs->host.port, &r->job);
-    fs_free(fs);
     return STORE_OK;
 }
 
-/* The directory is gone afterwards, so the later steps find nothing left. */
 static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job *r)
 {
+    fs_wait_idle(fs);
+    close_for_removal(fs);
     enum store_rc rc = files_rc(storage_run_job(fs->host.port, &r->job));
     storage_edits_free(&r->job.edits);
-    free(r);
+    free_removal(&r->job);
     return rc;
 }
 
 enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
     (void)c;
     if (!fs->closed) {
-        struct removal_job *r = budget == STORE_AT_ONCE && goes_by_journal(fs) ? prepare_removal(fs) : NULL;
-        enum store_rc rc = r != NULL ? remove_by_journal(fs, r) : end_for_good(fs);
+        bool is_quick = budget == STORE_AT_ONCE && fs_unlink_batch(fs) == fs->block_count;
+        struct removal_job *r = is_quick ? prepare_removal(fs) : NULL;
+        if (r != NULL)
+            return remove_by_journal(fs, r);
+        enum store_rc rc = end_for_good(fs);
         if (rc != STORE_OK) {
             fs_free(fs);
             return rc;

@@ -46,16 +46,11 @@ enum store_rc fs_write_meta(struct file_store *fs, slice meta)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     struct storage_edits edits = {0};
-    fs->next_meta = meta;
     enum store_rc rc = fs_sync_now(&fs->base);
-    bool was_taken = fs->next_meta.len == 0;
-    fs->next_meta = SLICE_EMPTY;
-    if (rc != STORE_OK && !was_taken)
+    if (rc != STORE_OK)
         return rc;
-    if (!was_taken) {
-        fs_add_meta(fs, &edits, meta);
-        rc = fs_edit(fs, &edits);
-    }
+    fs_add_meta(fs, &edits, meta);
+    rc = fs_edit(fs, &edits);
     fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
     (void)fs_settle_meta(fs);           /* Maintenance tries again. */
     return rc;
@@ -129,12 +124,13 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
 
 /* ---- life ---- */
 
-void fs_free(struct file_store *fs)
+void fs_free_state(struct file_store *fs)
 {
+    fs_abandon_meta(fs);
     work_end_all(&fs->works);
     fetch_forget_all(fs);
     block_jobs_end(fs);
-    if (fs->upkeep.spare.number != 0)
+    if (fs->upkeep.spare.number != 0 && !fs->upkeep.out)
         upkeep_drop_key(fs);
     fs_scrub_forget(fs);
     fs_forget_all(fs); /* also without a block: files may wait to be unlinked */
@@ -145,6 +141,11 @@ void fs_free(struct file_store *fs)
     seqmap_free(&fs->handed_up);
     if (fs->subjects != NULL)
         subject_index_free(fs->subjects);
+}
+
+void fs_free_shell(struct file_store *fs)
+{
+    crypt_forget(&fs->upkeep.spare.key);
     if (fs->key_bytes != NULL)
         sodium_memzero(fs->key_bytes, fs->keys.key.len + fs->keys.prev_key.len);
     crypt_forget(&fs->meta_key);
@@ -153,6 +154,12 @@ void fs_free(struct file_store *fs)
     free(fs->msgs);
     free(fs->name);
     free(fs);
+}
+
+void fs_free(struct file_store *fs)
+{
+    fs_free_state(fs);
+    fs_free_shell(fs);
 }
 
 /* Copies of what the options only lend. */

@@ -24,6 +24,7 @@
  *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
  *   tail.c           the last message after a start   absence.c     whether "not found" is durable
  *   upkeep.c         fsyncs that run beside the appends
+ *   save_meta.c      a new meta.inf beside the appends
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
@@ -238,6 +239,7 @@ struct block {
     uint64_t handed;           /* plain bytes handed to the storage */
     uint64_t durable;          /* plain bytes known to be on disk as far as the sync mode promises */
     uint64_t reserved;
+    struct block *next_dropped;
 };
 
 /* ---- the store ---- */
@@ -287,7 +289,8 @@ struct upkeep {
     uint64_t syncing; /* the same after the job that is out; 0: that job does not sync all blocks */
     enum store_rc index_rc;
     struct spare_key spare;
-    bool has_index; /* the job that is out writes them */
+    struct storage_edits key_edits; /* follow the job that syncs the name of a rewritten block */
+    bool has_index;                 /* the job that is out writes them */
     bool sync_wanted;
     bool out;
 };
@@ -339,6 +342,9 @@ struct file_store {
     struct block **blocks; /* rising index; the last one takes appends; never empty once open */
     size_t block_count;
     size_t block_cap;
+    /* Blocks that have left that list before they were written, by rising index (fs_retire_block). */
+    struct block *dropped;
+    size_t dropped_count;
     struct subject_index *subjects; /* NULL: not tracked */
     struct hash_key hash;           /* of the stream's name */
 
@@ -374,6 +380,8 @@ struct file_store {
     uint64_t written; /* mark */
     uint64_t durable;
     uint64_t durable_seq;
+    uint64_t committed;   /* as `durable`, which stays below the first of `erases` */
+    struct erase *erases; /* that are not complete, oldest first */
     struct commit commit;
     struct upkeep upkeep;
     bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */
@@ -381,8 +389,8 @@ struct file_store {
     bool journaled;     /* the storage's journal may hold bytes or names of its blocks */
     uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
     uint64_t removed_many_at;
-    slice next_meta;    /* while fs_write_meta waits: the document for the job that completes the records */
-    bool commit_wanted; /* submit again when the job that is out is done */
+    struct meta_save *meta_save;  /* or NULL */
+    bool commit_wanted;           /* submit again when the job that is out is done */
     struct later_unlink *unlinks; /* in order */
     size_t unlink_count;
     size_t unlink_cap;
@@ -434,6 +442,12 @@ static inline bool is_last(const struct block *b)
 static inline slice fs_name(const struct file_store *fs)
 {
     return slice_make(fs->name, fs->name_len);
+}
+
+/* Returns true if the owner serves other streams, and so has to be spared every wait for the storage. */
+static inline bool fs_is_async(const struct file_store *fs)
+{
+    return fs->hooks.ready != NULL && !fs->quiet && !storage_is_inline(fs->host.port);
 }
 
 /* block.c */
@@ -603,8 +617,24 @@ enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
 void fs_note_removal(struct file_store *, slice subject);
 
 /* erase.c */
-/* Overwrites the record of a message whose removal is recorded. */
+/* Overwrites the record of a message whose removal is recorded. With fs_is_async the commits do that later,
+ * before the durable watermark passes this change. */
 enum store_rc block_erase(struct block *, uint64_t seq);
+/* Repeats that for a removed message, in case a crash came between the tombstone and the overwriting. */
+enum store_rc fs_erase_again(struct file_store *, uint64_t seq);
+/* Returns the mark of the oldest incomplete erase, or UINT64_MAX. */
+uint64_t fs_erase_mark(const struct file_store *);
+/* Returns true if a step of an erase comes before the next records. */
+bool fs_erase_is_due(const struct file_store *);
+/* Takes that step, which may submit a job. No job may be out. */
+enum store_rc fs_erase_step(struct file_store *);
+bool block_awaits_erase(const struct block *);
+void fs_forget_erases(struct file_store *);
+
+/* save_meta.c */
+/* Submits the new meta.inf, if there is one and the records before it are synced. */
+void fs_advance_meta(struct file_store *);
+void fs_abandon_meta(struct file_store *);
 
 /* remove.c */
 enum store_rc fs_remove(struct store *, uint64_t seq, enum store_remove_how, bool *removed);
@@ -665,7 +695,10 @@ enum store_rc fs_sync_deletes(struct store *, slice blocks);
 enum store_rc fs_check_new(struct file_store *, const struct store_append *, uint64_t size);
 enum store_rc fs_enforce(struct file_store *); /* messages and bytes */
 enum store_rc fs_enforce_subject(struct file_store *, slice subject);
-/* The same after an append of `size` bytes, which it notes if the message is then the subject's oldest. */
+/* Advances the pass that lists each subject's messages after a start, if this subject lacks its list. */
+void fs_learn_histories(struct file_store *, slice subject);
+/* As fs_enforce_subject, after an append of `size` bytes, which it notes if the message is then the subject's
+ * oldest. */
 enum store_rc fs_enforce_appended(struct file_store *, slice subject, uint64_t seq, uint32_t size);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
 /* After opening: index.db may know of evictions that no floor records. */
@@ -732,8 +765,19 @@ static inline bool fs_names_by_journal(const struct file_store *fs)
 {
     return fs->sync == STORE_SYNC_ALWAYS;
 }
-/* Returns true if removing all its files is too short to hold up a group commit. */
-bool fs_is_small(const struct file_store *);
+/* Returns how many of the oldest blocks one job may unlink without holding up its group commit. */
+size_t fs_unlink_batch(const struct file_store *);
+/* Frees a block that has left the list. The commits write its remaining records first, because those may
+ * record removals, and because a crash must leave no gap. */
+void fs_retire_block(struct block *);
+/* Returns true if the owner may leave the writing of one more block to fs_retire_block. */
+bool fs_may_retire_unwritten(const struct file_store *);
+/* Submits an fsync of what the block's file has. `marked`: see doubt.h. STORE_NOT_FOUND: there is no file. */
+enum store_rc fs_submit_sync(struct block *, bool marked);
+/* Submits a void entry for a block that is synced. */
+void fs_submit_void(struct block *);
+/* Leaves the commit that is out to the storage. The blocks are freed, and the job holds its own file. */
+void fs_detach_commit(struct file_store *);
 /* Runs the edits as one job and waits for it. Frees them. */
 enum store_rc fs_edit(struct file_store *, struct storage_edits *);
 /* Until everything written so far is durable and the files that wait have gone. */
@@ -782,7 +826,12 @@ static inline bool fs_defers_unlinks(const struct file_store *fs)
 }
 /* Syncs the directory after the rename of that block. No unlink or rewrite follows before that has ended. The
  * job must not be out. */
-void upkeep_sync_name(struct block *);
+void upkeep_sync_name(struct block *, slice key_file);
+/* Saves the key of a block's new content as N.key.new. upkeep_sync_name makes it N.key if it gets the same
+ * bytes. The job must not be out. */
+void upkeep_stage_key(struct block *, slice key_file);
+/* Leaves the job that is out to the storage. */
+void upkeep_detach(struct file_store *);
 /* Makes the key of the block after the last one, unless the job is out. Without it fs_new_block syncs a key
  * itself. */
 void upkeep_prepare_key(struct file_store *);
@@ -832,10 +881,10 @@ enum store_rc block_compress(struct block *);
 /* Replaces the file by `sealed`, the compressed form of its content, which this encrypts in place. Takes over
  * the places on success. Does nothing if block_compress would do nothing. */
 enum store_rc block_take_compressed(struct block *, struct byte_buf *sealed, struct places *);
-/* The same for content that a job has synced in the file `staged`. The caller has checked block_job_can_swap.
+/* The same for content that the job has synced in its staged file. The caller has checked block_job_can_swap.
  * These make no fsync. */
-enum store_rc block_swap_compressed(struct block *, const char *staged, uint64_t size, struct places *);
-enum store_rc block_swap(struct block *, const char *staged, slice plain);
+enum store_rc block_swap_compressed(struct block *, const struct block_job *, uint64_t size, struct places *);
+enum store_rc block_swap(struct block *, const struct block_job *, slice plain);
 /* Records the sizes of a block whose file has turned out to be compressed; index.db does not say so. */
 void block_found_compressed(struct block *, uint64_t plain_size, uint64_t file_size);
 
@@ -892,6 +941,9 @@ enum store_rc fs_drop_index_now(struct file_store *);
  * holds for them is void. */
 enum store_rc fs_settle(struct file_store *);
 void fs_free(struct file_store *); /* the files stay */
+/* The two halves of fs_free. Jobs that are out may outlive the first. Any thread may call the second. */
+void fs_free_state(struct file_store *);
+void fs_free_shell(struct file_store *);
 enum store_rc fs_destroy(struct store *, size_t budget, struct store_cursor *);
 void fs_add_meta(struct file_store *, struct storage_edits *, slice meta);
 /* Makes all records durable, and after them the new document. Waits for that. */

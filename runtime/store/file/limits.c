@@ -70,7 +70,8 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
         if (rc != STORE_OK)
             return rc;
     }
-    return STORE_OK;
+    /* A start may find the new limits already, which would not repeat these evictions. */
+    return fs->meta_save != NULL ? fs_record_removals(fs) : STORE_OK;
 }
 
 enum store_rc fs_enforce(struct file_store *fs)
@@ -97,10 +98,10 @@ static enum store_rc remove_oldest(struct file_store *fs, slice subject, struct 
     return fs_remove_message(fs, b, e->first, REMOVAL_SUBJECT);
 }
 
-/* The index has no lists of the messages from before the start, so a put has to search among the other
- * subjects. Each such put also advances one pass over the store, after which none has to. An error ends the
- * pass, and is left to the read that needs the block. */
-static void learn_histories(struct file_store *fs, slice subject)
+/* The index has no lists of the messages from before the start, so a put or a read has to search among the
+ * other subjects. Each such search also advances one pass over the store, after which none has to. An error
+ * ends the pass, and is left to the read that needs the block. */
+void fs_learn_histories(struct file_store *fs, slice subject)
 {
     enum { SUBJECTS_MIN = 1024, STEP_BYTES = 1 << 20, MESSAGE_COST = 256 };
     static const struct matcher all = {.kind = MATCH_ALL};
@@ -109,13 +110,14 @@ static void learn_histories(struct file_store *fs, slice subject)
     if (most <= 2 || fs->listed_through == UINT64_MAX || subject_index_count(fs->subjects) < SUBJECTS_MIN)
         return;
     const struct subject_entry *e = subject_index_find(fs->subjects, subject);
-    if (e == NULL || e->msgs < most || subject_index_lists_all(fs->subjects, subject))
+    if (e == NULL || e->msgs <= 2 || subject_index_lists_all(fs->subjects, subject))
         return;
     for (size_t spent = 0; spent < STEP_BYTES; spent += MESSAGE_COST + m.hdr.len + m.data.len) {
-        if (walk_up(fs, &all, fs->listed_through + 1, fs->last, &m) != STORE_OK) {
+        enum store_rc rc = walk_up(fs, &all, fs->listed_through + 1, fs->last, &m);
+        if (rc != STORE_OK && rc != STORE_AGAIN)
             fs->listed_through = UINT64_MAX;
+        if (rc != STORE_OK)
             return;
-        }
         subject_index_learn(fs->subjects, m.subject, m.seq, most);
         fs->listed_through = m.seq;
     }
@@ -126,7 +128,7 @@ enum store_rc fs_enforce_appended(struct file_store *fs, slice subject, uint64_t
     int64_t max = fs->limits.max_per_subject;
     if (fs->subjects == NULL || max <= 0)
         return STORE_OK;
-    learn_histories(fs, subject);
+    fs_learn_histories(fs, subject);
     struct subject_entry *e;
     while ((e = subject_index_find(fs->subjects, subject)) != NULL && over(max, e->msgs)) {
         enum store_rc rc = remove_oldest(fs, subject, e);

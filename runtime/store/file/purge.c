@@ -4,45 +4,10 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* ---- everything ---- */
+/* ---- a purge that a crash has interrupted ---- */
 
-/* Move the last block (which alone is left) into a fresh msgs folder. The block's arrival in __new_msgs__ is
- * the moment from which the purge has happened; fs_finish_purge completes it after a crash. Each step is
- * synced before the next. */
-static int swap_folders(struct file_store *fs, struct block *b, bool keep_old)
-{
-    struct disk *d = fs->host.disk;
-    char fresh[DISK_PATH_MAX], old[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX], name[32];
-    files_path(fresh, fs->dir, "__new_msgs__");
-    files_path(old, fs->dir, "__msgs__");
-    int rc = files_errno(files_remove_tree(d, fresh));
-    if (rc == 0)
-        rc = files_errno(files_remove_tree(d, old));
-    if (rc == 0)
-        rc = disk_mkdir(d, fresh);
-    if (rc == 0)
-        rc = disk_sync_dir(d, fs->dir);
-    for (int step = 0; rc == 0 && step < 2; step++) {
-        const char *suffix = step == 0 ? ".key" : ".blk";
-        if (step == 0 && !fs->encrypted)
-            continue;
-        block_path(b, suffix, from);
-        snprintf(name, sizeof name, "%u%s", b->index, suffix);
-        files_path(to, fresh, name);
-        rc = disk_rename(d, from, to);
-        if (rc == 0)
-            rc = disk_sync_dir(d, fresh);
-    }
-    if (rc == 0)
-        rc = disk_rename(d, fs->msgs, old);
-    if (rc == 0)
-        rc = disk_rename(d, fresh, fs->msgs);
-    if (rc == 0)
-        rc = disk_sync_dir(d, fs->dir);
-    if (rc == 0 && !keep_old && files_remove_tree(d, old) != STORE_OK)
-        fs_log(fs, 2, "Purged messages in %s could not be removed", old); /* the next start tries again */
-    return rc;
-}
+/* The Go server and earlier releases purge by moving a new last block into __new_msgs__, and then exchanging
+ * the directories. The purge has happened once that block has arrived. */
 
 static bool has_block(const struct files_list *l)
 {
@@ -106,19 +71,30 @@ enum store_rc fs_finish_purge(struct file_store *fs)
     return rc == STORE_OK ? files_remove_tree(d, old) : rc;
 }
 
-/* Nothing is left but the last block: forget the others without touching their files. */
-static void forget_blocks_but_last(struct file_store *fs)
+/* ---- purging ---- */
+
+static void empty_block(struct block *b)
 {
-    struct block *keep = last_block(fs);
-    for (size_t i = 0; i + 1 < fs->block_count; i++)
-        block_free(fs->blocks[i]);
-    fs->blocks[0] = keep;
-    fs->block_count = 1;
+    fetch_forget(b);
+    b->msgs = b->bytes = b->tomb_max = b->tomb_bytes = b->top = 0;
+    b->first = b->last + 1;
+    b->first_ts = 0;
+    b->tombs_known = true;
+    seqset_clear(&b->deleted);
 }
 
-/* Queues the removal of every file but those of the last block. One job does them all, so the journal makes
- * the purge atomic. */
-static enum store_rc unlink_all_but_last(struct file_store *fs)
+/* Takes the oldest blocks off the list, and empties the others but the last. Touches no file. */
+static void forget_blocks(struct file_store *fs, size_t count)
+{
+    for (size_t i = 0; i + 1 < fs->block_count; i++)
+        (i < count ? fs_retire_block : empty_block)(fs->blocks[i]);
+    fs->block_count -= count;
+    memmove(fs->blocks, fs->blocks + count, fs->block_count * sizeof(struct block *));
+}
+
+/* Queues the removal of the oldest blocks, and of all files that belong to no block. One job does them all,
+ * so the journal makes that atomic. */
+static enum store_rc unlink_oldest(struct file_store *fs, size_t count)
 {
     char path[DISK_PATH_MAX];
     struct files_list l;
@@ -132,28 +108,28 @@ static enum store_rc unlink_all_but_last(struct file_store *fs)
             fs_unlink_path_later(fs, path);
     }
     files_free_list(&l);
-    for (size_t i = 0; i + 1 < fs->block_count; i++)
+    for (size_t i = 0; i < count; i++)
         fs_unlink_later(fs, fs->blocks[i], false);
-    for (size_t i = 0; i < fs->unlink_count;
-         i++) { /* Earlier unlinks rely on records that are never synced now. */
+    /* With a sync interval, earlier unlinks rely on records that are never synced now. */
+    for (size_t i = 0; fs->sync != STORE_SYNC_ALWAYS && i < fs->unlink_count; i++) {
         fs->unlinks[i].block = last_block(fs)->index;
         fs->unlinks[i].end = last_block(fs)->raw;
     }
-    fs->unlinks_lead = fs->unlinks_purge = true;
+    fs->unlinks_lead = true;
+    fs->unlinks_purge = fs->sync != STORE_SYNC_NEVER;
     return STORE_OK;
 }
 
-/* A large store moves its directory instead, which leaves the deleting to later steps. */
-static enum store_rc drop_all_but_last(struct file_store *fs, bool by_journal, bool keep_old)
+/* Starts the block that remains. A floor is needed unless one entry of the journal removes all the others. */
+static enum store_rc record_purge(struct file_store *fs, uint64_t last, bool needs_floor)
 {
-    if (by_journal)
-        return unlink_all_but_last(fs);
-    enum store_rc rc = fs_settle(fs);
-    if (rc == STORE_OK)
-        rc = files_rc(swap_folders(fs, last_block(fs), keep_old));
-    if (rc == STORE_OK)
-        fs_forget_unlinks(fs);
-    return rc;
+    enum store_rc rc = fs_new_block(fs);
+    if (rc == STORE_OK && needs_floor) {
+        fs->floor_due = 0;
+        seqset_clear(&fs->unrecorded);
+        rc = fs_put_tombstone(fs, last, FLOOR_TIME);
+    }
+    return rc == STORE_OK ? fs_tombstone(fs, last, fs->last_ts_set ? fs->last_ts : RECORD_TIME_NONE) : rc;
 }
 
 /* The subjects are forgotten, or left to the work. */
@@ -177,6 +153,11 @@ static void forget_subjects(struct file_store *fs, struct store_work *rest)
 /* With a sync interval the shard writes by itself, so there is usually no job to wait for. */
 static enum store_rc write_pending(struct file_store *fs)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
+    if (fs_may_retire_unwritten(fs) && fs->erases == NULL)
+        return STORE_OK;
+    if (fs->sync != STORE_SYNC_INTERVAL)
+        return fs_commit_and_wait(fs);
     enum store_rc rc = fs_commit(&fs->base);
     return rc == STORE_OK && (fs->commit.out || fs->durable != fs->written) ? fs_commit_and_wait(fs) : rc;
 }
@@ -185,7 +166,6 @@ static enum store_rc write_pending(struct file_store *fs)
 static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64_t *purged,
                                struct store_work *rest)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     uint64_t msgs = fs->msg_count, bytes = fs->byte_count;
     if (first_seq > STORE_SEQUENCE_MAX + 1)
         return STORE_INVALID;
@@ -194,25 +174,24 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
         return STORE_OK;
     uint64_t last = first_seq > fs->last + 1 ? first_seq - 1 : fs->last;
     bool moved = last > fs->last;
-    bool by_journal = fs->sync != STORE_SYNC_NEVER && fs_is_small(fs);
-    enum store_rc rc = fs_names_by_journal(fs) ? fs_commit_and_wait(fs)
-                       : by_journal            ? write_pending(fs)
-                                               : fs_sync_now(&fs->base);
+    enum store_rc rc = write_pending(fs);
+    if (rc != STORE_OK)
+        return rc;
+    size_t batch = fs_unlink_batch(fs);
+    bool in_batches = rest != NULL && batch < fs->block_count;
+    rc = record_purge(fs, last, in_batches || (fs->sync == STORE_SYNC_NEVER && fs->last > 0));
+    size_t count = in_batches ? batch : fs->block_count - 1;
     if (rc == STORE_OK)
-        rc = fs_new_block(fs);
-    if (rc == STORE_OK)
-        rc = fs_tombstone(fs, last, fs->last_ts_set ? fs->last_ts : RECORD_TIME_NONE);
-    if (rc == STORE_OK)
-        rc = drop_all_but_last(fs, by_journal, rest != NULL);
+        rc = unlink_oldest(fs, count);
     if (rc != STORE_OK) {
-        fs_reload(fs); /* whichever folder there is now says what the store holds */
+        fs_undo(fs, rc);
         return rc;
     }
-    forget_blocks_but_last(fs);
+    forget_blocks(fs, count);
     struct block *b = last_block(fs);
     b->first = last + 1;
     b->last = last;
-    b->tomb_max = 0;
+    b->tomb_max = in_batches ? last : 0;
     forget_subjects(fs, rest);
     due_heap_free(&fs->ttl);
     seqmap_free(&fs->handed_up);
@@ -230,6 +209,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
 
 enum store_rc fs_purge_all(struct file_store *fs, uint64_t first_seq, uint64_t *purged)
 {
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     return purge_all(fs, first_seq, purged, NULL);
 }
 
@@ -241,24 +221,41 @@ enum store_rc fs_purge_all_first(struct file_store *fs, uint64_t first_seq, stru
     c->work->tidies = true;
     c->work->failures = fs->failures;
     enum store_rc rc = purge_all(fs, first_seq, &c->count, c->work);
+    c->work->mark = fs->written;
     if (rc == STORE_OK)
         return STORE_MORE;
     work_end(&fs->works, c);
     return rc;
 }
 
-/* One of the files, then some of the subjects. What stays because of a failure, the next start removes. */
+static bool has_emptied_block(const struct file_store *fs)
+{
+    return fs->block_count > 1 && fs->blocks[0]->msgs == 0 && fs->blocks[0]->durable == fs->blocks[0]->raw &&
+           !block_awaits_erase(fs->blocks[0]);
+}
+
+/* Drops the next batch of blocks after the previous one has gone, so that each has a group commit of its own.
+ */
+static enum store_rc drop_batch(struct file_store *fs, struct store_work *w)
+{
+    enum store_rc rc = STORE_OK;
+    if (fs_is_async(fs) && fs->durable < w->mark)
+        return STORE_AGAIN;
+    for (size_t n = fs_unlink_batch(fs); rc == STORE_OK && n > 0 && has_emptied_block(fs); n--)
+        rc = fs_drop_if_useless(fs, fs->blocks[0]);
+    w->mark = fs->written;
+    if (rc == STORE_OK)
+        rc = fs_commit(&fs->base);
+    return rc == STORE_OK ? STORE_MORE : rc;
+}
+
 enum store_rc fs_purge_all_next(struct file_store *fs, size_t budget, struct store_cursor *c)
 {
-    struct files_list l;
-    char old[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    files_path(old, fs->dir, "__msgs__");
-    if (files_list_dir(fs->host.disk, old, &l) == STORE_OK) {
-        bool gone = l.count > 0 && files_path(path, old, l.names[0]) && disk_unlink(fs->host.disk, path) == 0;
-        files_free_list(&l);
-        if (gone)
-            return STORE_MORE;
-        (void)files_remove_tree(fs->host.disk, old);
+    if (has_emptied_block(fs)) {
+        enum store_rc rc = drop_batch(fs, c->work);
+        if (rc != STORE_MORE && rc != STORE_AGAIN)
+            work_end(&fs->works, c);
+        return rc;
     }
     if (c->work->subjects != NULL && !subject_index_free_some(c->work->subjects, &budget))
         return STORE_MORE;

@@ -62,9 +62,10 @@ enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from
     if (f.kind == MATCH_SET) {
         rc = walk_up(fs, &f, from, fs->last, m);
     } else {
-        rc = match_bounds(fs, &f, &first, &last) && last >= from
-                 ? walk_up(fs, &f, from > first ? from : first, last, m)
-                 : STORE_EOF;
+        bool any = match_bounds(fs, &f, &first, &last) && last >= from;
+        if (any && f.kind == MATCH_LITERAL && from > first)
+            fs_learn_histories(fs, f.literal);
+        rc = any ? walk_up(fs, &f, from > first ? from : first, last, m) : STORE_EOF;
     }
     if (rc == STORE_OK && f.kind == MATCH_LITERAL && from <= first)
         keep_first(fs, f.literal, m->seq);

@@ -2,6 +2,7 @@
 #include "store/file/fs_private.h"
 
 #include "store/file/doubt.h"
+#include "store/file/salvage.h"
 #include "store/file/unreadable.h"
 
 #include <errno.h>
@@ -73,16 +74,26 @@ enum store_rc fs_list_blocks(struct file_store *fs, struct block_numbers *out)
 
 /* ---- keys that a crash left beside their blocks ---- */
 
-/* The block's file begins with a record (or a compressed form) under the key that is loaded now. */
+static bool has_intact_record(const struct block *b, struct byte_buf *plain)
+{
+    struct salvage s = salvage_of(plain->ptr, plain->len, &b->hash);
+    struct record r;
+    struct damage d;
+    size_t at;
+    enum salvage_rc rc;
+    while ((rc = salvage_next(&s, &r, &at, &d)) == SALVAGE_DAMAGE) {
+    }
+    return rc == SALVAGE_RECORD;
+}
+
+/* The block's file has a record (or a compressed form) under the key that is loaded now. */
 static enum store_rc key_fits(struct block *b, bool *fits)
 {
     struct byte_buf plain = {0};
-    struct record r;
     enum store_rc rc = block_load_key(b);
     if (rc == STORE_OK)
         rc = block_read_plain(b, &plain);
-    *fits =
-        rc == STORE_OK && (b->compressed || record_decode(plain.ptr, plain.len, &b->hash, &r) == RECORD_GOOD);
+    *fits = rc == STORE_OK && (b->compressed || has_intact_record(b, &plain));
     buf_free(&plain);
     return files_trouble(rc) ? rc : STORE_OK;
 }
@@ -99,6 +110,8 @@ static enum store_rc settle_key(struct file_store *fs, uint32_t number)
     bool old_fits;
     enum store_rc known = key_fits(b, &old_fits);
     block_free(b);
+    if (known == STORE_OK && !old_fits) /* The journal has the key only under its present name. */
+        known = files_renew_or_sync(fs->host.disk, from, fs->msgs);
     if (known != STORE_OK)
         return known;
     int rc = old_fits ? disk_unlink(fs->host.disk, from) : disk_rename(fs->host.disk, from, to);
@@ -282,7 +295,10 @@ void fs_forget_all(struct file_store *fs)
 {
     for (size_t i = 0; i < fs->block_count; i++)
         block_free(fs->blocks[i]);
-    fs->block_count = 0;
+    fs->block_count = fs->dropped_count = 0;
+    for (struct block *b; (b = fs->dropped) != NULL; block_free(b))
+        fs->dropped = b->next_dropped;
+    fs_forget_erases(fs);
     if (fs->subjects != NULL)
         subject_index_clear(fs->subjects);
     due_heap_free(&fs->ttl);

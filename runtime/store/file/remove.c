@@ -81,7 +81,9 @@ void fs_unlink_later(struct file_store *fs, const struct block *b, bool last)
 static enum store_rc write_out(struct file_store *fs, const struct block *b)
 {
     BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
-    if (b->handed == b->raw)
+    if (block_awaits_erase(b))
+        return fs_commit_and_wait(fs);
+    if (b->handed == b->raw || fs_may_retire_unwritten(fs))
         return STORE_OK;
     return fs_defers_unlinks(fs) && !fs->commit.out ? fs_commit(&fs->base) : fs_commit_and_wait(fs);
 }
@@ -92,7 +94,7 @@ static enum store_rc discard_block(struct file_store *fs, struct block *b)
 {
     BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
     enum store_rc rc = write_out(fs, b);
-    if (rc == STORE_OK && fs->commit.out && fs->commit.block == b)
+    if (rc == STORE_OK && fs->commit.out && fs->commit.block == b && !fs_may_retire_unwritten(fs))
         rc = fs_wait_idle(fs);
     if (rc != STORE_OK)
         return rc;
@@ -103,7 +105,7 @@ static enum store_rc discard_block(struct file_store *fs, struct block *b)
     fs_unlink_later(fs, b, !b->tombs_known || b->tomb_max > 0);
     fs->reclaimed = true;
     block_unlist(fs, b);
-    block_free(b);
+    fs_retire_block(b);
     return STORE_OK;
 }
 
@@ -155,13 +157,13 @@ static bool last_is_told_elsewhere(const struct file_store *fs, const struct blo
     return false;
 }
 
-/* Returns true if dropping the block now would make the owner wait for a group commit. Maintenance drops it
- * after that commit instead. */
+/* Returns true if maintenance drops the block after it is written. An unlink among the records that wait
+ * would split their job in two. */
 static bool is_dropped_later(const struct block *b)
 {
     const struct file_store *fs = b->fs;
-    return b->durable < b->raw && !b->unrecorded && fs->sync == STORE_SYNC_ALWAYS && !fs->quiet &&
-           fs->hooks.ready != NULL && !storage_is_inline(fs->host.port);
+    return !b->unrecorded && fs_is_async(fs) &&
+           ((b->durable < b->raw && fs->sync == STORE_SYNC_ALWAYS) || block_awaits_erase(b));
 }
 
 enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
@@ -435,11 +437,10 @@ enum store_rc fs_forget_subjects(struct file_store *fs, struct block *b)
     return STORE_OK;
 }
 
-/* The journal must not write an erased message again. A failure of this step leaves the message. */
-static enum store_rc prepare_erase(struct file_store *fs)
+/* The erase is going to rewrite the block. A failure of this step leaves the message. */
+static enum store_rc prepare_erase(struct file_store *fs, const struct block *b)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
-    return fs_settle(fs);
+    return !fs->encrypted && (b->compressed || b->damaged) ? fs_prepare_rewrite(fs) : STORE_OK;
 }
 
 enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how, bool *removed)
@@ -457,8 +458,8 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
         return STORE_EOF;
     struct block *b = block_of(fs, seq);
     if (b == NULL || !block_is_live(b, seq))
-        return STORE_OK;
-    enum store_rc settled = how == STORE_REMOVE_ERASE && !fs->encrypted ? prepare_erase(fs) : STORE_OK;
+        return how == STORE_REMOVE_ERASE && fs->repair.has_peers ? fs_erase_again(fs, seq) : STORE_OK;
+    enum store_rc settled = how == STORE_REMOVE_ERASE ? prepare_erase(fs, b) : STORE_OK;
     if (settled != STORE_OK)
         return settled;
     bool front = how == STORE_REMOVE_LIMIT && seq == fs->first;

@@ -4,7 +4,7 @@
  * key, because the same keystream must not cover two different contents. Two files can not be renamed at
  * once, so the order is: N.key.new (synced), N.blk.tmp (synced), rename N.blk.tmp to N.blk, rename N.key.new
  * to N.key. Whoever finds an N.key.new at start tries which of the two keys opens N.blk (recover.c). */
-#include "store/file/fs_private.h"
+#include "store/file/block_job.h"
 
 #include "store/format/envelope.h"
 
@@ -67,15 +67,16 @@ static void note_new_file(struct block *b, uint64_t size, bool compressed)
     b->file = NULL;
 }
 
-static enum store_rc swap_file(struct block *b, const char *staged, uint64_t size, bool compressed)
+static enum store_rc swap_file(struct block *b, const struct block_job *j, uint64_t size, bool compressed)
 {
     char path[DISK_PATH_MAX];
     block_path(b, ".blk", path);
-    int rc = disk_rename(b->fs->host.disk, staged, path);
+    int rc = disk_rename(b->fs->host.disk, j->staged_path, path);
     if (rc < 0)
         return files_rc(rc);
     note_new_file(b, size, compressed);
-    upkeep_sync_name(b);
+    b->key = j->new_key;
+    upkeep_sync_name(b, slice_make(j->new_key_file, j->new_key_size));
     return STORE_OK;
 }
 
@@ -135,9 +136,9 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
     return rc;
 }
 
-enum store_rc block_swap(struct block *b, const char *staged, slice plain)
+enum store_rc block_swap(struct block *b, const struct block_job *j, slice plain)
 {
-    enum store_rc rc = swap_file(b, staged, plain.len, false);
+    enum store_rc rc = swap_file(b, j, plain.len, false);
     if (rc == STORE_OK) {
         adopt_content(b, plain);
         places_take_pieces(b, NULL, 0);
@@ -219,11 +220,12 @@ enum store_rc block_take_compressed(struct block *b, struct byte_buf *sealed, st
     return settle_names(b);
 }
 
-enum store_rc block_swap_compressed(struct block *b, const char *staged, uint64_t size, struct places *places)
+enum store_rc block_swap_compressed(struct block *b, const struct block_job *j, uint64_t size,
+                                    struct places *places)
 {
     if (is_last(b) || b->compressed || b->damaged)
         return STORE_OK;
-    enum store_rc rc = swap_file(b, staged, size, true);
+    enum store_rc rc = swap_file(b, j, size, true);
     if (rc == STORE_OK)
         adopt_places(b, places);
     return rc;

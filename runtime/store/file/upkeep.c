@@ -98,7 +98,7 @@ static void release(struct file_store *fs, bool synced, int rc)
             at++;
         if (at < fs->block_count && fs->blocks[at]->index == u->blocks[i].number)
             fs->blocks[at]->needs_sync |= !synced;
-        if (u->blocks[i].marked)
+        if (u->blocks[i].marked && !fs->closed)
             doubt_synced(fs, u->blocks[i].number, synced ? 0 : rc);
         storage_file_release(u->writes[i].file);
     }
@@ -108,6 +108,8 @@ static void release(struct file_store *fs, bool synced, int rc)
         fs->blocks[i]->in_journal &= fs->blocks[i]->index != u->job.voids;
     for (size_t i = 0; i < u->unlink_count; i++)
         free(u->unlinks[i]);
+    storage_edits_free(&u->job.edits);
+    storage_edits_free(&u->key_edits);
     free(u->unlinks);
     free(u->writes);
     free(u->blocks);
@@ -131,6 +133,20 @@ static void on_done(struct storage_job *job, int rc)
         fs_start_again(fs, files_rc(rc));
     else
         fs_resume(fs);
+}
+
+static void dispose(struct storage_job *job)
+{
+    struct file_store *fs = store_of(job);
+    buf_free(&fs->upkeep.index);
+    buf_free(&fs->upkeep.ttls);
+    release(fs, false, 0);
+}
+
+void upkeep_detach(struct file_store *fs)
+{
+    fs->upkeep.job.dispose = dispose;
+    storage_detach(fs->host.port, &fs->upkeep.job);
 }
 
 /* A missing file is damage, which is reported elsewhere. */
@@ -188,11 +204,49 @@ static enum store_rc add_unlinks(struct file_store *fs)
     return STORE_OK;
 }
 
-void upkeep_sync_name(struct block *b)
+static void add_key_edit(struct block *b, enum journal_kind kind, const char *suffix, slice bytes)
+{
+    char path[DISK_PATH_MAX];
+    block_path(b, suffix, path);
+    storage_edits_add(&b->fs->upkeep.key_edits, kind, path, NULL, 0, bytes);
+}
+
+/* Keys change by edits, because the journal may still hold the block's first key. */
+static void submit_key_edits(struct file_store *fs)
+{
+    struct upkeep *u = &fs->upkeep;
+    u->job = (struct storage_job){.edits = u->key_edits, .dir = fs->dir, .sync = true, .done = on_done};
+    u->key_edits = (struct storage_edits){0};
+    u->out = fs->journaled = true;
+    storage_submit(fs->host.port, &u->job);
+}
+
+void upkeep_stage_key(struct block *b, slice key_file)
+{
+    assert(!b->fs->upkeep.out);
+    add_key_edit(b, JOURNAL_PUT, ".key.new", key_file);
+    submit_key_edits(b->fs);
+}
+
+static void on_name_synced(struct storage_job *job, int rc)
+{
+    struct file_store *fs = store_of(job);
+    if (rc == 0 && fs->encrypted)
+        submit_key_edits(fs);
+    else
+        on_done(job, rc);
+}
+
+void upkeep_sync_name(struct block *b, slice key_file)
 {
     struct upkeep *u = &b->fs->upkeep;
     assert(!u->out);
-    u->job = (struct storage_job){.sync = true, .direct = true, .new_names = b->fs->msgs, .done = on_done};
+    if (b->fs->encrypted) {
+        add_key_edit(b, JOURNAL_PUT, ".key", key_file);
+        add_key_edit(b, JOURNAL_REMOVE, ".key.new", SLICE_EMPTY);
+    }
+    u->job =
+        (struct storage_job){.sync = true, .direct = true, .new_names = b->fs->msgs, .done = on_name_synced};
     u->named = b->index;
     u->out = true;
     storage_submit(b->fs->host.port, &u->job);

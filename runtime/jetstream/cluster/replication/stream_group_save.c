@@ -4,6 +4,7 @@
 #include "jetstream/cluster/replication/stream_group_private.h"
 
 #include "base/sync_exemption.h"
+#include "store/sync_mode.h"
 
 #include <stdlib.h>
 
@@ -101,7 +102,7 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
         (void)save(g, true, now);
     if (!g->snapshot_pending && is_due(g, now)) {
-        if (g->adopted || g->unsaved >= STATE_TRIES)
+        if ((g->adopted && !store_syncs_each_commit(stream_store(g->stream))) || g->unsaved >= STATE_TRIES)
             (void)save(g, g->unsaved >= STATE_TRIES, now);
         else
             (void)group_draft(g, now);

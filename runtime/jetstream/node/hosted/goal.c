@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/save_config.h"
 #include "store/storage_edit.h"
 
 static bool opens_stream(const struct js_goal *g)
@@ -164,24 +165,53 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
     reach(g, JS_GOAL_UPDATED);
 }
 
-static void update_stream(struct js_goal *g)
+static void continue_update(struct net_task *task, struct net_loop *l);
+
+/* Returns false while the store saves the configuration. The stream's later tasks wait for that. */
+static bool update_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     struct codec_out meta = js_out();
+    bool waits = false;
     if (g->replica == NULL)
         hosted_group_set(&h->group, g->group);
     else if (h->replica != NULL && stream_rules_differ(stream_config(h->engine), g->config))
         replica_updated(h->replica, g->replica->meta_index);
     stream_meta_write(&meta, stream_created(h->engine), g->config);
-    if (codec_out_ok(&meta)) {
+    if (codec_out_ok(&meta) || g->post.fn == continue_update) { /* The store has a copy by then. */
         g->next_updating = h->updating;
         h->updating = g;
-        stream_update(h->engine, g->config, codec_out_slice(&meta), stream_updated, g,
-                      js_shard_now(h->shard));
+        waits = !stream_try_update(h->engine, g->config,
+                                   codec_out_ok(&meta) ? codec_out_slice(&meta) : SLICE_EMPTY, stream_updated,
+                                   g, js_shard_now(h->shard));
     } else {
         fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     free(meta.ptr);
+    if (waits) {
+        h->updating = g->next_updating;
+        g->post.fn = continue_update;
+        hosted_stream_pause(h);
+        hosted_stream_park(h, &g->post);
+    }
+    return !waits;
+}
+
+static void continue_update(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    struct hosted_stream *h = g->stream;
+    (void)l;
+    if (g->shard->stopped) {
+        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+        return;
+    }
+    if (!hosted_stream_is_open(h))
+        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
+    else if (!update_stream(g))
+        return;
+    hosted_stream_wake(h);
+    hosted_stream_resume(h);
 }
 
 void js_goals_abandon(struct hosted_stream *h)
