@@ -7,7 +7,7 @@
 
 #define DEPTH_MAX 16
 #define PIECE     ((size_t)64 * 1024)
-#define READS_MAX 8
+#define READS_MAX 16
 
 bool files_path(char out[DISK_PATH_MAX], const char *dir, const char *name)
 {

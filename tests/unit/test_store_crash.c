@@ -83,10 +83,11 @@ static void test_former_failures(void)
     }
 }
 
-/* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. */
-static void test_damaged_journals(void)
+/* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. In the
+ * third seed five reads of one block are wrong. */
+static void test_former_bit_rot(void)
 {
-    static const uint64_t seeds[] = {882872, 884178};
+    static const uint64_t seeds[] = {882872, 884178, 1280882};
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct rot_model_counts c = {0};
@@ -124,6 +125,6 @@ static void test_bit_rot(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts), UNIT_TEST(test_failing_calls),
-                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_damaged_journals),
+                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_former_bit_rot),
                                          UNIT_TEST(test_bit_rot)};
 UNIT_MAIN("store crash", tests)
