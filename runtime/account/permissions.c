@@ -1,5 +1,6 @@
 /* Permissions: compiled lists, and the cache of a connection. Responses stand in replies.c. */
 #include "account/permissions_private.h"
+#include "account/read_rules.h"
 #include "account/reply_prefix.h"
 
 #include "base/hash.h"
@@ -143,8 +144,10 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     struct permission_rules publish = cfg->publish, subscribe = cfg->subscribe;
     publish.restricted = publish.restricted || cfg->responses;
     subscribe.restricted = false; /* an empty subscribe list is always an absent one */
+    p->read_rules.grow = grow_text;
+    read_rules_write(&p->read_rules, &subscribe);
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
-        !write_json(p, cfg)) {
+        !write_json(p, cfg) || !codec_out_ok(&p->read_rules)) {
         permissions_unref(p);
         return NULL;
     }
@@ -168,6 +171,7 @@ void permissions_unref(struct permissions *p)
     subject_set_free(p->subscribe.allow);
     subject_set_free(p->subscribe.deny);
     free(p->json.ptr);
+    free(p->read_rules.ptr);
     free(p);
 }
 

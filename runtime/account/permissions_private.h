@@ -22,6 +22,7 @@ struct permissions {
     int64_t max_responses; /* negative: unlimited */
     int64_t response_ns;   /* negative: unlimited */
     struct codec_out json; /* as configured, for the user to see */
+    struct codec_out read_rules;
 };
 
 /* What the lists say, responses apart, without a cache: for any thread. */

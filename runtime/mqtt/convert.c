@@ -152,7 +152,8 @@ static void sync_unless_shared(struct mqtt_feed *f)
 
 static void begin(struct mqtt_session *s)
 {
-    if (s->abandoned || mqtt_form_is_wanted(s->account, mqtt_session_form(s))) {
+    bool exists = s->lifecycle.form != MQTT_FORM_LOST;
+    if (s->abandoned || (exists && mqtt_form_is_wanted(s->account, mqtt_session_form(s)))) {
         s->converted(s);
         return;
     }

@@ -41,7 +41,7 @@ static void name_group(struct mqtt_feed *f)
     char first[MQTT_HASH + 1], second[MQTT_HASH + 1];
     mqtt_hash(f->filter->link.key, first);
     mqtt_hash(slice_from(f->filter->link.key, 1), second);
-    snprintf(f->consumer.durable, MQTT_NAME, "$MQTT_share_%s%s%s", first, second,
+    snprintf(f->consumer.durable, MQTT_NAME, QUEUES_GROUPS "%s%s%s", first, second,
              f->kind == MQTT_FEED_PARENT ? "_parent" : "");
 }
 

@@ -48,10 +48,10 @@ static bool listen_to_parent(struct client *c, slice key, uint8_t flags, uint32_
     return ok;
 }
 
-bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options)
+bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
 {
     slice subject = key, group = mqtt_take_group(&subject);
-    uint8_t flags = (uint8_t)((qos > 0 || group.len > 0 ? MQTT_SUB_STORED : 0) |
+    uint8_t flags = (uint8_t)((stored || group.len > 0 ? MQTT_SUB_STORED : 0) |
                               (mqtt_is_reserved(subject) ? MQTT_SUB_RESERVED : 0));
     if (c->conn.closing)
         return false;
@@ -227,6 +227,7 @@ void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f)
 
 void mqtt_filters_authorize(struct mqtt_session *s)
 {
+    mqtt_reader_authorize(s);
     mqtt_each_feed(s, suspend_if_forbidden);
     MQTT_EACH_FILTER(s, f)
     {
@@ -242,7 +243,7 @@ void mqtt_filters_resume(struct mqtt_session *s)
     MQTT_EACH_FILTER(s, f)
     {
         if (client_may_subscribe_part(s->client, f->subject, f->group) &&
-            mqtt_listen(s->client, f->link.key, f->qos, f->options))
+            mqtt_listen(s->client, f->link.key, mqtt_filter_is_stored(f), f->options))
             mqtt_filter_authorize(s, f);
     }
     mqtt_each_feed(s, mqtt_feed_sync);

@@ -117,7 +117,7 @@ static void resume_filters(struct mqtt_session *s)
 {
     for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL && !s->closed;
          f = table_item_after(&s->filters, &f->link)) {
-        bool listens = mqtt_listen(s->client, f->link.key, f->qos, f->options);
+        bool listens = mqtt_listen(s->client, f->link.key, mqtt_filter_is_stored(f), f->options);
         mqtt_filter_authorize(s, f);
         if (!listens || f->retained_from == NULL)
             continue;
@@ -145,6 +145,7 @@ static void greet(struct mqtt_session *s)
     mqtt_of(c)->stored_at = s->took_over ? s->loop->now : 0; /* the will of the last connection */
     mqtt_of(c)->receiver = s->queued ? mqtt_session_ref(s) : NULL;
     resume_filters(s); /* It authorizes them again: there may have been a reload. */
+    mqtt_reader_authorize(s);
     mqtt_each_feed(s, mqtt_feed_sync);
     mqtt_each_feed(s, mqtt_feed_listen);
     if (!s->closed)

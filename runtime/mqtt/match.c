@@ -151,7 +151,8 @@ void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqt
 
 static void consider_stored(struct search *s, struct mqtt_filter *f, bool parent)
 {
-    if (f->paused || !add_options(s, f->options) || f->qos == 0 || s->seq <= f->positions[parent])
+    if (f->paused || !add_options(s, f->options) || !mqtt_filter_is_stored(f) ||
+        s->seq <= f->positions[parent])
         return;
     if (s->found->filter == NULL || f->qos > s->found->filter->qos) {
         s->found->filter = f;

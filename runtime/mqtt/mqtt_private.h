@@ -153,7 +153,7 @@ struct mqtt_js_response {
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;
-    bool evicts; /* of a ping: the stream has limits that can remove the entries of queues */
+    bool incomplete; /* of a ping: queues may be missing */
     slice domain;
     struct mqtt_js_config {
         int64_t replicas;
@@ -290,7 +290,7 @@ struct mqtt_request mqtt_link_ping(const struct mqtt_account *a, char subject[MQ
 void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l);
 
 /* restore.c: [loop] Starts to create missing queues from their records, if the reply to a ping comes from a
- * new leader of a stream with limits. Returns whether it did; `done`, unless NULL, then runs at the end. The
+ * new leader that may lack some. Returns whether it did; `done`, unless NULL, then runs at the end. The
  * next ping repeats a pass that has failed. */
 bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,
                          void (*done)(struct mqtt_account *));

@@ -6,6 +6,9 @@
  * positions and its packets in flight show to be known. */
 #include "mqtt/queue_private.h"
 
+#include "account/read_rules.h"
+#include "base/hash.h"
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -96,6 +99,54 @@ void mqtt_reader_leave(struct mqtt_session *s)
     send_ack(s, is_reading(s) ? floor_of(s) : 0, true);
     s->reading.ticket = 0;
     atomic_fetch_sub(&s->account->link.readers, 1);
+}
+
+/* ---- permissions. The queue uses them to count and keep only what the user may read. The session still
+ * checks each message that it sends. ---- */
+
+static slice rules_of(const struct mqtt_session *s)
+{
+    slice rules = s->client != NULL ? read_rules_of(s->client->principal.perms) : SLICE_EMPTY;
+    return rules.len <= QUEUE_RULES_MAX ? rules : SLICE_EMPTY;
+}
+
+static uint64_t rules_hash(const struct mqtt_session *s)
+{
+    slice rules = rules_of(s);
+    return rules.len > 0 ? hash_bytes(rules, s->account->host->seed) : 0;
+}
+
+void mqtt_reader_authorize(struct mqtt_session *s)
+{
+    if (s->reading.rules != rules_hash(s))
+        mqtt_reader_stop(s);
+}
+
+static slice subject_of(const struct mqtt_filter *f, size_t part)
+{
+    return part == 0 ? f->subject : mqtt_parent_of(f->subject);
+}
+
+/* A filter that is forbidden altogether keeps its messages until it is allowed again. */
+static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part)
+{
+    slice rules = rules_of(s), subject = subject_of(f, part);
+    if (rules.len == 0 || !client_may_subscribe_part(s->client, f->subject, SLICE_EMPTY))
+        return false;
+    return !client_may_subscribe(s->client, subject, SLICE_EMPTY) ||
+           (codec_subject_has_wildcard(subject) && !read_rules_cover(rules, subject));
+}
+
+static bool has_restricted(const struct mqtt_session *s)
+{
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            if (is_restricted(s, f, part))
+                return true;
+        }
+    }
+    return false;
 }
 
 /* ---- opening ---- */
@@ -216,22 +267,40 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     mqtt_feed_requested(f, ok);
 }
 
-/* While the session still has the consumers that its queue replaces, the queue starts where they stood. */
+/* Lowers the floor below the reader's messages in the list. */
+static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entries *list, uint64_t floor)
+{
+    for (const struct mqtt_entry *e = list->first; e != NULL; e = e->next) {
+        if (e->source.feed == s->reader && e->source.seq - 1 < floor)
+            floor = e->source.seq - 1;
+    }
+    return floor;
+}
+
+/* While the session still has the consumers that its queue replaces, the queue starts where they stood. A
+ * queue that was lost resumes before the packets in flight, except for the filters that a SUBSCRIBE is
+ * adding. */
 void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {
     spec.name = slice_str(s->hash);
     spec.label = slice_str(s->id);
     spec.session = (uint64_t)s->lifecycle.created;
+    spec.rules = has_restricted(s) ? rules_of(s) : SLICE_EMPTY;
+    uint64_t floor = floor_below(s, &s->queue.publishes, floor_below(s, &s->queue.parked, UINT64_MAX));
     queue_spec_write(body, &spec);
     MQTT_EACH_FILTER(s, f)
     {
         for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            uint64_t position = mqtt_filter_position(s, f, part),
+                     resumed = position < floor ? position : floor;
             const struct queue_filter_spec filter = {
-                .subject = part == 0 ? f->subject : mqtt_parent_of(f->subject),
+                .subject = subject_of(f, part),
                 .parent = part == 1,
-                .paused = f->paused,
+                .paused = f->paused && !s->closed,
+                .restricted = spec.rules.len > 0 && is_restricted(s, f, part),
                 .has_position = s->strays != NULL,
-                .position = s->strays != NULL ? mqtt_filter_floor(s, f, part) : 0};
+                .resumes = s->batch == NULL || position > 0,
+                .position = s->strays != NULL ? mqtt_filter_floor(s, f, part) : resumed};
             queue_filter_write(body, &filter);
         }
     }
@@ -247,8 +316,36 @@ static void open_queue(struct mqtt_session *s)
         spec.credit = s->reading.granted = credit_of(s);
     }
     mqtt_reader_write_spec(s, spec, &body);
+    s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
     ask(s->reader, "open", &body, on_opened);
+    buf_free(&body);
+}
+
+static void on_lowered_ended(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    (void)ctx;
+    if (!mqtt_response_has(answer, answer->success) && answer->error.err_code != QUEUE_FENCED)
+        log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt lowered"),
+                        "An MQTT session queues messages for a filter of QoS 0 until its next login: %s",
+                        mqtt_error_text(&answer->error, why));
+}
+
+void mqtt_reader_end_lowered(struct mqtt_session *s)
+{
+    struct byte_buf body = {0};
+    bool any = false;
+    MQTT_EACH_FILTER(s, f)
+    {
+        any |= f->lowered;
+        f->lowered = false;
+    }
+    if (!any || s->lifecycle.clean || s->abandoned)
+        return;
+    mqtt_reader_leave(s);
+    mqtt_reader_write_spec(s, (struct queue_spec){.fence = fence_of(s)}, &body);
+    ask(s->reader, "open", &body, on_lowered_ended);
     buf_free(&body);
 }
 

@@ -184,7 +184,7 @@ static void convert(struct mqtt_session *s)
 
 /* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
  */
-static void reap(struct watch *w, slice id, const struct mqtt_js_message *record)
+static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mqtt_js_message *record)
 {
     struct mqtt_reaper *r = w->reaper;
     struct mqtt_session *s = mqtt_session_new(r->account, r->loop, NULL, id);
@@ -202,6 +202,7 @@ static void reap(struct watch *w, slice id, const struct mqtt_js_message *record
     int64_t now = wall_now(r), expiry = mqtt_session_expiry(s);
     s->seq = record->seq;
     s->has_staged = true;
+    life->form = form;
     life->created = life->created != 0 ? life->created : now;
     life->left = mqtt_disconnect_time(life, r->account->host, now);
     life->clean = life->clean || (expiry > 0 && life->left + expiry <= now);
@@ -234,7 +235,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     }
     int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &lifecycle);
     if (delay <= 0)
-        reap(w, slice_str(id), &answer.message);
+        reap(w, slice_str(id), lifecycle.form, &answer.message);
     else if (delay != NEVER)
         schedule(w, delay);
     free(id);

@@ -576,10 +576,21 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json)
     return wrong;
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is a member_reader */
+static bool note_stored_filter(struct record *r, uint8_t *key, size_t len, slice qos)
+{
+    slice subject = slice_make(key, len);
+    if (!slice_eq_str(qos, "0") && mqtt_take_group(&subject).len == 0)
+        r->lifecycle.form = MQTT_FORM_LOST;
+    return true;
+}
+
 char *mqtt_record_lifecycle(slice json, struct mqtt_lifecycle *lifecycle)
 {
     struct record r;
     char *id = parse(json, &r) && r.id.len > 0 ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
+    if (id != NULL && r.lifecycle.form == MQTT_FORM_NONE && !read_members(&r, r.subs, note_stored_filter))
+        r.lifecycle.form = MQTT_FORM_NONE;
     *lifecycle = r.lifecycle;
     free(r.memory);
     return id;

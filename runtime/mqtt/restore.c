@@ -1,5 +1,5 @@
-/* Creates the queues again whose entries a limit of $MQTT_msgs has removed while no leader could replace
- * them.
+/* Creates the queues again whose entries were removed from $MQTT_msgs while no leader could replace them.
+ * They start at the positions in their records.
  *
  * A pass reads all records, and opens each one's queue with fence 0. A queue that a session has opened
  * refuses that fence, so a pass disturbs no session, writes no record, and may run on several servers at
@@ -38,13 +38,12 @@ static bool needs_queue(const struct mqtt_lifecycle *lifecycle)
 /* ---- one queue ---- */
 
 /* Frees the body. Returns false if the request was not sent. */
-static bool ask_leader(struct check *c, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn)
+static bool ask_leader(struct pass *p, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn, void *ctx)
 {
     char subject[MQTT_NAME];
-    struct pass *p = c->pass;
     const struct mqtt_request q = {
         .kind = "QR", .subject = mqtt_link_subject(p->account, verb, subject), .body = buf_view(body)};
-    bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, c);
+    bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, ctx);
     buf_free(body);
     return sent;
 }
@@ -83,7 +82,7 @@ static void on_record_again(void *ctx, const struct mqtt_reply *reply)
     }
     buf_slice(&body, slice_str(c->hash));
     buf_uv(&body, 0);
-    if (!ask_leader(c, "delete", &body, on_deleted))
+    if (!ask_leader(c->pass, "delete", &body, on_deleted, c))
         end_check(c, false);
 }
 
@@ -115,7 +114,7 @@ static bool start_check(struct pass *p, const struct mqtt_session *s)
     *c = (struct check){.pass = p, .session = s->lifecycle.created};
     memcpy(c->hash, s->hash, sizeof c->hash);
     mqtt_reader_write_spec(s, (struct queue_spec){.may_create = true}, &body);
-    if (!ask_leader(c, "open", &body, on_opened)) {
+    if (!ask_leader(p, "open", &body, on_opened, c)) {
         free(c);
         return false;
     }
@@ -175,14 +174,34 @@ static void end_pass(struct pass *p)
     struct mqtt_account *a = p->account;
     if (p->created > 0)
         log_wrn(a->host->clients->log,
-                "Restored %u lost MQTT queues of account \"%.*s\" without their messages; "
-                "limits on $MQTT_msgs can remove queues",
-                p->created, LOG_SLICE(a->account->name));
+                "Restored %u lost MQTT queues of account \"%.*s\" from their session records", p->created,
+                LOG_SLICE(a->account->name));
     a->link.restoring = false;
     a->link.restored = p->failed ? 0 : p->link;
     if (p->done != NULL)
         p->done(a);
     free(p);
+}
+
+static void on_reported(void *ctx, const struct mqtt_reply *reply)
+{
+    struct pass *p = ctx;
+    struct mqtt_js_response answer;
+    p->failed = !mqtt_parse_response(reply, &answer);
+    free(answer.memory);
+    end_pass(p);
+}
+
+/* The leader may be keeping all messages until it gets this. */
+static void report(struct pass *p)
+{
+    struct byte_buf body = {0};
+    buf_uv(&body, p->link);
+    buf_slice(&body, slice_str(p->account->link.inbox));
+    if (!ask_leader(p, "whole", &body, on_reported, p)) {
+        p->failed = true;
+        end_pass(p);
+    }
 }
 
 static void advance(struct pass *p)
@@ -192,7 +211,7 @@ static void advance(struct pass *p)
         p->failed = !p->reading;
     }
     if (!p->reading && p->checks == 0)
-        end_pass(p);
+        (p->failed ? end_pass : report)(p);
 }
 
 /* Connected sessions may save their records faster than the pass reads them, and they repair their own
@@ -212,8 +231,8 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
 {
     if (a->link.restoring || a->link.restored == pong->link)
         return false;
-    a->link.restored = pong->evicts ? 0 : pong->link;
-    struct pass *p = pong->evicts ? malloc(sizeof *p) : NULL;
+    a->link.restored = pong->incomplete ? 0 : pong->link;
+    struct pass *p = pong->incomplete ? malloc(sizeof *p) : NULL;
     if (p == NULL)
         return false;
     *p = (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};

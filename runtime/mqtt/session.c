@@ -398,5 +398,6 @@ void mqtt_session_close(struct mqtt_session *s)
     s->closed = true;
     net_disarm(s->loop, &s->timer);
     mqtt_each_feed(s, mqtt_feed_mute);
+    mqtt_reader_end_lowered(s);
     set_next(s, begin_close);
 }

@@ -134,6 +134,9 @@ struct mqtt_filter {
      * they are paused. */
     uint64_t positions[2];
     bool paused; /* the present user may not subscribe to it */
+    /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
+     * message is lost or overtaken. */
+    bool lowered;
     /* The rest belongs to match.c. `live` and the two after it describe the connection's subscription. */
     bool live, live_stored;
     uint32_t live_options;
@@ -146,10 +149,18 @@ struct mqtt_filter {
     for (struct mqtt_filter * (f) = table_item_after(&(s)->filters, NULL); (f) != NULL; \
          (f) = table_item_after(&(s)->filters, &(f)->link))
 
+/* Returns whether the filter gets messages of QoS 1 and 2 from the stream, and not from their publisher. */
+static inline bool mqtt_filter_is_stored(const struct mqtt_filter *f)
+{
+    return f->qos > 0 || f->lowered;
+}
+
 /* Returns how many subjects the filter needs in a queue: none, its own, or also that of its parent. */
 static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
 {
-    return f->qos == 0 || f->matched_at == NULL ? 0 : mqtt_parent_of(f->subject).len > 0 ? 2 : 1;
+    return !mqtt_filter_is_stored(f) || f->matched_at == NULL ? 0
+           : mqtt_parent_of(f->subject).len > 0               ? 2
+                                                              : 1;
 }
 
 /* Adds a filter without feeds. Returns NULL on allocation failure. */
@@ -160,7 +171,7 @@ void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f);
 bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
 /* Subscribes the connection to a filter for messages of QoS 0. Returns false, and logs why, when it is
  * refused. */
-bool mqtt_listen(struct client *c, slice key, uint8_t qos, uint32_t options);
+bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options);
 /* Removes the subscriptions that mqtt_listen made for the filter, if there are any. */
 void mqtt_unlisten(struct client *c, slice key);
 /* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. Empty on
@@ -220,6 +231,7 @@ struct mqtt_reading {
     uint64_t opened;      /* the session's count of changes at the reply */
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
+    uint64_t rules;    /* the hash of the user's read rules at the last `open` */
     unsigned failures; /* in a row */
     bool outdated;     /* the filters have changed since the request was sent */
     bool resends;      /* the queue was opened for packets that are overdue */
@@ -236,6 +248,8 @@ void mqtt_reader_request(struct mqtt_feed *f);
 /* Drops the reader's waiting messages and ignores its deliveries, until mqtt_feed_sync has opened the queue
  * again. Call it before a filter of QoS 1 or 2 changes. */
 void mqtt_reader_stop(struct mqtt_session *s);
+/* Stops the reader if the user may read other subjects than when the queue was opened. */
+void mqtt_reader_authorize(struct mqtt_session *s);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
 /* Writes the body of `open`: the spec with the session's identity and filters. */
@@ -245,6 +259,8 @@ void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
 void mqtt_reader_acknowledge(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
+/* Takes the lowered filters out of the queue of a session whose connection is closing. */
+void mqtt_reader_end_lowered(struct mqtt_session *s);
 /* Has the packets that an MQTT 3.1.1 client does not acknowledge within ack_wait sent again. */
 void mqtt_reader_plan_resend(struct mqtt_session *s);
 /* For part 0 (the filter) or 1 (its parent), these return the sequence up to which all messages have got a
@@ -372,8 +388,9 @@ uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
 
 /* ---- sessions: session.c ---- */
 
-/* What holds the messages of a session's filters that are not shared. BOTH: a conversion is under way. */
-enum mqtt_form { MQTT_FORM_NONE, MQTT_FORM_CONSUMERS, MQTT_FORM_QUEUE, MQTT_FORM_BOTH };
+/* What holds the messages of a session's filters that are not shared. BOTH: a conversion is under way.
+ * LOST: nothing does, because a Go server has saved the record of a session that had a queue. */
+enum mqtt_form { MQTT_FORM_NONE, MQTT_FORM_CONSUMERS, MQTT_FORM_QUEUE, MQTT_FORM_BOTH, MQTT_FORM_LOST };
 
 /* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
 struct mqtt_lifecycle {

@@ -123,7 +123,7 @@ static bool is_intact(struct mqtt_session *s)
 }
 
 /* Returns whether the session's queue has its present filters. Otherwise `again` runs later, or the
- * connection is closed: a client then subscribes anew, while most take a refusal as final. */
+ * connection is closed: a client then subscribes again, while most take a refusal as final. */
 static bool queue_is_current(struct mqtt_session *s, mqtt_step *again)
 {
     if (s->reader == NULL || s->reader->state == MQTT_FEED_READY)
@@ -209,7 +209,7 @@ static void check_consumers(struct mqtt_session *s)
         struct item *item = &b->items[i];
         struct mqtt_filter *f = filter_of(s, item);
         if (f != NULL && (has_failed(f->feeds[0]) || has_failed(f->feeds[1]) ||
-                          !mqtt_listen(s->client, item->key, f->qos, f->options))) {
+                          !mqtt_listen(s->client, item->key, mqtt_filter_is_stored(f), f->options))) {
             mqtt_filter_remove(s, f);
             f = NULL;
             b->must_save = true;
@@ -289,10 +289,12 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
         return MQTT_BAD_FILTER;
     if ((f == NULL || item->qos > f->qos) && !has_room(s, item, f == NULL))
         return MQTT_QUOTA;
+    bool was_stored = f != NULL && mqtt_filter_is_stored(f);
+    bool lowered = was_stored && item->qos == 0 && s->queued && f->group.len == 0;
     /* A filter that goes up from QoS 0 gets messages directly until its consumer exists. */
-    uint8_t qos_now = f != NULL && f->qos == 0 ? 0 : item->qos;
+    bool stored_now = lowered || (item->qos > 0 && (f == NULL || was_stored));
     if (slice_starts(subject, SLICE_LIT("$MQTT.")) ||
-        !mqtt_listen(s->client, item->key, qos_now, item->options))
+        !mqtt_listen(s->client, item->key, stored_now, item->options))
         return MQTT_NOT_AUTHORIZED;
     if (f == NULL && (f = mqtt_filter_add(s, item->key)) == NULL) {
         mqtt_unlisten(s->client, item->key);
@@ -300,11 +302,12 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     }
     bool changed = item->is_new || f->qos != item->qos || f->options != item->options;
     size_t feeds = s->feed_count;
-    bool changes_queue = s->queued && f->group.len == 0 && (f->qos > 0) != (item->qos > 0);
+    bool changes_queue = s->queued && f->group.len == 0 && !was_stored && item->qos > 0;
     if (changes_queue)
         mqtt_reader_stop(s);
-    if (changes_queue && item->qos == 0)
+    if (lowered && !f->lowered)
         mqtt_queue_forget_filter(s, f);
+    f->lowered = lowered;
     f->qos = item->qos;
     f->options = item->options;
     if (!mqtt_filter_adjust_feeds(s, f))

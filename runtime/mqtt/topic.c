@@ -181,3 +181,13 @@ bool mqtt_is_reserved(slice subject)
     return subject.len > 0 && ((subject.len == 1 && (subject.ptr[0] == '>' || subject.ptr[0] == '*')) ||
                                (subject.len > 1 && subject.ptr[0] == '*' && subject.ptr[1] == '.'));
 }
+
+size_t mqtt_filter_of(uint8_t *subject, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        bool is_token = (i == 0 || subject[i - 1] == '.') && (i + 1 == len || subject[i + 1] == '.');
+        if (is_token && (subject[i] == '*' || subject[i] == '>'))
+            subject[i] = subject[i] == '*' ? '+' : '#';
+    }
+    return mqtt_topic_of(slice_make(subject, len), subject);
+}

@@ -24,6 +24,9 @@ size_t mqtt_subject_of(slice topic, bool filter, uint8_t *out);
 /* Writes the topic of a subject and returns its length. `out` has room for subject.len bytes, or is NULL. */
 size_t mqtt_topic_of(slice subject, uint8_t *out);
 
+/* Turns the subject of a subscription into its topic filter, in place, and returns the new length. */
+size_t mqtt_filter_of(uint8_t *subject, size_t len);
+
 /* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. A
  * subject with slashes has a topic only if that leads back to it. */
 bool mqtt_has_topic(slice subject);

@@ -241,6 +241,8 @@ static void on_publish(struct simulation *g, struct peer *p, const struct codec_
 {
     char text[16];
     struct open m = {.id = e->packet_id, .connection = p->connection, .failures = g->failures};
+    if (slice_starts(e->topic, SLICE_LIT("_A/"))) /* The filter +/+ matches the replies to evict_entries. */
+        return;
     while (m.topic + 1 < TOPICS && !slice_eq_str(e->topic, topics[m.topic].name))
         m.topic++;
     snprintf(text, sizeof text, "%.*s", (int)e->payload.len, (const char *)e->payload.ptr);
@@ -421,10 +423,33 @@ static void recover(struct simulation *g)
     g->failures++;
 }
 
+/* Removes the entries of the queues as a limit would, but none of their messages. The leader replaces entries
+ * once a second, so after the second purge they are missing for a while. */
+static void evict_entries(struct simulation *g)
+{
+    char config[200];
+    struct sim_client *c = sim_client_new(g->servers[0], true);
+    snprintf(config, sizeof config,
+             "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+             "\"max_msgs\":1000000,\"num_replicas\":%u}",
+             g->leaves ? 1 : g->server_count);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    if (sim_client_ask(c, "$JS.API.STREAM.UPDATE.$MQTT_msgs", config, "\"max_msgs\":1000000", 60, SECOND) < 0)
+        violate(NULL, "the limit cannot be set: %s", sim_client_text(c));
+    note(g, NULL, "evicts entries", 0, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        sim_client_send(c,
+                        "PUB $JS.API.STREAM.PURGE.$MQTT_msgs _A.1 26\r\n{\"filter\":\"$MQTT.queue.*\"}\r\n");
+        run(g, 100 * MS);
+    }
+}
+
 static void inject_fault(struct simulation *g)
 {
     struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
     unsigned server = (unsigned)rng_below(faults, g->server_count);
+    if (g->seed % 13 < 4 && !g->converts)
+        evict_entries(g);
     if (rng_chance(faults, 0.3) && g->server_count > 1)
         cut_off(g, server);
     else

@@ -194,7 +194,7 @@ static bool add_match(void *matches, void *filter)
     if (!queue_filter_holds(f, m->message->seq, m->message->subject))
         return true;
     m->shared |= f->paused || (m->holder != NULL && m->holder != q);
-    m->holder = q;
+    m->holder = q->group == NULL ? q : m->holder;
     if (!f->paused && q->count_from == 0 && q->newest != m->message->seq) {
         q->newest = m->message->seq;
         q->next_match = m->first;
@@ -226,10 +226,10 @@ enum store_rc queues_index(struct queues *t)
 {
     struct batch b;
     uint64_t visible = stream_visible(t->stream);
-    bool shared =
-        stream_consumer_count(t->stream) > 0 || stream_config(t->stream)->retention == RETENTION_LIMITS;
+    bool shared = stream_consumer_count(t->stream) > 0 ||
+                  stream_config(t->stream)->retention == RETENTION_LIMITS || t->term.census == QUEUES_KEEPING;
     enum store_rc rc = STORE_OK;
-    if (t->term.count == 0 && t->term.indexed >= t->term.orphans_through)
+    if (t->term.count + t->term.groups == 0 && t->term.indexed >= t->term.orphans_through)
         t->term.indexed = visible;
     while (rc == STORE_OK && t->term.indexed < visible) {
         rc = read_batch(t, NULL, t->term.indexed + 1, visible, &b);

@@ -6,12 +6,10 @@
 #include <stdio.h>
 
 #define LOG_INTERVAL (60 * QUEUES_TICK)
-#define STUCK_AFTER                                                                                        \
-    (30 * QUEUES_TICK)                /* A reader that acknowledges nothing for so long counts as offline. \
-                                       */
-#define USAGE_DELAY (5 * QUEUES_TICK) /* until other servers have reported what they freed */
-#define ROUND_PAUSE (2 * QUEUES_MS)
-#define VAIN_PAUSE  (100 * QUEUES_MS)
+#define GROUP_GRACE  (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
+#define USAGE_DELAY  (5 * QUEUES_TICK) /* until other servers have reported what they freed */
+#define ROUND_PAUSE  (2 * QUEUES_MS)
+#define VAIN_PAUSE   (100 * QUEUES_MS)
 
 /* Parts of the storage limit. */
 enum {
@@ -38,13 +36,19 @@ bool queue_log_drops(struct queues *t, struct queue *q)
     if (q->dropped == q->logged || t->now < q->log_at)
         return false;
     codec_quote(&quoted, q->label);
-    snprintf(line, sizeof line, "session %.*s has dropped %llu queued messages, %llu in all: %s",
-             (int)quoted.len, id, (unsigned long long)(q->dropped - q->logged),
-             (unsigned long long)q->dropped, q->drop_reason);
+    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s",
+             q->group != NULL ? "a shared subscription to" : "session", (int)quoted.len, id,
+             (unsigned long long)(q->dropped - q->logged), (unsigned long long)q->dropped, q->drop_reason);
     t->sink.warn(t->sink.ctx, line);
     q->logged = q->dropped;
     q->log_at = t->now + LOG_INTERVAL;
     return true;
+}
+
+static bool is_offline(const struct queues *t, const struct queue *q)
+{
+    int64_t waited = t->now - q->reader.progress_at;
+    return q->group != NULL ? waited >= GROUP_GRACE : q->reader.link == NULL || waited >= QUEUES_STUCK_AFTER;
 }
 
 /* Returns why the queue must drop a message, or NULL. */
@@ -61,6 +65,8 @@ static const char *exceeded(const struct queues *t, const struct queue *q)
 enum store_rc queue_trim(struct queues *t, struct queue *q)
 {
     int64_t seconds = stream_wall(t->stream, t->now) / QUEUES_TICK;
+    if (q->group != NULL && !is_offline(t, q))
+        return STORE_OK;
     for (; t->budget > 0; t->budget--) {
         enum store_rc rc = q->listed == 0 ? queue_refill(t, q) : STORE_OK;
         if (queue_messages(q) == 0)
@@ -81,6 +87,8 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         }
         q->drop_reason = reason != NULL ? reason : q->drop_reason;
         q->excess -= item->size < q->excess ? item->size : q->excess;
+        if (q->group != NULL)
+            q->group->dropped_through = item->seq;
         queue_pop(t, q);
     }
     return STORE_MORE;
@@ -104,8 +112,7 @@ bool queues_admit(const struct queues *t)
 /* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    bool offline = q->reader.link == NULL || t->now - q->reader.progress_at >= STUCK_AFTER;
-    return offline && queue_bytes(q) > level ? queue_bytes(q) - level : 0;
+    return is_offline(t, q) && queue_bytes(q) > level ? queue_bytes(q) - level : 0;
 }
 
 static uint64_t all_above(const struct queues *t, uint64_t level)
@@ -144,7 +151,7 @@ static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
 }
 
 /* The stream's size says nothing until the round's removals are applied. An entry that follows them through
- * the log shows when that is. */
+ * the log shows when that is. A group has no entry, so the deletion of a queue that does not exist serves. */
 static void end_round(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
@@ -152,6 +159,8 @@ static void end_round(struct queues *t)
     queues_release(t);
     if ((q != NULL && q->excess > 0) || stream_is_releasing(t->stream))
         return;
+    if (q != NULL && q->group != NULL && (q = queue_slot(t, SLICE_LIT("-barrier"))) != NULL)
+        queue_watch(t, q);
     if (q != NULL)
         queue_write(t, q);
     r->awaited = stream_last_proposed(t->stream);
@@ -163,7 +172,7 @@ void queues_relieve(struct queues *t)
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
-        config->retention != RETENTION_INTEREST)
+        config->retention != RETENTION_INTEREST || t->term.census == QUEUES_KEEPING)
         return;
     if (r->dropping) {
         r->next_at = t->now + ROUND_PAUSE;
@@ -176,7 +185,7 @@ void queues_relieve(struct queues *t)
     uint64_t allowance = usable > 2 * spare ? usable - spare : usable / 2;
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;
-    if (room.limit == 0 || bytes <= r->allowance || t->term.count == 0)
+    if (room.limit == 0 || bytes <= r->allowance || t->term.count + t->term.groups == 0)
         return;
     uint64_t held = all_above(t, 0);
     if (held <= room.limit / NEGLIGIBLE) {

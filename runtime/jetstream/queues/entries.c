@@ -19,12 +19,14 @@ static void encode(const struct queue *q, struct byte_buf *b)
                                              .label = q->label,
                                              .session = q->session,
                                              .fence = q->fence,
-                                             .dropped = q->dropped});
+                                             .dropped = q->dropped,
+                                             .rules = q->rules});
     for (size_t i = 0; i < q->filter_count; i++) {
         const struct queue_filter *f = &q->filters[i];
         queue_filter_write(
             b, &(struct queue_filter_spec){.subject = slice_from(f->subject, sizeof QUEUES_TOPICS - 1),
                                            .parent = f->parent,
+                                           .restricted = f->restricted,
                                            .has_position = true,
                                            .position = f->position});
     }
@@ -34,7 +36,7 @@ void queue_write(struct queues *t, struct queue *q)
 {
     uint8_t subject[SUBJECT];
     struct byte_buf b = {0};
-    if (t->state != QUEUES_SERVING)
+    if (t->state != QUEUES_SERVING || q->group != NULL)
         return;
     queue_settle_positions(t, q);
     if (!q->deleted)
@@ -122,17 +124,51 @@ enum store_rc queues_load(struct queues *t)
     return t->state == QUEUES_LOADING ? STORE_MORE : STORE_NO_MEMORY;
 }
 
+/* A stream that was in use and has no entry at all may have been purged, or served by a Go server. */
+void queues_take_census(struct queues *t)
+{
+    if (stream_last_proposed(t->stream) == 0)
+        return;
+    if (stream_evicts_own(t->stream))
+        t->term.census = QUEUES_KEEPING;
+    else if (t->term.count == 0)
+        t->term.census = QUEUES_INCOMPLETE;
+}
+
+void queues_stop_keeping(struct queues *t, enum queues_census census)
+{
+    if (t->term.census == QUEUES_KEEPING)
+        stream_check_interest(t->stream);
+    t->term.census = census;
+}
+
+static void replace_missing_entries(struct queues *t)
+{
+    struct store_subject_state found;
+    uint8_t subject[SUBJECT];
+    t->term.must_find_entries = false;
+    EACH_QUEUE(t, q)
+    {
+        if (!q->deleted && q->writing == 0 &&
+            store_subject_state(stream_store(t->stream), subject_of(q, subject), &found) == STORE_NOT_FOUND) {
+            q->entry = 0;
+            queue_write(t, q);
+        }
+    }
+}
+
+/* The next leader of a stream without limits trusts the entries, so there they are replaced at once. */
 void queues_audit(struct queues *t)
 {
-    struct store *store = stream_store(t->stream);
-    struct store_subject_state found;
     struct store_state st;
-    uint8_t subject[SUBJECT];
-    if (!t->term.must_audit || t->now < t->term.audit_at)
+    bool is_due = t->term.must_audit && t->now >= t->term.audit_at;
+    if (t->term.must_find_entries && (is_due || !stream_evicts_own(t->stream)))
+        replace_missing_entries(t);
+    if (!is_due)
         return;
-    t->term.must_audit = false;
+    t->term.must_audit = t->term.must_find_entries;
     t->term.audit_at = t->now + QUEUES_TICK;
-    store_state(store, &st);
+    store_state(stream_store(t->stream), &st);
     EACH_QUEUE(t, q)
     {
         while (q->listed > 0 && queue_item_at(q, 0)->seq < st.first)
@@ -141,11 +177,6 @@ void queues_audit(struct queues *t)
             q->count_from = q->rest_from;
             q->rest = q->rest_bytes = 0;
             queue_wake(t, q);
-        }
-        if (!q->deleted && q->writing == 0 &&
-            store_subject_state(store, subject_of(q, subject), &found) == STORE_NOT_FOUND) {
-            q->entry = 0;
-            queue_write(t, q);
         }
     }
 }

@@ -1,6 +1,7 @@
 /* The filters of a queue, and their positions. */
 #include "jetstream/queues/queues_private.h"
 
+#include "account/read_rules.h"
 #include "codec/bytes.h"
 #include <midge/subject.h>
 
@@ -8,11 +9,13 @@ enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
 
 /* ---- matching ---- */
 
-/* A filter that begins with a wildcard does not match a topic that begins with "$". */
+/* A filter that begins with a wildcard does not match a topic that begins with "$", but a group's
+ * consumer does. */
 bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
 {
     return seq > f->position && (f->paused || seq > f->queue->floor) &&
-           (subject.ptr[PREFIX] != '$' || f->subject.ptr[PREFIX] == '$');
+           (subject.ptr[PREFIX] != '$' || f->subject.ptr[PREFIX] == '$' || f->queue->group != NULL) &&
+           (!f->restricted || read_rules_admit(f->queue->rules, slice_from(subject, PREFIX)));
 }
 
 struct search {
@@ -89,15 +92,24 @@ void queue_remove_filters(struct queues *t, struct queue *q)
     free(q->filters);
     q->filters = NULL;
     q->filter_count = 0;
-    q->label = SLICE_EMPTY;
+    q->label = q->rules = SLICE_EMPTY;
     q->has_paused = false;
+}
+
+/* Returns whether a filter that the queue lacks starts at the position of the spec. A record has position 0
+ * until its first save after the SUBSCRIBE. That is the right start if a limit has removed the entry, since
+ * the limit has then removed all older messages too. */
+static bool takes_position(const struct queues *t, const struct queue *q, const struct queue_filter_spec *f)
+{
+    return f->has_position ||
+           (f->resumes && q->deleted && (f->position > 0 || t->term.census == QUEUES_KEEPING));
 }
 
 /* A filter that the queue has already keeps its position. Returns false on allocation failure. */
 static bool replace_filters(struct queues *t, struct queue *q, const struct queue_spec *spec)
 {
-    struct queue_filter *all =
-        malloc(spec->filter_count * (sizeof *all + PREFIX) + spec->filters.len + spec->label.len + 1);
+    struct queue_filter *all = malloc(spec->filter_count * (sizeof *all + PREFIX) + spec->filters.len +
+                                      spec->label.len + spec->rules.len + 1);
     struct byte_reader r = byte_reader_of(spec->filters);
     struct queue_filter_spec f;
     size_t count = 0;
@@ -107,16 +119,17 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     uint64_t end = stream_last_proposed(t->stream);
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
-        uint64_t start = f.has_position && f.position < end ? f.position : end;
+        uint64_t start = takes_position(t, q, &f) && f.position < end ? f.position : end;
         slice subject = bytes_keep(&text, SLICE_LIT(QUEUES_TOPICS));
         subject.len += bytes_keep(&text, f.subject).len;
-        all[count++] =
-            (struct queue_filter){q, subject, old != NULL ? old->position : start, f.parent, f.paused};
+        all[count++] = (struct queue_filter){q,        subject,  old != NULL ? old->position : start,
+                                             f.parent, f.paused, f.restricted};
     }
     qsort(all, count, sizeof *all, compare_filters);
     queue_remove_filters(t, q);
     q->filters = all;
     q->label = bytes_keep(&text, spec->label);
+    q->rules = bytes_keep(&text, spec->rules);
     for (; q->filter_count < count; q->filter_count++) {
         q->has_paused |= all[q->filter_count].paused;
         if (!filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]))
@@ -130,16 +143,15 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     struct byte_reader r = byte_reader_of(spec->filters);
     struct queue_filter_spec f;
     size_t kept = 0;
-    bool other_messages = false;
+    bool other_messages = false, other_rules = !q->deleted && !slice_eq(q->rules, spec->rules);
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         kept += old != NULL;
-        other_messages |= old != NULL ? old->paused != f.paused : f.has_position;
+        other_messages |= old != NULL ? old->paused != f.paused : takes_position(t, q, &f);
+        other_rules |= old != NULL && old->restricted != f.restricted;
     }
-    other_messages |= kept != q->filter_count;
-    bool changed = q->deleted || kept != q->filter_count || kept != spec->filter_count;
-    t->term.count += q->deleted;
-    q->deleted = false;
+    other_messages |= other_rules || kept != q->filter_count;
+    bool changed = q->deleted || other_rules || kept != q->filter_count || kept != spec->filter_count;
     q->session = spec->session;
     q->fence = spec->fence;
     queue_settle_positions(t, q);
@@ -147,6 +159,8 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
         queue_forget(t, q);
     if ((changed || other_messages) && !replace_filters(t, q, spec))
         t->state = QUEUES_STALE;
+    t->term.count += q->deleted;
+    q->deleted = false;
     if (other_messages)
         queue_recount(t, q);
     return changed;

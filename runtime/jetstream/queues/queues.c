@@ -31,7 +31,10 @@ void queue_clear(struct queues *t, struct queue *q)
 {
     queue_forget(t, q);
     queue_remove_filters(t, q);
-    t->term.count -= !q->deleted;
+    t->term.count -= !q->deleted && q->group == NULL;
+    t->term.groups -= q->group != NULL;
+    free(q->group);
+    q->group = NULL;
     t->term.dropped -= q->dropped;
     q->reader = (struct queue_reader){.link = NULL};
     q->floor = q->newest_sent = q->dropped = q->logged = 0;
@@ -59,8 +62,10 @@ static void end_term(struct queues *t)
     {
         free(q->filters);
         free(q->ring);
+        free(q->group);
     }
     t->kept_blindly |= t->term.queues.count > 0; /* Their last releases are lost. */
+    t->kept_blindly |= t->term.census == QUEUES_KEEPING;
     table_free_items(&t->term.queues);
     table_free_items(&t->term.links);
     filter_index_free(t->term.filters);
@@ -94,7 +99,8 @@ static struct queue *queue_of_entry(const struct queues *t, slice subject)
 static bool lets_go(void *message, void *filter)
 {
     const struct store_msg *m = message;
-    return !queue_filter_holds(filter, m->seq, m->subject);
+    const struct queue_filter *f = filter;
+    return f->queue->group != NULL || !queue_filter_holds(f, m->seq, m->subject);
 }
 
 /* A server that has not read the entries keeps everything. */
@@ -103,7 +109,7 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
     struct queues *t = of_holder(h);
     struct store_msg m = {.seq = seq, .subject = subject};
     bool failed = false;
-    if (is_entry(subject))
+    if (is_entry(subject) || t->term.census == QUEUES_KEEPING)
         return true;
     if (t->state != QUEUES_SERVING) {
         t->kept_blindly |= t->has_entries;
@@ -112,11 +118,20 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
     return !filter_index_each(t->term.filters, subject, lets_go, &m, &failed) || failed;
 }
 
+static bool overrules(struct stream_holder *h, slice consumer, uint64_t seq)
+{
+    const struct queues *t = of_holder(h);
+    return t->state == QUEUES_SERVING && queues_group_dropped(t, consumer, seq);
+}
+
 static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
-    if (!is_entry(subject))
+    if (!is_entry(subject)) {
+        if (t->term.census == QUEUES_KEEPING && t->term.keep_until == 0)
+            t->term.keep_until = t->now + QUEUES_RESTORE_TIMEOUT;
         return;
+    }
     t->has_entries = true;
     if (t->state != QUEUES_SERVING)
         return;
@@ -137,6 +152,7 @@ static void on_removed(struct stream_holder *h, uint64_t seq, slice subject)
     struct queue *q = seq == 0 ? NULL : queue_of_entry(t, subject);
     t->must_look = true;
     t->term.must_audit |= seq == 0;
+    t->term.must_find_entries |= seq == 0;
     if (q != NULL && q->entry == seq) {
         q->entry = 0;
         q->dirty = !q->deleted;
@@ -165,6 +181,8 @@ static void look_for_entries(struct queues *t)
     struct store_subject_state found;
     if (!t->must_look || !stream_ready(t->stream) ||
         store_filtered_state(stream_store(t->stream), SLICE_LIT(QUEUES_ENTRIES "*"), 0, &found) != STORE_OK)
+        return;
+    if (found.msgs == 0 && stream_evicts_own(t->stream)) /* The census decides. */
         return;
     if (found.msgs == 0)
         repeat_retention(t);
@@ -228,6 +246,10 @@ static void tick(struct queues *t)
         visit(t, q, &lines);
     }
     queues_expire_links(t);
+    queues_find_groups(t);
+    /* The messages may all come from Go servers, which restore nothing. */
+    if (t->term.census == QUEUES_KEEPING && t->term.keep_until != 0 && t->now >= t->term.keep_until)
+        queues_stop_keeping(t, QUEUES_INCOMPLETE);
     if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
         t->term.warn_at = t->now + WARN_INTERVAL;
     } else if (t->now >= t->term.warn_at) {
@@ -240,22 +262,24 @@ static void tick(struct queues *t)
 
 /* ---- the turn ---- */
 
-/* A restart loses the messages of a queue without an entry, so one that a limit has removed is replaced at
- * once. In a stream that has mostly entries that is left to the tick, because they could evict each other
- * without end. */
+/* An entry that was removed is replaced at once. Under limits, in a stream that has mostly entries, that is
+ * left to the tick, because they could evict each other without end. */
 static void replace_entry(struct queues *t, struct queue *q)
 {
     struct store_state st;
     if (q->entry != 0 || !q->dirty || q->writing > 0)
         return;
     store_state(stream_store(t->stream), &st);
-    if (st.msgs >= 2 * t->term.count)
+    if (st.msgs >= 2 * t->term.count || !stream_evicts_own(t->stream))
         queue_write(t, q);
 }
 
 static enum store_rc serve_queue(struct queues *t, struct queue *q)
 {
-    replace_entry(t, q);
+    if (q->group != NULL)
+        queue_follow_group(t, q);
+    else
+        replace_entry(t, q);
     enum store_rc rc = queue_count(t, q);
     if (rc == STORE_OK)
         rc = queue_send(t, q);
@@ -302,7 +326,9 @@ static int64_t earlier_if(bool wanted, int64_t at, int64_t due)
 static int64_t next_turn(const struct queues *t)
 {
     const struct queues_term *term = &t->term;
-    int64_t due = earlier_if(term->queues.count + term->links.count > 0, term->tick_at, STORE_TIME_NONE);
+    bool ticks = term->queues.count + term->links.count + stream_consumer_count(t->stream) > 0 ||
+                 term->census == QUEUES_KEEPING;
+    int64_t due = earlier_if(ticks, term->tick_at, STORE_TIME_NONE);
     due = earlier_if(term->released.len > 0, term->release_at, due);
     due = earlier_if(term->congested.first != NULL, term->retry_at, due);
     due = earlier_if(term->relief.next_at > t->now, term->relief.next_at, due);
@@ -366,6 +392,7 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         t->state = QUEUES_SERVING;
         t->term.tick_at = now + QUEUES_TICK;
         t->term.warn_at = now + WARN_INTERVAL;
+        queues_take_census(t);
         repeat_retention(t);
     }
     return t->state == QUEUES_SERVING ? serve(t, limits) : now + QUEUES_TICK;
@@ -378,7 +405,7 @@ struct queues *queues_new(struct stream *s, slice domain, uint64_t seed, const s
     struct queues *t = malloc(sizeof *t);
     if (t == NULL)
         return NULL;
-    *t = (struct queues){.holder = {needs, on_stored, on_removed, on_interrupted, write_state},
+    *t = (struct queues){.holder = {needs, overrules, on_stored, on_removed, on_interrupted, write_state},
                          .stream = s,
                          .sink = *sink,
                          .seed = seed,

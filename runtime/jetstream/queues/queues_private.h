@@ -3,6 +3,7 @@
  *   queues.c    lifetime, the turn, retention     requests.c  requests, links and replies
  *   entries.c   writing and reading entries       backlog.c   finding, sending and releasing messages
  *   filters.c   filters and positions             bounds.c    limits, expiry and a store that is nearly full
+ *   groups.c    shared subscriptions
  *
  * Invariants:
  *
@@ -22,6 +23,10 @@
 
 #define QUEUES_MS   INT64_C(1000000)
 #define QUEUES_TICK (1000 * QUEUES_MS)
+/* A reader or group that makes no progress for so long counts as offline. */
+#define QUEUES_STUCK_AFTER (30 * QUEUES_TICK)
+/* For so long a leader that gets messages waits for a server to restore the next queue. */
+#define QUEUES_RESTORE_TIMEOUT (60 * QUEUES_TICK)
 
 enum {
     QUEUES_BATCH = 64,     /* messages of one read from the store */
@@ -32,7 +37,7 @@ struct queue_filter {
     struct queue *queue;
     slice subject; /* with QUEUES_TOPICS */
     uint64_t position;
-    bool parent, paused;
+    bool parent, paused, restricted;
 };
 
 /* A message in a queue's ring. */
@@ -58,24 +63,33 @@ struct queue_reader {
     struct queue_credit credit, used;
     int64_t heard_at;
     int64_t progress_at; /* when it last acknowledged a message, or had none to acknowledge */
+    bool answered;       /* the session has been sent its ticket */
     uint32_t sent;       /* items at the front of the ring */
     uint64_t sent_bytes;
     /* Messages that a limit took after they were sent count as dropped unless the last is acknowledged. */
     uint64_t in_doubt, last_in_doubt;
-    bool answered; /* the session has been sent its ticket */
+};
+
+/* The consumer of a shared subscription. */
+struct queue_group {
+    uint64_t delivered, dropped_through; /* sequences of the stream */
+    int64_t moved_at;                    /* when `delivered` last changed */
+    size_t consumer_len;
+    uint8_t consumer[]; /* its name */
 };
 
 struct queue {
     struct table_item item;       /* first; by name */
-    struct queue_filter *filters; /* sorted; one block with their subjects and `label` */
-    size_t filter_count;
-    slice label;
+    struct queue_filter *filters; /* sorted; one block with their subjects, `label` and `rules` */
+    slice label, rules;
+    struct queue_group *group; /* NULL: the queue is that of a session */
     uint64_t session, fence;
     uint64_t floor; /* raises the position of every filter that is not paused */
+    uint32_t filter_count;
 
     /* The oldest messages are listed in the ring. The rest are only counted, and found in the store later. */
-    struct queue_item *ring;
     uint32_t head, listed, capacity;
+    struct queue_item *ring;
     uint64_t listed_bytes, rest, rest_bytes, rest_from;
     uint64_t count_from; /* the queue counts by itself from here, until it is level with `indexed`; or 0 */
     uint64_t newest, newest_sent;
@@ -115,11 +129,18 @@ enum queues_state {
     QUEUES_STALE, /* The next turn discards the memory. */
 };
 
+/* Whether the entries that a new leader has found are all that there should be. */
+enum queues_census {
+    QUEUES_COMPLETE,
+    QUEUES_INCOMPLETE, /* The replies to pings ask for queues to be restored from the session records. */
+    QUEUES_KEEPING,    /* They do, and retention keeps all messages for those queues. */
+};
+
 /* What the leader derives from the stream. */
 struct queues_term {
     struct table queues, links;
     struct filter_index *filters;
-    size_t count;                       /* of the queues that are not deleted */
+    size_t count, groups;               /* the queues of sessions and of groups that are not deleted */
     uint64_t dropped;                   /* by those */
     uint64_t loaded;                    /* the entries up to this sequence have been read */
     uint64_t indexed;                   /* the messages up to this sequence have been given to their queues */
@@ -131,7 +152,10 @@ struct queues_term {
     struct byte_buf released; /* sequences of shared messages that retention has yet to check */
     struct queue_limits limits;
     int64_t tick_at, release_at, retry_at, audit_at, warn_at;
-    bool must_audit; /* there was a bulk removal */
+    bool must_audit;        /* there was a bulk removal */
+    bool must_find_entries; /* ... which may have taken entries */
+    enum queues_census census;
+    int64_t keep_until; /* when QUEUES_KEEPING ends at the latest; 0: no message has come yet */
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
         int64_t measure_at, next_at;
@@ -212,6 +236,10 @@ void queue_write(struct queues *, struct queue *);
 void queue_entry_stored(struct queues *, struct queue *, uint64_t seq);
 /* Reads some entries. Returns STORE_OK after the last, STORE_MORE, STORE_AGAIN or the store's error. */
 enum store_rc queues_load(struct queues *);
+/* Decides, after the last entry was read, whether some may be missing. */
+void queues_take_census(struct queues *);
+/* Sets the census, and has retention check the messages that were kept for missing queues. */
+void queues_stop_keeping(struct queues *, enum queues_census);
 void queues_remove_obsolete(struct queues *);
 /* After a bulk removal, writes the missing entries again and corrects the counts. */
 void queues_audit(struct queues *);
@@ -245,6 +273,15 @@ void queue_note_drop(struct queues *, struct queue *);
 bool queue_log_drops(struct queues *, struct queue *);
 /* Shortens the largest offline queues while the store is nearly full. */
 void queues_relieve(struct queues *);
+
+/* ---- groups.c ---- */
+
+/* Adds a queue for each group's consumer that has none. */
+void queues_find_groups(struct queues *);
+/* Brings a group's queue in line with its consumer, or deletes it if that is gone. */
+void queue_follow_group(struct queues *, struct queue *);
+/* Returns whether the consumer is that of a group which has dropped the message. */
+bool queues_group_dropped(const struct queues *, slice consumer, uint64_t seq);
 
 /* ---- requests.c ---- */
 

@@ -215,6 +215,8 @@ static void on_open(struct queues *t, const struct stream_message *m)
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
+    if (spec.fence == 0) /* A server is restoring queues, so the timeout starts again. */
+        t->term.keep_until = 0;
     if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
     else if (creates && !spec.may_create)
@@ -287,11 +289,23 @@ static void on_ping(struct queues *t, const struct stream_message *m)
         return;
     }
     put_number(&b, "{\"link\":", l->id);
-    const struct stream_config *c = stream_config(t->stream);
-    if (c->max_age > 0 || c->max_msgs > 0 ||
-        c->max_bytes > 0) /* These remove entries too (mqtt/restore.c). */
-        put_number(&b, ",\"evicts\":true,\"seq\":", stream_last_proposed(t->stream));
+    if (t->term.census != QUEUES_COMPLETE)
+        put_number(&b, ",\"incomplete\":true,\"seq\":", stream_last_proposed(t->stream));
     reply_now(t, m->reply, &b);
+}
+
+/* The link id shows that the whole pass has spoken to this leader. */
+static void on_whole(struct queues *t, const struct stream_message *m)
+{
+    struct byte_reader r = byte_reader_of(m->data);
+    uint64_t id = take_uv(&r);
+    const struct queue_link *l = r.bad ? NULL : table_get(&t->term.links, slice_make(r.p, reader_left(&r)));
+    if (l == NULL || l->id != id) {
+        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    queues_stop_keeping(t, QUEUES_COMPLETE);
+    send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
 static void on_flush(struct queues *t, const struct stream_message *m)
@@ -305,8 +319,8 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
     static const struct {
         const char *name;
         void (*serve)(struct queues *, const struct stream_message *);
-    } verbs[] = {{"ack", on_ack},     {"open", on_open}, {"delete", on_delete},
-                 {"flush", on_flush}, {"ping", on_ping}, {"info", on_info}};
+    } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete}, {"flush", on_flush},
+                 {"ping", on_ping}, {"info", on_info}, {"whole", on_whole}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

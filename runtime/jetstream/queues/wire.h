@@ -9,7 +9,8 @@
  *   ack     struct queue_ack   none
  *   delete  name [uv fence]    success
  *   info    name               num_pending, bytes, dropped
- *   ping    inbox              link
+ *   ping    inbox              link; incomplete and seq, the stream's end, if queues may be missing
+ *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)
  *   flush   nothing            success, after the messages that were published before it have been sent
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
@@ -25,10 +26,12 @@
 #define QUEUES_INBOX   "$MQTT.sub."    /* and a token */
 #define QUEUES_TOPICS  "$MQTT.msgs."   /* and the subject of a topic */
 #define QUEUES_ENTRIES "$MQTT.queue."  /* and a queue's name */
+#define QUEUES_GROUPS  "$MQTT_share_"  /* begins the name of a shared subscription's consumer */
 
 enum {
-    QUEUE_NAME = 8,        /* letters and digits of a name: the hash of the client id */
-    QUEUE_LABEL_MAX = 200, /* bytes of the client id that the log shows */
+    QUEUE_RULES_MAX = 65536, /* bytes */
+    QUEUE_NAME = 8,          /* letters and digits of a name: the hash of the client id */
+    QUEUE_LABEL_MAX = 200,   /* bytes of the client id that the log shows */
     QUEUE_INBOX_MAX = 64,
     QUEUE_MISSING = 10014, /* error: there is no such queue */
     QUEUE_FENCED = 10071,  /* error: the queue has seen a higher fence, which is `seq` of the reply */
@@ -45,6 +48,8 @@ struct queue_filter_spec {
     bool parent;       /* it stands for the parent of a filter that ends in "#" */
     bool paused;       /* it keeps its messages and delivers none, until the session leaves */
     bool has_position; /* otherwise a filter that the queue lacks starts at the stream's end */
+    bool resumes;      /* the position counts only if the whole queue was lost */
+    bool restricted;   /* it holds only the messages that the queue's rules admit */
     uint64_t position;
 };
 
@@ -57,6 +62,7 @@ struct queue_spec {
     bool may_create;
     slice inbox; /* empty: nothing is to be delivered */
     struct queue_credit credit;
+    slice rules; /* of the session's user: account/read_rules.h */
     /* queue_spec_read sets these. */
     slice filters;
     size_t filter_count;

@@ -200,6 +200,19 @@ void *stream_consumer_find(const struct stream *s, slice name)
     return at < m->count && slice_eq(name_of(m->list[at]->config), name) ? m->list[at]->consumer : NULL;
 }
 
+bool stream_consumer_from(const struct stream *s, slice name, size_t skip, struct holder_consumer *out)
+{
+    const struct consumer_registry *m = &s->consumer_registry;
+    size_t at = place_of(m, name) + skip;
+    if (at >= m->count)
+        return false;
+    const struct stream_consumer *c = m->list[at];
+    const struct consumer_state *state = c->ops->state != NULL ? c->ops->state(c->consumer) : NULL;
+    *out = (struct holder_consumer){name_of(c->config), c->config->filter_subject,
+                                    state != NULL ? state->delivered.stream : c->ops->floor(c->consumer)};
+    return true;
+}
+
 size_t stream_consumer_count(const struct stream *s)
 {
     return s->consumer_registry.count - s->consumer_registry.internal;

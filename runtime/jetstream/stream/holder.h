@@ -11,6 +11,8 @@
 struct stream_holder {
     /* Returns whether the message must be kept. `seq` is HOLDER_NEW_MESSAGE before it is stored. */
     bool (*needs)(struct stream_holder *, uint64_t seq, slice subject);
+    /* Returns whether the message may be removed although this consumer needs it. */
+    bool (*overrules)(struct stream_holder *, slice consumer, uint64_t seq);
     void (*stored)(struct stream_holder *, uint64_t seq, slice subject);
     /* Sequence 0 stands for a bulk removal. */
     void (*removed)(struct stream_holder *, uint64_t seq, slice subject);
@@ -22,6 +24,19 @@ struct stream_holder {
 
 /* Sets the holder, which the stream borrows, before stream_open. NULL removes it. */
 void stream_set_holder(struct stream *, struct stream_holder *);
+
+/* A consumer as this replica knows it. The slices are valid until the consumer changes. */
+struct holder_consumer {
+    slice name, filter;
+    uint64_t delivered; /* it has delivered or passed the messages up to this sequence */
+};
+/* Gets the consumer that comes `skip` places after the first one whose name is not below `name`. Returns
+ * false if there is none. */
+bool stream_consumer_from(const struct stream *, slice name, size_t skip, struct holder_consumer *);
+
+/* Returns whether this server leads the stream, and the stream has limits that can remove the holder's own
+ * messages. */
+bool stream_evicts_own(const struct stream *);
 /* Starts to remove the messages from this sequence on that are no longer needed. */
 void stream_check_interest_from(struct stream *, uint64_t seq);
 /* Returns whether retention still has removals to carry out or to propose. */

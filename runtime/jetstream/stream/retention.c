@@ -6,6 +6,7 @@
 #define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */
 
 struct need {
+    struct stream_holder *holder; /* NULL: none */
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched;
@@ -24,6 +25,8 @@ static bool does_not_need(void *ctx, void *who)
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     n->matched = true;
+    if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
+        return true;
     return (n->consumed || position_counts(m, n->seq)) && !m->ops->needs(m->consumer, n->seq);
 }
 
@@ -42,8 +45,8 @@ static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
 /* A work queue keeps what has had no consumer; with interest retention that is just what goes. */
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
-    struct need n = {.seq = seq, .consumed = consumed};
     struct stream_holder *holder = s->consumer_registry.holder;
+    struct need n = {.holder = holder, .seq = seq, .consumed = consumed};
     bool failed = false;
     if (holder != NULL && holder->needs(holder, seq, subject))
         return true;
