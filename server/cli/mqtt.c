@@ -5,6 +5,9 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
+#include "jetstream/queues/wire.h"
+#include "mqtt/topic.h"
+
 #define SESSIONS "$MQTT_sess"
 
 static const struct flag ls_flags[] = {FLAG_JSON, FLAGS_END};
@@ -17,10 +20,10 @@ struct stored {
 };
 
 /* Moves `m` to the next message that matches the filter. Returns false at the end. */
-static bool next_stored(slice filter, struct stored *m)
+static bool next_in(const char *stream, slice filter, struct stored *m)
 {
     slice reply = api_try(
-        SLICE_LIT("STREAM.MSG.GET." SESSIONS),
+        cli_format("STREAM.MSG.GET.%s", stream),
         json_set(cli_format("{\"seq\":%lld}", (long long)m->seq + 1), "next_by_subj", json_of_text(filter)));
     if (api_error(reply) == API_NO_MESSAGE || api_error(reply) == API_STREAM_NOT_FOUND)
         return false;
@@ -29,6 +32,11 @@ static bool next_stored(slice filter, struct stored *m)
     slice data = json_get_bytes(reply, "message.data");
     m->json = data.len > 0 ? data : SLICE_LIT("{}");
     return true;
+}
+
+static bool next_stored(slice filter, struct stored *m)
+{
+    return next_in(SESSIONS, filter, m);
 }
 
 /* Removes the last token and its dot from the subject, and returns the token. */
@@ -66,12 +74,19 @@ static slice consumer_of(const struct stored *membership)
     return take_last_token(&subject);
 }
 
-/* Returns the array of the session's filters, as NATS subjects. */
+static slice topic_filter_of(slice subject)
+{
+    struct codec_out text = cli_buffer();
+    codec_out_put(&text, subject);
+    return slice_make(text.ptr, mqtt_filter_of(text.ptr, text.len));
+}
+
+/* Returns the array of the session's topic filters. */
 static slice filters_of(slice record)
 {
     slice filters = SLICE_LIT("[]");
     for (struct json_walk w = json_walk_of(json_get(record, "subs")); json_next(&w);)
-        filters = json_push(filters, json_of_text(w.key));
+        filters = json_push(filters, json_of_text(topic_filter_of(w.key)));
     return filters;
 }
 
@@ -124,27 +139,81 @@ static int64_t queued_for(const struct stored *session)
     return queued;
 }
 
+/* Returns whether a record names the queue. The subject of a record may have a domain. */
+static bool has_record(slice name)
+{
+    for (int domains = 0; domains < 2; domains++) {
+        slice filter = cli_format("$MQTT.sess.%s%.*s", domains > 0 ? "*." : "", CLI_S(name));
+        for (struct stored session = {0}; next_stored(filter, &session);) {
+            if (json_get(session.json, "queue").len > 0 || json_get(session.json, "queue_left").len > 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Moves `entry` to the next queue that no record names, and gives it the JSON of a record. `known` has the
+ * names of queues that need no check, with a space after each. Returns false at the end. */
+static bool next_orphan(slice known, struct stored *entry)
+{
+    struct queue_spec spec;
+    struct queue_filter_spec f;
+    while (next_in(QUEUES_STREAM, SLICE_LIT(QUEUES_ENTRIES "*"), entry)) {
+        if (!queue_spec_read(entry->json, &spec) ||
+            memmem(slice_ptr(known), known.len, spec.name.ptr, spec.name.len) != NULL ||
+            has_record(spec.name))
+            continue;
+        struct codec_out out = cli_buffer();
+        struct codec_json_writer w = codec_json_writer_on(&out);
+        codec_json_object(&w);
+        codec_json_put_string(&w, "id", spec.label);
+        codec_json_put_string(&w, "queue", spec.name);
+        codec_json_key(&w, SLICE_LIT("subs"));
+        codec_json_object(&w);
+        for (struct byte_reader r = byte_reader_of(spec.filters); queue_filter_next(&r, &f);) {
+            if (f.parent)
+                continue;
+            codec_json_key(&w, f.subject);
+            codec_json_int(&w, 1);
+        }
+        codec_json_object_end(&w);
+        codec_json_object_end(&w);
+        entry->json = codec_out_slice(&out);
+        return true;
+    }
+    return false;
+}
+
+static void list_session(const struct stored *session, const char *form, struct output_table *t,
+                         struct codec_json_writer *all)
+{
+    slice record = session->json, id = json_get_text(record, "id"), filters = filters_of(record);
+    if (id.len == 0)
+        return;
+    slice queue = ask_queue(record, "queue", "info");
+    int64_t queued = queued_for(session) + json_get_int(queue, "num_pending"),
+            dropped = json_get_int(queue, "dropped");
+    output_table_add(t, (slice[]){id, output_count(queued), output_count(dropped), slice_str(form),
+                                  json_get_list(filters, "")});
+    codec_json_raw(
+        all,
+        cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s,\"dropped\":%lld,\"form\":\"%s\"}",
+                   CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped, form));
+}
+
 static void run_ls(void)
 {
     struct output_table t = output_table_of("CLIENT ID,QUEUED,DROPPED,FORM,FILTERS");
-    struct codec_out out = cli_buffer();
+    struct codec_out out = cli_buffer(), queues = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
     codec_json_array(&all);
     for (struct stored session = {0}; next_stored(SLICE_LIT(">"), &session);) {
-        slice record = session.json, id = json_get_text(record, "id"), filters = filters_of(record);
-        if (id.len == 0)
-            continue;
-        slice queue = ask_queue(record, "queue", "info");
-        int64_t queued = queued_for(&session) + json_get_int(queue, "num_pending"),
-                dropped = json_get_int(queue, "dropped");
-        output_table_add(&t, (slice[]){id, output_count(queued), output_count(dropped),
-                                       slice_str(form_of(record)), json_get_list(filters, "")});
-        codec_json_raw(
-            &all,
-            cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s,\"dropped\":%lld,\"form\":\"%s\"}",
-                       CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped,
-                       form_of(record)));
+        list_session(&session, form_of(session.json), &t, &all);
+        codec_out_put(&queues, json_get_text(session.json, "queue"));
+        codec_out_byte(&queues, ' ');
     }
+    for (struct stored entry = {0}; next_orphan(codec_out_slice(&queues), &entry);)
+        list_session(&entry, "orphan", &t, &all);
     codec_json_array_end(&all);
     if (flag_on("json"))
         json_print(codec_out_slice(&out));
@@ -205,11 +274,16 @@ static void leave_group(const struct stored *membership)
         delete_consumer("$MQTT_msgs", consumer_of(membership));
 }
 
+/* An orphaned queue has sequence 0. */
 static struct stored find_session(slice id)
 {
     for (struct stored session = {0}; id.len > 0 && next_stored(SLICE_LIT(">"), &session);) {
         if (slice_eq(json_get_text(session.json, "id"), id))
             return session;
+    }
+    for (struct stored entry = {0}; next_orphan(SLICE_EMPTY, &entry);) {
+        if (slice_eq(json_get_text(entry.json, "id"), id))
+            return (struct stored){.json = entry.json};
     }
     cli_fail(CLI_NOT_FOUND, "there is no MQTT session %.*s", CLI_S(id));
 }
@@ -234,7 +308,8 @@ static void run_rm(void)
     ask_queue(record, "queue", "delete");
     ask_queue(record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
-    delete_stored(&session);
+    if (session.seq != 0)
+        delete_stored(&session);
     output_line("Session %s was ended", operand(0));
 }
 

@@ -396,7 +396,7 @@ def test_mqtt_sessions(p):
         device.sendall(b"\x32\x08\0\x03a/b\0\x01x")
         assert device.recv(4) == b"\x40\x02\0\x01"
     form = "consumers" if p.program == GO else "queue"
-    while {"id": "d1", "queued": 1, "filters": ["a.b"], "dropped": 0, "form": form} not in p.json("mqtt", "ls"):
+    while {"id": "d1", "queued": 1, "filters": ["a/b"], "dropped": 0, "form": form} not in p.json("mqtt", "ls"):
         time.sleep(0.1)
     if p.program == GO:
         return
@@ -404,7 +404,15 @@ def test_mqtt_sessions(p):
     p.run("mqtt", "rm", "d1", "-f", code=NOT_FOUND)
     assert p.json("consumer", "ls", "$MQTT_msgs") == []
     assert p.json("stream", "info", "$MQTT_msgs")["state"]["midge_queues"]["count"] == 0
-    connect(b"d1", 0).close()
+    with connect(b"d1", 0) as device:
+        device.sendall(b"\x82\x0e\0\x01\0\x09+/*/a.b/#\x01")
+        assert device.recv(5) == b"\x90\x03\0\x01\x01"
+        device.sendall(b"\xe0\0")
+        assert device.recv(1) == b""
+    p.run("stream", "purge", "$MQTT_sess", "-f")
+    assert p.json("mqtt", "ls") == [{"id": "d1", "queued": 0, "filters": ["+/*/a.b/#"], "dropped": 0, "form": "orphan"}]
+    p.run("mqtt", "rm", "d1", "-f")
+    assert p.json("stream", "info", "$MQTT_msgs")["state"]["midge_queues"]["count"] == 0
 
 
 def test_mqtt_groups(p):
