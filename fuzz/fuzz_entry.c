@@ -1,6 +1,8 @@
-/* Any bytes as an entry of a stream's or consumer's log, and as the snapshot of a stream: refused, or read
- * into what is written and read again unchanged. */
+/* Any bytes as an entry of a stream's or consumer's log, as the snapshot of a stream, and as the entry or ack
+ * of an MQTT queue: refused, or read into what is written and read again unchanged. */
+#include "account/read_rules.h"
 #include "fuzz.h"
+#include "jetstream/queues/wire.h"
 #include "unit/entry_again.h"
 
 static void read_state(slice bytes)
@@ -17,6 +19,41 @@ static void read_state(slice bytes)
         fuzz_check(n <= bytes.len);
     }
     entry_scratch_free(&room);
+}
+
+static bool queue_spec_again(slice bytes, struct byte_buf *out)
+{
+    struct queue_spec spec;
+    struct queue_filter_spec f;
+    size_t count = 0;
+    if (!queue_spec_read(bytes, &spec))
+        return false;
+    fuzz_check(queue_name_is_valid(spec.name));
+    fuzz_check(read_rules_admit(spec.rules, SLICE_LIT("a.b")) ||
+               !read_rules_cover(spec.rules, SLICE_LIT("a.*")));
+    queue_spec_write(out, &spec);
+    for (struct byte_reader r = byte_reader_of(spec.filters); queue_filter_next(&r, &f); count++)
+        queue_filter_write(out, &f);
+    fuzz_check(count == spec.filter_count);
+    return true;
+}
+
+static bool queue_ack_again(slice bytes, struct byte_buf *out)
+{
+    struct queue_ack ack;
+    if (!queue_ack_read(bytes, &ack))
+        return false;
+    queue_ack_write(out, &ack);
+    return true;
+}
+
+static void check_stable(slice bytes, bool (*again)(slice, struct byte_buf *))
+{
+    struct byte_buf once = {0}, twice = {0};
+    if (again(bytes, &once))
+        fuzz_check(again(buf_view(&once), &twice) && slice_eq(buf_view(&once), buf_view(&twice)));
+    buf_free(&once);
+    buf_free(&twice);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -37,6 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             fuzz_check(entry_read_batch(bytes, &batch, &ends) && batch.seq == e.batch.seq);
     }
     read_state(bytes);
+    check_stable(bytes, queue_spec_again);
+    check_stable(bytes, queue_ack_again);
     entry_scratch_free(&room);
     entry_scratch_free(&other);
     buf_free(&once);
