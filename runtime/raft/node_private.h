@@ -43,7 +43,8 @@ struct saving {
     struct raft_node *node;
     struct draft draft;
     bool out;
-    bool is_void; /* another snapshot has come meanwhile, and may have removed this one's file */
+    bool is_void;             /* another snapshot has come meanwhile, and may have removed this one's file */
+    void (*ended)(void *ctx); /* see raft_node_await_drafts; or NULL */
 };
 
 /* How far the upper layer is. It outlives a reopening, after which the engine starts from its snapshot. */

@@ -2,6 +2,8 @@
  */
 #include "raft/node_private.h"
 
+#include "base/sync_exemption.h"
+
 #include <assert.h>
 
 /* The configuration of the closed node, brought up to date. It points into that node. */
@@ -28,6 +30,7 @@ int raft_node_reopen(struct raft_node **node, int64_t now, int64_t wall, uint64_
     struct raft_status s;
     raft_get_status(closed->raft, &s);
     assert(s.role == RAFT_CLOSED && !closed->sync.out && !closed->busy);
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     raft_node_end_drafts(closed);
     const struct raft_node_config c = config_of(closed, &s, seed);
     int rc = raft_node_load(&c, closed, now, wall, &n);

@@ -80,7 +80,9 @@ static void on_written(struct storage_job *job, int rc)
     /* Somebody may have begun to catch up from the log meanwhile: then it stays. */
     if (rc == 0 && !s->is_void && head_of(n, false, &head) == RAFT_OK)
         tell_saved(n, n->now, index, len);
-    if (n->draft.wanted)
+    if (s->ended != NULL)
+        s->ended(n->ctx);
+    else if (n->draft.wanted)
         raft_node_save_draft(n);
 }
 
@@ -109,9 +111,15 @@ enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state)
     return rc;
 }
 
+bool raft_node_await_drafts(struct raft_node *n, void (*ended)(void *ctx))
+{
+    raft_node_void_drafts(n);
+    n->saving.ended = ended;
+    return n->saving.out;
+}
+
 void raft_node_end_drafts(struct raft_node *n)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     raft_node_void_drafts(n);
     while (n->saving.out)
         storage_wait(n->port);

@@ -507,11 +507,18 @@ static enum store_rc remove_files(struct raft_group *g)
     return files_rc(disk_sync_dir(g->disk, g->dir));
 }
 
+static void on_drafts_ended(void *group)
+{
+    free_group(group);
+}
+
 static void free_group(struct raft_group *g)
 {
     struct raft_shard *s = g->shard;
     net_disarm(s->loop, &g->timer);
     net_disarm(s->loop, &g->reopen);
+    if (raft_node_await_drafts(g->node, on_drafts_ended))
+        return;
     if (!g->remove)
         raft_node_leave_files(g->node);
     raft_node_close(g->node);
