@@ -12,7 +12,7 @@ enum sync_exemption {
     SYNC_NOT_EXEMPT,
     SYNC_FOR_LIFECYCLE, /* a store or Raft group is opened, closed, moved, restored or scaled */
     SYNC_FOR_REPAIR,    /* a write has failed, a file is damaged, or a replica has diverged */
-    SYNC_FOR_REQUEST,   /* a stream is updated, purged or deleted, or a message is erased or redriven */
+    SYNC_FOR_REQUEST,   /* a tiered stream is updated or deleted, or an update scales a stream */
     SYNC_FOR_BACKLOG,   /* a stream's writers are ahead of the disk */
     SYNC_FOR_REWRITE,   /* a block or its key has to be written, and no job could do it */
     SYNC_FOR_SNAPSHOT,  /* a Raft group cannot go on without a snapshot */

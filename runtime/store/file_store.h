@@ -87,7 +87,7 @@ bool file_store_takes_long(struct disk *, const char *dir);
 void file_store_move(struct store *, const struct store_host *, const struct store_hooks *,
                      struct env_loop *);
 
-/* As store_destroy, but a small file store only hands its removal to the storage. That is durable after
+/* As store_destroy, but a file store only hands its removal to the storage. That is durable after
  * storage_await_edits, if storage_removal_error is 0 (storage_edit.h). */
 enum store_rc store_destroy_later(struct store *);
 

@@ -34,7 +34,7 @@ enum store_rc files_write_plain(struct disk *, const char *path, slice bytes);
  * file, synced, renamed over it, and the folder synced. This is what helps after a sync that has failed. The
  * system may go on showing bytes that it will never write, and to write them again in place does not help:
  * ext4 can leave such a range "unwritten", so that the next sync succeeds and the next mount reads zeros.
- * Whoever has the old file open must open it anew. STORE_NOT_FOUND when absent. */
+ * Whoever has the old file open must open it again. STORE_NOT_FOUND when absent. */
 enum store_rc files_renew(struct disk *, const char *path, uint64_t size, const char *dir);
 /* The same for a whole file at a start, where no fsync is known to have failed. On a disk without room for
  * the copy, it fsyncs the file and the directory instead. */

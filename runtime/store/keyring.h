@@ -17,7 +17,7 @@ enum store_rc keyring_open(const struct store_keys *, slice context, slice file,
 /* A new random key and its file's bytes (crypt_key_file_size of them, at most CRYPT_KEY_FILE_MAX). */
 bool keyring_make(const struct store_keys *, slice context, random_fn, void *random_ctx, struct crypt_key *,
                   uint8_t *file);
-/* The same seed sealed anew under the current key, for what was sealed under a previous one with the
+/* The same seed sealed again under the current key, for what was sealed under a previous one with the
  * configured cipher. */
 bool keyring_reseal(const struct store_keys *, slice context, random_fn, void *random_ctx, struct crypt_key *,
                     uint8_t *file);

@@ -480,6 +480,7 @@ bool storage_run(struct storage *st)
 {
     pthread_mutex_lock(&st->lock);
     struct storage_job *jobs = queue_take_all(&st->waiting);
+    st->groups++;
     pthread_mutex_unlock(&st->lock);
     if (jobs != NULL && st->opt.parallel && is_light(jobs))
         run_and_linger(st, jobs);
@@ -613,6 +614,7 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     j->bulk_before = j->follows_bulk ? st->bulk_submitted : 0;
     st->bulk_submitted += bulk;
     bool held = is_held(st, j);
+    j->group = bulk || held ? 0 : st->groups + 1;
     queue_push(bulk ? &st->bulk : held ? &st->held : &st->waiting, j);
     if (j->edits.count > 0) {
         j->newer = NULL;
@@ -630,6 +632,22 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
         p->owes_wake = true;
     else
         st->opt.wake(st->opt.wake_ctx);
+}
+
+bool storage_is_queued(const struct storage_job *j)
+{
+    return j->group > j->port->storage->groups;
+}
+
+bool storage_extend(struct storage_job *j, struct storage_write *old, const struct storage_write *longer)
+{
+    struct storage *st = j->port->storage;
+    pthread_mutex_lock(&st->lock);
+    bool queued = storage_is_queued(j);
+    if (queued)
+        *old = *longer;
+    pthread_mutex_unlock(&st->lock);
+    return queued;
 }
 
 static void wake_if_owed(struct storage_port *p)

@@ -2,10 +2,11 @@
  *
  * Stores hand over runs of bytes for their blocks, and edits of their small files (storage_edit.h). A storage
  * gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs in the
- * order of their submission. One group is in work while the next one gathers. A group that touches one block
- * syncs that file. Any other group is written to the shared journal too; only the journal is synced, and the
- * files follow in the background. A crash leaves what was acknowledged in the files or in the journal:
- * storage_open repeats the edits, and file_store_open puts journalled bytes back into the blocks.
+ * order of their submission, those that only append first. One group is in work while the next one gathers. A
+ * group that touches one block syncs that file. Any other group is written to the shared journal too; only
+ * the journal is synced, and the files follow in the background. A crash leaves what was acknowledged in the
+ * files or in the journal: storage_open repeats the edits, and file_store_open puts journalled bytes back
+ * into the blocks.
  *
  * Threads. storage_run is called by one thread at a time (a storage thread, or the only thread there is).
  * With `wake_bulk` there is another one beside it, for storage_run_bulk. That thread takes the large writes

@@ -81,13 +81,18 @@ struct storage_job {
     struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
     struct storage_port *port;         /* NULL: detached */
     enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED } stage; /* see is_held in storage.c */
-    uint64_t bulk_before;                                        /* for follows_bulk */
+    uint64_t group;       /* the number of the group that takes it; 0: it is held, or for the bulk thread */
+    uint64_t bulk_before; /* for follows_bulk */
     int rc;
 };
 
 /* There is no storage thread: storage_submit has done the job when it returns. */
 bool storage_is_inline(const struct storage_port *);
 void storage_submit(struct storage_port *, struct storage_job *);
+/* Returns true if a submitted job waits for the next group. The answer may be out of date at once. */
+bool storage_is_queued(const struct storage_job *);
+/* Replaces the job's write `*old` by a longer one, and returns true, if the job is still queued. */
+bool storage_extend(struct storage_job *, struct storage_write *old, const struct storage_write *longer);
 /* A job that asks for no sync is done by the calling thread: a write to the system's cache costs less than to
  * wake another thread and be woken by it. true: it was, its results are set, and `done` is not called. false:
  * it is one for storage_submit. Nothing of the same files may be with the storage, so the order is that of

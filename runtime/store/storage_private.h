@@ -91,6 +91,7 @@ struct storage {
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
     struct job_queue held;         /* under the lock: the bulk thread moves them to `waiting` */
+    _Atomic uint64_t groups;       /* changed under the lock: how often `waiting` was taken */
     uint64_t bulk_submitted;       /* under the lock: the jobs that have entered `bulk` */
     _Atomic uint64_t bulk_done;    /* those of them that are completed */
     struct trash *trash;           /* under the lock */

@@ -63,7 +63,7 @@ enum store_rc {
     STORE_TOO_MANY,     /* more results than allowed */
     STORE_NO_SPACE,     /* ENOSPC */
     STORE_IO,           /* EIO */
-    STORE_WRITE_FAILED, /* an earlier write failed and the store could not be loaded anew */
+    STORE_WRITE_FAILED, /* an earlier write failed and the store could not be reloaded */
     STORE_CORRUPT,      /* bytes that make no sense where they are needed */
     STORE_NO_MEMORY,
     STORE_NOT_SUPPORTED, /* e.g. a partial purge by sequence beyond what a memory store does */
@@ -541,7 +541,7 @@ static inline enum store_rc store_lost_data(struct store *s, struct store_lost *
 /* As store_purge. The store may be used for everything between the pieces. What is stored meanwhile stays,
  * and of what matched at the first piece the youngest `keep` do. What has gone stays gone when a later piece
  * fails or is never asked for; but only the end makes it durable: some may be back after a crash before that.
- * A purge of everything has happened with its first piece, which waits for the disk's syncs. */
+ * A purge of everything has happened with its first piece. Its later pieces wait for hooks.progress. */
 static inline enum store_rc store_purge_piece(struct store *s, slice filter, uint64_t below, uint64_t keep,
                                               size_t budget, struct store_cursor *c)
 {

@@ -165,6 +165,7 @@ static void evictions_during_an_update_stay(void)
     up_and_busy(&r, 1);
     CU_ASSERT_EQUAL(store_save_meta(r.s, meta), STORE_AGAIN);
     put(&r, "bb");
+    CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
     drain(&r);
     CU_ASSERT_EQUAL(store_save_meta(r.s, meta), STORE_OK);
     CU_ASSERT_EQUAL(waits, 0);
@@ -172,6 +173,20 @@ static void evictions_during_an_update_stay(void)
     die(&r, true);
     CU_ASSERT(file_has(&r, "/js/S/meta.inf", "unlimited"));
     CHECK(&r, 7, 8);
+    stop(&r);
+}
+
+static void a_queued_job_takes_later_records(void)
+{
+    struct rig r;
+    start(&r, 1);
+    r.o.block_size = 10000;
+    up_and_busy(&r, 1);
+    CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
+    step(&r);
+    CU_ASSERT_EQUAL(r.durable_seq, 6);
+    die(&r, true);
+    CHECK(&r, 1, 2, 3, 4, 5, 6);
     stop(&r);
 }
 
@@ -214,6 +229,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_large_store_goes_after_its_group),
     UNIT_TEST(an_erase_is_durable_when_the_bytes_are_gone),
     UNIT_TEST(evictions_during_an_update_stay),
+    UNIT_TEST(a_queued_job_takes_later_records),
     UNIT_TEST(an_append_waits_for_no_edit_of_its_group),
 };
 UNIT_MAIN("store, requests beside the appends", tests)

@@ -12,6 +12,7 @@
 
 #define RELIEVE_AT   (1u << 20)   /* bytes that wait before they are handed over unasked */
 #define DIRECT_FROM  (512u << 10) /* bytes of a job that are synced in their file */
+#define EXTEND_MAX   (64u << 10)  /* bytes of a job that takes more records while it is queued */
 #define SMALL_BYTES  (UINT64_C(64) << 20)
 #define SMALL_BLOCKS 256
 #define DROPPED_MAX  64 /* unwritten blocks, each of which holds a descriptor */
@@ -86,12 +87,17 @@ static void settle_block(struct block *b)
     b->disk = b->raw;
 }
 
-static void release_job(struct file_store *fs)
+static void release_bytes(struct commit *c)
 {
-    struct commit *c = &fs->commit;
     if (c->held != NULL)
         image_buf_release(c->held);
     free(c->cipher);
+}
+
+static void release_job(struct file_store *fs)
+{
+    struct commit *c = &fs->commit;
+    release_bytes(c);
     storage_edits_free(&c->job.edits);
     free_names(c->unlinks, c->unlink_count);
     *c = (struct commit){0};
@@ -255,15 +261,15 @@ bool fs_needs_marker(const struct block *b)
     return b->needs_sync && !is_last(b) && (fs->sync != STORE_SYNC_ALWAYS || starting);
 }
 
-/* The bytes of the block from `handed` to `end`, as they go to the file. */
-static bool fill_write(struct commit *c, struct block *b, uint64_t end)
+/* The bytes of the block from `at` to `end`, as they go to the file. */
+static bool fill_write(struct commit *c, struct block *b, uint64_t at, uint64_t end)
 {
     const struct image *m = b->image;
-    size_t len = (size_t)(end - b->handed);
-    c->write = (struct storage_write){.file = b->file, .at = b->handed, .len = len};
+    size_t len = (size_t)(end - at);
+    c->write = (struct storage_write){.file = b->file, .at = at, .len = len};
     if (len == 0)
         return true;
-    const uint8_t *from = m->buf->bytes + (b->handed - m->base);
+    const uint8_t *from = m->buf->bytes + (at - m->base);
     if (!b->fs->encrypted || b->plain_file) {
         c->held = m->buf;
         m->buf->refs++;
@@ -272,7 +278,7 @@ static bool fill_write(struct commit *c, struct block *b, uint64_t end)
     }
     c->cipher = malloc(len);
     c->write.ptr = c->cipher;
-    return c->cipher != NULL && crypt_block(&b->key, b->handed, from, c->cipher, len);
+    return c->cipher != NULL && crypt_block(&b->key, at, from, c->cipher, len);
 }
 
 /* Returns how many of the files that wait are for the commits to unlink. */
@@ -514,7 +520,8 @@ static bool submit_one(struct file_store *fs)
     c->job.sync = fs->sync == STORE_SYNC_ALWAYS;
     /* Should it be synced for the files that go behind it; or it is so much that the journal costs more. */
     c->job.direct = !c->job.sync || c->end - b->handed >= DIRECT_FROM;
-    enum store_rc rc = fill_write(c, b, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
+    enum store_rc rc =
+        fill_write(c, b, b->handed, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
@@ -537,8 +544,34 @@ static bool submit_one(struct file_store *fs)
     return false;
 }
 
+/* Adds the new records to a job that still waits for its group. Otherwise they would wait for the running
+ * group, for that job's, and for their own. */
+static void extend_job(struct file_store *fs)
+{
+    struct commit *c = &fs->commit;
+    struct block *b = c->block;
+    if (c->mark == 0 || c->write.len == 0 || c->unlink_count > 0 || c->job.direct || !is_last(b) ||
+        b->raw == c->end || b->raw - c->write.at > EXTEND_MAX || fs->unlink_count > 0 || fs->erases != NULL ||
+        !storage_is_queued(&c->job))
+        return;
+    struct commit longer = {0};
+    if (!fill_write(&longer, b, c->write.at, b->raw) || !storage_extend(&c->job, &c->write, &longer.write)) {
+        release_bytes(&longer);
+        return;
+    }
+    release_bytes(c);
+    c->held = longer.held;
+    c->cipher = longer.cipher;
+    c->end = b->handed = b->raw;
+    c->mark = fs->written;
+    c->last_seq = fs->last;
+    fs->commit_wanted = false;
+}
+
 static void submit_next(struct file_store *fs)
 {
+    if (fs->commit.out)
+        extend_job(fs);
     while (submit_one(fs)) {
     }
     keep_up(fs);
