@@ -338,6 +338,16 @@ static void copy_field(const struct fetch *f, const char *name, char *to, size_t
         snprintf(to, size, "%.*s", (int)value.len, (const char *)slice_ptr(value));
 }
 
+/* Gives an empty body its announced size, because growing it would copy it. read_body reports any failure. */
+static void reserve_body(const struct fetch *f, struct codec_out *body)
+{
+    char text[24] = "";
+    copy_field(f, "Content-Length", text, sizeof text);
+    unsigned long long len = strtoull(text, NULL, 10);
+    body->ptr = len > 0 && len <= f->request->max_body ? malloc((size_t)len) : NULL;
+    body->cap = body->ptr != NULL ? (size_t)len : 0;
+}
+
 /* Sends the request and reads the head of the response. Closes the connection after a failure. */
 static bool send_request(struct fetch *f)
 {
@@ -373,6 +383,7 @@ bool http_call(struct http_connection *c, const struct http_request *request, st
     response->status = f->head.status;
     copy_field(f, "Date", response->date, sizeof response->date);
     copy_field(f, "x-amz-bucket-region", response->bucket_region, sizeof response->bucket_region);
+    reserve_body(f, &response->body);
     bool closes = f->head.parser.close || response->status >= 300, ok = read_body(f, &response->body);
     if (closes || !ok)
         http_socket_close(&f->socket);

@@ -32,7 +32,7 @@ struct s3 {
     slice host;   /* with its port */
     slice root;   /* the bucket's path, without a final slash */
     slice prefix; /* empty, or with a final slash */
-    atomic_bool cancelled;
+    atomic_bool cancelled, needs_md5;
     _Atomic int64_t clock_offset; /* the server's clock minus ours */
 
     pthread_mutex_t lock; /* for the rest */
@@ -220,18 +220,33 @@ static bool perform(struct s3 *s, struct call *c, struct bucket_error *e)
 
 /* ---- the bucket ---- */
 
-static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+/* Returns the reply's status, or 0 if there is none. */
+static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool with_md5, struct bucket_error *e)
 {
     struct call c = {.method = "PUT", .key = key, .body = bytes};
     uint8_t md5[16], text[25] = "";
-    if (EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) ==
-        1) { /* A FIPS library has no MD5. */
+    /* A FIPS library has no MD5. */
+    if (with_md5 && EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) == 1) {
         codec_base64_encode(slice_make(md5, sizeof md5), CODEC_BASE64_STD, text);
         snprintf(c.header, sizeof c.header, "Content-MD5: %s\r\n", text);
     }
-    bool ok = perform((struct s3 *)b, &c, e);
+    bool ok = perform(s, &c, e);
     free(c.reply.body.ptr);
-    return ok;
+    return ok || c.reply.status / 100 != 2 ? c.reply.status : 0;
+}
+
+/* The signed SHA-256 protects the body. MD5 costs more than that, so only a bucket that insists gets it too, as
+ * one with Object Lock does. */
+static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    struct s3 *s = (struct s3 *)b;
+    bool with_md5 = atomic_load(&s->needs_md5);
+    unsigned status = put_object(s, key, bytes, with_md5, e);
+    if (status == 400 && !with_md5) {
+        status = put_object(s, key, bytes, true, e);
+        atomic_store(&s->needs_md5, status / 100 == 2);
+    }
+    return status / 100 == 2;
 }
 
 static bool s3_get(struct bucket *b, const char *key, uint64_t offset, size_t len, struct byte_buf *out,

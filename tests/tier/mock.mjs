@@ -1,5 +1,6 @@
 // mock.mjs: the S3 client's credentials, retries and TLS, against one mock on loopback that stands for every service.
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import * as http from 'node:http';
@@ -102,6 +103,19 @@ await runAll({
         assert.equal(requests[1].url, '/bucket/?continuation-token=a%2F%26&list-type=2&prefix=');
         assert.equal(requests[0].socket, requests[1].socket);
         assert.match((await list([[200, '<ListBucketResult><IsTruncated>false</IsTruncated>']], KEYS)).text, /malformed/);
+    },
+
+    async 'only a bucket that insists gets an MD5'() {
+        const { server, requests, url } = await mock([refusal(404, 'NoSuchKey'), refusal(400, 'InvalidRequest'), [200]]);
+        const peer = await Peer.start(`jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...KEYS })} }`);
+        while (requests.length < 4)
+            await once(server, 'request');
+        const [, first, second, next] = requests;
+        assert.equal(first.headers['x-amz-content-sha256'], createHash('sha256').update(first.body).digest('hex'));
+        assert.equal(first.headers['content-md5'], undefined);
+        assert.equal(second.headers['content-md5'], createHash('md5').update(first.body).digest('base64'));
+        assert.deepEqual([next.method, next.url], ['GET', first.url]);
+        return peer;
     },
 
     async 'the certificate is checked'() {
