@@ -42,7 +42,7 @@ static void deletion_done(struct tier_job *job)
     t->leading.collect_at = 0;
     for (size_t i = 0; i < d->done && d->items[i].position < m->garbage_count; i++) {
         struct tier_garbage *g = &m->garbage[d->items[i].position];
-        if (g->object.version == d->items[i].object.version) {
+        if (g->object.version == d->items[i].object.version && g->object.nonce == d->items[i].object.nonce) {
             g->deletions++;
             g->deleted_at = t->view.now;
         }
@@ -96,8 +96,13 @@ void tier_collect_garbage(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     size_t finished = 0;
-    if (m->garbage_count == 0 || t->deleting || t->saving.saved_version < m->version || !tier_may_propose(t))
+    if (m->garbage_count == 0 || m->borrowed > 0 || t->deleting || t->saving.saved_version < m->version ||
+        !tier_may_propose(t))
         return;
+    if (!service_may_delete(t->service)) {
+        tier_turn_in(t, TIER_SECOND);
+        return;
+    }
     while (finished < m->garbage_count && m->garbage[finished].deletions >= DELETIONS)
         finished++;
     if (finished > 0) {

@@ -164,13 +164,14 @@ static void start_upload(struct tier *t)
     const struct tier_settings *c = &t->settings;
     uint64_t pending = tier_pending_bytes(t), excess = pending - min_u64(pending, (uint64_t)c->local_bytes);
     uint64_t size = min_u64(max_u64(excess, segment_size(c)), SEGMENT_BYTES);
+    unsigned run = (unsigned)min_u64(max_u64(pending / size, 1), TIER_RUN_MAX);
     if (pending < size + segment_size(c))
         t->leading.small_upload_at =
             t->view.now + (int64_t)min_u64(TIER_SECOND, (uint64_t)c->upload_interval);
     t->leading.no_erase = true;
     t->leading.rewrote = false;
     upload_start_segment(t, (struct store_range){t->manifest.uploaded + 1, t->view.visible},
-                         min_u64(size, max_u64(pending, SEGMENT_SMALLEST)));
+                         min_u64(size, max_u64(pending, SEGMENT_SMALLEST)), run - 1);
 }
 
 /* ---- rewriting segments ---- */
@@ -211,7 +212,7 @@ static void start_rewrite(struct tier *t, struct tier_segment *const *segments, 
     for (size_t i = 0; i < count; i++)
         bytes += segments[i]->bytes;
     t->leading.rewrote = true;
-    upload_start_segment(t, (struct store_range){segments[0]->first, segments[count - 1]->last}, bytes);
+    upload_start_segment(t, (struct store_range){segments[0]->first, segments[count - 1]->last}, bytes, 0);
 }
 
 /* Looks through all segments for one to drop, rewrite or merge. Merges wait while uploads are due. */
@@ -287,6 +288,14 @@ static bool is_intact(struct tier *t)
     return !damage.damaged && !damage.unverified;
 }
 
+static void take_over(struct tier *t)
+{
+    if (t->manifest.borrowed == 0 || !t->settings.take_over || !tier_may_propose(t))
+        return;
+    struct byte_buf record = tier_record_begin(&t->manifest, TIER_TAKE_OVER);
+    tier_propose(t, &record);
+}
+
 void tier_lead(struct tier *t)
 {
     if (!is_intact(t)) {
@@ -297,6 +306,7 @@ void tier_lead(struct tier *t)
         tier_adopt_step(t);
         return;
     }
+    take_over(t);
     if (t->leading.upload != NULL)
         upload_step(t);
     confirm(t);
@@ -308,7 +318,8 @@ void tier_lead(struct tier *t)
         tier_recall_step(t);
         return;
     }
-    evict(t);
+    if (!t->view.replicated || t->members.share_bucket)
+        evict(t);
     find_waiting(t);
     if (t->leading.upload == NULL)
         choose_upload(t);

@@ -261,6 +261,15 @@ void manifest_discard(struct manifest *m, struct tier_object *o, uint64_t since)
     *o = (struct tier_object){0};
 }
 
+void manifest_discard_pending(struct manifest *m)
+{
+    for (; m->pending_more > 0; m->pending_more--, m->pending.nonce++) {
+        struct tier_object o = m->pending;
+        manifest_discard(m, &o, 0);
+    }
+    manifest_discard(m, &m->pending, 0);
+}
+
 void manifest_drop(struct manifest *m, size_t from, size_t to)
 {
     assert(from <= to && to <= m->count);

@@ -19,7 +19,7 @@
 #include "store/repair.h"
 #include "tier/bucket.h"
 
-enum { TIER_PREFIX_MAX = 400, TIER_KEY_SIZE = 32, TIER_RECOVERIES_MAX = 1000000 };
+enum { TIER_PREFIX_MAX = 400, TIER_KEY_SIZE = 32, TIER_RECOVERIES_MAX = 1000000, TIER_RUN_MAX = 16 };
 /* A manifest travels in one Raft snapshot. No segment is added to one of this size. */
 #define MANIFEST_SIZE_MAX ((size_t)20 << 20)
 
@@ -97,11 +97,13 @@ struct manifest {
     uint64_t version;             /* counts the numbered records (record.h) */
     char prefix[TIER_PREFIX_MAX]; /* of its keys; empty at version 0 */
     uint32_t recoveries;          /* that have led to this stream; see tier_owner_key */
+    uint64_t borrowed;            /* the stream before the recovery may need the objects up to this version */
     uint64_t uploaded;            /* segments hold all live messages up to here */
     int64_t uploaded_ts;
     uint64_t confirmed;         /* and up to here, no others */
     uint64_t evicted;           /* the disks may drop the messages up to here */
     struct tier_object pending; /* the upload that has been announced */
+    unsigned pending_more;      /* and so many segments after it, with the following nonces */
     struct tier_object checkpoint;
     uint64_t checkpoint_of; /* the version that the checkpoint holds */
     uint32_t checkpoint_digest;
@@ -143,12 +145,14 @@ struct tier_subject *manifest_intern(struct manifest *, slice subject);
 void manifest_free_segment(struct manifest *, struct tier_segment *);
 /* Makes room for one more segment and so much more garbage. Returns false on allocation failure. */
 bool manifest_reserve(struct manifest *, size_t garbage);
-/* Takes over a segment whose range is free. This function and the next two need reserved room. */
+/* Takes over a segment whose range is free. This function and the next three need reserved room. */
 void manifest_insert(struct manifest *, struct tier_segment *);
 /* Turns the segments at the positions from..to-1 into garbage. */
 void manifest_drop(struct manifest *, size_t from, size_t to);
 /* Turns the object, if there is one, into garbage, and clears it. */
 void manifest_discard(struct manifest *, struct tier_object *, uint64_t since);
+/* Does so with all announced objects, which are TIER_RUN_MAX at most. */
+void manifest_discard_pending(struct manifest *);
 /* Raises the split to a sequence that no segment straddles. */
 void manifest_raise_split(struct manifest *, uint64_t split);
 

@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-enum { FORMAT = 1, STALE = 1, ERASED = 2, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
+enum { FORMAT = 2, STALE = 1, ERASED = 2, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
 
 /* ---- encoding ---- */
 
@@ -86,11 +86,13 @@ void manifest_encode(struct manifest *m, struct byte_buf *out)
     buf_uv(out, m->version);
     buf_counted(out, slice_str(m->prefix));
     buf_uv(out, m->recoveries);
+    buf_uv(out, m->borrowed);
     buf_uv(out, m->uploaded);
     buf_sv(out, m->uploaded_ts);
     buf_uv(out, m->confirmed);
     buf_uv(out, m->evicted);
     put_object(out, m->pending);
+    buf_uv(out, m->pending_more);
     put_object(out, m->checkpoint);
     buf_uv(out, m->checkpoint_of);
     buf_u32(out, m->checkpoint_digest);
@@ -232,18 +234,21 @@ static enum store_rc decode_segments(struct manifest *m, struct byte_reader *r)
 enum store_rc manifest_decode(struct manifest *m, slice bytes)
 {
     struct byte_reader r = byte_reader_of(bytes);
-    bool known = take_u8(&r) == FORMAT;
+    uint8_t format = take_u8(&r);
+    bool known = format >= 1 && format <= FORMAT;
     m->version = take_at_most(&r, STORE_SEQUENCE_MAX);
     slice prefix = take_counted(&r);
     if (!known || (m->version == 0 ? prefix.len > 0 : !tier_prefix_is_valid(prefix)))
         return STORE_BAD_STATE;
     memcpy(m->prefix, slice_ptr(prefix), prefix.len);
     m->recoveries = (uint32_t)take_at_most(&r, TIER_RECOVERIES_MAX);
+    m->borrowed = format > 1 ? take_at_most(&r, m->version) : 0;
     m->uploaded = take_at_most(&r, m->version == 0 ? 0 : STORE_SEQUENCE_MAX);
     m->uploaded_ts = take_sv(&r);
     m->confirmed = take_at_most(&r, m->uploaded);
     m->evicted = take_at_most(&r, m->confirmed);
     m->pending = take_object(&r);
+    m->pending_more = format > 1 ? (unsigned)take_at_most(&r, TIER_RUN_MAX - 1) : 0;
     m->checkpoint = take_object(&r);
     m->checkpoint_of = take_at_most(&r, m->version);
     m->checkpoint_digest = take_u32(&r);

@@ -43,7 +43,7 @@ static void put_key(struct byte_buf *note, const struct manifest *m, struct tier
 {
     char key[BUCKET_KEY_MAX];
     tier_key(m->prefix, o, key);
-    if (o.version != 0)
+    if (o.version > m->borrowed)
         put_text(note, key);
 }
 
@@ -76,19 +76,24 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
     struct byte_buf note = {0};
     if (m->version == 0)
         return STORE_OK;
+    if (m->borrowed > 0)
+        log_wrn(s->log, "JetStream tier keeps the objects under %s that a deleted stream was recovered from",
+                m->prefix);
     put_text(&note, stream_dir);
     put_text(&note, m->prefix);
     put_marker(&note, m, m->recoveries + 1);
-    put_key(&note, m, m->pending);
+    struct tier_object pending = m->pending;
+    for (unsigned i = 0; i <= m->pending_more; i++, pending.nonce++)
+        put_key(&note, m, pending);
     put_key(&note, m, m->checkpoint);
     for (size_t i = 0; i < m->garbage_count; i++)
         put_key(&note, m, m->garbage[i].object);
     for (size_t i = 0; i < m->count; i++)
         put_key(&note, m, m->segments[i]->object);
     put_earlier_keys(s, m, &note);
-    for (uint32_t i = 1; i <= m->recoveries; i++)
+    for (uint32_t i = 1; m->borrowed == 0 && i <= m->recoveries; i++)
         put_marker(&note, m, i);
-    if (is_alone && m->checkpoint.version != 0) {
+    if (is_alone && m->checkpoint.version > m->borrowed) {
         buf_u8(&note, '?');
         put_key(&note, m, m->checkpoint);
     }
@@ -185,12 +190,16 @@ static int64_t delete_objects(struct tier_service *s, const char *path, slice wh
     const char *dir = take_text(&note), *prefix = take_text(&note), *successor = take_text(&note);
     if (dir == NULL || prefix == NULL || successor == NULL || !tier_prefix_is_valid(slice_str(prefix)))
         return 0;
-    if (!is_gone(s, dir, prefix))
+    if (!service_may_delete(s) || !is_gone(s, dir, prefix))
         return RETRY;
     enum ownership ownership = service_ownership(s, successor, &e);
     bool ok = ownership == OWNED && settle_condition(s, path, whole, &e);
-    for (const char *key; ok && (key = take_text(&note)) != NULL;)
+    for (const char *key; ok && (key = take_text(&note)) != NULL;) {
+        service_look_for_copies(s);
+        if (!service_may_delete(s))
+            return RETRY;
         ok = !slice_starts(slice_str(key), slice_str(prefix)) || service_remove(s, key, &e);
+    }
     if (!ok)
         log_wrn(s->log, "JetStream tier keeps the objects of a deleted stream%s: %s",
                 ownership == TAKEN_OVER ? "" : " for now", e.text);

@@ -15,15 +15,15 @@ struct adoption {
 /* The checkpoint was encoded before its own upload was announced. */
 static bool continue_after(struct manifest *m, const char *prefix, struct tier_object checkpoint)
 {
-    if (!manifest_reserve(m, 2))
+    if (!manifest_reserve(m, 1 + TIER_RUN_MAX))
         return false;
     memcpy(m->prefix, prefix, strlen(prefix) + 1);
-    manifest_discard(m, &m->pending, 0);
+    manifest_discard_pending(m);
     manifest_discard(m, &m->checkpoint, 0);
     m->checkpoint = checkpoint;
     m->recoveries += m->recoveries < TIER_RECOVERIES_MAX;
     m->checkpoint_of = m->version;
-    m->version = m->reshaped = checkpoint.version;
+    m->version = m->reshaped = m->borrowed = checkpoint.version;
     m->evicted = m->confirmed = m->uploaded;
     return true;
 }

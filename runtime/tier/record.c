@@ -27,7 +27,7 @@ enum store_rc tier_record_open(const struct manifest *m, slice bytes, struct tie
     uint8_t kind = take_u8(&r);
     uint64_t version = kind >= TIER_BEGIN ? take_at_most(&r, m->version) : m->version;
     bool foreign = kind >= TIER_BEGIN && take_u32(&r) != identity_of(m) && version > 0;
-    if (r.bad || foreign || kind < TIER_CUT || kind > TIER_RECALL || version == STORE_SEQUENCE_MAX ||
+    if (r.bad || foreign || kind < TIER_CUT || kind > TIER_TAKE_OVER || version == STORE_SEQUENCE_MAX ||
         (version == 0 && kind > TIER_BEGIN && kind != TIER_ADOPT))
         return STORE_BAD_STATE;
     *out = (struct tier_record){(enum tier_record_kind)kind, r};
@@ -64,19 +64,27 @@ static enum store_rc apply_begin(struct manifest *m, struct byte_reader *r)
     slice prefix = take_counted(r);
     struct tier_object o = {.version = m->version + 1, .nonce = take_u64(r)};
     o.is_checkpoint = take_u8(r) != 0;
+    unsigned more =
+        reader_left(r) > 0 ? (unsigned)take_at_most(r, o.is_checkpoint ? 0 : TIER_RUN_MAX - 1) : 0;
     if (r->bad || !tier_prefix_is_valid(prefix))
         return STORE_BAD_STATE;
     if (m->version == 0)
         memcpy(m->prefix, slice_ptr(prefix), prefix.len);
-    manifest_discard(m, &m->pending, 0);
+    manifest_discard_pending(m);
     m->pending = o;
+    m->pending_more = more;
     return STORE_OK;
 }
 
 static void insert_pending(struct manifest *m, struct tier_segment *s)
 {
     s->object = m->pending;
-    m->pending = (struct tier_object){0};
+    if (m->pending_more > 0) {
+        m->pending_more--;
+        m->pending.nonce++;
+    } else {
+        m->pending = (struct tier_object){0};
+    }
     m->reshaped = m->version + 1;
     manifest_insert(m, s);
 }
@@ -212,7 +220,7 @@ static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
     size_t from = manifest_position(m, s->first), to = manifest_position(m, s->last + 1);
     if (s->last > m->confirmed || straddles(s, m->evicted) || straddles(manifest_find(m, s->last), s->last) ||
         straddles(manifest_find(m, s->first), s->first - 1)) { /* Another record has overtaken the upload. */
-        manifest_discard(m, &m->pending, 0);
+        manifest_discard_pending(m);
     } else if (straddles(s, m->split)) {
         rc = STORE_BAD_STATE;
     } else if (!inherit_removals(s, m->segments + from, to - from)) {
@@ -257,11 +265,18 @@ static enum store_rc apply_adopt(struct manifest *m, struct byte_reader *r)
     return rc;
 }
 
+static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *r)
+{
+    (void)r;
+    m->borrowed = 0;
+    return STORE_OK;
+}
+
 static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
 {
     (void)r;
     manifest_discard(m, &m->checkpoint, 0);
-    manifest_discard(m, &m->pending, 0);
+    manifest_discard_pending(m);
     manifest_drop(m, manifest_position(m, m->evicted + 1), m->count);
     m->uploaded = m->confirmed = m->evicted;
     return STORE_OK;
@@ -300,10 +315,11 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
         [TIER_ADOPT] = {apply_adopt, false},
         [TIER_RETIRE] = {apply_retire, true},
         [TIER_RECALL] = {apply_recall, true},
+        [TIER_TAKE_OVER] = {apply_take_over, false},
     };
     bool numbered = record.kind >= TIER_BEGIN;
     assert(kinds[record.kind].apply != NULL); /* tier_record_open checks the kind. */
-    if (numbered && !manifest_reserve(m, 2 + (kinds[record.kind].drops ? m->count : 0)))
+    if (numbered && !manifest_reserve(m, 1 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0)))
         return STORE_NO_MEMORY;
     enum store_rc rc = kinds[record.kind].apply(m, &record.fields);
     m->version += numbered && rc == STORE_OK;

@@ -14,7 +14,7 @@
 enum tier_record_kind {
     TIER_CUT = 1,    /* filter, below: removes the matches below a sequence */
     TIER_DELETE,     /* seq, erase: removes one message */
-    TIER_BEGIN,      /* prefix, nonce, is_checkpoint: announces an upload, and abandons the one before */
+    TIER_BEGIN,      /* prefix, nonce, is_checkpoint, more: announces uploads, and abandons earlier ones */
     TIER_ADD,        /* timestamp, segment: the announced object holds the next messages */
     TIER_CONFIRM,    /* erased, ranges: these went while the last segment was being uploaded */
     TIER_EVICT,      /* through: the disks may drop their copies */
@@ -25,6 +25,7 @@ enum tier_record_kind {
     TIER_ADOPT,      /* manifest: a recovered stream starts with this one */
     TIER_RETIRE,     /* the tier is off: drops the checkpoint, and the segments that the disks still have */
     TIER_RECALL,     /* from, messages: the disks have the messages from this sequence on again */
+    TIER_TAKE_OVER,  /* the stream from which this one was recovered is gone for good */
 };
 
 struct tier_record {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #define DIRECTORY   "/jetstream-tier"
+#define SPARE_KEPT  (2 * TIER_SECOND)
 #define CHECK_AGAIN (10 * TIER_SECOND)
 
 enum { MEMORY_BYTES = 96 << 20, LOADS_MAX = 64, UPLOAD_BYTES = 4 * SEGMENT_BYTES };
@@ -26,6 +27,37 @@ static void cancel(const struct shared_bucket *b)
 {
     if (b != NULL && b->bucket->ops->cancel != NULL)
         b->bucket->ops->cancel(b->bucket);
+}
+
+/* ---- the spare buffer ---- */
+
+static void swap_spare(struct tier_service *s, struct byte_buf *b)
+{
+    const struct byte_buf spare = s->spare;
+    s->spare = (struct byte_buf){.ptr = b->ptr, .cap = b->cap};
+    *b = spare;
+}
+
+struct byte_buf service_take_buffer(struct tier_service *s, size_t size)
+{
+    struct byte_buf b = {0};
+    pthread_mutex_lock(&s->lock);
+    if (s->spare.cap >= size && s->spare.cap / 2 <= size)
+        swap_spare(s, &b);
+    pthread_mutex_unlock(&s->lock);
+    (void)buf_room(&b, size);
+    return b;
+}
+
+void service_return_buffer(struct tier_service *s, struct byte_buf *b)
+{
+    pthread_mutex_lock(&s->lock);
+    if (b->cap > s->spare.cap) {
+        swap_spare(s, b);
+        s->spare_until = env_mono_ns(s->env) + SPARE_KEPT;
+    }
+    pthread_mutex_unlock(&s->lock);
+    buf_free(b);
 }
 
 /* ---- requests ---- */
@@ -76,13 +108,19 @@ bool service_remove(struct tier_service *s, const char *key, struct bucket_error
     return b != NULL && end_request(s, b, b->bucket->ops->remove(b->bucket, key, e), 0, 0);
 }
 
-enum ownership service_ownership(struct tier_service *s, const char *marker, struct bucket_error *e)
+bool service_find(struct tier_service *s, const char *key, bool *found, struct bucket_error *e)
 {
     struct byte_buf bytes = {0};
     struct shared_bucket *b = begin_request(s, e);
-    bool found = b != NULL && b->bucket->ops->get(b->bucket, marker, 0, 1, &bytes, e);
+    *found = b != NULL && b->bucket->ops->get(b->bucket, key, 0, 1, &bytes, e);
     buf_free(&bytes);
-    if (b == NULL || !end_request(s, b, found || e->absent, 0, 0))
+    return b != NULL && end_request(s, b, *found || e->absent, 0, 0);
+}
+
+enum ownership service_ownership(struct tier_service *s, const char *marker, struct bucket_error *e)
+{
+    bool found;
+    if (!service_find(s, marker, &found, e))
         return OWNER_UNKNOWN;
     if (found)
         bucket_fail(e, "a recovered stream has taken over its objects (%s)", marker);
@@ -113,6 +151,8 @@ struct tier_claim tier_claim_of(const struct manifest *m)
 
 bool service_check_claim(struct tier_service *s, const struct tier_claim *claim, struct bucket_error *e)
 {
+    if (atomic_load(&s->standing) == STANDING_COPY)
+        return bucket_fail(e, "%s", copies_problem(STANDING_COPY));
     return service_ownership(s, claim->successor, e) == OWNED &&
            (claim->checkpoint[0] == '\0' || service_has_checkpoint(s, claim->checkpoint, e));
 }
@@ -141,7 +181,7 @@ static bool try_bucket(struct tier_service *s, struct bucket_error *e)
 static int64_t check_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};
-    bool ok = try_bucket(s, &e);
+    bool ok = try_bucket(s, &e) && members_announce(s, &e);
     pthread_mutex_lock(&s->lock);
     bool current = s->check_at == TIER_NEVER && !atomic_load(&s->stopped),
          known = s->stats.check.text[0] != '\0';
@@ -169,11 +209,17 @@ static void run_if_due(struct tier_service *s, int64_t *at, int64_t (*task)(stru
     pthread_mutex_unlock(&s->lock);
 }
 
+void service_look_for_copies(struct tier_service *s)
+{
+    run_if_due(s, &s->look_at, copies_look);
+}
+
 static void upkeep(void *ctx)
 {
     struct tier_service *s = ctx;
     disk_cache_tidy(s);
     run_if_due(s, &s->check_at, check_bucket);
+    service_look_for_copies(s);
     run_if_due(s, &s->reap_at, reaper_run);
 }
 
@@ -188,11 +234,16 @@ static void upkeep_done(void *ctx)
 void tier_service_tick(struct tier_service *s, struct env_loop *loop)
 {
     pthread_mutex_lock(&s->lock);
-    bool starts = s->bucket != NULL && !s->upkeep_runs &&
-                  (disk_cache_is_untidy(&s->cache) ||
-                   (s->check_at < s->reap_at ? s->check_at : s->reap_at) <= env_mono_ns(s->env));
+    int64_t now = env_mono_ns(s->env);
+    struct byte_buf unused = {0};
+    if (s->spare_until <= now)
+        swap_spare(s, &unused);
+    bool starts =
+        s->bucket != NULL && !s->upkeep_runs &&
+        (disk_cache_is_untidy(&s->cache) || s->check_at <= now || s->look_at <= now || s->reap_at <= now);
     s->upkeep_runs |= starts;
     pthread_mutex_unlock(&s->lock);
+    buf_free(&unused);
     if (starts && env_job(loop, &(struct env_job){upkeep, upkeep_done, s, .waits = true}) != 0)
         upkeep_done(s);
 }
@@ -209,6 +260,7 @@ struct tier_service *tier_service_new(struct env *env, struct log *log, const ch
         return NULL;
     s->env = env;
     s->log = log;
+    s->probation_ends = TIER_NEVER;
     s->keys = keys;
     s->keys.info = SLICE_EMPTY;
     s->disk_used = disk_used;
@@ -237,7 +289,7 @@ bool tier_service_configure(struct tier_service *s, struct bucket *bucket, uint6
     struct shared_bucket *old = s->bucket;
     s->bucket = next;
     s->cache.limit = cache_bytes;
-    s->check_at = s->reap_at = 0;
+    s->check_at = s->look_at = s->reap_at = 0;
     s->stats.check.text[0] = '\0';
     pthread_mutex_unlock(&s->lock);
     cancel(old);
@@ -259,6 +311,7 @@ void tier_service_free(struct tier_service *s)
         return;
     release(s->bucket);
     table_free_items(&s->cache.parts);
+    buf_free(&s->spare);
     buf_free(&s->cache.forgotten);
     pthread_mutex_destroy(&s->lock);
     free(s);
@@ -272,4 +325,7 @@ void tier_service_stats(struct tier_service *s, struct tier_service_stats *out)
     out->remote_bytes = (uint64_t)atomic_load(&s->remote_bytes);
     out->cache_bytes = s->cache.bytes;
     pthread_mutex_unlock(&s->lock);
+    const char *problem = copies_problem(atomic_load(&s->standing));
+    if (out->configured && problem != NULL)
+        bucket_fail(&out->check, "%s", problem);
 }

@@ -21,6 +21,16 @@ struct disk_cache {
     bool emptied;              /* the files of the previous run are gone */
 };
 
+/* What is known about other copies of this server's store (copies.c). Only STANDING_SOLE may delete. */
+enum standing {
+    STANDING_UNKNOWN,
+    STANDING_SOLE,
+    STANDING_DAMAGED,
+    STANDING_DISPUTED,
+    STANDING_COPY,
+    STANDINGS
+};
+
 struct tier_service {
     struct env *env;
     struct log *log;
@@ -31,15 +41,31 @@ struct tier_service {
     struct ledger uploads; /* bytes that streams may gather */
     _Atomic int64_t remote_bytes;
     atomic_bool stopped;
+    _Atomic uint64_t member; /* this server's id in its cluster, or 0 */
+    _Atomic enum standing standing;
+
+    /* These belong to the upkeep job. */
+    int64_t probation_ends; /* TIER_NEVER until this start has its marker */
+    bool look_failed;
 
     pthread_mutex_t lock; /* for the rest; it never covers I/O */
     struct shared_bucket *bucket;
     struct tier_service_stats stats;
     struct disk_cache cache;
+    struct byte_buf spare; /* of an upload, until: */
+    int64_t spare_until;
     bool upkeep_runs;
-    int64_t check_at, reap_at;
+    int64_t check_at, look_at, reap_at;
     char dir[];
 };
+
+/* ---- service.c: the next upload reuses the buffer of the last, because new pages cost more than the copy
+ * ---- */
+
+/* Returns an empty buffer with room for so many bytes, or one that has failed. */
+struct byte_buf service_take_buffer(struct tier_service *, size_t size);
+/* Takes the buffer's memory, and frees it unless an upload needs it soon. */
+void service_return_buffer(struct tier_service *, struct byte_buf *);
 
 /* ---- service.c [job]: as in bucket.h ---- */
 
@@ -47,6 +73,10 @@ bool service_put(struct tier_service *, const char *key, slice bytes, struct buc
 bool service_get(struct tier_service *, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
                  struct bucket_error *);
 bool service_remove(struct tier_service *, const char *key, struct bucket_error *);
+/* Sets whether an object exists. Returns false if that is unknown. */
+bool service_find(struct tier_service *, const char *key, bool *found, struct bucket_error *);
+/* Calls copies_look if that is due. Long work in the upkeep job calls this between its steps. */
+void service_look_for_copies(struct tier_service *);
 
 enum ownership { OWNED, TAKEN_OVER, OWNER_UNKNOWN };
 /* Looks for the marker of a successor (tier_owner_key). Sets the error unless it returns OWNED. */
@@ -62,8 +92,22 @@ struct tier_claim {
     char checkpoint[BUCKET_KEY_MAX]; /* empty if the stream has none */
 };
 struct tier_claim tier_claim_of(const struct manifest *);
-/* Returns true if the bucket has the checkpoint and no successor's marker, and otherwise sets the error. */
+/* Returns true if the store is no copy, and the bucket has the checkpoint and no successor's marker.
+ * Otherwise it sets the error. */
 bool service_check_claim(struct tier_service *, const struct tier_claim *, struct bucket_error *);
+
+/* ---- copies.c and members.c ---- */
+
+static inline bool service_may_delete(struct tier_service *s)
+{
+    return atomic_load(&s->standing) == STANDING_SOLE;
+}
+/* [job] Updates the standing. Returns how long to wait for the next call. */
+int64_t copies_look(struct tier_service *);
+/* Returns a message for the operator, or NULL if the standing needs none. */
+const char *copies_problem(enum standing);
+/* [job] Puts this server's marker, if it is in a cluster. */
+bool members_announce(struct tier_service *, struct bucket_error *);
 
 /* ---- disk_cache.c ---- */
 

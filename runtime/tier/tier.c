@@ -77,8 +77,9 @@ void backoff_fail(struct tier *t, struct backoff *b)
 
 void tier_note(struct tier *t, enum tier_activity activity, const char *error)
 {
-    static const char *const verbs[TIER_ACTIVITIES] = {
-        "upload to its tier", "read from its tier", "delete from its tier", "update its files for its tier"};
+    static const char *const verbs[TIER_ACTIVITIES] = {"upload to its tier", "read from its tier",
+                                                       "delete from its tier",
+                                                       "update its files for its tier", "free its disks"};
     struct tier_trouble *trouble = &t->troubles[activity];
     if (error == NULL) {
         if (trouble->backoff.failures > 0)
@@ -255,6 +256,7 @@ void tier_end(struct tier *t)
     tier_unload_all(t);
     drop_merged(t);
     manifest_free(&t->manifest);
+    buf_free(&t->members.ids);
     report_remote(t, 0);
     t->closed = true;
     free_if_unused(t);
@@ -295,6 +297,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
         tier_shed(t);
     if (view->leads && !view->busy && !t->held)
         tier_lead(t);
+    tier_members_turn(t);
     tier_fetch_turn(t);
     tier_save_turn(t);
     return t->due;
@@ -339,6 +342,7 @@ void tier_status(struct tier *t, struct tier_status *out)
                                          : m->count > 0        ? "recalling"
                                                                : "off",
                                 .prefix = m->prefix,
+                                .borrowed = m->borrowed > 0,
                                 .segments = m->count,
                                 .manifest_bytes = m->size,
                                 .garbage = m->garbage_count,
@@ -355,6 +359,8 @@ void tier_status(struct tier *t, struct tier_status *out)
     for (size_t i = 0; i < m->count; i++)
         out->object_bytes +=
             (uint64_t)m->segments[i]->layout.index_at + m->segments[i]->layout.index_len + SEGMENT_TRAILER;
+    if (m->borrowed > 0)
+        out->error = "was recovered, and deletes nothing from its tier until you run `midge tier take-over`";
     if (m->size > MANIFEST_SIZE_MAX / 10 * 8)
         out->error = "has a tier whose manifest is nearly full";
     if (out->lag - LAG_TOLERATED > t->settings.upload_interval)

@@ -30,6 +30,7 @@ struct tier_settings {
     int64_t local_age;   /* ns; 0: no bound */
     int64_t upload_interval;
     bool compress;
+    bool take_over; /* a recovered stream may delete the objects of the old one */
     struct tier_origin origin;
 };
 
@@ -124,6 +125,7 @@ struct tier_status {
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
     bool checkpointed;      /* a recovery would find all segments */
+    bool borrowed;          /* it was recovered, and has not taken the objects over */
     uint64_t pending_bytes; /* not uploaded yet */
     int64_t lag;            /* on the leader: the age of the oldest message that is not uploaded, in ns */
     uint64_t cache_hits, cache_misses, errors; /* since the stream was opened */

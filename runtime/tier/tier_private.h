@@ -5,7 +5,8 @@
  *     read.c      reads of messages                     query.c    counts and subjects
  *     change.c    writes and removals                   lead.c     the leader's decisions
  *     upload.c    segments and checkpoints              trim.c     the stream's limits
- *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off */
+ *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off
+ *     members.c   whether the replicas share the bucket */
 #ifndef TIER_TIER_PRIVATE_H
 #define TIER_TIER_PRIVATE_H
 
@@ -29,7 +30,14 @@ struct backoff {
     int64_t since, retry_at;
 };
 
-enum tier_activity { TIER_UPLOADING, TIER_READING, TIER_DELETING, TIER_SAVING, TIER_ACTIVITIES };
+enum tier_activity {
+    TIER_UPLOADING,
+    TIER_READING,
+    TIER_DELETING,
+    TIER_SAVING,
+    TIER_SHARING,
+    TIER_ACTIVITIES
+};
 
 struct tier_trouble {
     struct backoff backoff;
@@ -70,16 +78,21 @@ struct tier_leading {
     int64_t proposed_until;
     uint64_t trimmed_below; /* likewise, a cut */
     int64_t trimmed_until, aged_at;
-    struct upload *upload;
+    struct upload *upload; /* the oldest of its run */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
     bool rewrote;                    /* the last segment that was uploaded replaced others */
-    bool no_erase;                   /* nothing was erased since the last upload began */
+    bool no_erase;                   /* nothing was erased since the last run of uploads began */
     uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
     int64_t waiting_since;           /* on the monotonic clock */
     uint64_t collected;              /* the version whose garbage has been examined; more of it is due at: */
     int64_t collect_at;
     struct recall *recall;
+};
+
+struct tier_members {
+    struct byte_buf ids;
+    bool checking, share_bucket;
 };
 
 struct tier {
@@ -109,6 +122,7 @@ struct tier {
     int64_t sweep_at;
     struct tier_saving saving;
     struct tier_leading leading;
+    struct tier_members members;
     struct tier_trouble troubles[TIER_ACTIVITIES];
     uint64_t cache_hits, cache_misses, errors;
     char texts[];
@@ -212,6 +226,10 @@ void tier_unload(struct tier *, struct tier_segment *);
 void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
 
+/* ---- members.c ---- */
+
+void tier_members_turn(struct tier *);
+
 /* ---- read.c ---- */
 
 /* Every read starts with this call, and returns STORE_AGAIN if it returns false. */
@@ -285,8 +303,8 @@ uint64_t tier_pending_bytes(const struct tier *);
 void tier_trim(struct tier *);
 
 /* Starts a segment of about `bytes` at most. If the range is uploaded already, the segment replaces the
- * others. */
-void upload_start_segment(struct tier *, struct store_range, uint64_t bytes);
+ * others. Otherwise up to `more` segments of that size follow it. */
+void upload_start_segment(struct tier *, struct store_range, uint64_t bytes, unsigned more);
 /* Starts a checkpoint, unless the last one says the same and `always` is false. */
 void upload_start_checkpoint(struct tier *, bool always);
 void upload_step(struct tier *);

@@ -3,7 +3,10 @@
  *     gathering -> encoding -> announcing -> putting -> recording
  *
  * The object is written only after TIER_BEGIN has named it durably, so no crash leaves an object that no
- * record knows. A put that fails is repeated with the same key and bytes. */
+ * record knows. A put that fails is repeated with the same key and bytes.
+ *
+ * A backlog goes in a *run* of segments, which one TIER_BEGIN names. They are gathered and recorded in order,
+ * and put in parallel. */
 #include "base/crc32c.h"
 #include "store/format/crypt.h"
 #include "tier/tier_private.h"
@@ -11,12 +14,14 @@
 #define REWRITE_AGAIN (30 * TIER_SECOND) /* after a rewrite could not read its segments */
 #define ROOM_AGAIN    (100 * TIER_MS)
 
-enum { BATCH = 128, STEP_BYTES = 2 << 20 };
+enum { BATCH = 128, STEP_BYTES = 4 << 20, IN_FLIGHT_MAX = 3 };
 
 enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
 struct upload {
     struct tier_job job;
+    struct upload *after;
+    unsigned more; /* segments that may follow it in its run */
     enum upload_stage stage;
     enum tier_record_kind kind; /* TIER_ADD, TIER_REPLACE or TIER_CHECKPOINT */
     atomic_bool abandoned;
@@ -43,14 +48,27 @@ static void upload_free(struct tier *t, struct upload *u)
     free(u);
 }
 
+/* Ends the run before one of its uploads, which may be NULL. */
+static void abandon_from(struct tier *t, struct upload *u)
+{
+    struct upload **link = &t->leading.upload, *before = NULL;
+    for (; *link != u; link = &before->after)
+        before = *link;
+    *link = NULL;
+    if (before != NULL)
+        before->more = 0;
+    for (struct upload *after; u != NULL; u = after) {
+        after = u->after;
+        if (u->stage == ENCODING || u->stage == PUTTING)
+            atomic_store(&u->abandoned, true);
+        else
+            upload_free(t, u);
+    }
+}
+
 void upload_abandon(struct tier *t)
 {
-    struct upload *u = t->leading.upload;
-    t->leading.upload = NULL;
-    if (u != NULL && (u->stage == ENCODING || u->stage == PUTTING))
-        atomic_store(&u->abandoned, true);
-    else if (u != NULL)
-        upload_free(t, u);
+    abandon_from(t, t->leading.upload);
 }
 
 /* ---- jobs ---- */
@@ -105,10 +123,10 @@ static void job_done(struct tier_job *job)
     if (was_put || !job->ok)
         tier_note(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
     if (u->stage == RECORDING)
-        buf_free(&u->object);
+        service_return_buffer(t->service, &u->object);
     if (!was_put && !job->ok) {
         t->leading.checkpointed = 0;
-        upload_abandon(t);
+        abandon_from(t, u);
     }
 }
 
@@ -123,12 +141,11 @@ static void start_job(struct tier *t, struct upload *u, enum upload_stage stage)
 
 static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uint64_t size)
 {
-    assert(t->leading.upload == NULL);
     if (!ledger_reserve(&t->service->uploads, (int64_t)size)) {
         tier_turn_in(t, ROOM_AGAIN);
         return NULL;
     }
-    struct upload *u = t->leading.upload = calloc(1, sizeof *u);
+    struct upload *u = calloc(1, sizeof *u);
     if (u == NULL) {
         ledger_release(&t->service->uploads, (int64_t)size);
         tier_note(t, TIER_UPLOADING, store_rc_text(STORE_NO_MEMORY));
@@ -140,25 +157,34 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
     return u;
 }
 
-void upload_start_segment(struct tier *t, struct store_range range, uint64_t bytes)
+static struct upload *segment_new(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
 {
     const struct store_keys *keys = &t->service->keys;
     struct upload *u = upload_new(t, range.first > t->manifest.uploaded ? TIER_ADD : TIER_REPLACE,
                                   min_u64(bytes, SEGMENT_PART_MAX));
     if (u == NULL)
-        return;
+        return NULL;
     struct segment_builder *b = &u->builder;
+    u->more = more;
     u->range = range;
     u->next = range.first;
     *b = (struct segment_builder){
         .account = t->options.account, .stream = t->options.stream, .hash_seed = t->manifest.subjects.seed};
-    (void)buf_room(&b->bodies, (size_t)(u->size + u->size / 16)); /* segment_finish reports a failure. */
+    /* segment_finish reports a failure. */
+    b->bodies = service_take_buffer(t->service, (size_t)(u->size + u->size / 16));
     b->layout.flags = t->settings.compress ? SEGMENT_COMPRESSED : 0;
     if (keys->key.len > 0) {
         b->layout.flags |= keys->cipher == STORE_CIPHER_AES ? SEGMENT_SEALED | SEGMENT_AES : SEGMENT_SEALED;
         env_random(t->service->env, b->layout.key, sizeof b->layout.key);
     }
     tier_turn_in(t, 0);
+    return u;
+}
+
+void upload_start_segment(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
+{
+    assert(t->leading.upload == NULL && more < TIER_RUN_MAX);
+    t->leading.upload = segment_new(t, range, bytes, more);
 }
 
 /* Returns a checksum of what a recovery needs, and of the key that would open it. */
@@ -176,7 +202,7 @@ static uint32_t digest_of(struct tier *t, slice config)
     return digest;
 }
 
-static void announce(struct tier *t, uint64_t nonce, bool is_checkpoint)
+static void announce(struct tier *t, const struct upload *u)
 {
     char prefix[TIER_PREFIX_MAX];
     uint64_t id;
@@ -184,8 +210,9 @@ static void announce(struct tier *t, uint64_t nonce, bool is_checkpoint)
     tier_prefix(t->options.account, t->options.stream, id, prefix);
     struct byte_buf record = tier_record_begin(&t->manifest, TIER_BEGIN);
     buf_counted(&record, slice_str(t->manifest.version == 0 ? prefix : t->manifest.prefix));
-    buf_u64(&record, nonce);
-    buf_u8(&record, is_checkpoint);
+    buf_u64(&record, u->nonce);
+    buf_u8(&record, u->kind == TIER_CHECKPOINT);
+    buf_uv(&record, u->more);
     tier_propose(t, &record);
 }
 
@@ -196,7 +223,8 @@ void upload_start_checkpoint(struct tier *t, bool always)
     t->options.put_config(t->options.hooks.ctx, &config);
     uint32_t digest = digest_of(t, buf_view(&config));
     bool needed = always || digest != m->checkpoint_digest;
-    struct upload *u = needed ? upload_new(t, TIER_CHECKPOINT, 0) : NULL;
+    assert(t->leading.upload == NULL);
+    struct upload *u = t->leading.upload = needed ? upload_new(t, TIER_CHECKPOINT, 0) : NULL;
     t->leading.checkpoint_at = t->view.now;
     if (u != NULL || !needed)
         t->leading.checkpointed = t->changes;
@@ -270,59 +298,99 @@ static void gather(struct tier *t, struct upload *u)
     if (u->kind == TIER_REPLACE)
         t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? TIER_SECOND : REWRITE_AGAIN);
     t->leading.waiting_seq = 0;
-    upload_abandon(t);
+    abandon_from(t, u);
 }
 
 /* ---- steps ---- */
 
 static bool is_pending(const struct tier *t, const struct upload *u)
 {
-    return t->manifest.pending.version != 0 && t->manifest.pending.nonce == u->nonce;
+    const struct manifest *m = &t->manifest;
+    return m->pending.version != 0 && u->nonce - m->pending.nonce <= m->pending_more;
 }
 
 static void put_when_announced(struct tier *t, struct upload *u)
 {
     const struct manifest *m = &t->manifest;
-    if (!is_pending(t, u)) {
-        if (tier_may_propose(t))
-            announce(t, u->nonce, u->kind == TIER_CHECKPOINT);
-    } else if (t->saving.saved_version >= m->pending.version &&
-               tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at)) {
-        tier_key(m->prefix, m->pending, u->key);
-        u->claim = tier_claim_of(m);
-        start_job(t, u, PUTTING);
-    }
+    if (!is_pending(t, u) || t->saving.saved_version < m->pending.version ||
+        !tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at))
+        return;
+    tier_key(m->prefix, (struct tier_object){m->pending.version, u->nonce, m->pending.is_checkpoint}, u->key);
+    u->claim = tier_claim_of(m);
+    start_job(t, u, PUTTING);
 }
 
-void upload_step(struct tier *t)
+/* Proposes the next record for the oldest upload. A run is announced early, since it will hardly be empty. */
+static void propose_next(struct tier *t, const struct upload *u)
 {
-    struct upload *u = t->leading.upload;
-    if (u->stage == GATHERING) {
-        gather(t, u);
-    } else if (u->stage == ANNOUNCING) {
-        put_when_announced(t, u);
-    } else if (u->stage == RECORDING && tier_may_propose(t)) {
-        struct byte_buf record = tier_record_begin(&t->manifest, u->kind);
-        assert(is_pending(t, u));
+    const struct manifest *m = &t->manifest;
+    if (!is_pending(t, u) && (u->stage == ANNOUNCING || u->more > 0) && tier_may_propose(t)) {
+        announce(t, u);
+    } else if (u->stage == RECORDING && m->confirmed == m->uploaded && tier_may_propose(t)) {
+        struct byte_buf record = tier_record_begin(m, u->kind);
+        assert(is_pending(t, u) && u->nonce == m->pending.nonce);
         buf_slice(&record, buf_view(&u->fields));
         tier_propose(t, &record);
     }
 }
 
+/* Starts the next segment of the run, if that leaves room for another stream's. */
+static void extend_run(struct tier *t)
+{
+    struct ledger *room = &t->service->uploads;
+    struct upload *last = t->leading.upload;
+    unsigned count = 1;
+    for (; last->after != NULL; last = last->after)
+        count++;
+    const struct store_range rest = {last->builder.range.last + 1, t->view.visible};
+    if (last->more == 0 || last->stage == GATHERING || count == IN_FLIGHT_MAX || rest.first > rest.last ||
+        t->troubles[TIER_UPLOADING].backoff.failures > 0 || t->manifest.size >= MANIFEST_SIZE_MAX / 2 ||
+        ledger_used(room) + (int64_t)last->size + SEGMENT_BYTES > ledger_limit(room))
+        return;
+    last->after = segment_new(t, rest, last->size, last->more - 1);
+    if (last->after != NULL)
+        last->after->nonce = last->nonce + 1;
+}
+
+void upload_step(struct tier *t)
+{
+    propose_next(t, t->leading.upload);
+    for (struct upload *u = t->leading.upload; u != NULL; u = u->after) {
+        if (u->stage == GATHERING) {
+            assert(u->after == NULL);
+            gather(t, u); /* It may free the upload. */
+            break;
+        }
+        if (u->stage == ANNOUNCING)
+            put_when_announced(t, u);
+    }
+    if (t->leading.upload != NULL)
+        extend_run(t);
+}
+
+/* A record from before the tier was turned off or on may have overtaken the run. */
+static bool is_overtaken(const struct tier *t, const struct upload *u)
+{
+    bool overtaken = u->kind == TIER_ADD && u->range.first != t->manifest.uploaded + 1;
+    for (; u != NULL; u = u->after)
+        overtaken |= u->stage >= PUTTING && !is_pending(t, u);
+    return overtaken;
+}
+
 void upload_check_recorded(struct tier *t)
 {
     struct upload *u = t->leading.upload;
-    if (u == NULL)
+    if (u == NULL || !is_overtaken(t, u))
         return;
-    const struct manifest *m = &t->manifest;
-    /* A record from before the tier was turned off or on may have overtaken the upload. */
-    bool overtaken = u->kind == TIER_ADD && u->range.first != m->uploaded + 1;
-    if (!overtaken && (u->stage < PUTTING || is_pending(t, u)))
-        return;
-    struct tier_segment *s = u->stage == RECORDING ? manifest_find(m, u->builder.range.first) : NULL;
-    if (s != NULL && s->object.nonce == u->nonce)
-        tier_take_index(t, s, &u->index);
+    struct tier_segment *s =
+        u->stage == RECORDING ? manifest_find(&t->manifest, u->builder.range.first) : NULL;
     if (u->kind == TIER_CHECKPOINT)
         t->leading.checkpoint_at = t->view.now;
-    upload_abandon(t);
+    if (s == NULL || s->object.nonce != u->nonce) {
+        upload_abandon(t);
+        return;
+    }
+    t->leading.upload = u->after;
+    tier_take_index(t, s, &u->index);
+    upload_free(t, u);
 }

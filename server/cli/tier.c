@@ -1,4 +1,4 @@
-/* midge tier: lists, verifies and recovers the streams in a tier. Only `recover` needs a running server. */
+/* midge tier: lists, verifies and recovers the streams in a tier. `ls` and `verify` need no server. */
 #include "base/time_text.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
@@ -7,9 +7,10 @@
 #include "server/cli/output.h"
 #include "server/cli/tier_bucket.h"
 
-#define RECOVER_PATH "metadata." TIER_RECOVER_KEY
-#define WAIT         (60 * CLI_SECOND)
-#define WAIT_FAILING (3 * CLI_SECOND)
+#define RECOVER_PATH   "metadata." TIER_RECOVER_KEY
+#define TAKE_OVER_PATH "metadata." TIER_TAKE_OVER_KEY
+#define WAIT           (60 * CLI_SECOND)
+#define WAIT_FAILING   (3 * CLI_SECOND)
 
 static const struct flag bucket_flags[] = {
     {"config c", FLAG_TEXT, "FILE", NULL, "a server's configuration, for the tier and the encryption key"},
@@ -26,6 +27,7 @@ static const struct flag recover_flags[] = {
     FLAG_FORCE,
     FLAGS_END,
 };
+static const struct flag take_over_flags[] = {FLAG_FORCE, FLAGS_END};
 
 static const struct tier_listing *selected(void)
 {
@@ -220,8 +222,9 @@ static void run_recover(void)
     if (s->problem != NULL)
         cli_fail(CLI_FAILED, "stream %s: %s", name, s->problem);
     if (!has_begun(s, name, what)) {
-        output_confirm("recover stream %s, which takes the objects away from the old stream", name);
+        output_confirm("recover stream %s, which stops the uploads of the old stream", name);
         slice config = json_set(flags_apply(s->checkpoint.config), "sealed", SLICE_EMPTY);
+        config = json_set(config, TAKE_OVER_PATH, SLICE_EMPTY);
         config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
         api_call(what, cli_format("STREAM.CREATE.%s", name),
                  json_set(config, RECOVER_PATH, json_of_text(origin_of(s))));
@@ -233,6 +236,31 @@ static void run_recover(void)
     output_line("Stream %s was recovered with %lld messages, up to sequence %llu", name,
                 (long long)json_get_int(info, "state.messages"),
                 (unsigned long long)s->checkpoint.manifest.uploaded);
+    output_line("It deletes nothing from the tier yet. If the old stream is gone for good, run `midge tier "
+                "take-over %s`",
+                name);
+}
+
+/* ---- take-over ---- */
+
+static void run_take_over(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice what = cli_format("stream %s", name), update = cli_format("STREAM.UPDATE.%s", name);
+    slice request = cli_format("STREAM.INFO.%s", name), info = api_call(what, request, SLICE_EMPTY);
+    slice state = json_get_text(json_get(info, "state.midge_tier"), "state");
+    if (state.len == 0 || slice_eq_str(state, "recovering"))
+        cli_fail(CLI_FAILED, "stream %s %s", name, state.len == 0 ? "has no tier" : "is still recovering");
+    output_confirm("let stream %s delete the objects of the stream that it was recovered from", name);
+    api_call(what, update, json_set(json_get(info, "config"), TAKE_OVER_PATH, SLICE_LIT("\"true\"")));
+    for (int64_t began = cli_now(); json_get(json_get(info, "state.midge_tier"), "borrowed").len > 0;) {
+        if (cli_now() - began > WAIT)
+            cli_fail(CLI_FAILED, "stream %s keeps trying; run this command again to finish", name);
+        cli_sleep(CLI_SECOND / 10);
+        info = api_check(api_try_through_outage(request, SLICE_EMPTY), what);
+    }
+    api_call(what, update, json_set(json_get(info, "config"), TAKE_OVER_PATH, SLICE_EMPTY));
+    output_line("Stream %s owns its objects in the tier", name);
 }
 
 const struct command tier_commands[] = {
@@ -241,5 +269,7 @@ const struct command tier_commands[] = {
      "Download the objects of streams, and check them.", NULL},
     {"recover", "STREAM", run_recover, bucket_flags, recover_flags,
      "Create a lost stream from its objects in the tier.", NULL},
+    {"take-over", "STREAM", run_take_over, take_over_flags, NULL,
+     "Let a recovered stream delete objects from the tier.", NULL},
     COMMANDS_END,
 };

@@ -235,8 +235,8 @@ static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool with
     return ok || c.reply.status / 100 != 2 ? c.reply.status : 0;
 }
 
-/* The signed SHA-256 protects the body. MD5 costs more than that, so only a bucket that insists gets it too, as
- * one with Object Lock does. */
+/* The signed SHA-256 protects the body. MD5 costs more than that, so only a bucket that insists gets it too,
+ * as one with Object Lock does. */
 static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
 {
     struct s3 *s = (struct s3 *)b;

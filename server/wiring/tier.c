@@ -1,6 +1,8 @@
 #include "server/wiring/tier.h"
 
+#include "jetstream/cluster/groups/peers.h"
 #include "server/s3/s3.h"
+#include "tier/members.h"
 
 #define FILE_SCHEME   "file://"
 #define DEFAULT_CACHE (INT64_C(1) << 30)
@@ -64,6 +66,8 @@ static uint64_t cache_of(const struct opt_tier *o, int64_t max_file_store, struc
 void tier_follow_options(const struct js_node_options *node, const struct opt_tier *o, int64_t max_file_store)
 {
     struct bucket *bucket = o->given ? tier_open_bucket(node->env, o) : NULL;
+    if (node->clustering.on)
+        tier_service_set_member(node->tier, js_peer_id(node->server));
     if ((o->given && bucket == NULL) ||
         !tier_service_configure(node->tier, bucket, cache_of(o, max_file_store, node->log)))
         log_err(node->log, "out of memory: JetStream cannot set up its tier");

@@ -25,7 +25,8 @@ enum outcome { WORKS, REFUSED, REPLY_LOST, ODD /* a late put, or damaged bytes *
 
 static struct sim_bucket *bucket_of(struct bucket *b)
 {
-    return ((struct sim_port *)b)->bucket;
+    const struct sim_port *port = (struct sim_port *)b;
+    return port->host == port->bucket->stray ? port->bucket->elsewhere : port->bucket;
 }
 
 static uint64_t draw(const struct sim_bucket *b, uint64_t n)

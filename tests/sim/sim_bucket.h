@@ -27,6 +27,9 @@ struct sim_bucket {
     struct sim_bucket_faults faults;
     struct sim_object *objects;
     uint64_t segment_gets;
+    /* This host has another bucket, as with a directory that is not shared. The test owns that bucket. */
+    const struct sim_host *stray;
+    struct sim_bucket *elsewhere;
     const char *misuse; /* the first, or NULL */
 
     struct sched *sched;

@@ -103,10 +103,12 @@ await runAll({
         if (kind === 'directory')
             await findsDamage(s);
 
-        rmSync(join(peer.folder, 'jetstream'), { recursive: true });
+        ['jetstream', 'jetstream-tier'].forEach((name) => rmSync(join(peer.folder, name), { recursive: true }));
         await peer.restart();
         assert.match(await command('tier', 'recover', 'S', '-c', peer.config, '--force'), /with 3000 messages/);
         assert.match((await midge(peer, 'tier', 'recover', 'S', '-c', peer.config, '--force')).text, /exists already/);
+        assert.match(await s.page('healthz'), /midge tier take-over/);
+        await command('tier', 'take-over', 'S', '--force');
         await command('stream', 'edit', 'S', '--force', '--no-tier');
         await until('the tier is empty', async () => /no streams/.test(await command('tier', 'ls', '-c', peer.config)));
         await peer.stop('SIGKILL');
@@ -120,8 +122,12 @@ await runAll({
         return peer;
     },
 
-    async 'an object store works, and wrong settings are named'() {
+    async 'a pull consumer and an object store work, and wrong settings are named'() {
         const s = await start();
+        await s.command('stream', 'add', 'P', '--subjects', 'P.*', ...FLAGS);
+        await succeeds(libnats([s.peer], 'P', 'publish', 100, 5 * SIZE));
+        await settled(s.peer, 'P', MB);
+        await succeeds(libnats([s.peer], 'P', 'pull', 100, 5 * SIZE));
         await useObjectStore(s.peer);
         await namesWrongSettings(s);
         return s.peer;

@@ -28,8 +28,10 @@ async function fill(peers) {
     const onDisk = () => peers.map((peer) => diskUse(join(peer.folder, 'jetstream/$G/streams/S')));
     await eventually(peers[0], 'stream', 'add', 'S', '--subjects', 'S.*', '--replicas', 3, '--tier-local-bytes', local,
         '--tier-upload-interval', '2s');
-    await succeeds(libnats(peers, 'S', 'publish', count, SIZE));
+    const seconds = Number(await succeeds(libnats(peers, 'S', 'publish', count, SIZE)));
+    const published = performance.now();
     const tier = await settled(peers[0], 'S', local);
+    console.log(`  publishing took ${seconds.toFixed(1)} s, and the uploads ${((performance.now() - published) / 1000).toFixed(1)} s more`);
     await until('the disks are relieved', async () => onDisk().every((bytes) => bytes <= local + BLOCKS) || onDisk());
     const [listed] = JSON.parse(await succeeds(midge(peers[0], 'tier', 'ls', '-c', peers[0].config, '--json')));
     assert.equal(listed.messages, count);
@@ -61,6 +63,11 @@ async function replayThroughFaults(peers, s3) {
 async function wipeAndRecover(peers) {
     await Promise.all(peers.map((peer) => peer.stop('SIGKILL')));
     console.log(`  the whole store directories have ${inMB(peers.map((peer) => diskUse(peer.folder)))}`);
+    for (const [name, pattern] of [['journal', /midge\.journal[^/]*$/], ['Raft logs', /^jetstream\/\$SYS$/], ['cache', /^jetstream-tier$/]]) {
+        const size = ({ folder }) => readdirSync(folder, { recursive: true }).filter((path) => pattern.test(path))
+            .reduce((sum, path) => sum + diskUse(join(folder, path)), 0);
+        console.log(`    ${name}: ${inMB(peers.map(size))}`);
+    }
     for (const peer of peers) {
         readdirSync(peer.folder).filter((name) => name !== 'server.conf')
             .forEach((name) => rmSync(join(peer.folder, name), { recursive: true }));
@@ -81,6 +88,7 @@ await runAll({
             await fill(peers);
             await replayThroughFaults(peers, s3);
             await wipeAndRecover(peers);
+            await succeeds(midge(peers[0], 'tier', 'take-over', 'S', '--force'));
             await succeeds(midge(peers[0], 'stream', 'rm', 'S', '--force'));
             await until('the bucket is empty', async () => /no streams/.test((await midge(peers[0], 'tier', 'ls', '-c', peers[0].config)).text));
         } catch (error) {

@@ -1,5 +1,5 @@
-/* tier-libnats URLS STREAM publish|replay COUNT SIZE: an ordinary libnats program for the tier's tests and
- * benchmark.
+/* tier-libnats URLS STREAM publish|replay|pull COUNT SIZE: an ordinary libnats program for the tier's tests
+ * and benchmark.
  *
  * It fills an empty stream, whose subjects are STREAM.*, or reads it from the start and compares every byte.
  * A replay outlasts outages, and prints its position now and then. The last line is the number of seconds
@@ -58,6 +58,12 @@ static void publish(struct load *l)
     check(js_PublishAsyncComplete(l->js, &(jsPubOptions){.MaxWait = SILENCE_MS}));
 }
 
+static bool is_next(const struct load *l, const natsMsg *m)
+{
+    return strcmp(natsMsg_GetSubject(m), l->subject) == 0 && natsMsg_GetDataLength(m) == l->size &&
+           memcmp(natsMsg_GetData(m), l->body, (size_t)l->size) == 0;
+}
+
 /* Returns false if a delivery was lost with a connection. */
 static bool take(struct load *l, natsMsg *m, uint64_t delivery)
 {
@@ -69,9 +75,7 @@ static bool take(struct load *l, natsMsg *m, uint64_t delivery)
         return false;
     make_message(l);
     require(at.Stream == l->next, "a message was skipped");
-    require(strcmp(natsMsg_GetSubject(m), l->subject) == 0 && natsMsg_GetDataLength(m) == l->size &&
-                memcmp(natsMsg_GetData(m), l->body, (size_t)l->size) == 0,
-            "a message has changed");
+    require(is_next(l, m), "a message has changed");
     if (l->next++ % (l->count / REPORTS + 1) == 0)
         printf("at %" PRIu64 "\n", at.Stream);
     return true;
@@ -116,11 +120,32 @@ static void replay(struct load *l)
     }
 }
 
+/* Gets the first message, and then reads with a durable pull consumer and acks. */
+static void pull(struct load *l)
+{
+    natsSubscription *sub;
+    natsMsg *first;
+    make_message(l);
+    check(js_GetMsg(&first, l->js, l->stream, 1, NULL, NULL));
+    require(is_next(l, first), "the first message has changed");
+    natsMsg_Destroy(first);
+    snprintf(l->subject, sizeof l->subject, "%s.*", l->stream);
+    check(js_PullSubscribe(&sub, l->js, l->subject, "pull", NULL, NULL, NULL));
+    while (l->next <= l->count) {
+        natsMsgList list;
+        check(natsSubscription_Fetch(&list, sub, 1, SILENCE_MS, NULL));
+        require(list.Count == 1 && take(l, list.Msgs[0], l->next), "a delivery was lost");
+        check(natsMsg_Ack(list.Msgs[0], NULL));
+        natsMsgList_Destroy(&list);
+    }
+    natsSubscription_Destroy(sub);
+}
+
 int main(int argc, char **argv)
 {
     natsConnection *connection;
     jsOptions options;
-    require(argc == 6, "usage: URLS STREAM publish|replay COUNT SIZE");
+    require(argc == 6, "usage: URLS STREAM publish|replay|pull COUNT SIZE");
     struct load l = {.stream = argv[2],
                      .count = strtoull(argv[4], NULL, 10),
                      .next = 1,
@@ -135,7 +160,7 @@ int main(int argc, char **argv)
     check(natsConnection_ConnectTo(&connection, argv[1]));
     check(natsConnection_JetStream(&l.js, connection, &options));
     int64_t began = nats_Now();
-    (strcmp(argv[3], "publish") == 0 ? publish : replay)(&l);
+    (strcmp(argv[3], "publish") == 0 ? publish : strcmp(argv[3], "pull") == 0 ? pull : replay)(&l);
     printf("%.3f\n", (double)(nats_Now() - began) / 1000);
     jsCtx_Destroy(l.js);
     natsConnection_Destroy(connection);

@@ -5,22 +5,30 @@
 #include "store/files.h"
 #include "unit.h"
 
-#define TIER    "tier { url: \"file:///tier\" }"
-#define KEYS    "\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\""
-#define TIERED  "\"metadata\":{" KEYS "}"
-#define STREAM  "{\"name\":\"S\",\"subjects\":[\"s.>\"],"
-#define CREATE  "$JS.API.STREAM.CREATE.S"
-#define UPDATE  "$JS.API.STREAM.UPDATE.S"
-#define INFO    "$JS.API.STREAM.INFO.S"
-#define GET     "$JS.API.STREAM.MSG.GET.S"
-#define DELETE  "$JS.API.STREAM.DELETE.S"
-#define SUCCESS "\"success\":true"
-#define EVICTED "\"local_bytes\":0,"
-#define MISSING "last checkpoint is missing"
-#define NEED    CU_ASSERT_TRUE_FATAL
+#define TIER      "tier { url: \"file:///tier\" }"
+#define KEYS      "\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\""
+#define TIERED    "\"metadata\":{" KEYS "}"
+#define STREAM    "{\"name\":\"S\",\"subjects\":[\"s.>\"],"
+#define CREATE    "$JS.API.STREAM.CREATE.S"
+#define UPDATE    "$JS.API.STREAM.UPDATE.S"
+#define INFO      "$JS.API.STREAM.INFO.S"
+#define GET       "$JS.API.STREAM.MSG.GET.S"
+#define DELETE    "$JS.API.STREAM.DELETE.S"
+#define SUCCESS   "\"success\":true"
+#define EVICTED   "\"local_bytes\":0,"
+#define MISSING   "last checkpoint is missing"
+#define IDENTITY  "/data/jetstream-tier/identity"
+#define TAKE_OVER STREAM "\"metadata\":{" KEYS ",\"midge.tier.take_over\":\"true\"}}"
+#define PROBATION (65 * RIG_SECOND) /* A server deletes nothing for so long after a restart. */
+#define NEED      CU_ASSERT_TRUE_FATAL
 
 static struct cluster_rig rig, *const r = &rig;
 static struct sim_bucket *bucket;
+
+static unsigned objects(void)
+{
+    return sim_bucket_count(bucket, "A/");
+}
 
 static bool create(const char *config)
 {
@@ -143,6 +151,7 @@ static void filters_skip_segments_and_small_ones_merge(void)
     uint64_t gets = bucket->segment_gets;
     CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":1,\"next_by_subj\":\"*.1\"}", "\"seq\":41,"));
     CU_ASSERT_EQUAL(bucket->segment_gets - gets, 2); /* one index and one chunk */
+    rig_run(r, PROBATION);
     for (uint64_t first = 51; first < 400; first += 10)
         evict(first, first + 9, 2);
     CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") < 16 && has_first(0));
@@ -238,10 +247,11 @@ static void a_name_can_be_used_again(void)
     NEED(rig_expect(r, 0, DELETE, "", SUCCESS) && create(TIERED));
     evict(1, 7, 1);
     restart(0, SIM_END_POWER);
+    rig_run(r, PROBATION);
     CU_ASSERT_TRUE(rig_await_copy(r, 0, 7) && has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
     NEED(rig_await_system(r, 0, "$JS.API.ACCOUNT.PURGE.A", "", "true"));
     rig_run(r, 10 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(bucket->objects);
+    CU_ASSERT_EQUAL(objects(), 0);
     rig_close(r);
 }
 
@@ -254,7 +264,7 @@ static void keys_can_be_added_and_changed(void)
     for (size_t i = 0; i < 3; i++) {
         r->jetstream = steps[i];
         restart(0, SIM_END_STOP);
-        rig_run(r, 10 * RIG_SECOND);
+        rig_run(r, PROBATION + 10 * RIG_SECOND);
         CU_ASSERT_TRUE(has_first(0) && !sim_bucket_contains(bucket, "message-"));
     }
     rig_stop(r, 0);
@@ -275,11 +285,12 @@ static void a_lost_server_spares_its_successor(void)
     NEED(rig_await(r, order[1], DELETE, "", "stream not found"));
     NEED(rig_await(r, order[1], CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(order[1]));
     rig_start(r, order[0]);
-    rig_run(r, 30 * RIG_SECOND);
+    NEED(rig_await(r, order[1], UPDATE, TAKE_OVER, "\"config\""));
+    rig_run(r, PROBATION + 30 * RIG_SECOND);
     CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") == 1 && has_first(order[1]));
     NEED(rig_await(r, order[1], DELETE, "", SUCCESS));
     rig_run(r, 10 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(bucket->objects);
+    CU_ASSERT_EQUAL(objects(), 0);
     rig_close(r);
 }
 
@@ -327,7 +338,7 @@ static void replicas_recall_large_records(void)
     evict(1, 2000, 2);
     NEED(rig_await(r, 0, UPDATE, STREAM "\"num_replicas\":3}", "\"config\""));
     rig_run(r, 10 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(bucket->objects);
+    CU_ASSERT_EQUAL(objects(), 0);
     NEED(has_first(0) && rig_publish(r, 0, 2001, 2001, 2, 100));
     for (unsigned i = 0; i < r->count; i++)
         CU_ASSERT_TRUE(rig_await_copy(r, i, 2001));
@@ -376,8 +387,75 @@ static void a_recall_keeps_the_checkpoint_until_it_ends(void)
     NEED(sim_bucket_count(bucket, ".ckpt") == 1);
     object_with(".seg")->bytes.ptr[0] ^= 1;
     rig_run(r, 20 * RIG_SECOND);
-    CU_ASSERT_TRUE(bucket->objects == NULL && has_first(0));
+    CU_ASSERT_TRUE(objects() == 0 && has_first(0));
     rig_close(r);
+}
+
+/* Returns true as soon as the bucket has two segments and the manifest none. That depends on the delays. */
+static bool uploads_overtake(void)
+{
+    NEED(create("\"num_replicas\":1") && rig_publish(r, 0, 1, 400, 2, 1000));
+    bucket->faults.delay = 5 * RIG_SECOND;
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"400000\"}}",
+                    "\"config\""));
+    for (int i = 0; i < 6000 && sim_bucket_count(bucket, ".seg") < 2; i++)
+        rig_run(r, 10 * RIG_MS);
+    bucket->faults.delay = 0;
+    return sim_bucket_count(bucket, ".seg") == 2 &&
+           strstr(rig_request(r, 0, false, INFO, "", RIG_SECOND), "\"segments\":0,") != NULL;
+}
+
+static void parallel_uploads_leave_no_orphans(void)
+{
+    unsigned seen = 0;
+    open_with(1, TIER, NULL);
+    for (int round = 0; round < 60 && seen < 2; round++) {
+        if (uploads_overtake() && ++seen == 2) {
+            restart(0, SIM_END_POWER);
+            NEED(rig_await(r, 0, INFO, "", "\"segments\":4,") && has_first(0));
+        }
+        NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+        rig_run(r, PROBATION + 10 * RIG_SECOND);
+        NEED(objects() == 0);
+    }
+    CU_ASSERT_EQUAL(seen, 2);
+    rig_close(r);
+}
+
+static void misplace(unsigned server)
+{
+    bucket->stray = sim_server_host(r->servers[server]);
+    bucket->elsewhere = sim_bucket_new(bucket->sched);
+}
+
+static void put_back(void)
+{
+    bucket->stray = NULL;
+    sim_bucket_free(bucket->elsewhere);
+}
+
+static void nothing_is_evicted_until_all_replicas_share_the_bucket(void)
+{
+    for (unsigned leader = 0; leader < 2; leader++) {
+        open_with(3, "", NULL);
+        misplace(0);
+        r->jetstream = TIER;
+        NEED(rig_reload(r, 0) && rig_reload(r, 1) && rig_reload(r, 2));
+        NEED(create("\"num_replicas\":3") && rig_lead(r, leader));
+        NEED(rig_await(r, 0, UPDATE, STREAM TIERED ",\"num_replicas\":3}", "\"config\""));
+        for (unsigned i = 0; i < r->count; i++)
+            CU_ASSERT_TRUE(rig_await_monitor(r, i, "HEALTHZ", "not shared with peer"));
+        NEED(rig_publish(r, 0, 1, 5, 1, 100));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"remote_messages\":0,"));
+        for (const struct sim_object *o = bucket->elsewhere->objects; o != NULL; o = o->next)
+            sim_bucket_store(bucket, o->key, buf_view(&o->bytes));
+        put_back();
+        rig_stop(r, 2);
+        CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", EVICTED) && has_first(0));
+        rig_start(r, 2);
+        rig_close(r);
+    }
 }
 
 /* A server starts without its volume, or a new leader has a directory of its own. */
@@ -387,15 +465,16 @@ static void a_leader_leaves_another_bucket_alone(void)
         open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
         NEED(servers == 1 || rig_lead(r, 1));
         evict(1, 5, 1);
-        struct sim_object *real = bucket->objects;
-        bucket->objects = NULL;
+        misplace(0);
         if (servers == 1)
             restart(0, SIM_END_STOP);
         NEED((servers == 1 || rig_lead(r, 0)) && rig_publish(r, 0, 6, 10, 1, 100));
         rig_run(r, 10 * RIG_SECOND);
         CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", MISSING));
-        NEED(rig_expect(r, 0, INFO, "", "\"remote_messages\":5,") && bucket->objects == NULL);
-        bucket->objects = real;
+        NEED(rig_expect(r, 0, INFO, "", "\"remote_messages\":5,") &&
+             sim_bucket_count(bucket->elsewhere, "A/") == 0);
+        put_back();
+        rig_run(r, PROBATION);
         evict(11, 15, 1);
         CU_ASSERT_TRUE(has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
         rig_close(r);
@@ -408,14 +487,117 @@ static void an_old_copy_neither_writes_nor_deletes(void)
     evict(1, 5, 1);
     char *version = strrchr(object_with(".ckpt")->key, '/') + 1;
     *version = '1'; /* The original has replaced the checkpoint. */
-    unsigned objects = sim_bucket_count(bucket, "A/S/");
+    unsigned before = objects();
     NEED(rig_publish(r, 0, 6, 10, 1, 100) && rig_await(r, 0, INFO, "", MISSING));
     NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
     rig_run(r, 10 * RIG_SECOND);
-    NEED(sim_bucket_count(bucket, "A/S/") == objects);
+    NEED(objects() == before);
     *version = '0';
     rig_run(r, 40 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(bucket->objects);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
+/* ---- a second installation, which is server 1 ---- */
+
+static struct disk *disk_of(unsigned server)
+{
+    return sim_disk_base(sim_server_disk(r->servers[server]));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void copy_tree(const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list l;
+    NEED(files_list_dir(disk_of(0), dir, &l) == STORE_OK &&
+         files_make_dirs(disk_of(1), dir, true) == STORE_OK);
+    for (size_t i = 0; i < l.count && files_path(path, dir, l.names[i]); i++) {
+        struct byte_buf bytes = {0};
+        if (l.is_dir[i])
+            copy_tree(path);
+        else
+            NEED(files_read(disk_of(0), path, UINT32_MAX, &bytes) == STORE_OK &&
+                 files_write(disk_of(1), path, buf_view(&bytes), dir) == STORE_OK);
+        buf_free(&bytes);
+    }
+    files_free_list(&l);
+}
+
+static void open_two(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    rig_grow(r);
+}
+
+static void open_with_copy(void)
+{
+    open_two();
+    sim_server_end(r->servers[1], SIM_END_STOP);
+    sim_server_wipe(r->servers[1]);
+    copy_tree("/data");
+}
+
+static void a_copy_spares_the_running_original(void)
+{
+    static const char *const removals[][3] = {{DELETE, "", SUCCESS},
+                                              {"$JS.API.STREAM.PURGE.S", "", SUCCESS},
+                                              {UPDATE, STREAM "\"num_replicas\":1}", "\"config\""},
+                                              {"$JS.API.ACCOUNT.PURGE.A", "", "true"}};
+    for (size_t i = 0; i < 4; i++) {
+        open_with_copy();
+        rig_start(r, 1);
+        NEED((i < 3 ? rig_await : rig_await_system)(r, 1, removals[i][0], removals[i][1], removals[i][2]));
+        rig_run(r, 2 * PROBATION);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "this store is a copy"));
+        rig_stop(r, 0);
+        sim_server_end(r->servers[1], SIM_END_KILL);
+        rig_start(r, 1);
+        rig_run(r, 2 * PROBATION);
+        rig_start(r, 0);
+        NEED(has_first(0));
+        evict(6, 10, 1);
+        NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+        rig_run(r, PROBATION + 10 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+        rig_close(r);
+    }
+}
+
+static void the_operator_chooses_between_two_starts(void)
+{
+    open_with_copy();
+    rig_stop(r, 0);
+    rig_start(r, 1);
+    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    rig_start(r, 0);
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "this store is a copy"));
+    CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "another copy of this store"));
+    NEED(disk_unlink(disk_of(0), IDENTITY) == 0);
+    rig_run(r, 2 * PROBATION);
+    NEED(has_first(0));
+    evict(6, 10, 1);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".ckpt"), 1);
+    rig_close(r);
+}
+
+static void a_rehearsed_recovery_spares_the_original(void)
+{
+    open_two();
+    unsigned before = objects();
+    NEED(rig_await(r, 1, CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(1));
+    NEED(rig_expect(r, 1, "$JS.API.STREAM.PURGE.S", "", SUCCESS) && rig_publish(r, 1, 6, 9, 1, 100));
+    sim_server_end(r->servers[1], SIM_END_STOP);
+    rig_start(r, 1);
+    rig_run(r, 2 * PROBATION);
+    CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "midge tier take-over"));
+    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    NEED(objects() == before + 1 && has_first(0));
+    object_with(".owner")->key[0] = 'X'; /* The operator removes the marker. */
+    evict(6, 10, 1);
     rig_close(r);
 }
 
@@ -437,7 +619,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(replicas_recall_large_records),
     UNIT_TEST(replicas_adopt_a_large_manifest),
     UNIT_TEST(a_recall_keeps_the_checkpoint_until_it_ends),
+    UNIT_TEST(parallel_uploads_leave_no_orphans),
     UNIT_TEST(a_leader_leaves_another_bucket_alone),
     UNIT_TEST(an_old_copy_neither_writes_nor_deletes),
+    UNIT_TEST(nothing_is_evicted_until_all_replicas_share_the_bucket),
+    UNIT_TEST(a_copy_spares_the_running_original),
+    UNIT_TEST(the_operator_chooses_between_two_starts),
+    UNIT_TEST(a_rehearsed_recovery_spares_the_original),
 };
 UNIT_MAIN("tiered streams", tests)

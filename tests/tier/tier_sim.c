@@ -291,8 +291,8 @@ static void end_with_recovery(struct tier_run *r)
         violation(r, "9: the checkpoint does not describe the stream");
     else
         configure(r, "CREATE",
-                  text(",\"midge.tier.recover\":\"%s/%016x\"", o->key + strlen("A/S/"),
-                       (unsigned)c.manifest.uploaded));
+                  text(",\"midge.tier.take_over\":\"true\",\"midge.tier.recover\":\"%s/%016x\"",
+                       o->key + strlen("A/S/"), (unsigned)c.manifest.uploaded));
     checkpoint_free(&c);
     check_replay(r, ">", 1);
     check_state(r);

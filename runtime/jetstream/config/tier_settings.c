@@ -40,6 +40,10 @@ static const char *read_key(slice key, slice value, struct tier_settings *s)
         return read_duration(value, &s->upload_interval) ? NULL : duration;
     if (slice_eq_str(key, TIER_RECOVER_KEY))
         return read_origin(value, &s->origin) ? NULL : "must be set by \"midge tier recover\"";
+    if (slice_eq_str(key, TIER_TAKE_OVER_KEY)) {
+        s->take_over = slice_eq_str(value, "true");
+        return s->take_over ? NULL : "must be set by \"midge tier take-over\"";
+    }
     return "is unknown: the keys are local_bytes, local_age and upload_interval";
 }
 

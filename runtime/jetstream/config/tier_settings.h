@@ -7,6 +7,8 @@
 
 /* Its value is ID/CHECKPOINT/LAST, as in struct tier_origin. */
 #define TIER_RECOVER_KEY "midge.tier.recover"
+/* With the value "true", a recovered stream becomes the only owner of its objects, for good. */
+#define TIER_TAKE_OVER_KEY "midge.tier.take_over"
 
 struct tier_settings;
 

@@ -241,6 +241,8 @@ void tiering_write(struct stream *s, struct codec_json_writer *w)
     codec_json_put_uint(w, "cache_hits", st.cache_hits);
     codec_json_put_uint(w, "cache_misses", st.cache_misses);
     codec_json_put_uint(w, "errors", st.errors);
+    if (st.borrowed)
+        codec_json_put_bool(w, "borrowed", true);
     if (st.error != NULL)
         codec_json_put_string(w, "problem", slice_str(st.error));
     codec_json_object_end(w);

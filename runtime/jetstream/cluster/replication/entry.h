@@ -37,7 +37,8 @@ enum entry_op {
 #define ENTRY_COMPRESS_ABOVE   8192u       /* larger messages are compressed */
 #define ENTRY_DECOMPRESSED_MAX (40u << 20) /* limit of a decompressed message; above a store's limit */
 #define ENTRY_MESSAGE_BYTES    26u         /* encoded size of an empty message */
-/* The limit of a JSON body. That of a delete entry is RAFT_DATA_MAX, because it can carry a record of the tier. */
+/* The limit of a JSON body. That of a delete entry is RAFT_DATA_MAX, because it can carry a record of the
+ * tier. */
 #define ENTRY_DOCUMENT_MAX (1u << 20)
 
 struct entry_message {

@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "tier/members.h"
 
 #define QUEUED_MSGS  ((size_t)1 << 20)
 #define QUEUED_BYTES ((size_t)512 << 20)
@@ -300,18 +301,18 @@ static bool awaits_consumers(struct replica *r, int64_t now)
     for (size_t i = 0; i < r->member.stream->consumers.count; i++) /* those without a Raft group */
         count +=
             ((const struct hosted_consumer *)r->member.stream->consumers.items[i].value)->replica == NULL;
-    if (count >= r->awaited || now >= r->consumers_deadline)
-        r->awaited = 0;
+    r->awaited = count >= r->awaited || now >= r->consumers_deadline ? 0 : r->awaited;
     return r->awaited > 0;
 }
 
 /* Tells the stream when it is the only member, before the meta leader can learn that and delete the log. */
 static void follow_members(struct replica *r)
 {
+    const struct raft_status s = js_group_state(r->member.group);
+    tier_set_members(stream_tier(r->member.stream->engine), s.peers.ids, s.peers.count);
     if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
     r->regrouped = false;
-    const struct raft_status s = js_group_state(r->member.group);
     stream_log_may_end(r->member.stream->engine, s.peers.count == 1);
 }
 
@@ -343,9 +344,8 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         js_waiters_reply_info(&r->member.waiters);
     reads_turn(&r->reads, now);
     int64_t at = waits ? r->consumers_deadline : stream_group_deadline(r->engine);
-    at = earlier(at, reads_at(&r->reads));
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
-    js_shard_arm(h->shard, &r->timer, at, on_wake, r);
+    js_shard_arm(h->shard, &r->timer, earlier(at, reads_at(&r->reads)), on_wake, r);
 }
 
 void replica_updated(struct replica *r, uint64_t meta_index)

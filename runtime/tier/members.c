@@ -1,0 +1,96 @@
+#include "tier/members.h"
+
+#include "tier/tier_private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct member_check {
+    struct tier_job job;
+    size_t count;
+    uint64_t ids[];
+};
+
+/* An id comes from a peer, so the key has its bytes in hexadecimal. */
+static void key_of(uint64_t id, char key[BUCKET_KEY_MAX])
+{
+    struct byte_reader bytes = byte_reader_of(slice_make(&id, sizeof id));
+    snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64, take_u64(&bytes));
+}
+
+void tier_service_set_member(struct tier_service *s, uint64_t id)
+{
+    atomic_store(&s->member, id);
+}
+
+bool members_announce(struct tier_service *s, struct bucket_error *e)
+{
+    char key[BUCKET_KEY_MAX];
+    uint64_t id = atomic_load(&s->member);
+    key_of(id, key);
+    return id == 0 || service_put(s, key, SLICE_LIT("midge\n"), e);
+}
+
+static bool are_members(const struct tier *t, const uint64_t *ids, size_t count)
+{
+    return !t->members.ids.failed &&
+           slice_eq(buf_view(&t->members.ids), slice_make(ids, count * sizeof *ids));
+}
+
+void tier_set_members(struct tier *t, const uint64_t *ids, size_t count)
+{
+    if (t == NULL || count == 0 || are_members(t, ids, count))
+        return;
+    buf_free(&t->members.ids);
+    buf_bytes(&t->members.ids, ids, count * sizeof *ids);
+    t->members.share_bucket = false;
+}
+
+static bool find_markers(struct tier_job *job)
+{
+    const struct member_check *c = (struct member_check *)job;
+    char key[BUCKET_KEY_MAX];
+    for (size_t i = 0; i < c->count; i++) {
+        bool found;
+        key_of(c->ids[i], key);
+        if (!service_find(job->tier->service, key, &found, &job->error))
+            return false;
+        if (!found)
+            return bucket_fail(&job->error, "the tier is not shared with peer %.8s, or does not work there",
+                               (const char *)&c->ids[i]);
+    }
+    return true;
+}
+
+static void check_done(struct tier_job *job)
+{
+    struct member_check *c = (struct member_check *)job;
+    struct tier *t = job->tier;
+    t->members.checking = false;
+    if (!t->closed && are_members(t, c->ids, c->count)) {
+        t->members.share_bucket = job->ok;
+        tier_note(t, TIER_SHARING, job->ok ? NULL : job->error.text);
+    }
+    free(c);
+}
+
+void tier_members_turn(struct tier *t)
+{
+    struct tier_members *m = &t->members;
+    if (!t->view.replicated || !t->settings.on) {
+        t->troubles[TIER_SHARING].backoff = (struct backoff){0};
+        return;
+    }
+    if (m->share_bucket || m->checking || m->ids.len == 0 ||
+        !tier_is_time(t, t->troubles[TIER_SHARING].backoff.retry_at))
+        return;
+    struct member_check *c = malloc(sizeof *c + m->ids.len);
+    if (c == NULL) {
+        tier_note(t, TIER_SHARING, store_rc_text(STORE_NO_MEMORY));
+        return;
+    }
+    *c = (struct member_check){{.work = find_markers, .done = check_done}, m->ids.len / sizeof c->ids[0]};
+    memcpy(c->ids, m->ids.ptr, m->ids.len);
+    m->checking = true;
+    tier_start_job(t, &c->job, false);
+}
