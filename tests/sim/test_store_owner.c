@@ -452,6 +452,7 @@ static void a_moved_stream_is_not_created_before_its_server_starts(void)
         rig_run(&o.rig, RIG_MS);
     }
     demand_content(order[1]);
+    CU_ASSERT(!operator_disk_has(&o, order[0], OPERATOR_DIR "/$G", "\"name\":\"S\""));
     rig_close(&o.rig);
 }
 

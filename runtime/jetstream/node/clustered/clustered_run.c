@@ -253,8 +253,8 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
             "JetStream does not run the streams of account '%.*s': the account is missing, or has no "
             "JetStream on this server",
             LOG_SLICE(m->account));
-        if (js_clustered_is_excluded(c))
-            return; /* js_clustered_account runs it when this server is admitted again. */
+        if (js_clustered_is_excluded(c) || !is_requested(m))
+            return; /* js_clustered_account runs it when the account has JetStream again. */
     }
     if (m->effect == META_STOP) {
         log_wrn(c->node->options.log, "Detected unsupported %s '%.*s > %.*s': %s",
