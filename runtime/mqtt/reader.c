@@ -175,10 +175,14 @@ void mqtt_reader_stop(struct mqtt_session *s)
     if (reader == NULL || reader->state != MQTT_FEED_READY)
         return;
     mqtt_reader_acknowledge(s);
+    s->reading.passed = 0;
     MQTT_EACH_FILTER(s, f)
     {
-        for (size_t part = 0; part < mqtt_filter_parts(f); part++)
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
             f->positions[part] = mqtt_filter_position(s, f, part);
+            if (f->positions[part] > s->reading.passed)
+                s->reading.passed = f->positions[part];
+        }
     }
     reader->state = MQTT_FEED_CHECK;
     reader->cursor = 0;
@@ -278,7 +282,7 @@ static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entr
 }
 
 /* While the session still has the consumers that its queue replaces, the queue starts where they stood. A
- * queue that was lost resumes before the packets in flight, except for the filters that a SUBSCRIBE is
+ * queue that was lost resumes before the packets in flight, except for first filters that a SUBSCRIBE is
  * adding. */
 void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {

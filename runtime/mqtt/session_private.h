@@ -231,6 +231,7 @@ struct mqtt_reading {
     uint64_t opened;      /* the session's count of changes at the reply */
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
+    uint64_t passed;   /* the highest position of a filter when the reader last stopped */
     uint64_t rules;    /* the hash of the user's read rules at the last `open` */
     unsigned failures; /* in a row */
     bool outdated;     /* the filters have changed since the request was sent */

@@ -303,8 +303,12 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     bool changed = item->is_new || f->qos != item->qos || f->options != item->options;
     size_t feeds = s->feed_count;
     bool changes_queue = s->queued && f->group.len == 0 && !was_stored && item->qos > 0;
-    if (changes_queue)
+    if (changes_queue) {
         mqtt_reader_stop(s);
+        /* The record is saved before the queue names the filter's start. A queue that is restored from that
+         * record must not repeat what the other filters have delivered. */
+        f->positions[0] = f->positions[1] = s->reading.passed;
+    }
     if (lowered && !f->lowered)
         mqtt_queue_forget_filter(s, f);
     f->lowered = lowered;

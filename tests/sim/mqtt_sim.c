@@ -184,7 +184,7 @@ static void forget(struct peer *p, struct open *o)
 }
 
 /* Acknowledges up to `most` messages of this connection, in their order. */
-static void acknowledge(struct peer *p, unsigned most)
+static void acknowledge(struct simulation *g, struct peer *p, unsigned most)
 {
     for (unsigned i = 0; p->greeted && i < p->open_count && most > 0; i++) {
         struct open *o = &p->open[i];
@@ -192,6 +192,7 @@ static void acknowledge(struct peer *p, unsigned most)
             continue;
         most--;
         o->answered = true;
+        note(g, p, "acknowledges", o->id, 0);
         send_ack(p, topics[o->topic].qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC, o->id);
         if (topics[o->topic].qos == 1)
             forget(p, &p->open[i--]);
@@ -417,7 +418,7 @@ static void recover(struct simulation *g)
         g->failures++;
         if (p->conn == NULL && sched_chance(g->sched, 0.2))
             connect_to(g, p, any_server(g));
-        acknowledge(p, 1);
+        acknowledge(g, p, 1);
         run(g, 100 * MS);
     }
     g->failures++;
@@ -472,7 +473,7 @@ static void step(struct simulation *g, bool with_failures)
     } else if (dice < 170 && p->greeted && p < &g->peers[READERS]) {
         change_filters(g, p);
     } else {
-        acknowledge(p, (unsigned)sched_below(g->sched, 6));
+        acknowledge(g, p, (unsigned)sched_below(g->sched, 6));
     }
     if (with_failures && rng_chance(sched_rng(g->sched, RNG_FAULTS), 0.01))
         inject_fault(g);
@@ -506,7 +507,7 @@ static void settle(struct simulation *g, bool (*reached)(const struct simulation
         for (unsigned i = 0; i < PEERS; i++) {
             if (g->peers[i].conn == NULL && n % 50 == 0)
                 connect_to(g, &g->peers[i], any_server(g));
-            acknowledge(&g->peers[i], OPEN_MAX);
+            acknowledge(g, &g->peers[i], OPEN_MAX);
         }
         run(g, 20 * MS);
         if (n == 4000)

@@ -12,8 +12,9 @@ static enum bug {
     IN_FLIGHT_FORGOTTEN, /* a session that is loaded from its record has no messages in flight */
     PUBREC_COMPLETES,    /* the server treats a PUBREC as the end of a QoS 2 delivery, and sends no PUBREL */
     ACK_TOO_FAR,         /* a session acknowledges to its queue what it has only received */
-    POSITION_LOST, /* entries and conversions carry no positions, so a queue starts at the stream's end */
-    ENTRIES_STAY,  /* entries that are out of date are not removed */
+    POSITION_LOST,  /* entries and conversions carry no positions, so a queue starts at the stream's end */
+    ENTRIES_STAY,   /* entries that are out of date are not removed */
+    RESTORED_EMPTY, /* a queue whose entry was lost starts at the stream's end */
 } bug;
 
 void __real_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack);
@@ -31,6 +32,7 @@ void __wrap_queue_filter_write(struct byte_buf *b, const struct queue_filter_spe
 {
     struct queue_filter_spec written = *f;
     written.has_position = f->has_position && bug != POSITION_LOST;
+    written.resumes = f->resumes && bug != RESTORED_EMPTY;
     __real_queue_filter_write(b, &written);
 }
 
@@ -90,6 +92,7 @@ static void faults_of_queues_are_found(void)
     is_found(ACK_TOO_FAR);
     is_found(POSITION_LOST);
     is_found(ENTRIES_STAY);
+    is_found(RESTORED_EMPTY);
 }
 
 static const struct unit_test tests[] = {

@@ -96,9 +96,9 @@ void queue_remove_filters(struct queues *t, struct queue *q)
     q->has_paused = false;
 }
 
-/* Returns whether a filter that the queue lacks starts at the position of the spec. A record has position 0
- * until its first save after the SUBSCRIBE. That is the right start if a limit has removed the entry, since
- * the limit has then removed all older messages too. */
+/* Returns whether a filter that the queue lacks starts at the position of the spec. A record may have
+ * position 0 until its first save after the SUBSCRIBE. That is the right start if a limit has removed the
+ * entry, since the limit has then removed all older messages too. */
 static bool takes_position(const struct queues *t, const struct queue *q, const struct queue_filter_spec *f)
 {
     return f->has_position ||
