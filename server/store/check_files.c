@@ -370,4 +370,7 @@ void check_side_files(struct check *c)
         check_side_file(c, path, "msgs/sched.db", "sched.db");
     if (files_path(path, c->stream->dir, "sources.db"))
         check_side_file(c, path, "sources.db", "sources.db");
+    const char *problem = tree_tier_problem(c->tree, c->stream);
+    if (problem != NULL)
+        check_add(c, FINDING(FINDING_DAMAGE, .file = "tier.db"), "%s", problem);
 }

@@ -6,6 +6,7 @@
 #include "store/dir_lock.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
+#include "tier/stored.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -228,16 +229,35 @@ static void copy_consumers(struct salvage_run *r, struct opened *o, const char *
     tree_free_consumers(list, count);
 }
 
-/* Positions of sources stand in a file of their own, always plain. */
-static void copy_sources(struct salvage_run *r, const struct tree_stream *s, const char *dir)
+/* Copies a file as it is. An absent file is no failure. */
+static enum store_rc copy_file(struct salvage_run *r, const char *from_dir, const char *to_dir,
+                               const char *name)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
     struct byte_buf file = {0};
-    if (files_path(from, s->dir, "sources.db") && files_path(to, dir, "sources.db") &&
-        files_read(r->tree->disk, from, 1u << 30, &file) == STORE_OK &&
-        files_write(r->disk, to, buf_view(&file), dir) != STORE_OK)
-        tool_damage(r->tool, s, "sources.db is not salvaged");
+    if (!files_path(from, from_dir, name) || !files_path(to, to_dir, name))
+        return STORE_INVALID;
+    enum store_rc rc = files_read(r->tree->disk, from, 1u << 30, &file);
+    bool absent = rc == STORE_NOT_FOUND;
+    if (rc == STORE_OK)
+        rc = files_make_dirs(r->disk, to_dir, true);
+    if (rc == STORE_OK)
+        rc = files_write(r->disk, to, buf_view(&file), to_dir);
     buf_free(&file);
+    return absent ? STORE_OK : rc;
+}
+
+/* A damaged manifest is copied too. Without the file the stream would start, and lack its older messages. */
+static void copy_manifest(struct salvage_run *r, const struct tree_stream *s, const char *dir)
+{
+    char text[256];
+    enum store_rc rc = copy_file(r, s->dir, dir, TIER_FILE);
+    const char *problem = rc == STORE_OK ? tree_tier_problem(r->tree, s) : store_rc_text(rc);
+    if (problem == NULL)
+        return;
+    snprintf(text, sizeof text, TIER_FILE " is not salvaged: %s; without replicas, use `midge tier recover`",
+             problem);
+    tool_damage(r->tool, s, text);
 }
 
 static enum store_rc copy_stream(struct salvage_run *r, struct opened *o, const char *dir)
@@ -294,7 +314,9 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         r->streams++;
         tell_lost(r, &o);
         copy_consumers(r, &o, dir);
-        copy_sources(r, s, dir);
+        copy_manifest(r, s, dir);
+        if (copy_file(r, s->dir, dir, "sources.db") != STORE_OK)
+            tool_damage(r->tool, s, "sources.db is not salvaged");
     } else {
         snprintf(text, sizeof text, "it is not salvaged%s%s", good ? ": " : "",
                  good ? store_rc_text(rc) : "");
@@ -376,6 +398,16 @@ static bool copy_owner(struct salvage_run *r)
     return check(files_errno(rc), t->out_dir);
 }
 
+/* Both stores name the same objects, so the tier must recognize them as copies of each other. */
+static bool copy_tier_identity(struct salvage_run *r)
+{
+    const struct tool *t = r->tool;
+    char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
+    if (!files_path(from, t->tree.dir, "jetstream-tier") || !files_path(to, t->out_dir, "jetstream-tier"))
+        return check(-ENAMETOOLONG, t->out_dir);
+    return check(files_errno(copy_file(r, from, to, "identity")), from);
+}
+
 static int repair_all(struct salvage_run *r)
 {
     struct tool *t = r->tool;
@@ -387,7 +419,7 @@ static int repair_all(struct salvage_run *r)
         return TOOL_TROUBLE;
     }
     tool_progress(t, &r->progress, tree_bytes(tree), true);
-    t->write_failed |= !copy_owner(r);
+    t->write_failed |= !copy_owner(r) || !copy_tier_identity(r);
     for (size_t i = 0; !t->write_failed && i < tree->count; i++)
         repair_stream(r, &tree->streams[i]);
     progress_end(&r->progress, true);

@@ -1,4 +1,5 @@
 #include "server/store/tree.h"
+#include "tier/stored.h"
 #include "jetstream/directory/owner.h"
 #include "server/store/overlay.h"
 #include "store/consumer/state_log.h"
@@ -279,6 +280,16 @@ bool tree_open_stream(struct tree *t, const struct tree_stream *s, struct opened
     if (rc != STORE_OK)
         snprintf(why, 1200, "it does not open: %s", store_rc_text(rc));
     return rc == STORE_OK;
+}
+
+const char *tree_tier_problem(struct tree *t, const struct tree_stream *s)
+{
+    const struct store_keys keys = {.key = t->opt->key, .prev_key = t->opt->prev_key};
+    struct manifest m = {0};
+    bool outdated;
+    enum store_rc rc = tier_file_read(t->disk, &keys, s->dir, &m, &outdated);
+    manifest_free(&m);
+    return rc == STORE_OK || rc == STORE_NOT_FOUND ? NULL : tier_stored_error(rc);
 }
 
 void opened_close(struct opened *o)
