@@ -33,6 +33,7 @@ const struct flag restore_flags[] = {
     {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
     {"tag tags", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
     {"config", FLAG_TEXT, "FILE", NULL, "use this JSON configuration instead of the backup's"},
+    {"tier", FLAG_SWITCH, NULL, NULL, "keep the tier's settings (on; --no-tier drops them)"},
     {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
     FLAGS_END,
 };
@@ -161,6 +162,16 @@ static slice send_chunk(slice subject, slice chunk, slice what)
     return api_check(m.payload, what);
 }
 
+/* Removes the members of the object at `path` whose keys begin with `prefix`. */
+static slice without_members(slice json, const char *path, slice prefix)
+{
+    for (struct json_walk w = json_walk_of(json_get(json, path)); json_next(&w);) {
+        if (slice_starts(w.key, prefix))
+            json = json_set(json, cli_str(cli_format("%s.%.*s", path, CLI_S(w.key))), SLICE_EMPTY);
+    }
+    return json;
+}
+
 void run_restore(void)
 {
     const char *archive = path_in(operand(0), ARCHIVE), *metadata = path_in(operand(0), METADATA);
@@ -175,6 +186,9 @@ void run_restore(void)
     FILE *f = fopen(archive, "rbe");
     check_io(f != NULL && fstat(fileno(f), &file) == 0, "read", archive);
     slice what = cli_format("stream %.*s", CLI_S(name));
+    if (flag_given("tier") && !flag_on("tier"))
+        config = without_members(config, "metadata", SLICE_LIT("midge.tier."));
+    saved = without_members(saved, "state", SLICE_LIT("midge_")); /* The Go server refuses unknown members. */
     slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", json_get(saved, "state"));
     slice subject = json_get_text(api_call(what, cli_format("STREAM.RESTORE.%.*s", CLI_S(name)), request),
                                   "deliver_subject");
