@@ -121,6 +121,7 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
         buf_counted(&record, filter);
         buf_uv(&record, below);
         c->count += before - m->remote_msgs;
+        t->purged_after = local_state(t).last;
         save_removal(t, &record);
     }
     return rc;

@@ -10,6 +10,7 @@ enum {
     SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
     CHECKPOINT_RATE = 256 << 10, /* bytes a second */
     PROPOSAL_MAX = 23 << 20,     /* in base64, this still fits a Raft entry */
+    EARLY_UPLOADS_MAX = 3,
     MERGE_COUNT = 8,
     MERGE_COUNT_MAX = 64,
 };
@@ -244,6 +245,24 @@ static void review_segments(struct tier *t, bool may_merge)
 
 /* ---- choosing the next upload ---- */
 
+/* A rollup or an object store's purge removes what newer messages replace. A checkpoint with the removal but
+ * without those messages would have neither version, so this function uploads them first. Returns whether the
+ * checkpoint must wait. The bounds keep constant purges from starving checkpoints or filling the manifest. */
+static bool upload_replacements(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    const struct store_range needed = {m->uploaded + 1, t->purged_after};
+    if (needed.first > needed.last || l->early_uploads == EARLY_UPLOADS_MAX ||
+        m->size > MANIFEST_SIZE_MAX / 4 || tier_local_gaps(t, needed, NULL, NULL) == 0)
+        return false;
+    if (l->waiting_seq != 0) /* Otherwise the messages are not committed or not loaded yet. */
+        start_upload(t);
+    l->early_uploads += l->upload != NULL;
+    tier_turn_in(t, TIER_SECOND);
+    return true;
+}
+
 /* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one. */
 static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
@@ -254,8 +273,11 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
                              (uint64_t)t->settings.upload_interval);
     pause = max_u64(pause, m->size / CHECKPOINT_RATE * TIER_SECOND);
     if ((needed || l->checkpointed != t->changes) &&
-        (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)))
+        (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)) &&
+        !upload_replacements(t)) {
+        l->early_uploads = 0;
         upload_start_checkpoint(t, needed);
+    }
 }
 
 static void choose_upload(struct tier *t)

@@ -28,7 +28,7 @@ static bool continue_after(struct manifest *m, const char *prefix, struct tier_o
     return true;
 }
 
-/* The key is made of the stream's own account and name, so no account can adopt another's objects. */
+/* The checkpoint must have the stream's own account and name, so no account can adopt another's objects. */
 static bool fetch_checkpoint(struct tier_job *job)
 {
     struct adoption *a = (struct adoption *)job;
@@ -37,10 +37,16 @@ static bool fetch_checkpoint(struct tier_job *job)
     struct byte_buf object = {0};
     struct checkpoint c = {0};
     tier_prefix(t->options.account, t->options.stream, a->origin.id, prefix);
+    if (a->origin.prefix[0] != '\0')
+        memcpy(prefix, a->origin.prefix, sizeof prefix);
     tier_key(prefix, a->origin.checkpoint, key);
     env_random(t->service->env, &c.manifest.subjects.seed, sizeof c.manifest.subjects.seed);
     bool found = service_get(t->service, key, 0, CHECKPOINT_MAX, &object, &job->error);
     enum store_rc rc = found ? checkpoint_decode(&t->service->keys, buf_view(&object), &c) : STORE_NOT_FOUND;
+    bool foreign = rc == STORE_OK &&
+                   (!slice_eq(c.account, t->options.account) || !slice_eq(c.stream, t->options.stream));
+    if (foreign)
+        rc = STORE_INVALID;
     if (rc == STORE_OK &&
         (c.manifest.uploaded != a->origin.last || c.manifest.version >= a->origin.checkpoint.version))
         rc = STORE_BAD_SEQUENCE;
@@ -49,7 +55,8 @@ static bool fetch_checkpoint(struct tier_job *job)
     if (rc == STORE_OK && (a->manifest.len == 0 || a->manifest.failed))
         rc = STORE_NO_MEMORY;
     if (found && rc != STORE_OK)
-        bucket_fail(&job->error, "%s: %s", key, tier_stored_error(rc));
+        bucket_fail(&job->error, "%s: %s", key,
+                    foreign ? "it belongs to another account or stream" : tier_stored_error(rc));
     tier_owner_key(prefix, c.manifest.recoveries, key);
     checkpoint_free(&c);
     buf_free(&object);

@@ -272,6 +272,9 @@ void tier_configure(struct tier *t, const struct tier_settings *settings)
     bool was_recovering = tier_is_recovering(t);
     if (settings->on != t->settings.on)
         tier_step_down(t);
+    if (settings->on &&
+        !t->settings.on) /* The recall's problem is over. A failing save reports itself again. */
+        t->troubles[TIER_SAVING].backoff = (struct backoff){0};
     t->settings = *settings;
     t->changes++;
     if (was_recovering)
@@ -365,6 +368,10 @@ void tier_status(struct tier *t, struct tier_status *out)
         out->error = "has a tier whose manifest is nearly full";
     if (out->lag - LAG_TOLERATED > t->settings.upload_interval)
         out->error = "is behind with its uploads to the tier";
+    struct tier_service_stats service;
+    tier_service_stats(t->service, &service);
+    if (!service.configured && m->remote_msgs > 0)
+        out->error = "cannot read from its tier: the server's configuration has no tier";
     for (size_t i = TIER_ACTIVITIES; i-- > 0;) {
         if (t->troubles[i].backoff.failures > 0)
             out->error = t->troubles[i].error.text;

@@ -20,6 +20,7 @@
 /* The checkpoint from which a new stream takes its messages. `checkpoint.version` is 0 if there is none. */
 struct tier_origin {
     uint64_t id;
+    char prefix[TIER_PREFIX_MAX]; /* empty, unless the stream has moved from another account */
     struct tier_object checkpoint;
     uint64_t last; /* the checkpoint's last sequence */
 };

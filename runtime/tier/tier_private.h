@@ -81,6 +81,7 @@ struct tier_leading {
     struct upload *upload; /* the oldest of its run */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
+    unsigned early_uploads;          /* that have delayed the next checkpoint */
     bool rewrote;                    /* the last segment that was uploaded replaced others */
     bool no_erase;                   /* nothing was erased since the last run of uploads began */
     uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
@@ -102,7 +103,8 @@ struct tier {
     struct tier_options options;
     struct tier_settings settings;
     struct manifest manifest;
-    uint64_t changes; /* counts what may outdate the checkpoint, from 1 */
+    uint64_t changes;      /* counts what may outdate the checkpoint, from 1 */
+    uint64_t purged_after; /* the stream's last sequence when a purge or rollup last changed the manifest */
     struct store_limits limits;
     bool limits_are_local;
     struct tier_view view;

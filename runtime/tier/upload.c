@@ -195,6 +195,7 @@ static uint32_t digest_of(struct tier *t, slice config)
     if (t->service->keys.key.len > 0)
         crypt_kek(t->service->keys.key, SLICE_EMPTY, SLICE_LIT("checkpoint digest"), key);
     buf_bytes(&all, key, sizeof key);
+    buf_counted(&all, t->options.account);
     buf_slice(&all, config);
     manifest_encode_segments(&t->manifest, &all);
     uint32_t digest = crc32c(buf_view(&all));

@@ -168,10 +168,18 @@ static void run_verify(void)
 
 /* ---- recover ---- */
 
+/* A stream that has moved to another account keeps its prefix, which the server cannot derive from the id. */
+static const char *location_of(const struct listed_stream *s)
+{
+    char usual[TIER_PREFIX_MAX];
+    tier_prefix(s->checkpoint.account, s->checkpoint.stream, 0, usual);
+    return strncmp(usual, s->prefix, strlen(usual) - TIER_ID_LEN) == 0 ? s->id : s->prefix;
+}
+
 static slice origin_of(const struct listed_stream *s)
 {
     char key[BUCKET_KEY_MAX];
-    tier_key(s->id, s->newest, key);
+    tier_key(location_of(s), s->newest, key);
     return cli_format("%s/%016llx", key, (unsigned long long)s->checkpoint.manifest.uploaded);
 }
 
@@ -184,7 +192,7 @@ static bool has_begun(const struct listed_stream *s, const char *name, slice wha
         return false;
     slice metadata = json_get(api_check(info, what), "config.metadata");
     if (!slice_starts(json_get_text(json_get_key(metadata, SLICE_LIT(TIER_RECOVER_KEY)), ""),
-                      slice_str(s->id)))
+                      slice_str(location_of(s))))
         cli_fail(CLI_FAILED, "stream %s exists already", name);
     return true;
 }
@@ -203,7 +211,8 @@ static slice await_adoption(const struct listed_stream *s, const char *name, sli
         if (cli_now() - began > (problem.len > 0 ? WAIT_FAILING : WAIT))
             cli_fail(CLI_FAILED,
                      "stream %s %.*s. It needs a login of account %.*s, and servers with this tier and key. "
-                     "It keeps trying; run this command again to finish",
+                     "It keeps trying; run this command again to finish. If the login was wrong, delete the "
+                     "new stream",
                      name, CLI_S(problem.len > 0 ? problem : SLICE_LIT("is still recovering")),
                      CLI_S(s->checkpoint.account));
     }

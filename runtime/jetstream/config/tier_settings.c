@@ -15,9 +15,24 @@ static bool read_duration(slice text, int64_t *ns)
            *ns <= DURATION_MAX;
 }
 
+/* Takes ACCOUNT/STREAM/ off a text that begins with a whole prefix, and returns the rest. */
+static slice read_prefix(slice text, struct tier_origin *o)
+{
+    for (size_t end = 0; end < text.len && end < sizeof o->prefix; end++) {
+        if (text.ptr[end] == '/' && tier_prefix_is_valid(slice_first(text, end))) {
+            memcpy(o->prefix, text.ptr, end);
+            o->prefix[end] = '\0';
+            return slice_from(text, end - TIER_ID_LEN);
+        }
+    }
+    return text;
+}
+
+/* The text is [ACCOUNT/STREAM/]ID/CHECKPOINT/LAST. */
 static bool read_origin(slice text, struct tier_origin *o)
 {
     enum { PART = TIER_ID_LEN + 1 };
+    text = read_prefix(text, o);
     if (text.len <= (size_t)2 * PART || text.ptr[TIER_ID_LEN] != '/' || text.ptr[text.len - PART] != '/')
         return false;
     return tier_id_parse(slice_first(text, TIER_ID_LEN), &o->id) &&

@@ -1,0 +1,136 @@
+// operations.mjs: repairs, moves, restores and recoveries of streams whose tier is a directory.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { until } from '../clients/cluster.mjs';
+import { load, Peer, runAll } from '../clients/peer.mjs';
+import { libnats, MB, midge, scratch, settled, succeeds, tiers } from './servers.mjs';
+
+const { Objm } = load('@nats-io/obj');
+
+const [COUNT, SIZE] = [100, 20000];
+const FLAGS = ['--tier-local-bytes', '0', '--tier-upload-interval', '100ms'];
+const ACCOUNTS = 'accounts { APP { jetstream: on, users: [{ user: app, password: app }] } }\nno_auth_user: app';
+
+const command = (peer, ...args) => succeeds(midge(peer, ...args));
+const offline = (...args) => spawnSync(process.env.SERVER_UNDER_TEST, ['store', ...args], { encoding: 'utf8' });
+const stateOf = async (peer) => JSON.parse(await command(peer, 'stream', 'info', 'S', '--json')).state;
+const listed = async (peer, stream) => JSON.parse(await command(peer, 'tier', 'ls', stream, '-c', peer.config, '--json'))[0];
+const recover = (peer, stream) => midge(peer, 'tier', 'recover', stream, '-c', peer.config, '--force');
+const configure = (peer, change) => writeFileSync(peer.config, change(`${readFileSync(peer.config)}`));
+
+async function start(more = '') {
+    const block = (await tiers.directory()).block();
+    const peer = await Peer.start(`jetstream { ${block}\n${more} }\n`);
+    await command(peer, 'stream', 'add', 'S', '--subjects', 'S.*', ...FLAGS);
+    await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE));
+    await settled(peer, 'S', 0);
+    return { peer, block };
+}
+
+async function hasEverything(peer) {
+    assert.equal((await stateOf(peer)).messages, COUNT);
+    await succeeds(libnats([peer], 'S', 'replay', COUNT, SIZE));
+}
+
+await runAll({
+    async 'a repair keeps the messages in the tier'() {
+        const { peer } = await start('key: secret');
+        await until('the store has an identity', async () => existsSync(join(peer.folder, 'jetstream-tier/identity')));
+        await peer.stop();
+        const copy = join(scratch, 'repaired');
+        assert.equal(offline('repair', peer.folder, copy, '--key', 'secret').status, 0);
+        writeFileSync(join(peer.folder, 'jetstream/$G/streams/S/tier.db'), 'damaged');
+        for (const args of [['verify', peer.folder], ['repair', peer.folder, `${copy}-again`]]) {
+            const { status, stdout, stderr } = offline(...args, '--key', 'secret');
+            assert(status === 2 && /tier\.db.*it is damaged/.test(stdout + stderr), stdout + stderr);
+        }
+        for (const name of ['jetstream', 'jetstream-tier/identity']) {
+            rmSync(join(peer.folder, name), { recursive: true });
+            renameSync(join(copy, name), join(peer.folder, name));
+        }
+        await peer.restart();
+        await hasEverything(peer);
+        await command(peer, 'stream', 'edit', 'S', '--force', '--no-tier');
+        await until('the recall ends', async () => {
+            const tier = (await stateOf(peer)).midge_tier;
+            return tier?.state !== 'recalling' || tier;
+        });
+        await hasEverything(peer);
+        return peer;
+    },
+
+    async 'a replaced object is recovered'() {
+        const { peer, block } = await start();
+        const nc = await peer.connect();
+        const store = await new Objm(nc).create('O', { metadata: { 'midge.tier.upload_interval': '100ms' } });
+        await store.putBlob({ name: 'a' }, Buffer.from('old'));
+        await settled(peer, 'OBJ_O', MB);
+        await command(peer, 'stream', 'edit', 'OBJ_O', '--force', '--tier-upload-interval', '1h');
+        await store.putBlob({ name: 'a' }, Buffer.from('new'));
+        await until('a checkpoint has the removal', async () => {
+            const { messages, last_seq: last } = await listed(peer, 'OBJ_O');
+            return messages < last;
+        });
+        await nc.close();
+        await peer.stop('SIGKILL');
+        const next = await Peer.start(`jetstream { ${block} }`);
+        await succeeds(recover(next, 'OBJ_O'));
+        const again = await next.connect();
+        assert.equal(`${Buffer.from((await (await new Objm(again).open('O')).getBlob('a')) ?? 'nothing')}`, 'new');
+        await again.close();
+        return next;
+    },
+
+    async 'a moved stream is recovered in its new account, and only there'() {
+        const { peer, block } = await start();
+        await peer.stop();
+        assert.equal(offline('move-account', peer.folder, '$G', 'APP').status, 0);
+        configure(peer, (text) => text + ACCOUNTS);
+        await peer.restart();
+        await until('the checkpoint has the new account', async () => (await listed(peer, 'S')).account === 'APP');
+        await peer.stop();
+        const former = await Peer.start(`jetstream { ${block} }`);
+        assert.match((await recover(former, 'S')).text, /belongs to another account/);
+        await command(former, 'stream', 'rm', 'S', '--force');
+        const next = await Peer.start(`jetstream { ${block} }\n${ACCOUNTS}`);
+        await succeeds(recover(next, 'S'));
+        await hasEverything(next);
+        await former.close();
+        return next;
+    },
+
+    async 'servers without a tier restore a backup'() {
+        const { peer } = await start();
+        const backup = join(scratch, 'backup');
+        await command(peer, 'stream', 'backup', 'S', backup);
+        for (const program of [process.env.SERVER_UNDER_TEST, process.env.NATS_SERVER].filter(Boolean)) {
+            const other = await Peer.start('jetstream {}', program);
+            await command(other, 'stream', 'restore', backup, '--no-tier');
+            await other.stop();
+            await other.restart();
+            await hasEverything(other);
+            assert.equal((await stateOf(other)).midge_tier, undefined);
+            await other.close();
+        }
+        return peer;
+    },
+
+    async 'a cancelled recall is no problem, and a missing tier block is one'() {
+        const { peer, block } = await start();
+        const problem = async () => (await stateOf(peer)).midge_tier.problem ?? '';
+        await peer.stop();
+        configure(peer, (text) => text.replace(block, `${block}\nmax_file_store: 1MB`));
+        await peer.restart();
+        await command(peer, 'stream', 'edit', 'S', '--force', '--no-tier');
+        await until('the recall waits', async () => /max_file_store/.test(await problem()));
+        await command(peer, 'stream', 'edit', 'S', '--force', ...FLAGS);
+        assert.equal(await problem(), '');
+        await peer.stop();
+        configure(peer, (text) => text.replace(block, ''));
+        await peer.restart();
+        assert.match(await problem(), /has no tier/);
+        return peer;
+    },
+});
