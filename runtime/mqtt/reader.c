@@ -219,6 +219,18 @@ static bool take_positions(struct mqtt_session *s, const struct mqtt_js_response
     return true;
 }
 
+/* After a failed save, the record lists packets that the client has acknowledged since. The queue is past
+ * their messages and no longer keeps them, so sending them again would begin an exchange that may not be
+ * resumable. */
+static void skip_released(struct mqtt_session *s, const struct codec_json_ints *positions)
+{
+    int64_t lowest = positions->count > 0 ? INT64_MAX : 0;
+    for (size_t i = 0; i < positions->count; i++)
+        lowest = positions->items[i] < lowest ? positions->items[i] : lowest;
+    for (struct mqtt_entry *e = s->queue.publishes.unsent; e != NULL && lowest > 0; e = e->next)
+        e->is_gone |= e->source.feed == s->reader && e->filter != NULL && e->source.seq <= (uint64_t)lowest;
+}
+
 static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     if (answer->ticket == 0)
@@ -263,6 +275,8 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     if (ok && current) {
         if (s->uncertain && !s->active && answer->delivered.stream_seq > f->maybe_sent)
             f->maybe_sent = answer->delivered.stream_seq;
+        if (!s->active && !answer->did_create)
+            skip_released(s, &answer->positions);
         f->state = MQTT_FEED_READY;
         s->reading.opened = s->changes;
         s->reading.newest = 0;
