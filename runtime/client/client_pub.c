@@ -288,18 +288,19 @@ size_t client_publish_run(struct client *c, slice subject, slice *in)
     if (!allows_runs(c, subject) || !delivery_run_begin(d, &c->origin, c->principal.account, subject))
         return 0;
     /* A run must fit well between the fill level at which an outbox stalls publishers and its limit. */
-    size_t bytes = 0, unread = in->len, room = client_settings(c->host)->max_pending / 16;
+    size_t bytes = 0, room = client_settings(c->host)->max_pending / 16;
     room = room < RUN_BYTES_MAX ? room : RUN_BYTES_MAX;
+    const slice unread = *in;
     while (run.count < RUN_MESSAGES_MAX) {
         struct codec_client_event ev;
         const struct codec_client before = c->parser;
-        slice rest = *in;
-        if (codec_client_next(&c->parser, &rest, &ev) != CODEC_EVENT || !joins_run(c, &ev, subject) ||
-            unread - rest.len > room) {
+        const size_t left = in->len; /* A copy of the whole slice would wait for the parser's two stores. */
+        if (codec_client_next(&c->parser, in, &ev) != CODEC_EVENT || !joins_run(c, &ev, subject) ||
+            unread.len - in->len > room) {
             c->parser = before;
+            *in = slice_from(unread, unread.len - left);
             break;
         }
-        *in = rest;
         items[run.count++] = (struct run_item){ev.pub.reply, ev.pub.payload, ev.pub.size_text};
         bytes += ev.pub.payload.len;
     }

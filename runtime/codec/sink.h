@@ -74,8 +74,14 @@ static inline slice sink_digits(uint8_t room[20], uint64_t value)
 
 static inline void sink_number(struct sink *s, uint64_t value)
 {
-    uint8_t room[20];
-    sink_put(s, sink_digits(room, value));
+    size_t count = 1;
+    uint64_t rest = value;
+    for (; rest >= 10000; rest /= 10000)
+        count += 4;
+    count += (size_t)(rest >= 10) + (rest >= 100) + (rest >= 1000);
+    if (s->out != NULL)
+        sink_digits_in(s->out + s->len, count, value);
+    s->len += count;
 }
 
 #endif

@@ -2,6 +2,7 @@
 #include "interest/tree.h"
 
 #include "base/hash.h"
+#include "codec/bytes.h"
 #include "interest/token.h"
 #include <stdlib.h>
 
@@ -69,7 +70,7 @@ static inline __attribute__((always_inline)) struct tree_node *edge_find(const s
     *pos = dirhash_seek(&t->edges, hash);
     for (uint64_t e; (e = dirhash_next(pos)) != 0;) {
         struct tree_node *n = node_of_entry(e);
-        if (n->parent == parent && slice_eq(slice_make(n->token, n->token_len), token))
+        if (n->parent == parent && bytes_equal(slice_make(n->token, n->token_len), token))
             return n;
     }
     return NULL;
