@@ -43,7 +43,8 @@ Each command installs the packages that it needs (with apt-get, as root or by su
   cross [ARCH...]         run the unit tests and JetStream scenarios on the static binaries for ARM, under qemu
   clean                   remove build/, dist/ and gen/*.c
 
-TYPE is release (the default), debug, asan or tsan.
+TYPE is release (the default), optimized, debug, asan or tsan. An optimized build compiles twice, and measures the
+server in between. The packages and this machine's static binary are built that way, unless MIDGE_OPTIMIZE=OFF.
 MIDGE_DECODE=OFF leaves out `midge decode` and `midge capture`, and so needs no libpcap.
 MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing peer or tool an error instead
 of a reason to skip tests. CI sets both.
@@ -55,7 +56,7 @@ die() {
     printf 'build.sh: %s\n' "$*" >&2
     exit 1
 }
-is_test_type() { [[ $1 =~ ^(release|debug|asan|tsan)$ ]]; }
+is_test_type() { [[ $1 =~ ^(release|optimized|debug|asan|tsan)$ ]]; }
 
 # Where ccache is installed, all checkouts share what one of them compiled.
 if command -v ccache >/dev/null; then
@@ -68,7 +69,7 @@ fi
 configure() {
     local type=$1 tests=$2 dir=build/$1 flags parts=(build generate) changes=()
     case $type in
-    release) flags=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_C_FLAGS_RELEASE=-O2") ;;
+    release | optimized) flags=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_C_FLAGS_RELEASE=-O2") ;;
     debug) flags=(-DCMAKE_BUILD_TYPE=Debug) ;;
     asan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address -DCMAKE_C_COMPILER=clang-14) ;;
     tsan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=thread -DCMAKE_C_COMPILER=clang-14) ;;
@@ -81,7 +82,7 @@ configure() {
             "-DCMAKE_C_FLAGS_RELEASE=-O2 -g1 -fstack-protector-strong -Wformat -Werror=format-security -D_FORTIFY_SOURCE=2"
             -DCMAKE_{EXE,SHARED}_LINKER_FLAGS="-Wl,-z,relro -Wl,-z,now")
         ;;
-    *) die "unknown build type '$type' (release, debug, asan, tsan, fuzz, coverage, deb)" ;;
+    *) die "unknown build type '$type' (release, optimized, debug, asan, tsan, fuzz, coverage, deb)" ;;
     esac
     [ "$tests" = OFF ] || parts+=(check)
     [ "$tests/${MIDGE_DECODE:-}" = OFF/OFF ] || parts+=(decode)
@@ -105,6 +106,7 @@ cmd_build() {
     [ $# -eq 0 ] || shift
     case $* in programs | product | midge) tests=OFF ;; esac
     configure "$type" "$tests"
+    case $type in optimized | deb) tools/optimize.sh "build/$type" midge "build/$type/midge" ;; esac
     say "building $type${1:+: $*}"
     # Huge pages save the compiler page faults, and one extra job keeps the processors busy while ninja starts the next.
     GLIBC_TUNABLES=${GLIBC_TUNABLES-glibc.malloc.hugetlb=1} ninja -C "build/$type" -j "$(($(nproc) + 1))" "$@" >&2

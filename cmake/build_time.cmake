@@ -23,7 +23,8 @@ set(MIDGE_COLD_SOURCES
     "runtime/store/backup_"
     "runtime/store/file/repair")
 
-# midge_lower_optimization(SOURCE...): adds the lower level to the options of those sources that are cold.
+# midge_lower_optimization(SOURCE...): adds the lower level to the options of those sources that are cold. The others
+# get the options of optimize.cmake.
 function(midge_lower_optimization)
     if(NOT CMAKE_BUILD_TYPE STREQUAL "Release")
         return()
@@ -37,17 +38,22 @@ function(midge_lower_optimization)
         cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
         foreach(pattern ${MIDGE_COLD_SOURCES})
             if(path MATCHES "^${pattern}")
+                set(path "")
                 set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS ${level})
                 break()
             endif()
         endforeach()
+        if(path)
+            midge_optimize_source(${source} ${path})
+        endif()
     endforeach()
 endfunction()
 
 # midge_precompile(LIBRARY): lets the library use the precompiled system headers. ccache does not cache a
 # compilation that uses them, so a build with a compiler launcher does without.
 function(midge_precompile library)
-    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU" OR CMAKE_C_COMPILER_LAUNCHER)
+    if(NOT CMAKE_BUILD_TYPE STREQUAL "Release" OR NOT CMAKE_C_COMPILER_ID STREQUAL "GNU" OR CMAKE_C_COMPILER_LAUNCHER
+        OR MIDGE_PROFILE)
         return()
     endif()
     if(NOT TARGET midge-system-headers)

@@ -29,8 +29,10 @@ tools/deps.sh cross
 runner=${SCENARIO_RUNNER:-build/release/tests/scenario}
 [ -n "${SCENARIO_RUNNER:-}" ] || ./build.sh build release scenario
 tests/certs.sh build/static/certs
+configure_target amd64
 build_target amd64 midge-static
 for arch; do
+    configure_target "$arch"
     build_target "$arch" midge-static "${unit_tests[@]}"
     dir=$PWD/build/static/$arch/cross
     # qemu's default arm64 processor authenticates pointers, which it emulates very slowly.

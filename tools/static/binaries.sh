@@ -32,14 +32,18 @@ END
 }
 
 # functions_to_keep BUILD: prints the symbols that /stacksz and the profiles need: all of midge's functions, and those that
-# the libraries export.
+# the libraries export. A name with a dot is a copy or a part that the optimizer has made.
 functions_to_keep() {
-    "$triple-nm" --defined-only "$1"/libmidge-*.a | awk '$2 ~ /^[tT]$/ { print $3 }'
-    "$triple-nm" "$1/static/midge" | awk '$2 ~ /^[TW]$/ && $3 !~ /^ossl_/ { print $3 }'
+    "$triple-readelf" -sW "$1"/libmidge-*.a | awk '$4 == "FUNC" { print $8 }'
+    "$triple-nm" "$1/static/midge" | awk '$2 ~ /^[TW]$/ && $3 !~ /^ossl_/ || $2 == "t" && $3 ~ /\./ { print $3 }'
 }
 
 mkdir -p "$out"
 for arch; do
+    configure_target "$arch"
+    if [ "$triple" = "$(gcc -dumpmachine)" ]; then # Only this machine's binary can play the loads.
+        tools/optimize.sh "build/static/$arch" midge-static "build/static/$arch/static/midge"
+    fi
     build_target "$arch" midge-static
     file=$out/midge-$version-linux-$arch
     built=build/static/$arch/static/midge

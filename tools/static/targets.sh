@@ -19,10 +19,9 @@ select_target() {
     esac
 }
 
-# build_target ARCH TARGET...: builds these CMake targets in build/static/ARCH.
-build_target() {
+# configure_target ARCH: configures an ordinary build in build/static/ARCH.
+configure_target() {
     local arch=$1 dir=build/static/$1 sysroot=$PWD/build/static/sysroot-$1
-    shift
     select_target "$arch"
     tools/deps.sh build generate "static-$arch"
     tools/static/sysroot.sh "$arch" "$sysroot"
@@ -30,7 +29,13 @@ build_target() {
     say "building for $arch"
     cmake -S . -B "$dir" -G Ninja --no-warn-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
         "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
-        -DMIDGE_TESTS=OFF -DMIDGE_DECODE=ON "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >/dev/null
+        -DMIDGE_TESTS=OFF -DMIDGE_DECODE=ON -DMIDGE_PROFILE= "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >/dev/null
+}
+
+# build_target ARCH TARGET...: builds these CMake targets there.
+build_target() {
+    local dir=build/static/$1
+    shift
     # glibc warns of every function that could load a module; server/static/any_linux.c keeps it from doing so.
     cmake --build "$dir" -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "$@" |
         sed -u '/ld: .*: in function .*:$/d; /in statically linked applications requires at runtime/d' >&2
