@@ -26,6 +26,7 @@ Each command installs the packages that it needs (with apt-get, as root or by su
                           measure a load beside the Go server, or run a named micro-benchmark; --baseline MIDGE as
                           the first argument measures an earlier build, too
   bench speed [NAME...]   measure the headline loads and latencies beside the Go server, Redis and the machine's limit
+  bench page              measure the servers for docs/performance.md in one run
   bench chart             redraw docs/performance.svg
   fuzz [NAME] [SECONDS]   run one fuzzer, or each in turn; fuzz keep [NAME] adds what they found to the seeds
   coverage [FILE]         report the branches of the codec toolkit that its unit tests take; with FILE, those not taken

@@ -10,6 +10,7 @@
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
 # `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
 # `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
+# `bench.sh page` runs both, and the loads of a fleet, of ordering by key and of the tier. These three measure an optimized build.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -31,16 +32,25 @@ if [ "${1:-}" = --baseline ]; then
     [ -x "$baseline" ] || die "no program at '$baseline'"
     shift 2
 fi
-if [ "${1:-}" = slow-disk ]; then
-    ./build.sh build release midge
-    [ -x "$go" ] || tests/prepare.sh
-    exec tests/bench/slow_disk.py --go "$go" "${@:2}"
-fi
-if [ "${1:-}" = speed ]; then
-    ./build.sh build release midge nats-load js-load cluster-load limit-load
+if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
+    [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys}-load
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
-    BASELINE=$baseline exec tools/bench_speed.py "${@:2}"
+    export MIDGE=$midge BASELINE=$baseline
+    [ "$1" != speed ] || exec tools/bench_speed.py "${@:2}"
+    [ "$1" != slow-disk ] || exec tests/bench/slow_disk.py --midge "$midge" --go "$go" "${@:2}"
+    tools/deps.sh test bench
+    tests/prepare.sh
+    mkdir -p "$out"
+    {
+        tools/bench_speed.py
+        tests/bench/slow_disk.py --midge "$midge" --go "$go"
+        tests/bench/mqtt_fleet.py "$(PATH=$PATH:/usr/sbin command -v mosquitto)" "$midge"
+        build/release/bench/keys-load --server "$midge" --go "$go" rate stuck
+        SERVER_UNDER_TEST=$(realpath "$midge") NODE_PATH=$PWD/build/npm/node_modules LOOPS=2 node tests/tier/bench.mjs 512
+    } | tee "$out/page.md"
+    exit
 fi
 flags=(--loops "${LOOPS:-0}" --seconds "$seconds")
 if [ "${1:-}" = jetstream ]; then

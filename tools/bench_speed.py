@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""bench_speed.py [LOAD...]: the headline loads on midge, the Go server, Redis and the machine's limit, in one run.
+"""bench_speed.py [LOAD...]: the loads on midge, the Go server, Redis, mosquitto and the machine's limit, in one run.
 
 `./build.sh bench speed` builds the load generators and calls this. The servers take turns in each round, and the
-median of the rounds counts. Redis plays the durable loads if redis-server is on the PATH. Environment: ROUNDS (3),
-SECONDS_EACH (2), LOOPS, MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the tables of
-docs/performance.md (rates, latencies, and one loop against two), and writes them to build/bench/speed.md.
+median of the rounds counts. Redis plays the durable loads and mosquitto those of MQTT, if they are installed.
+Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS, MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the
+first tables of docs/performance.md, and writes them to build/bench/speed.md.
 """
 import collections
 import os
@@ -23,6 +23,7 @@ class Row(NamedTuple):
     generator: str
     load: str
     go_load: str = ""  # what the Go server plays, if that differs
+    metric: str = "rate"
 
 
 RATES = [
@@ -31,7 +32,7 @@ RATES = [
     Row("Fan-out to 8", "nats-load", "fanout-8"),
     Row("Fan-out to 1,000", "nats-load", "fanout-1000"),
     Row("Fan-out of 64 KiB to 4", "nats-load", "fanout-64k-4"),
-    Row("4 pairs", "nats-load", "pairs-4"),
+    Row("8 pairs", "nats-load", "pairs-8"),
     Row("Queue group of 8", "nats-load", "queue-2x8"),
     Row("Wildcards, 10,000 subjects", "nats-load", "wildcards"),
     Row("TLS fan-out to 1", "nats-load", "tls-fanout-1"),
@@ -43,9 +44,24 @@ RATES = [
     Row("File stream, 1 in flight, only midge fsyncs", "js-load", "one-128-durable", "one-128-lazy"),
     Row("File stream, 512 in flight, only midge fsyncs", "js-load", "publish-512-durable", "publish-512-lazy"),
     Row("Pull in batches of 100", "js-load", "pull-100-lazy"),
+    Row("Push with acks", "js-load", "push-lazy"),
     Row("Direct get, 64 in flight, 100,000 keys", "js-load", "kv-get-lazy"),
     Row("3 replicas, 512 in flight, only midge fsyncs", "cluster-load", "r3-512-durable", "r3-512-lazy"),
     Row("3 replicas, 1 in flight, only midge fsyncs", "cluster-load", "r3-one-durable", "r3-one-lazy"),
+    Row("Across a route, 16 B", "fabric-load", "route-16"),
+    Row("Across a route, 1 KiB", "fabric-load", "route-1k"),
+    Row("MQTT, QoS 0 to 16 subscribers", "mqtt-load", "fanout-qos0-16"),
+    Row("MQTT, QoS 1 from 8 publishers", "mqtt-load", "publish-qos1-8"),
+]
+COSTS = [
+    Row("MiB just after the start", "nats-load", "idle-2000", metric="rss_at_start_mib"),
+    Row("KiB for each idle connection", "nats-load", "idle-2000", metric="rss_kib_per_connection"),
+    Row("KiB for each idle MQTT client", "mqtt-load", "idle-clients", metric="kib_per_client"),
+    Row("MiB with a million subscriptions", "nats-load", "subscriptions-1m", metric="rss_mib"),
+    Row("Processor µs of 3 servers for a replicated message", "cluster-load", "r3-512-durable", "r3-512-lazy",
+        "cpu_s_per_million"),
+    Row("Processor ms a second for 100 idle replicated streams", "cluster-load", "r3-idle", metric="cpu_ms_per_s"),
+    Row("ms that a publisher waits when the leader is killed", "cluster-load", "r3-death", metric="ms_without_answer"),
 ]
 LATENCIES = [
     Row("Request and reply, 4,000 a second", "nats-load", "latency-request"),
@@ -53,7 +69,7 @@ LATENCIES = [
     Row("Durable publish, 1,000 a second", "js-load", "latency-publish-durable"),
     Row("The same beside 512 in flight to another stream", "js-load", "latency-publish-bulk-durable"),
 ]
-SCALING = ("pairs-4", "queue-2x8", "fanout-1000")  # loads that midge also plays with each of LOOP_COUNTS
+SCALING = ("pairs-8", "queue-2x8", "fanout-1000")  # loads that midge also plays with each of LOOP_COUNTS
 LOOP_COUNTS = {"1 loop": "1", "2 loops": "2"}
 
 Results = dict[tuple[str, str, str], list[float]]  # by server, load and metric
@@ -68,7 +84,8 @@ def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
     """Lists each run once, as server, program, generator and load."""
     midge = os.environ.get("MIDGE", "build/release/midge")
     midges = {"midge": midge, "baseline": os.environ.get("BASELINE")}
-    yardsticks = {"limit": "bare", "redis": shutil.which("redis-server")}
+    yardsticks = {"limit": "bare", "other": shutil.which("redis-server")}
+    mosquitto = shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin")
     limited = output("limit-load", "--list")
     runs = []
     for row in rows:
@@ -77,6 +94,8 @@ def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
                   row.go_load or row.load)]
         runs += [(name, path, "limit-load", row.load) for name, path in yardsticks.items()
                  if path and row.load in limited]
+        if mosquitto and row.generator == "mqtt-load":
+            runs += [("other", mosquitto, row.generator, row.load)]
         runs += [(name, midge, row.generator, row.load) for name in LOOP_COUNTS if row.load in SCALING]
     return list(dict.fromkeys(runs))
 
@@ -97,7 +116,7 @@ def measure(rows: list[Row], rounds: int) -> Results:
 
 def shown(value: float) -> str:
     """Rounds to three significant digits. A missing value is an empty cell."""
-    return f"{float(f'{value:.3g}'):,.0f}" if value else ""
+    return f"{float(f'{value:.3g}'):,.{int(value < 10)}f}" if value else ""
 
 
 def tables(results: Results, rows: list[Row]) -> str:
@@ -106,14 +125,14 @@ def tables(results: Results, rows: list[Row]) -> str:
         return statistics.median(results.get((server, load, metric), [0.0]))
 
     baseline = bool(os.environ.get("BASELINE"))
-    lines = ["| Load | midge | Go | midge / Go | Redis | Limit | Share of the limit |"
+    lines = ["| Load | midge | Go | midge / Go | Redis or mosquitto | Limit | Share of the limit |"
              + " midge / baseline |" * baseline, "| --- |" + " ---: |" * (6 + baseline)]
     for row in (row for row in RATES if row in rows):
-        midge, go, redis, limit, old = (median(s, row, "rate") for s in ("midge", "go", "redis", "limit", "baseline"))
+        midge, go, redis, limit, old = (median(s, row, "rate") for s in ("midge", "go", "other", "limit", "baseline"))
         cells = [row.title, shown(midge), shown(go), f"{midge / go:.{1 + (midge < go)}f}", shown(redis), shown(limit),
                  f"{100 * midge / limit:.0f}%" if limit else ""] + ([f"{midge / old:.2f}"] if baseline else [])
         lines.append(f"| {' | '.join(cells)} |")
-    servers = ["midge", "go", "redis", "limit"] + ["baseline"] * baseline
+    servers = ["midge", "go", "other", "limit"] + ["baseline"] * baseline
     lines += ["", "| p50 / p99 / p99.9, in µs | midge | Go | Redis | Limit | Generator late, midge / Go |"
               + " baseline |" * baseline, "| --- |" + " ---: |" * (len(servers) + 1)]
     for row in (row for row in LATENCIES if row in rows):
@@ -125,14 +144,18 @@ def tables(results: Results, rows: list[Row]) -> str:
     for row in (row for row in RATES if row in rows and row.load in SCALING):
         one, two = (median(server, row, "rate") for server in LOOP_COUNTS)
         lines.append(f"| {row.title} | {shown(one)} | {shown(two)} | {two / one:.2f} |")
+    servers.remove("limit")
+    lines += ["", "| Cost | midge | Go | mosquitto |" + " baseline |" * baseline, "| --- |" + " ---: |" * len(servers)]
+    for row in (row for row in COSTS if row in rows):
+        lines.append(f"| {row.title} | {' | '.join(shown(median(server, row, row.metric)) for server in servers)} |")
     return "\n".join(lines) + "\n"
 
 
 def main(names: list[str]) -> None:
-    known = [row.load for row in RATES + LATENCIES]
+    known = [row.load for row in RATES + LATENCIES + COSTS]
     if not set(names) <= set(known):
         sys.exit(f"bench: the loads of 'speed' are {' '.join(dict.fromkeys(known))}")
-    rows = [row for row in RATES + LATENCIES if not names or row.load in names]
+    rows = [row for row in RATES + LATENCIES + COSTS if not names or row.load in names]
     text = tables(measure(rows, int(os.environ.get("ROUNDS", "3"))), rows)
     pathlib.Path("build/bench").mkdir(exist_ok=True)
     pathlib.Path("build/bench/speed.md").write_text(text)

@@ -29,7 +29,7 @@ static const struct yardstick {
     {{"publish-16", "read and discard"}, {BARE_RELAY, 1, SMALL, 0}, 1 << 16, 1},
     {{"fanout-1", "relay to 1"}, {BARE_RELAY, 2, SMALL, SMALL}, 1 << 16, 1},
     {{"fanout-8", "relay to 8"}, {BARE_RELAY, 9, SMALL, SMALL}, 1 << 16, 8},
-    {{"pairs-4", "relay to 1"}, {BARE_RELAY, 2, SMALL + 4, SMALL + 4}, 1 << 16, 1},
+    {{"pairs-8", "relay to 1"}, {BARE_RELAY, 2, SMALL + 4, SMALL + 4}, 1 << 16, 1},
     {{"queue-2x8", "relay to 1"}, {BARE_RELAY, 2, SMALL, SMALL}, 1 << 16, 1},
     {{"wildcards", "relay to 2"}, {BARE_RELAY, 3, SMALL + 6, SMALL + 6}, 1 << 16, 2},
     {{"fanout-1000", "relay to 1,000"}, {BARE_RELAY, 1001, SMALL, SMALL}, 1024, 1000},

@@ -682,6 +682,7 @@ const struct load loads[] = {
     {"fanout-1000", "1 publisher, 1,000 subscribers", false, play_fanout, 1000, 1024, NULL},
     {"fanout-64k-4", "1 publisher, 4 subscribers, 64 KiB", false, play_large_fanout, 4, 65536, NULL},
     {"pairs-4", "4 publishers with a subscriber each", false, play_pairs, 4, 0, NULL},
+    {"pairs-8", "8 publishers with a subscriber each", false, play_pairs, 8, 0, NULL},
     {"queue-2x8", "2 publishers into a group of 8", false, play_queue, 2, 8, NULL},
     {"wildcards", "10,000 subjects, 2 matching wildcards", false, play_wildcards, 10000, 0, NULL},
     {"request-1", "1 request under way", false, play_requests, 1, 0, NULL},
