@@ -1,4 +1,4 @@
-/* room.h: tells whether the disk has room for new messages.
+/* room.h: tells whether the disk has room for new messages, and keeps up with them.
  *
  * A store appends for as long as the disk lets it, because a replica must apply what its group has committed.
  * So whoever admits a message asks first. For all kinds of store. Owner thread: the store's. */
@@ -10,5 +10,10 @@
 /* Returns false if writing `bytes` would take the space that is kept for acks, purges and deletions.
  * store_status then reports STORE_NO_SPACE until there is room. Asks the disk only while space is scarce. */
 bool store_has_room(struct store *, uint64_t bytes);
+
+/* Returns false if appending a record of `bytes` could make the thread wait for the disk. The store then
+ * starts the necessary writes, and the caller asks again after hooks.progress or hooks.ready. A write that
+ * fails here is reported as by store_commit. */
+bool store_keeps_up(struct store *, uint64_t bytes);
 
 #endif

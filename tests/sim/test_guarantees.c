@@ -402,6 +402,64 @@ static void new_and_dropped_blocks_hold_up_no_loop(void)
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "key: \"secret\"", STREAM("")), 0);
 }
 
+/* Publishes to a stream with one replica while the storage stands still, and then lets the storage go on. */
+static void outrun_the_disk(struct run *r, const char *jetstream, const char *config, unsigned messages)
+{
+    enum { SIZE = 20000 };
+    const char *hdr =
+        strstr(config, "rollup") != NULL ? "NATS/1.0\r\nNats-Rollup: all\r\n\r\n" : "NATS/1.0\r\n\r\n";
+    const struct step create = {.subject = API "STREAM.CREATE.S", .body = config, .confirmed = "did_create"};
+    begin_counting(r, 1, jetstream);
+    CU_ASSERT_FATAL(take_step(r, &create) && ask(r, "s.a", "1", "\"seq\""));
+    struct sim_client *c = rig_client(&r->rig, 0, false);
+    hold_storage(r, true);
+    for (unsigned i = 0; i < messages; i++) {
+        sim_client_send(c, "HPUB s.a %zu %zu\r\n%s", strlen(hdr), strlen(hdr) + SIZE, hdr);
+        for (unsigned k = 0; k < SIZE / 1000; k++)
+            sim_client_send(c, "%01000u", k);
+        sim_client_send(c, "\r\n");
+        sim_client_sync(c);
+    }
+    CU_ASSERT_EQUAL(on_loops(r), 0);
+    hold_storage(r, false);
+}
+
+/* The stream has to resume before its maintenance would make it, which runs once a second. */
+static void check_bulk(const char *jetstream, const char *config, unsigned messages)
+{
+    static struct run r;
+    char last[32];
+    outrun_the_disk(&r, jetstream, config, messages);
+    snprintf(last, sizeof last, "seq\":%u", messages + 2);
+    CU_ASSERT(strstr(rig_request(&r.rig, 0, false, "s.a", "last", RIG_SECOND / 2), last) != NULL);
+    CU_ASSERT_EQUAL(on_loops(&r), 0);
+    crash(&r, SIM_END_POWER);
+    CU_ASSERT(rig_await(&r.rig, 0, STREAM_INFO, "", last));
+    rig_close(&r.rig);
+}
+
+static void a_bulk_publisher_holds_up_no_loop(void)
+{
+    check_bulk("", STREAM(""), 1000);
+    check_bulk("", STREAM(",\"max_bytes\":100000,\"allow_rollup_hdrs\":true"), 150);
+    check_bulk("key: \"secret\"", STREAM(",\"compression\":\"s2\""), 500);
+    check_bulk("key: \"secret\"", STREAM(",\"max_bytes\":100000"), 150);
+}
+
+static void waiting_publishes_resume_after_a_failed_write(void)
+{
+    static struct run r;
+    for (int encrypted = 0; encrypted < 2; encrypted++) {
+        outrun_the_disk(&r, encrypted ? "key: \"secret\"" : "", STREAM(",\"max_bytes\":100000"), 100);
+        struct sim_disk *disk = sim_server_disk(r.rig.servers[0]);
+        sim_disk_fail(disk, (struct sim_disk_rule){.ops = ~0u, .times = 1000000, .error = -EIO});
+        CU_ASSERT(strstr(rig_request(&r.rig, 0, false, "s.a", "1", RIG_SECOND / 2), "\"error\"") != NULL);
+        sim_disk_heal(disk);
+        CU_ASSERT(ask(&r, "s.a", "2", "\"seq\""));
+        rig_close(&r.rig);
+    }
+}
+
 static void snapshots_after_a_scale_up_hold_up_no_loop(void)
 {
     CU_ASSERT_EQUAL(loop_fsyncs_under_load(3, "", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"), 0);
@@ -521,6 +579,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(r3_fsyncs),
     UNIT_TEST(job_fsyncs),
     UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
+    UNIT_TEST(a_bulk_publisher_holds_up_no_loop),
+    UNIT_TEST(waiting_publishes_resume_after_a_failed_write),
     UNIT_TEST(purge_with_a_sync_interval_holds_up_no_loop),
     UNIT_TEST(snapshots_after_a_scale_up_hold_up_no_loop),
     UNIT_TEST(rewritten_blocks_hold_up_no_loop),

@@ -3,6 +3,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "account/reply_prefix.h"
+#include "store/room.h"
 #include "tier/tier.h"
 #include <midge/headers.h>
 
@@ -172,6 +173,10 @@ static struct stream_message without_response_topic(struct stream_message m)
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (s->policy.change.running) /* the append would have to complete that work in one call */
+        return false;
+    const struct stream_message *m = &p->message;
+    if (!is_replicated(s) &&
+        !store_keeps_up(s->store, message_size(s->config.storage, m->subject, m->hdr, m->data)))
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),

@@ -323,7 +323,7 @@ struct stream_publish {
     bool trace_only;               /* validate the message without storing it */
 };
 /* Validates a message and then stores it, proposes it or adds it to its batch. Replies go to the sink.
- * Returns false, with no effect, if the store must first read from disk or enforce new limits. The caller
+ * Returns false, with no effect, if the store must first wait for the disk or enforce new limits. The caller
  * then offers the same message again, before any other, after the next turn that the stream requests. */
 bool stream_publish(struct stream *, const struct stream_publish *, int64_t now);
 /* Like stream_publish, for a redriven message (consumer/dead_copy.h). Its subject is final, and it is not

@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "store/file/doubt.h"
 #include "store/file/unreadable.h"
+#include "store/room.h"
 #include "store/sync_mode.h"
 
 #include <assert.h>
@@ -18,6 +19,9 @@
 #define DROPPED_MAX  64 /* unwritten blocks, each of which holds a descriptor */
 #define BACKLOG_MAX \
     ((size_t)2 * STORE_BLOCK_MAX) /* bytes not yet durable at which the owner waits for the disk */
+/* store_keeps_up refuses earlier, because an append may also write tombstones and drop blocks. */
+#define BACKLOG_HIGH (BACKLOG_MAX - (1u << 20))
+#define DROPPED_HIGH (DROPPED_MAX / 2)
 
 static void submit_next(struct file_store *fs);
 
@@ -107,6 +111,7 @@ static void tell(struct file_store *fs, enum store_rc rc)
 {
     struct store_progress p;
     fs_progress(&fs->base, &p);
+    fs->writer = AWAITS_NOTHING;
     if (fs->hooks.progress != NULL && !fs->quiet)
         fs->hooks.progress(fs->hooks.ctx, p, rc);
 }
@@ -238,6 +243,10 @@ static void on_done(struct storage_job *job, int rc)
 
 void fs_resume(struct file_store *fs)
 {
+    if (fs->writer == AWAITS_KEY && fs_is_async(fs)) {
+        fs->writer = AWAITS_NOTHING;
+        fs->hooks.ready(fs->hooks.ctx);
+    }
     block_jobs_wake(fs);
     if (fs->failed == STORE_OK && fs->commit_wanted)
         submit_next(fs);
@@ -628,6 +637,36 @@ void fs_relieve(struct file_store *fs)
         if (fs->backlog >= BACKLOG_MAX && fs_wait_idle(fs) != STORE_OK)
             break;
     }
+}
+
+/* Returns true if the record starts a block whose key is not durable yet. With a sync interval nobody waits
+ * for the key, because the upkeep may be syncing a whole interval's blocks. */
+static bool lacks_key(const struct file_store *fs, uint64_t bytes)
+{
+    const struct block *b = last_block(fs);
+    const struct spare_key *k = &fs->upkeep.spare;
+    return fs->encrypted && fs->sync == STORE_SYNC_ALWAYS && b->raw > 0 && b->raw + bytes > fs->block_size &&
+           !(k->is_durable && k->number == b->index + 1);
+}
+
+/* The watermark moves only when a commit reaches the end of the last block. A writer that resumed as soon as
+ * there is room would keep that from happening, and so would get no acks. */
+bool store_keeps_up(struct store *s, uint64_t bytes)
+{
+    struct file_store *fs = fs_of(store_local(s));
+    if (s->kind != STORE_FILE || !fs_is_async(fs) || fs->closed || fs->failed != STORE_OK)
+        return true;
+    if (fs->writer == AWAITS_WATERMARK || fs->backlog + bytes >= BACKLOG_HIGH ||
+        fs->dropped_count >= DROPPED_HIGH) {
+        bool waits = fs_commit(&fs->base) == STORE_OK && fs->backlog > 0 && fs_is_busy(fs);
+        fs->writer = waits ? AWAITS_WATERMARK : AWAITS_NOTHING;
+        return !waits;
+    }
+    if (!lacks_key(fs, bytes))
+        return true;
+    upkeep_prepare_key(fs);
+    fs->writer = fs->upkeep.out ? AWAITS_KEY : AWAITS_NOTHING;
+    return !fs->upkeep.out;
 }
 
 /* Sync one block's file and wait for that. */

@@ -384,6 +384,8 @@ struct file_store {
     struct erase *erases; /* that are not complete, oldest first */
     struct commit commit;
     struct upkeep upkeep;
+    /* Why store_keeps_up has refused. */
+    enum { AWAITS_NOTHING, AWAITS_WATERMARK, AWAITS_KEY } writer;
     bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */
     bool unlinks_lead;  /* with a sync interval: no later record may be written before the unlinks */
     bool journaled;     /* the storage's journal may hold bytes or names of its blocks */
