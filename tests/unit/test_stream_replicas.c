@@ -126,6 +126,51 @@ static void test_step_down(void)
     stop(&g);
 }
 
+/* Puts that replace each other in flight do not fill a bucket. Puts of different keys do. */
+static void check_burst_of_puts(const char *limit, int64_t quota, const char *error)
+{
+    static struct group g;
+    struct stream_rig *leader = &g.replica[0];
+    struct store_state st;
+    char members[128];
+    snprintf(members, sizeof members,
+             "\"subjects\":[\"s.>\"],\"discard\":\"new\",\"max_msgs_per_subject\":2%s", limit);
+    start(&g, members);
+    leader->limit = quota;
+    for (int i = 0; i < 20; i++)
+        CU_ASSERT_STRING_EQUAL(rig_publish(leader, i % 2 ? "s.a" : "s.b", NULL, "1"), "");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.c", NULL, "1"), "");
+    SAYS(rig_publish(leader, "s.d", NULL, "1"), error);
+    CU_ASSERT_STRING_EQUAL(commit(&g), "{\"stream\":\"S\",\"seq\":21}");
+    store_state(stream_store(leader->stream), &st);
+    CU_ASSERT_EQUAL(st.msgs, 5);
+    CU_ASSERT_EQUAL(st.bytes, 100);
+    SAYS(rig_publish(leader, "s.d", NULL, "1"), error);
+    stop(&g);
+}
+
+static void test_burst_of_puts(void)
+{
+    check_burst_of_puts(",\"max_msgs\":5", 0, "maximum messages exceeded");
+    check_burst_of_puts(",\"max_bytes\":100", 0, "maximum bytes exceeded");
+    check_burst_of_puts("", 100, "10002");
+}
+
+/* The later, smaller put may be refused when it is applied, so the larger one keeps its room. */
+static void test_larger_put_keeps_its_room(void)
+{
+    static struct group g;
+    struct stream_rig *leader = &g.replica[0];
+    start(&g, "\"subjects\":[\"s.>\"],\"discard\":\"new\",\"max_msgs_per_subject\":1,\"max_bytes\":50");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", NULL, "0123456789"), "");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", NULL, "1"), "");
+    SAYS(rig_publish(leader, "s.b", NULL, "0123456789"), "maximum bytes exceeded");
+    commit(&g);
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b", NULL, "0123456789"), "");
+    commit(&g);
+    stop(&g);
+}
+
 static void test_batch(void)
 {
     static struct group g;
@@ -308,6 +353,8 @@ int main(int argc, char **argv)
         UNIT_TEST(test_propose),
         UNIT_TEST(test_counter),
         UNIT_TEST(test_step_down),
+        UNIT_TEST(test_burst_of_puts),
+        UNIT_TEST(test_larger_put_keeps_its_room),
         UNIT_TEST(test_batch),
         UNIT_TEST(test_fast),
         UNIT_TEST(test_fast_duplicates),

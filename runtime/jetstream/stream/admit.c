@@ -84,8 +84,8 @@ static enum verdict admit_limits(struct incoming *d)
     if (c->discard != STORE_DISCARD_NEW && !redriven)
         return VERDICT_PASS;
     store_state(d->s->store, &st);
-    uint64_t msgs = st.msgs + d->s->inflight.msgs + d->batch->msgs + 1;
-    uint64_t bytes = st.bytes + d->s->inflight.bytes + d->batch->bytes +
+    uint64_t msgs = st.msgs + d->s->inflight.growth.msgs + d->batch->msgs + 1;
+    uint64_t bytes = st.bytes + d->s->inflight.growth.bytes + d->batch->bytes +
                      message_size(c->storage, d->subject, d->hdr, d->data);
     if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs)
         rc = STORE_MAX_MSGS;
@@ -166,7 +166,7 @@ enum js_error quota_reserve(const struct incoming *d, int64_t bytes)
 enum verdict admit_quota(struct incoming *d, uint64_t bytes)
 {
     const struct stream_quota *q = &d->s->options.quota;
-    int64_t needed = (int64_t)(bytes + d->s->inflight.bytes);
+    int64_t needed = (int64_t)(bytes + d->s->inflight.growth.bytes);
     enum verdict v = rule_server_room(d);
     if (v != VERDICT_PASS)
         return v;

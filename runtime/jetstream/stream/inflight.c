@@ -80,6 +80,19 @@ static bool keep_content(struct inflight_subject *s, slice hdr, slice data)
     return true;
 }
 
+/* Recomputes the subject's share of the growth after its counts have changed. */
+static void update_growth(struct inflight *f, struct inflight_subject *s)
+{
+    struct inflight_growth next = {s->msgs, s->bytes};
+    if (f->max_per_subject > 0 && next.msgs > (uint64_t)f->max_per_subject)
+        next.msgs = (uint64_t)f->max_per_subject;
+    if (next.bytes > next.msgs * s->largest)
+        next.bytes = next.msgs * s->largest;
+    f->growth.msgs = f->growth.msgs - s->growth.msgs + next.msgs;
+    f->growth.bytes = f->growth.bytes - s->growth.bytes + next.bytes;
+    s->growth = next;
+}
+
 bool inflight_add(struct inflight *f, const struct inflight_message *m)
 {
     struct inflight_subject *s = get_subject(f, m->subject);
@@ -95,6 +108,9 @@ bool inflight_add(struct inflight *f, const struct inflight_message *m)
     s->schedule = m->schedule;
     f->msgs++;
     f->bytes += m->bytes;
+    if (m->bytes > s->largest)
+        s->largest = m->bytes;
+    update_growth(f, s);
     return true;
 }
 
@@ -109,6 +125,7 @@ void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes
     s->bytes -= bytes;
     f->msgs--;
     f->bytes -= bytes;
+    update_growth(f, s);
     if (s->msgs == 0)
         drop_subject(f, s);
 }
@@ -120,5 +137,5 @@ void inflight_free(struct inflight *f)
         free_subject(CONTAINER_OF(link, struct inflight_subject, item.link));
     }
     table_free_items(&f->ids);
-    *f = (struct inflight){.seed = f->seed};
+    *f = (struct inflight){.seed = f->seed, .max_per_subject = f->max_per_subject};
 }

@@ -12,10 +12,20 @@
 
 #include <midge/slice.h>
 
+/* The most that some in-flight messages add to the stream. It is less than their sum when they replace each
+ * other under max_msgs_per_subject. It holds whichever of them are dropped or refused later. */
+struct inflight_growth {
+    uint64_t msgs;
+    uint64_t bytes;
+};
+
 struct inflight {
     uint64_t seed; /* random seed of the hash tables */
     uint64_t msgs;
     uint64_t bytes; /* as the store counts them */
+    /* The stream's max_msgs_per_subject; 0 or less for none. The owner may change it at any time. */
+    int64_t max_per_subject;
+    struct inflight_growth growth; /* the sum over the subjects */
     struct table subjects;
     struct table ids;
 };
@@ -25,6 +35,8 @@ struct inflight_subject {
     struct table_item item; /* first */
     uint64_t msgs;
     uint64_t bytes;
+    uint64_t largest; /* bytes of the largest message since the entry was created */
+    struct inflight_growth growth;
     bool schedule; /* the last message is a schedule */
     slice hdr;     /* with `data`, the last message that was added with `keep` */
     slice data;
@@ -51,7 +63,7 @@ void inflight_remove(struct inflight *, slice subject, slice id, uint64_t bytes)
 const struct inflight_subject *inflight_find(const struct inflight *, slice subject);
 /* Returns true if a message with this Nats-Msg-Id is in flight. */
 bool inflight_has_id(const struct inflight *, slice id);
-/* Frees all entries. The struct stays usable and keeps its seed. */
+/* Frees all entries. The struct stays usable and keeps its seed and its limit. */
 void inflight_free(struct inflight *);
 
 #endif

@@ -193,6 +193,8 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
         p->current = configured;
     if (rc == STORE_OK && at_once)
         p->in_store = configured.limits;
+    if (rc == STORE_OK)
+        s->inflight.max_per_subject = next->max_msgs_per_subject;
     return rc;
 }
 

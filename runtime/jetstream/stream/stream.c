@@ -238,6 +238,7 @@ struct stream *stream_new(const struct stream_options *o)
     memcpy(&s->ids.seed, o->hash_seed, sizeof(s->ids.seed));
     memcpy(&s->ids.other_seed, o->hash_seed + sizeof(s->ids.seed), sizeof(s->ids.other_seed));
     s->inflight.seed = s->ids.seed;
+    s->inflight.max_per_subject = o->config->max_msgs_per_subject;
     if (!stream_config_copy(&s->config, o->config) || !out_set(&s->domain, o->domain) ||
         !out_set(&s->account, o->account) || !out_set(&s->account_hash, o->account_hash) ||
         !write_ack_head(s) || !registry_init(&s->consumer_registry, s->ids.seed) ||
