@@ -404,6 +404,16 @@ static void end_group(struct storage *st, struct storage_job *jobs, struct stora
     complete_jobs(st, others.first);
 }
 
+static size_t bytes_of(const struct storage_job *jobs)
+{
+    size_t bytes = 0;
+    for (const struct storage_job *j = jobs; j != NULL; j = j->next) {
+        for (size_t i = 0; i < j->write_count; i++)
+            bytes += j->writes[i].len;
+    }
+    return bytes;
+}
+
 static void journal_lone_job(void *ctx)
 {
     struct storage_job *j = ctx;
@@ -428,7 +438,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
     for (struct storage_file *f = files; !needs_journal && f != NULL; f = f->next_dirty) {
         needs_journal = storage_names_lag(f);
         if (needs_journal)
-            storage_note_detour(f);
+            storage_note_detour(f, bytes_of(jobs));
     }
     /* The messages of a lone stream are on disk in their block, also while only the journal has its name. */
     if (needs_journal && st->opt.parallel && count == 1 && jobs->next == NULL)
@@ -443,12 +453,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
 /* Returns true if the time of the group is that of its fsync, not of its bytes. */
 static bool is_light(const struct storage_job *jobs)
 {
-    size_t bytes = 0;
-    for (const struct storage_job *j = jobs; j != NULL; j = j->next) {
-        for (size_t i = 0; i < j->write_count; i++)
-            bytes += j->writes[i].len;
-    }
-    return bytes <= LIGHT_BYTES;
+    return bytes_of(jobs) <= LIGHT_BYTES;
 }
 
 static int64_t monotonic_ns(void)

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DETOURS_MAX 32
+#define DETOURS_MAX 32         /* pages */
 #define EDIT_MAX    (1u << 30) /* bytes */
 
 /* ---- lists ---- */
@@ -281,10 +281,11 @@ int storage_catch_up_names(const struct storage_file *f)
     return rc;
 }
 
-void storage_note_detour(struct storage_file *f)
+void storage_note_detour(struct storage_file *f, size_t bytes)
 {
     struct storage *st = f->storage;
-    if (++st->detours < DETOURS_MAX)
+    st->detours += 1 + bytes / DISK_PAGE;
+    if (st->detours < DETOURS_MAX)
         return;
     st->detours = 0;
     pthread_mutex_lock(&st->lock);

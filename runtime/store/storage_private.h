@@ -105,8 +105,8 @@ struct storage {
     struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
     struct storage_file
-        *laggard;     /* under the lock: a lone busy block whose names are to be synced, or NULL */
-    unsigned detours; /* groups that needed the journal only for such names, since the last one */
+        *laggard;   /* under the lock: a lone busy block whose names are to be synced, or NULL */
+    size_t detours; /* pages that needed the journal only for such names, since the last one */
     struct journal *journal;
     struct dirty_list *dirty;    /* oldest first; the last is the present segment's */
     bool journal_broken;         /* a write to it failed: the next group begins a new segment */
@@ -197,9 +197,9 @@ int storage_remove_path(struct disk *, const char *path);
 /* Returns true if the journal stands in for a directory above the file. An fsync of the file alone would not
  * make its bytes durable then. */
 bool storage_names_lag(const struct storage_file *f);
-/* Counts a group of that file alone which the journal takes for this reason. After some, the directories are
- * synced in the background, so that a lone stream is not written twice for long. */
-void storage_note_detour(struct storage_file *f);
+/* Counts a group of that file alone which the journal takes for this reason. After some pages, the
+ * directories are synced in the background, so that a lone stream is not written twice for long. */
+void storage_note_detour(struct storage_file *f, size_t bytes);
 /* [bulk thread, if there is one] Does that. Returns false if there was nothing to do. */
 bool storage_sync_laggard(struct storage *st);
 /* Syncs those directories. */

@@ -622,6 +622,14 @@ static void test_a_lone_stream_is_synced_in_its_block(void)
         struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
         CU_ASSERT(storage_run_job(port, &job) == 0 && job.journaled && block_syncs == i + 1);
     }
+    /* One large group is reason enough to sync the names, so the next one is written only once. */
+    static const uint8_t large[200000];
+    for (unsigned i = 0; i < 2; i++) {
+        const struct storage_write write = {
+            .file = file, .at = 3 + i * sizeof large, .ptr = large, .len = sizeof large};
+        struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
+        CU_ASSERT(storage_run_job(port, &job) == 0 && job.journaled == (i == 0));
+    }
     storage_file_release(file);
     storage_port_free(port);
     CU_ASSERT_EQUAL(storage_close(storage), 0);
