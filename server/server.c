@@ -98,6 +98,16 @@ static void finish(void *ctx)
     s->config.done(s->config.ctx, 0);
 }
 
+/* MQTT sessions and wills are saved while JetStream and the routes still work. Runs on the first loop. */
+static void save_and_finish(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->mqtt != NULL)
+        mqtt_host_end(mqtt_server_host(s->mqtt), &s->host.loops->loops[0], finish, s);
+    else
+        finish(s);
+}
+
 static void run_lame_duck(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
@@ -113,7 +123,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
-    s->duck.done = finish;
+    s->duck.done = save_and_finish;
     s->duck.ctx = s;
     lame_duck_start(&s->duck);
 }
@@ -134,14 +144,10 @@ bool server_in_lame_duck(const struct server *s)
 
 /* ---- the last word ---- */
 
-/* MQTT sessions are saved while JetStream and the routes still work. */
 static void run_end(struct net_task *task, struct net_loop *l)
 {
-    struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
-    if (s->mqtt != NULL)
-        mqtt_host_end(mqtt_server_host(s->mqtt), l, finish, s);
-    else
-        finish(s);
+    (void)l;
+    save_and_finish(CONTAINER_OF(task, struct control_task, task)->server);
 }
 
 void server_end(struct server *s)

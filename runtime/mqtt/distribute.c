@@ -67,6 +67,7 @@ struct write {
     struct mqtt_ack *ack;         /* that waits for it; NULL: none */
     struct mqtt_node *node;       /* of a retained message in the index; NULL: none */
     uint32_t version;             /* of that node */
+    bool is_will;                 /* a shutdown waits for it */
     unsigned tries;               /* that are left */
     struct mqtt_message *request; /* only its subject, unless it can be tried again */
 };
@@ -79,6 +80,8 @@ static void end_write(struct write *w, uint64_t seq)
         mqtt_ack_settle(w->ack);
     if (w->client != NULL)
         net_conn_unhold(&w->client->conn);
+    if (w->is_will)
+        atomic_fetch_sub(&w->account->host->will_writes, 1);
     mqtt_message_drop(w->request);
     free(w);
 }
@@ -151,7 +154,10 @@ static void start_write(const struct mqtt_publisher *s, const struct mqtt_reques
                         .client = is_will ? NULL : s->client,
                         .ack = a,
                         .tries = is_will ? WILL_TRIES : 1,
+                        .is_will = is_will,
                         .request = request};
+    if (is_will)
+        atomic_fetch_add(&s->account->host->will_writes, 1);
     if (slice_starts(q->subject, SLICE_LIT(MQTT_RETAINED_PREFIX)))
         w->node = mqtt_retained_publish(s->account->retained,
                                         slice_from(q->subject, sizeof MQTT_RETAINED_PREFIX - 1), q->hdr,

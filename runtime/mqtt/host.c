@@ -99,12 +99,17 @@ static void check_end(void *ctx)
 {
     struct mqtt_host *h = ctx;
     struct mqtt_ending *e = &h->end;
-    unsigned open = atomic_load(&h->open_sessions);
-    if (open < e->open) {
+    unsigned open = atomic_load(&h->open_sessions), wills = 0;
+    /* A will passes from its session to the reaper and then to a write, so this order misses none. */
+    for (const struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
+        wills += mqtt_reaper_wills(a->reaper);
+    open += atomic_load(&h->will_writes);
+    if (open < e->open || wills < e->wills) {
         e->open = open;
         e->deadline = e->loop->now + END_TIMEOUT;
     }
-    if (open == 0 || e->loop->now >= e->deadline ||
+    e->wills = wills;
+    if (open + wills == 0 || e->loop->now >= e->deadline ||
         !net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
         e->done(e->ctx);
 }
@@ -114,8 +119,10 @@ void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *c
     if (atomic_exchange(&h->ending, true))
         return; /* the first call ends the server */
     h->end = (struct mqtt_ending){.loop = l, .open = UINT32_MAX, .done = done, .ctx = ctx};
-    for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
+    for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next) {
         mqtt_signal_all(a, MQTT_SIGNAL_SHUTDOWN, 0);
+        mqtt_reaper_release_wills(a->reaper);
+    }
     check_end(h);
 }
 

@@ -51,12 +51,12 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
  * messages that were published on this server by a configured user who may no longer publish them. */
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
-/* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they are saved or none
- * has been for two seconds. A second call does nothing. */
+/* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they and the waiting
+ * wills are saved, or none has been for two seconds. A second call does nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
 /* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. The first
- * loop also publishes the delayed wills. */
+ * loop also publishes the wills that are left, without storing them. */
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l);
 
 /* [any, once] Starts to create the streams of the global account, so that the first client need not wait for

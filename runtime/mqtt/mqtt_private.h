@@ -341,13 +341,14 @@ struct mqtt_host {
     uint64_t seed;                                  /* of hash tables */
     bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
-    atomic_uint open_sessions;
+    atomic_uint open_sessions, will_writes;
     struct mqtt_waiter prepare; /* of mqtt_host_prepare */
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
         int64_t deadline;
-        unsigned open; /* sessions at the last check */
+        unsigned open;  /* sessions and writes of wills at the last progress */
+        unsigned wills; /* that waited at the last check */
         void (*done)(void *ctx);
         void *ctx;
     } end; /* of mqtt_host_end */
@@ -546,6 +547,8 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
 /* Publishes and frees the will that the session has just removed from its record, if there is one. */
 void mqtt_will_settle(struct mqtt_session *s);
+/* Returns whether a server that shuts down can leave the will to other servers, in its session's record. */
+bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w);
 /* Frees a will. NULL is allowed. */
 void mqtt_will_free(struct mqtt_will *w);
 /* Discards the client's will, if it has one. */

@@ -78,6 +78,12 @@ static void publish_will(struct watch *w)
     drop_will(r, &w->delayed);
 }
 
+/* Returns whether the watch has a will that would be lost with this server's memory. */
+static bool must_release_will(const struct watch *w)
+{
+    return w->delayed.will != NULL && atomic_load(&w->reaper->account->host->ending);
+}
+
 /* `lifecycle` is NULL when the session has no record any more. */
 static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
 {
@@ -87,9 +93,10 @@ static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
     /* A clean start makes a delayed will due. One that was due before must not follow the new connection. */
     bool ended = lifecycle == NULL || (w->delayed.will->delay > 0 && lifecycle->created != 0 &&
                                        lifecycle->created != then->created);
-    if (!ended && lifecycle->connected != then->connected)
-        drop_will(w->reaper, &w->delayed); /* the client has come back */
-    else if (ended || w->reaper->loop->now >= w->delayed.due)
+    if (!ended && (lifecycle->connected != then->connected || lifecycle->will_due != 0))
+        drop_will(w->reaper, &w->delayed); /* the client has come back, or the record has the will */
+    else if (ended || w->reaper->loop->now >= w->delayed.due ||
+             (must_release_will(w) && !mqtt_will_can_outlast(w->reaper->account->host, w->delayed.will)))
         publish_will(w);
 }
 
@@ -125,7 +132,7 @@ static void end_inspection(struct watch *w)
     if (w->again)
         schedule(w, 0);
     if (w->delayed.will != NULL)
-        schedule(w, w->delayed.due - r->loop->now);
+        schedule(w, must_release_will(w) ? BUSY_DELAY : w->delayed.due - r->loop->now);
     if (w->timer.slot != 0 || w->delayed.will != NULL)
         return;
     table_drop(&r->watches, &w->link);
@@ -182,6 +189,23 @@ static void convert(struct mqtt_session *s)
         mqtt_session_convert(s, mqtt_session_close);
 }
 
+/* Returns whether decide_will has judged the present record, and left a will for other servers. */
+static bool must_copy_will(const struct watch *w)
+{
+    return must_release_will(w) && !w->again;
+}
+
+/* The watch keeps its will until it has read the copy in the record, since the save can fail. */
+static void copy_will(const struct watch *w, struct mqtt_session *s)
+{
+    const struct delayed_will *d = &w->delayed;
+    if (s->will != NULL || s->lifecycle.clean || s->lifecycle.connected != d->lifecycle.connected)
+        return;
+    s->will = mqtt_will_copy(d->will, slice_str(d->will->user));
+    if (s->will != NULL)
+        s->lifecycle.will_due = wall_now(w->reaper) + d->due - s->loop->now;
+}
+
 /* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
  */
 static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mqtt_js_message *record)
@@ -207,6 +231,8 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     life->left = mqtt_disconnect_time(life, r->account->host, now);
     life->clean = life->clean || (expiry > 0 && life->left + expiry <= now);
     life->will_due = life->clean || life->will_due <= now ? 0 : life->will_due;
+    if (must_copy_will(w))
+        copy_will(w, s);
     if (life->clean)
         publish_will(w);
     else if (!mqtt_form_is_wanted(r->account, life->form))
@@ -233,7 +259,9 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     } else if (!w->again || now >= w->delayed.due) {
         decide_will(w, id == NULL ? NULL : &lifecycle);
     }
-    int64_t delay = id == NULL || w->reaper->stopped ? NEVER : due_in(w->reaper, &lifecycle);
+    int64_t delay = id == NULL || w->reaper->stopped ? NEVER
+                    : must_copy_will(w)              ? 0
+                                                     : due_in(w->reaper, &lifecycle);
     if (delay <= 0)
         reap(w, slice_str(id), lifecycle.form, &answer.message);
     else if (delay != NEVER)
@@ -390,7 +418,7 @@ static void run_note(struct net_task *task, struct net_loop *l)
         drop_will(r, &n->delayed);
     }
     if (w != NULL && (!n->only_with_will || w->delayed.will != NULL))
-        schedule(w, n->delay);
+        schedule(w, must_release_will(w) ? 0 : n->delay);
     free(n);
 }
 
@@ -459,6 +487,20 @@ void mqtt_reaper_start(struct mqtt_reaper *r)
 {
     r->start.fn = run_start;
     net_post(r->loop, &r->start);
+}
+
+void mqtt_reaper_release_wills(struct mqtt_reaper *r)
+{
+    for (struct watch *w = table_item_after(&r->watches, NULL); w != NULL;
+         w = table_item_after(&r->watches, &w->link)) {
+        if (must_release_will(w))
+            schedule(w, 0);
+    }
+}
+
+unsigned mqtt_reaper_wills(const struct mqtt_reaper *r)
+{
+    return atomic_load(&r->wills);
 }
 
 void mqtt_reaper_stop(struct mqtt_reaper *r)

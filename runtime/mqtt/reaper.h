@@ -16,6 +16,11 @@
 struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a);
 /* Starts the reaper. Call it once, after the account's streams are ready. */
 void mqtt_reaper_start(struct mqtt_reaper *r);
+/* [the first loop, when the host is ending] Begins to move the waiting wills into their records, or to
+ * publish those that no other server can take. */
+void mqtt_reaper_release_wills(struct mqtt_reaper *r);
+/* Returns the number of wills that wait in memory. */
+unsigned mqtt_reaper_wills(const struct mqtt_reaper *r);
 /* [the first loop] Publishes the wills that still wait, and stops. */
 void mqtt_reaper_stop(struct mqtt_reaper *r);
 /* Frees the reaper after the loops have ended. NULL is allowed. */

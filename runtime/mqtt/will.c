@@ -103,6 +103,11 @@ static bool is_storable(const struct mqtt_will *w)
     return w->subject.ptr[0] != '$' && w->subject.len + w->payload.len + w->properties.len <= STORED_WILL_MAX;
 }
 
+bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w)
+{
+    return is_storable(w) && mqtt_settings_now(h).replicas > 1;
+}
+
 void mqtt_will_settle(struct mqtt_session *s)
 {
     if (s->will == NULL || s->lifecycle.will_due != 0)
@@ -149,7 +154,7 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     if (w == NULL || !may_publish(c, w, why))
         return;
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
-    bool outlasts = !s->abandoned && is_storable(w) && mqtt_settings_now(m->host).replicas > 1;
+    bool outlasts = !s->abandoned && mqtt_will_can_outlast(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))
         w->delay = 0;
     bool waits = w->delay > 0 || (!m->host->alone && (why != CLOSE_SHUTDOWN || s->abandoned));
