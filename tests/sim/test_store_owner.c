@@ -456,6 +456,23 @@ static void a_moved_stream_is_not_created_before_its_server_starts(void)
     rig_close(&o.rig);
 }
 
+static void a_survivor_without_routes_is_rescued_and_restarts(void)
+{
+    open_cluster("3", NULL);
+    stop_all(SIM_END_KILL);
+    start(0);
+    CU_ASSERT(
+        rig_await_system(&o.rig, 0, "$JS.API.META.RESCUE", "{\"quorum_needed\":1}", "\"new_quorum\":1"));
+    CU_ASSERT(rig_await_system(&o.rig, 0, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s2\"}", "\"success\":true"));
+    CU_ASSERT(rig_await_system(&o.rig, 0, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s3\"}", "\"success\":true"));
+    demand_content(0);
+    operator_end(&o, 0, SIM_END_STOP);
+    start(0);
+    demand_content(0);
+    demand(0, "s.1", FIRST_MSG, "\"seq\":4");
+    rig_close(&o.rig);
+}
+
 /* ---- the cluster ID ---- */
 
 #define ID_FILE OPERATOR_DIR "/SYS/_js_/_meta_/cluster.id"
@@ -577,6 +594,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_second_rename_waits_for_the_removal_of_the_old_name),
     UNIT_TEST(streams_in_a_mistyped_account_fail_the_health_check),
     UNIT_TEST(a_moved_stream_is_not_created_before_its_server_starts),
+    UNIT_TEST(a_survivor_without_routes_is_rescued_and_restarts),
     UNIT_TEST(a_foreign_volume_is_kept_out_until_it_is_moved_on_purpose),
     UNIT_TEST(a_member_outlasts_a_majority_of_foreign_volumes),
     UNIT_TEST(a_crash_during_the_agreement_causes_no_second_id),

@@ -144,12 +144,14 @@ static void online_here(struct net_loop *l, void *ctx)
         js_meta_online(c);
 }
 
-/* Groups neither vote nor campaign before there is somebody who could hear it. */
+/* Groups neither vote nor campaign before another server is connected, unless this one is a quorum by itself,
+ * as after a rescue. */
 static void look(void *ctx)
 {
     struct js_cluster *c = ctx;
     const struct js_cluster_options *o = &c->options;
-    bool connected = o->connected(o->connected_ctx) || js_hub_leads(c);
+    bool alone = c->meta.group != NULL && js_group_state(c->meta.group).quorum == 1;
+    bool connected = alone || o->connected(o->connected_ctx) || js_hub_leads(c);
     if (!connected)
         log_limited(o->log, LOG_WRN, "Waiting for routing to be established...");
     if (js_identity_may_join(c, connected)) {
