@@ -12,9 +12,14 @@
  *   4. A server with an ID comes online, and opens its streams, only after it has compared IDs.
  *   5. A server without a quorum is *kept out* if a foreign server has a leader. That ends without a restart,
  *      when a quorum has its ID or the foreign servers have gone.
+ *   6. An *outsider* is a server that is no member of our meta group. A foreign outsider's API requests are
+ *      dropped, because its own cluster serves them.
+ *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
+ * *rival* if one of us two is blank, and the other has an ID that no member of the blank one's group has
+ * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
  *
- * The ID is a hash of the oldest stream's creation time. So groups that were founded apart still merge while
- * one has never had a stream, and a cluster that has lost all copies of its ID usually gets the same again.
+ * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
+ * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
  */
 #include "jetstream/cluster/groups/manager_private.h"
 
@@ -29,7 +34,7 @@
 #define GRACE     RAFT_S /* for the replies to a hello; the Go server and midge 0.2.0 send none */
 
 /* The offsets in a hello. Later releases may append fields. */
-enum { AT_SERVER = 0, AT_ID = 8, AT_LEADER = 16, AT_TERM = 24, AT_WANTS_REPLY = 32, HELLO_SIZE };
+enum { AT_SERVER = 0, AT_ID = 8, AT_LEADER = 16, AT_TERM = 24, AT_WANTS_REPLY = 32, AT_BLANK, HELLO_SIZE };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
 {
@@ -41,10 +46,34 @@ static struct store_root root_of(const struct js_cluster *c)
     return (struct store_root){.disk = c->options.env->disk, .dir = c->options.dir};
 }
 
+/* Returns the creation time of the oldest stream, or 0 while the cluster has none. */
+static int64_t oldest_stream(const struct js_cluster *c)
+{
+    const struct js_meta_upper *upper = c->options.meta;
+    return upper == NULL || upper->oldest_stream == NULL ? 0 : upper->oldest_stream(c->options.meta_ctx);
+}
+
+static bool is_member(const struct js_cluster *c, raft_id server)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        if (s.peers.ids[i] == server)
+            return true;
+    }
+    return false;
+}
+
+static bool is_blank(const struct js_cluster *c)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    return c->identity.id == 0 && s.pindex > 0 && s.peers.count > 1 && is_member(c, c->self) &&
+           oldest_stream(c) == 0;
+}
+
 static void send_hello(struct js_cluster *c, bool wants_reply)
 {
     const struct raft_status s = js_group_state(c->meta.group);
-    uint8_t body[HELLO_SIZE] = {[AT_WANTS_REPLY] = wants_reply};
+    uint8_t body[HELLO_SIZE] = {[AT_WANTS_REPLY] = wants_reply, [AT_BLANK] = is_blank(c)};
     memcpy(body + AT_SERVER, &c->self, sizeof c->self);
     memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
     memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
@@ -79,6 +108,29 @@ static void keep_hello(struct js_identity *d, const struct js_hello *h)
 static bool is_foreign(const struct js_cluster *c, const struct js_hello *h)
 {
     return h != NULL && h->id != 0 && c->identity.id != 0 && h->id != c->identity.id;
+}
+
+/* Applies rule 7. */
+static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
+{
+    if (h == NULL || (c->identity.id != 0 ? !h->blank : h->id == 0) || is_member(c, h->server))
+        return false;
+    if (c->identity.id != 0)
+        return true;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        if (c->identity.hellos[i].id == h->id && is_member(c, c->identity.hellos[i].server))
+            return false;
+    }
+    return is_blank(c);
+}
+
+static bool has_rival(const struct js_cluster *c)
+{
+    for (size_t i = 0; i < c->identity.count; i++) {
+        if (c->identity.hellos[i].until > c->api_loop->now && is_rival(c, &c->identity.hellos[i]))
+            return true;
+    }
+    return false;
 }
 
 struct census {
@@ -126,12 +178,10 @@ static void record(struct js_cluster *c, raft_id id)
     send_hello(c, false);
 }
 
-/* Returns 0 while the cluster has no stream. */
+/* Returns 0 while the cluster has neither a stream nor a rival. */
 static raft_id derive(const struct js_cluster *c)
 {
-    const struct js_meta_upper *upper = c->options.meta;
-    int64_t created =
-        upper == NULL || upper->oldest_stream == NULL ? 0 : upper->oldest_stream(c->options.meta_ctx);
+    int64_t created = has_rival(c) ? env_wall_ns(c->options.env) : oldest_stream(c);
     uint8_t bytes[8];
     put_u64(bytes, (uint64_t)created);
     return created == 0 ? 0 : js_peer_id(slice_make(bytes, sizeof bytes));
@@ -235,6 +285,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
                          .id = raft_id_of(body + AT_ID),
                          .leader = raft_id_of(body + AT_LEADER),
                          .term = get_u64(m->data.ptr + AT_TERM),
+                         .blank = body[AT_BLANK] != 0,
                          .until = m->came + HELLO_TTL};
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -260,7 +311,7 @@ static enum raft_place place_of(slice subject)
 void js_identity_precede(struct js_cluster *c, slice subject)
 {
     enum raft_place to = place_of(subject);
-    if (c->identity.id != 0 && (to == RAFT_TO_VOTE || to == RAFT_TO_APPEND))
+    if ((to == RAFT_TO_VOTE || to == RAFT_TO_APPEND) && (c->identity.id != 0 || is_blank(c)))
         send_hello(c, false);
 }
 
@@ -278,7 +329,30 @@ static raft_id sender_of(const struct internal_msg *m)
 
 bool js_identity_admits(const struct js_cluster *c, const struct internal_msg *m)
 {
-    return !c->identity.kept_out && !is_foreign(c, hello_of(c, sender_of(m), m->came));
+    const struct js_hello *h = hello_of(c, sender_of(m), m->came);
+    return !c->identity.kept_out && !is_foreign(c, h) && !is_rival(c, h);
+}
+
+bool js_cluster_admits_request(const struct js_cluster *c, slice origin, const struct internal_msg *m)
+{
+    if ((m->from != FROM_ROUTE && m->from != FROM_GATEWAY) || c->meta.group == NULL)
+        return true;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->until <= m->came || !(is_foreign(c, h) || is_rival(c, h)) || is_member(c, h->server))
+            continue;
+        if (origin.len > 0 && h->server == js_peer_id(origin))
+            return false;
+        /* The system account's requests name no origin, and both clusters may have the account. */
+        if (origin.len == 0 && slice_starts(m->subject, SLICE_LIT("$JS.API.ACCOUNT."))) {
+            log_limited(
+                c->options.log, LOG_WRN,
+                "JetStream dropped a request to purge an account or move a stream, which may be for a "
+                "connected cluster with another ID. Connect to the meta leader to send it");
+            return false;
+        }
+    }
+    return true;
 }
 
 void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
@@ -286,7 +360,7 @@ void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
     /* Followers hear only their leader. Beside a foreign server they must know their quorum before an
      * election. */
     bool has_foreign = review(c).foreign != NULL;
-    if (c->identity.id != 0 ? s->leader == 0 || has_foreign : s->leading && derive(c) != 0)
+    if (c->identity.id != 0 ? s->leader == 0 || has_foreign : has_rival(c) || (s->leading && derive(c) != 0))
         send_hello(c, true);
 }
 

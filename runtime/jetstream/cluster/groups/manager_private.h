@@ -202,6 +202,7 @@ struct js_hello {
     raft_id server, id, leader; /* 0: the server has no ID, or no leader */
     uint64_t term;
     int64_t until; /* monotonic */
+    bool blank;    /* the server has neither an ID nor a stream */
     bool logged;
 };
 struct js_identity {

@@ -189,9 +189,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
-    if (stage < CLUSTERED_FETCHED && js_clustered_hold_request(c, r.account, l))
-        return;
-    if (stage < CLUSTERED_CONFIRMED && js_clustered_hold_late(c, r.account, info.server, l))
+    if (!js_cluster_admits_request(c->node->cluster, info.server, l) ||
+        (stage < CLUSTERED_FETCHED && js_clustered_hold_request(c, r.account, l)) ||
+        (stage < CLUSTERED_CONFIRMED && js_clustered_hold_late(c, r.account, info.server, l)))
         return;
     r.elsewhere = has_leafs(c, r.account);
     if (slice_eq(r.account, c->system->name) && slice_eq_str(l->subject, "$JS.API.META.RESCUE")) {

@@ -1,0 +1,119 @@
+/* Two clusters that were founded apart get a gateway (cluster_id.c). All times are virtual. */
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#define INFO  "$JS.API.STREAM.INFO.S"
+#define PURGE "$JS.API.ACCOUNT.PURGE.A"
+
+enum { SIZE = 3, EAST = 0, WEST = SIZE, SERVERS = 2 * SIZE };
+
+static struct cluster_rig rig;
+static bool has_domains;
+
+static const char *config_of(unsigned server, bool gateway)
+{
+    static char text[1024];
+    unsigned host = server + 1, first = server / SIZE * SIZE + 1;
+    const char *name = server < WEST ? "east" : "west";
+    int at = snprintf(text, sizeof text,
+                      "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
+                      "accounts { SYS { users: [{user: s, password: s}] }\n"
+                      "A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: %s }\n"
+                      "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\", "
+                      "\"nats://10.0.0.%u:6222\", \"nats://10.0.0.%u:6222\"] }\n",
+                      host, host, has_domains ? name : "both", name, host, first, first + 1, first + 2);
+    if (gateway)
+        snprintf(text + at, sizeof text - (size_t)at,
+                 "gateway { name: %s, listen: \"10.0.0.%u:7222\", gateways: [\n"
+                 "{name: east, url: \"nats://10.0.0.1:7222\"}\n"
+                 "{name: west, url: \"nats://10.0.0.4:7222\"}] }\n",
+                 name, host);
+    return text;
+}
+
+static void fill(unsigned server, uint64_t messages)
+{
+    CU_ASSERT_FATAL(rig_create(&rig, server, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_publish(&rig, server, 1, messages, 1, 20));
+    rig_run(&rig, 5 * RIG_SECOND);
+}
+
+/* The east has S with three messages. */
+static void open_apart(uint64_t seed, bool domains)
+{
+    has_domains = domains;
+    rig = (struct cluster_rig){.count = SERVERS};
+    rig.servers[0] = sim_server_with_disk(seed, 1, config_of(0, false));
+    sim_server_log(rig.servers[0], getenv("LOG") != NULL ? stdout : NULL);
+    for (unsigned i = 1; i < SERVERS; i++)
+        rig.servers[i] = sim_server_beside(rig.servers[0], 1, config_of(i, false));
+    rig_run(&rig, 10 * RIG_SECOND);
+    fill(EAST, 3);
+}
+
+static void add_gateways(bool rolling)
+{
+    for (unsigned i = 0; !rolling && i < SERVERS; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        unsigned server = (WEST + i) % SERVERS;
+        if (rolling)
+            rig_stop(&rig, server);
+        rig.clients[server][0] = rig.clients[server][1] = NULL;
+        sim_server_again(rig.servers[server], config_of(server, true));
+        rig_run(&rig, rolling ? 10 * RIG_SECOND : RIG_MS);
+    }
+    rig_run(&rig, 30 * RIG_SECOND);
+}
+
+static bool each_has_its_own(void)
+{
+    for (unsigned i = 0; i < SERVERS; i++) {
+        if (!rig_expect(&rig, i, INFO, "", i < WEST ? "\"messages\":3," : "\"messages\":0,"))
+            return false;
+    }
+    return true;
+}
+
+static void a_request_stays_in_its_cluster(void)
+{
+    for (unsigned domains = 0; domains < 2; domains++) {
+        open_apart(1, domains);
+        fill(WEST, 0);
+        add_gateways(false);
+        CU_ASSERT(each_has_its_own());
+        CU_ASSERT(rig_expect(&rig, EAST, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+        unsigned purges = 0;
+        for (unsigned i = EAST; i < WEST; i++)
+            purges += strstr(rig_request(&rig, i, true, PURGE, "", RIG_SECOND), "\"initiated\":true") != NULL;
+        CU_ASSERT_EQUAL(purges, 1);
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+        rig_close(&rig);
+    }
+}
+
+static void an_empty_cluster_replaces_no_assignments(void)
+{
+    for (unsigned seed = 0; seed < 24; seed++) {
+        open_apart(seed, seed % 3 == 0);
+        for (unsigned i = 0; i < seed / 2 % 4 * 3; i++)
+            CU_ASSERT(rig_await_system(&rig, WEST, "$JS.API.META.LEADER.STEPDOWN", "", "\"success\":true"));
+        add_gateways(seed % 2);
+        fill(WEST, 0);
+        bool apart = each_has_its_own();
+        if (!apart)
+            printf("seed %u: %s\n", seed, rig.reply);
+        CU_ASSERT(apart);
+        rig_close(&rig);
+    }
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_request_stays_in_its_cluster),
+    UNIT_TEST(an_empty_cluster_replaces_no_assignments),
+};
+UNIT_MAIN("two clusters meet", tests)
