@@ -359,6 +359,13 @@ const char *flag_text_at(const char *name, size_t i)
     return NULL;
 }
 
+const char *flag_only_text(const char *name)
+{
+    if (flag_text_at(name, 1) != NULL)
+        cli_fail(CLI_USAGE, "--%s may be given only once", name);
+    return flag_text(name);
+}
+
 /* Returns the values of all occurrences of a list flag as an array. */
 static slice list_of(const struct flag *f)
 {

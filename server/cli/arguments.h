@@ -71,6 +71,8 @@ const char *flag_text(const char *name); /* NULL if it was not given */
 int64_t flag_number(const char *name, int64_t otherwise);
 /* Returns the value of the flag's i-th occurrence, or NULL. */
 const char *flag_text_at(const char *name, size_t i);
+/* Returns the same as flag_text, but fails if the flag was repeated. */
+const char *flag_only_text(const char *name);
 
 /* Returns a copy of the JSON object with the `member` of each flag that was given. */
 slice flags_apply(slice object);

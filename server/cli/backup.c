@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -62,6 +63,20 @@ static void make_directories(const char *path)
         const char *part = end == NULL ? path : cli_str(slice_make(path, (size_t)(end - path)));
         check_io(mkdir(part, 0700) == 0 || errno == EEXIST, "create", part);
     }
+}
+
+/* Keeps other backups out until the returned descriptor is closed. A file system that cannot lock a
+ * directory still takes backups. */
+static int lock_directory(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    check_io(fd >= 0, "open", path);
+    if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+        return fd;
+    if (errno == EWOULDBLOCK)
+        cli_fail(CLI_FAILED, "another backup is being written to %s", path);
+    cli_note("cannot lock %s against other backups: %s", path, strerror(errno));
+    return fd;
 }
 
 static FILE *create_file(const char *path)
@@ -122,9 +137,10 @@ void run_backup(void)
     slice what = cli_format("stream %s", name);
     api_call(what, cli_format("STREAM.INFO.%s", name),
              SLICE_EMPTY); /* a mistyped name creates no directory */
+    make_directories(directory);
+    int lock = lock_directory(directory);
     if (access(path_in(directory, METADATA), F_OK) == 0)
         output_confirm("replace the backup in %s", directory);
-    make_directories(directory);
     FILE *f = create_file(archive);
     slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
     connection_subscribe(chunks, NULL);
@@ -144,6 +160,7 @@ void run_backup(void)
     sync_directory(directory);
     check_io(rename(metadata, path_in(directory, METADATA)) == 0, "rename", metadata);
     sync_directory(directory);
+    close(lock);
     output_line("Backed up %lld messages of stream %s to %s (%.*s)",
                 (long long)json_get_int(reply, "state.messages"), name, directory,
                 CLI_S(output_size((int64_t)bytes)));

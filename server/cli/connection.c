@@ -20,6 +20,7 @@ enum {
     INBOX_SID = 1,
 };
 #define RECONNECT_PAUSE (CLI_SECOND / 2)
+#define PLAIN_SLEEP     (CLI_SECOND / 100)
 #define SILENCE_MAX     (30 * CLI_SECOND) /* then a PING asks whether the server is still there */
 
 enum outcome { GOT_INFO, GOT_PONG, GOT_MESSAGE, TIMED_OUT, BROKEN };
@@ -445,6 +446,20 @@ void connection_flush(void)
         keep(&m);
     if (o == TIMED_OUT)
         cli_fail(CLI_NO_REPLY, "the server has not confirmed the messages within the timeout");
+}
+
+void connection_sleep(int64_t ns)
+{
+    int64_t end = cli_now() + ns;
+    /* The socket's timeouts are too coarse for short pauses, so a plain sleep takes the last part. */
+    while (cli_now() < end - PLAIN_SLEEP) {
+        struct arena *outer = cli_scope_begin();
+        struct nats_message m;
+        if (receive_alive(&m, end - PLAIN_SLEEP) == GOT_MESSAGE)
+            keep(&m);
+        cli_scope_end(outer);
+    }
+    cli_sleep(end - cli_now());
 }
 
 bool connection_next(struct nats_message *m, int64_t deadline)

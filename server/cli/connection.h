@@ -41,6 +41,8 @@ slice connection_inbox(void);
 void connection_publish(slice subject, slice reply, slice headers, slice payload);
 /* Returns after the server has processed all that was sent. Messages that arrive meanwhile are kept. */
 void connection_flush(void);
+/* Waits for this long, and replies to the server's PINGs. Messages that arrive meanwhile are kept. */
+void connection_sleep(int64_t ns);
 /* Receives the next message. Returns false at the deadline. */
 bool connection_next(struct nats_message *m, int64_t deadline);
 /* Receives the next message on this reply subject, and drops those for other reply subjects. Messages of

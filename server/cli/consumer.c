@@ -55,7 +55,7 @@ static const struct flag add_flags[] = {
 };
 static const struct flag edit_flags[] = {
     {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"},
-    {"force f", FLAG_SWITCH, NULL, NULL, NULL},
+    FLAG_FORCE,
     FLAGS_END,
 };
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
@@ -80,7 +80,7 @@ static const struct flag reset_flags[] = {
 };
 
 static const struct flag redrive_flags[] = {
-    {"key", FLAG_TEXT, "KEY", "key", "only the dead letters of this key"},
+    {"key", FLAG_TEXT, "KEY", NULL, "only the dead letters of this key"},
     {"count max", FLAG_NUMBER, "N", NULL, "at most N dead letters"},
     {"from-stream", FLAG_TEXT, "NAME", "stream",
      "the dead-letter stream (the one that listens on the subject)"},
@@ -89,7 +89,7 @@ static const struct flag redrive_flags[] = {
     FLAGS_END,
 };
 static const struct flag release_flags[] = {
-    {"key", FLAG_TEXT, "KEY", "key", "only the held messages of this key"}, FLAG_FORCE, FLAGS_END};
+    {"key", FLAG_TEXT, "KEY", NULL, "only the held messages of this key"}, FLAG_FORCE, FLAGS_END};
 
 static slice named(void)
 {
@@ -217,14 +217,37 @@ static void run_add(void)
     store(config, "create", "created");
 }
 
+/* An interest stream removes the messages that no filter matches any more. */
+static bool removes_messages(slice before, slice after)
+{
+    slice one = json_get_text(after, "filter_subject"), many = json_get_list(after, "filter_subjects");
+    if (one.len + many.len == 0 || (slice_eq(one, json_get_text(before, "filter_subject")) &&
+                                    slice_eq(many, json_get_list(before, "filter_subjects"))))
+        return false;
+    slice stream = api_call(named(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
+    return slice_eq_str(json_get_text(stream, "config.retention"), "interest");
+}
+
+static bool expires_sooner(slice before, slice after)
+{
+    int64_t was = json_get_int(before, "inactive_threshold"), is = json_get_int(after, "inactive_threshold");
+    return is > 0 && (was <= 0 || is < was);
+}
+
 static void run_edit(void)
 {
     slice before = json_get(call("INFO", SLICE_EMPTY), "config"),
           after = with_flags(config_from_file(before));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff", CLI_S(named()));
-    if (api_print_changes(before, after) && !flag_on("dry-run"))
-        store(after, "update", "updated");
+    if (!api_print_changes(before, after) || flag_on("dry-run"))
+        return;
+    if (!flag_on("force") &&
+        removes_messages(before, after)) /* --force needs no right to the stream's info. */
+        output_confirm("change the filter of %.*s, which may remove messages", CLI_S(named()));
+    if (expires_sooner(before, after))
+        output_confirm("let the server delete %.*s when it is idle", CLI_S(named()));
+    store(after, "update", "updated");
 }
 
 static void run_info(void)
@@ -279,7 +302,7 @@ static void take(const struct nats_message *m, bool acks)
         output_message(m->headers, m->payload);
     }
     output_flush();
-    cli_sleep(flag_number("wait", 0));
+    connection_sleep(flag_number("wait", 0));
     if (!acks || (flag_number("ack", 1) == 0 && !flag_on("nak") && !flag_on("term")))
         return;
     slice ack = slice_str(flag_on("term") ? "+TERM" : flag_on("nak") ? "-NAK" : "+ACK");
@@ -351,11 +374,19 @@ static void need_midge(void)
         cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(named()));
 }
 
+/* The empty key is a key like any other. Only a request without the member means all keys. */
+static slice keyed_request(void)
+{
+    slice request = flags_apply(SLICE_LIT("{}"));
+    return flag_given("key") ? json_set(request, "key", json_of_text(slice_str(flag_only_text("key"))))
+                             : request;
+}
+
 /* One request works for two seconds at most, and says where the next one goes on. */
 static void run_redrive(void)
 {
     int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0;
-    slice request = flags_apply(SLICE_LIT("{}")), reason = SLICE_EMPTY;
+    slice request = keyed_request(), reason = SLICE_EMPTY;
     if (most < 1)
         cli_fail(CLI_USAGE, "--count must be above 0");
     need_midge();
@@ -387,10 +418,11 @@ static void run_redrive(void)
 static void run_release(void)
 {
     int64_t released = 0;
+    slice request = keyed_request();
     need_midge();
     output_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
     for (bool more = true; more;) {
-        slice reply = call("RELEASE", flags_apply(SLICE_LIT("{}")));
+        slice reply = call("RELEASE", request);
         released += json_get_int(reply, "released");
         more = json_get_bool(reply, "more");
     }

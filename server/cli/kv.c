@@ -62,9 +62,24 @@ static slice subject_of(const char *key, bool pattern)
     return connection_subject(cli_str(cli_format("$KV.%s.%s", bucket(), key)), pattern);
 }
 
+/* Returns the subject under which the bucket stores a key. A mirror without transforms has those of its
+ * origin. */
+static slice stored_subject_of(const char *key, bool pattern)
+{
+    slice own = subject_of(key, pattern);
+    slice mirror =
+        json_get(api_call(named(), cli_format("STREAM.INFO.KV_%s", bucket()), SLICE_EMPTY), "config.mirror");
+    slice origin = json_get_text(mirror, "name");
+    if (!slice_starts(origin, SLICE_LIT("KV_")) || json_get(mirror, "subject_transforms").len > 0)
+        return own;
+    return cli_format("$KV.%.*s.%s", CLI_S(slice_from(origin, strlen("KV_"))), key);
+}
+
 static slice key_of(slice subject)
 {
-    return slice_from(subject, strlen("$KV..") + strlen(bucket()));
+    slice key = slice_from(subject, strlen("$KV."));
+    cli_split(&key, '.');
+    return key;
 }
 
 /* Returns PUT, DEL or PURGE. A key that the server has removed for a limit counts as purged. */
@@ -80,7 +95,8 @@ static slice operation_of(slice headers)
 static slice put(slice headers, slice value)
 {
     slice subject = subject_of(operand(1), false);
-    api_call(named(), cli_format("STREAM.INFO.KV_%s", bucket()), SLICE_EMPTY);
+    if (!slice_eq(subject, stored_subject_of(operand(1), false)))
+        cli_fail(CLI_FAILED, "bucket %s is a mirror: change the key in its origin", bucket());
     return api_publish(strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject),
                        headers, value);
 }
@@ -143,7 +159,7 @@ static bool print_key(void *ctx, const struct nats_message *m, const struct code
 static struct reader_options reader_of(const char *pattern)
 {
     return (struct reader_options){.stream = cli_str(cli_format("KV_%s", bucket())),
-                                   .filter = subject_of(pattern != NULL ? pattern : ">", true),
+                                   .filter = stored_subject_of(pattern != NULL ? pattern : ">", true),
                                    .what = named(),
                                    .policy = "last_per_subject"};
 }
@@ -174,7 +190,7 @@ static void run_put(void)
 /* Asks the stream's leader, so the value is current. */
 static slice entry_of(int64_t revision)
 {
-    slice subject = subject_of(operand(1), false);
+    slice subject = stored_subject_of(operand(1), false);
     slice reply = api_try(cli_format("STREAM.MSG.GET.KV_%s", bucket()),
                           revision > 0 ? json_set(SLICE_LIT("{}"), "seq", json_of_int(revision))
                                        : json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));

@@ -43,7 +43,7 @@ const struct flag request_flags[] = {
     FLAG_HEADER,
     {"count", FLAG_NUMBER, "N", NULL, "send N requests"},
     {"replies", FLAG_NUMBER, "N", NULL, "wait for N replies; 0: for all that come within the timeout"},
-    {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input"},
+    {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input, even from a terminal"},
     FLAG_RAW,
     FLAGS_END,
 };
@@ -97,9 +97,9 @@ static slice body_of(slice input, int64_t n)
     return operand(1) != NULL ? numbered(slice_str(operand(1)), n) : input;
 }
 
-static slice read_input(bool unless_terminal)
+static slice read_input(void)
 {
-    bool wanted = flag_on("force-stdin") || (unless_terminal && !isatty(STDIN_FILENO));
+    bool wanted = flag_on("force-stdin") || !isatty(STDIN_FILENO);
     return operand(1) == NULL && wanted ? cli_read_file("-", BODY_MAX) : SLICE_EMPTY;
 }
 
@@ -118,7 +118,7 @@ void run_pub(void)
     int64_t count = flag_number("count", 1), pause = flag_number("sleep", 0), bytes = 0;
     if (reply.len > 0 && flag_on("jetstream"))
         cli_fail(CLI_USAGE, "--jetstream needs the reply subject for itself");
-    slice input = read_input(true);
+    slice input = read_input();
     connection_info();
     for (int64_t n = 1; n <= count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
@@ -133,7 +133,7 @@ void run_pub(void)
         if (count > 1 && (flag_on("quiet") || !flag_on("jetstream")))
             output_progress((uint64_t)bytes, (uint64_t)((double)bytes / (double)n * (double)count));
         if (n != count)
-            cli_sleep(pause);
+            connection_sleep(pause);
         cli_scope_end(outer);
     }
     connection_flush();
@@ -213,8 +213,7 @@ static void request_once(slice subject, slice headers, slice body)
 
 void run_request(void)
 {
-    slice subject = connection_subject(operand(0), false), headers = given_headers(),
-          input = read_input(false);
+    slice subject = connection_subject(operand(0), false), headers = given_headers(), input = read_input();
     connection_info();
     for (int64_t n = 1; n <= flag_number("count", 1); n++) {
         struct arena *outer = cli_scope_begin();
@@ -238,7 +237,7 @@ void run_reply(void)
         if (connection_next(&m, CLI_NEVER)) {
             print_received(&m, n);
             output_flush();
-            cli_sleep(flag_number("sleep", 0));
+            connection_sleep(flag_number("sleep", 0));
             if (m.reply.len > 0)
                 connection_publish(m.reply, SLICE_EMPTY, numbered(headers, n),
                                    flag_on("echo") ? m.payload : body_of(m.payload, n));

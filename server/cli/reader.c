@@ -1,7 +1,10 @@
 #include "server/cli/reader.h"
 
+#include "base/time_text.h"
 #include "server/cli/api.h"
 #include "server/cli/json.h"
+
+#include <stdio.h>
 
 #define PULL_EXPIRES  (2 * CLI_SECOND)
 #define PULL_PATIENCE (5 * CLI_SECOND)
@@ -13,10 +16,33 @@ enum step { STEP_MORE, STEP_DONE, STEP_LOST };
 struct reader {
     const struct reader_options *o;
     slice name, inbox;
-    bool again;         /* it has had a consumer before */
-    uint64_t delivered; /* by this consumer */
-    uint64_t next;      /* the stream sequence at which another consumer must start; 0: as the first */
+    const char *policy;
+    char created[TIME_TEXT_MAX]; /* of the stream that `next` refers to */
+    bool again;                  /* it has had a consumer before */
+    uint64_t delivered;          /* by this consumer */
+    uint64_t next; /* the stream sequence at which another consumer must start; 0: as the first */
 };
+
+static slice call(const struct reader *r, const char *verb, slice body)
+{
+    slice subject = cli_format("%s.%s", verb, r->o->stream);
+    return api_check(r->again && r->o->follows ? api_try_through_outage(subject, body)
+                                               : api_try(subject, body),
+                     r->o->what);
+}
+
+/* Forgets the position if the stream has been created again, or has lost the messages up to it. */
+static void check_position(struct reader *r)
+{
+    slice info = call(r, "STREAM.INFO", SLICE_EMPTY), created = json_get_text(info, "created");
+    if (r->again && (!slice_eq_str(created, r->created) ||
+                     r->next > (uint64_t)json_get_int(info, "state.last_seq") + 1)) {
+        cli_note("%.*s has been replaced; reading it from the start", CLI_S(r->o->what));
+        r->policy = "last_per_subject";
+        r->next = 0;
+    }
+    snprintf(r->created, sizeof r->created, "%.*s", CLI_S(created));
+}
 
 /* Returns the number of messages that the new consumer has to deliver. */
 static int64_t create_consumer(struct reader *r)
@@ -25,20 +51,17 @@ static int64_t create_consumer(struct reader *r)
         cli_format("{\"ack_policy\":\"none\",\"mem_storage\":true,\"num_replicas\":1,\"headers_only\":%s,"
                    "\"inactive_threshold\":%lld,\"deliver_policy\":\"%s\"}",
                    r->o->headers_only ? "true" : "false", (long long)INACTIVE,
-                   r->next > 0 ? "by_start_sequence" : r->o->policy);
+                   r->next > 0 ? "by_start_sequence" : r->policy);
     config = json_set(config, "filter_subject", json_of_text(r->o->filter));
     if (r->next > 0)
         config = json_set(config, "opt_start_seq", json_of_int((int64_t)r->next));
     slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "stream_name",
                              json_of_text(slice_str(r->o->stream)));
-    slice subject = cli_format("CONSUMER.CREATE.%s", r->o->stream);
-    slice info = api_check(r->again && r->o->follows ? api_try_through_outage(subject, request)
-                                                     : api_try(subject, request),
-                           r->o->what);
+    slice info = call(r, "CONSUMER.CREATE", request);
     r->again = true;
     r->name = json_get_text(info, "name");
     r->delivered = 0;
-    if (r->next == 0 && strcmp(r->o->policy, "new") == 0)
+    if (r->next == 0 && strcmp(r->policy, "new") == 0)
         r->next = (uint64_t)json_get_int(info, "delivered.stream_seq") + 1;
     return json_get_int(info, "num_pending");
 }
@@ -80,10 +103,12 @@ static enum step pull(struct reader *r, unsigned sid)
 
 void reader_run(const struct reader_options *o)
 {
-    struct reader r = {.o = o};
+    struct reader r = {.o = o, .policy = o->policy};
     enum step step = STEP_LOST;
     for (int failures = 0; step == STEP_LOST;) {
         struct arena *outer = cli_scope_begin();
+        if (o->follows)
+            check_position(&r);
         step = create_consumer(&r) == 0 && !o->follows ? STEP_DONE : STEP_MORE;
         r.inbox = cli_format("%.*s.read", CLI_S(connection_inbox()));
         unsigned sid = connection_subscribe(r.inbox, NULL);

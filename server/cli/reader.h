@@ -1,7 +1,9 @@
 /* reader.h: reads the last message of each subject of a stream, and then those that follow, in order.
  *
  * It pulls from an ephemeral consumer without acks. If a delivery is missing or the consumer is gone, for
- * example after a restart of the server, it creates another one at the next message. */
+ * example after a restart of the server, it creates another one at the next message. If the stream
+ * has been replaced meanwhile, a reader that follows it starts again with the last message of each subject.
+ */
 #ifndef SERVER_CLI_READER_H
 #define SERVER_CLI_READER_H
 

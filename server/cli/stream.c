@@ -52,8 +52,8 @@ static const struct flag config_flags[] = {
     {"allow-batch", FLAG_SWITCH, NULL, "allow_atomic", "allow atomic batches"},
     {"allow-counter", FLAG_SWITCH, NULL, "allow_msg_counter", "make its subjects counters"},
     {"allow-schedules", FLAG_SWITCH, NULL, "allow_msg_schedules", "allow scheduled messages"},
-    {"deny-delete", FLAG_SWITCH, NULL, "deny_delete", "refuse to delete messages"},
-    {"deny-purge", FLAG_SWITCH, NULL, "deny_purge", "refuse purges"},
+    {"deny-delete", FLAG_SWITCH, NULL, "deny_delete", "refuse to delete messages; cannot be undone"},
+    {"deny-purge", FLAG_SWITCH, NULL, "deny_purge", "refuse purges; cannot be undone"},
     {"config", FLAG_TEXT, "FILE", NULL, "start from this JSON configuration"},
     FLAG_JSON,
     FLAGS_END,
@@ -157,7 +157,15 @@ static slice with_flags(slice config)
     if (flag_given("mirror"))
         config = json_set(config, "mirror",
                           flag_text("mirror")[0] == '\0' ? SLICE_EMPTY : origin_of(flag_text("mirror")));
-    return with_tier(flags_apply(config));
+    config = flags_apply(config);
+    /* The server would put the stream's name in place of an empty list. */
+    if (flag_given("subjects") && json_get_list(config, "subjects").len == 0 &&
+        json_get(config, "sources").len + json_get(config, "mirror").len == 0)
+        cli_fail(CLI_USAGE, "--subjects may be empty only for a stream with sources or a mirror");
+    int64_t age = flag_number("max-age", 0);
+    if (age > 0 && age < json_get_int(config, "duplicate_window") && !flag_given("dupe-window"))
+        config = json_set(config, "duplicate_window", json_of_int(age));
+    return with_tier(config);
 }
 
 static void print_origin(const char *label, slice origin)
@@ -299,12 +307,12 @@ static void print_stored(slice message)
 static void run_view(void)
 {
     const char *name = operand_name(0, "stream");
-    slice filter = connection_subject(flag_given("subject") ? flag_text("subject") : ">", true);
+    slice filter = connection_subject(flag_given("subject") ? flag_only_text("subject") : ">", true);
     slice request = json_set(SLICE_LIT("{}"), "next_by_subj", json_of_text(filter));
     int64_t seq = flag_number("id", 1), count = flag_number("count", VIEW_COUNT), shown = 0;
     if (operand(1) != NULL)
         count = operand_number(1, "COUNT");
-    connection_info();
+    connection_keep(); /* The server closes the connection while a pager blocks the output. */
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name),
@@ -334,7 +342,12 @@ static void run_get(void)
     slice request = operand(1) != NULL
                         ? json_set(SLICE_LIT("{}"), "seq", json_of_int(operand_number(1, "SEQUENCE")))
                         : flags_apply(SLICE_LIT("{}"));
-    print_stored(json_get(api_call(named(name), cli_format("STREAM.MSG.GET.%s", name), request), "message"));
+    slice message =
+        json_get(api_call(named(name), cli_format("STREAM.MSG.GET.%s", name), request), "message");
+    if (flag_on("raw") && !flag_on("json"))
+        output_raw(json_get_bytes(message, "data"));
+    else
+        print_stored(message);
 }
 
 static void run_rmm(void)
@@ -388,7 +401,8 @@ static void run_purge(void)
     if (flag_number("seq", 1) <= 0 || flag_number("keep", 0) < 0) /* the server reads a `seq` of 0 as "all" */
         cli_fail(CLI_USAGE, "--seq must be above 0, and --keep must not be negative");
     if (flag_given("subject"))
-        request = json_set(request, "filter", json_of_text(connection_subject(flag_text("subject"), true)));
+        request =
+            json_set(request, "filter", json_of_text(connection_subject(flag_only_text("subject"), true)));
     output_confirm("purge %s messages of stream %s", slice_eq_str(request, "{}") ? "all" : "those", name);
     slice reply = api_call(named(name), cli_format("STREAM.PURGE.%s", name), request);
     if (flag_on("json"))
@@ -407,7 +421,7 @@ static void run_rm(void)
 
 static const struct flag get_flags[] = {
     {"last-for S", FLAG_TEXT, "SUBJECT", "last_by_subj", "the last message of this subject"},
-    {"raw r", FLAG_SWITCH, NULL, NULL, "print only the payload, unescaped"},
+    {"raw r", FLAG_SWITCH, NULL, NULL, "print only the payload, unescaped and without a newline"},
     FLAG_JSON,
     FLAGS_END,
 };

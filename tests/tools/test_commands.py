@@ -2,6 +2,7 @@
 """test_commands.py BUILD: runs the client commands of BUILD/midge against that server, and against $NATS_SERVER.
 
 With --all as a second argument the cluster case runs on the Go server too."""
+import fcntl
 import json
 import os
 import pty
@@ -88,6 +89,7 @@ def test_messages(p):
         "[#1] a.1\nK: v1\n\nn1\n[#2] a.1\nK: v2\n\nn2\n[#3] b, reply to r\n\\x1b[2J\\xffä\n"
     p.start("reply", "echo")
     assert p.run("request", "echo", "\x1b", "--raw") == "\x1b\n"
+    assert p.run("request", "echo", stdin=b"piped") == "piped\n"
     assert "no responders" in p.run("request", "nobody", code=NO_REPLY)
     p.start("sub", "silent")
     assert "no reply" in p.run("request", "silent", "--timeout", "1s", code=NO_REPLY)
@@ -113,7 +115,7 @@ def test_streams_and_consumers(p):
     assert p.run("stream", "view", "S", "--raw").split() == [f"m{i}" for i in range(1, 11)]
     assert p.run("stream", "view", "S", "--raw", "--id", "11").split() == ["m11", "m12"]
     assert p.run("stream", "view", "S", "2", "--raw", "--since", "1h").split() == ["m1", "m2"]
-    assert p.run("stream", "get", "S", "--last-for", "s.a", "--raw") == "m12\n"
+    assert p.run("stream", "get", "S", "--last-for", "s.a", "--raw") == "m12"
     assert re.search(r"^S +s\.>, t +1 +12 ", p.run("stream", "ls"), re.M) and p.json("stream", "ls") == ["S"]
     assert re.search(r"Maximum age: +36h\n", p.run("stream", "info", "S"))
     p.run("stream", "edit", "S", "--description", "d")
@@ -153,6 +155,55 @@ def test_streams_and_consumers(p):
     assert "stream not found" in p.run("stream", "view", "S", code=NOT_FOUND)
 
 
+def test_edits_that_destroy(p):
+    p.serve("jetstream { store_dir: js }")
+    for name in "limits", "interest":
+        p.run("stream", "add", name, "--subjects", f"{name}.*", "--retention", name)
+        p.run("consumer", "add", name, "C")
+        p.run("pub", "-J", f"{name}.a", "x")
+        p.run("consumer", "edit", name, "C", "--filter", f"{name}.b", code=USAGE if name == "interest" else 0)
+        p.run("consumer", "edit", name, "C", "--inactive-threshold", "1s", code=USAGE)
+        p.run("stream", "purge", name, "--subject", f"{name}.b", "--subject", f"{name}.a", "-f", code=USAGE)
+        assert p.json("stream", "info", name)["state"]["messages"] == 1
+    p.run("consumer", "edit", "interest", "C", "--filter", "interest.>", "-f")
+    p.run("consumer", "edit", "interest", "C", "--max-pending", "7")
+    p.run("consumer", "edit", "interest", "C", "--filter", "")
+
+
+def test_dependent_settings(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S", "--subjects", "s")
+    assert "may be empty only" in p.run("stream", "update", "S", "--subjects", "", "-f", code=USAGE)
+    p.run("stream", "add", "T", "--subjects", "", "--source", "S")
+    assert p.json("stream", "edit", "S", "--max-age", "1m", "-f")["config"]["duplicate_window"] == 60 * 10**9
+
+
+def test_ping_during_pause(p):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        p.start("pub", "a", "x", "--count", "2", "--sleep", "1h", "-s", f"127.0.0.1:{listener.getsockname()[1]}",
+                ready=False)
+        with listener.accept()[0] as s, s.makefile("rb") as lines:
+            s.settimeout(60)
+            s.sendall(b"INFO {}\r\n")
+            for _ in "login", "first message":
+                assert b"PING\r\n" in lines
+                s.sendall(b"PONG\r\n")
+            s.sendall(b"PING\r\n")
+            assert lines.readline() == b"PONG\r\n"
+
+
+def test_view_after_lost_connection(p):
+    server, port = p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "--count", "5", stdin=b"x" * 500000)
+    view = p.start("stream", "view", "S", "--raw", ready=False)
+    assert view.stdout.peek(1)
+    server.terminate()
+    server.wait()
+    p.serve("jetstream { store_dir: js }", port=port)
+    assert len(view.stdout.read()) == 5 * 500001 and view.wait() == 0
+
+
 def test_dead_letters(p):
     p.serve("jetstream { store_dir: js }")
     p.run("stream", "add", "Q", "--subjects", "q.*", "--retention", "work")
@@ -169,6 +220,8 @@ def test_dead_letters(p):
     p.run("consumer", "next", "Q", "w", "--term", "--count", "3")
     while p.json("consumer", "info", "Q", "w")["midge_dead_letter"].get("held") != 3:
         time.sleep(0.05)
+    assert p.run("consumer", "release", "Q", "w", "--key", "", "-f").endswith(": 0\n")
+    assert p.json("consumer", "redrive", "Q", "w", "--key", "")["redriven"] == 0
     assert p.json("consumer", "redrive", "Q", "w", "--key", "b") == {"redriven": 1, "left": 0}
     assert p.json("consumer", "redrive", "Q", "w", "--count", "1")["redriven"] == 1
     assert sorted(p.run("consumer", "next", "Q", "w", "--raw", "--count", "2").split()) == ["a", "b"]
@@ -199,6 +252,36 @@ def test_buckets(p):
     assert watch.communicate()[0].endswith(b"PUT b > k.2: after\n")
     p.run("kv", "del", "b", "-f")
     p.run("kv", "put", "b", "k", "v", code=NOT_FOUND)
+
+
+def test_replaced_bucket(p):
+    server, port = p.serve("jetstream { store_dir: js }")
+    p.run("kv", "add", "b")
+    p.run("kv", "put", "b", "old", "v")
+    watch = p.start("kv", "watch", "b", "--count", "2", ready=False)
+    assert watch.stdout.readline().endswith(b"old: v\n")
+    watch.send_signal(signal.SIGSTOP)
+    server.kill()
+    server.wait()
+    p.serve("jetstream { store_dir: empty }", port=port)
+    p.run("kv", "add", "b")
+    for key in "first", "second":
+        p.run("kv", "put", "b", key, "v")
+    watch.send_signal(signal.SIGCONT)
+    assert watch.communicate()[0].endswith(b"first: v\n")
+
+
+def test_mirrored_bucket(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("kv", "add", "b")
+    p.run("kv", "put", "b", "k.1", "v")
+    renaming = {"name": "KV_b", "subject_transforms": [{"src": "$KV.b.>", "dest": "$KV.renamed.>"}]}
+    for name, origin in ("copy", "KV_b"), ("renamed", json.dumps(renaming)):
+        p.run("stream", "add", f"KV_{name}", "--mirror", origin)
+        while p.json("stream", "info", f"KV_{name}")["state"]["messages"] == 0:
+            time.sleep(0.05)
+        assert p.run("kv", "get", name, "k.1", "--raw") == "v" and p.json("kv", "ls", name) == ["k.1"]
+    assert "mirror" in p.run("kv", "del", "copy", "k.1", "-f", code=REFUSED)
 
 
 def cutting_proxy(port, after):
@@ -235,11 +318,15 @@ def test_backups(p):
     p.run("stream", "backup", "S", "in/here")
     assert sorted(f.name for f in (p.dir / "in/here").iterdir()) == ["backup.json", "stream.tar.s2"]
     p.run("stream", "backup", "S", "in/here", code=USAGE)
+    other_backup = os.open(p.dir / "in/here", os.O_RDONLY)
+    fcntl.flock(other_backup, fcntl.LOCK_EX)
+    assert "another backup" in p.run("stream", "backup", "S", "in/here", "-f", code=REFUSED)
+    os.close(other_backup)
     p.run("stream", "restore", "in/here", code=REFUSED)
     p.program = MIDGE if p.program == GO else GO or MIDGE  # the other kind of server restores it
     p.serve("jetstream { store_dir: other }", name="other")
     assert "5 messages" in p.run("stream", "restore", "in/here")
-    assert p.run("stream", "get", "S", "5", "--raw") == body.decode("latin-1") + "\n"
+    assert p.run("stream", "get", "S", "5", "--raw") == body.decode("latin-1")
     assert p.json("consumer", "info", "S", "C")["ack_floor"]["stream_seq"] == 1
     p.run("stream", "rm", "S", "-f")
     os.truncate(p.dir / "in/here/stream.tar.s2", 500000)
