@@ -5,6 +5,7 @@
 #include "store/files.h"
 #include "store/storage_edit.h"
 
+#include <errno.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -251,4 +252,31 @@ int64_t stored_created(struct stored_account a, slice stream, slice consumer)
     int64_t created = c != NULL ? c->created : STORE_TIME_NONE;
     stored_free_consumers(c);
     return created;
+}
+
+bool stored_list_dir(struct stored_account a, const char *dir, struct files_list *list)
+{
+    enum store_rc rc = files_list_dir(a.root->disk, dir, list);
+    if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(a.root->disk, dir)))
+        return true;
+    log_err(a.log, "JetStream could not read the directory \"%s\": %s", dir,
+            rc == STORE_NOT_FOUND ? "broken symbolic link" : store_rc_text(rc));
+    return false;
+}
+
+bool stored_has_consumer(const struct store_root *root, const char *stream_dir, slice name)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    static const char *const files[] = {"meta.inf", "meta.sum"};
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        char path[DISK_PATH_MAX];
+        struct disk_stat st;
+        if ((size_t)snprintf(path, sizeof path, "%s/obs/%.*s/%s", stream_dir, ROOT_TEXT(name), files[i]) >=
+            sizeof path)
+            return false;
+        int rc = disk_stat(root->disk, path, &st);
+        if (rc == -ENOENT || (rc == 0 && st.size == 0))
+            return false;
+    }
+    return true;
 }

@@ -41,6 +41,12 @@ int64_t stored_read_stream(struct stored_account, slice stream, struct stream_co
 /* Reads the consumer in the subdirectory `name` of `dir`. Returns a list of one for the caller, or NULL. */
 struct found_consumer *stored_read_consumer(struct stored_account, const char *dir, const char *stream,
                                             const char *name);
+/* Returns whether a consumer is stored, readable or not. The remains of an interrupted creation do not count.
+ */
+bool stored_has_consumer(const struct store_root *, const char *stream_dir, slice name);
+struct files_list;
+/* Lists a directory. A missing one is empty; any other failure is logged and returns false. */
+bool stored_list_dir(struct stored_account, const char *dir, struct files_list *);
 /* Returns the readable consumers of a stream. */
 struct found_consumer *stored_read_consumers(struct stored_account, slice stream);
 /* Returns the creation time of a stream, or of its consumer if that name is not empty. Returns

@@ -2,6 +2,7 @@
 #include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/policy.h"
 
 /* ---- accounts ---- */
 
@@ -69,7 +70,7 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
     return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
 }
 
-/* Returns the reason why the stream cannot write or cannot fire a schedule, or NULL. */
+/* Returns the reason why the stream cannot write, release messages or fire a schedule, or NULL. */
 static const char *stream_trouble(const struct hosted_stream *h, char text[128])
 {
     struct store_status st;
@@ -77,6 +78,8 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[128])
     slice schedule = stream_unreadable_schedule(h->engine);
     if (st.failure != STORE_OK)
         snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
+    else if (stream_awaited_consumer(h->engine) != NULL)
+        snprintf(text, 128, "has a consumer that cannot be read: %s", stream_awaited_consumer(h->engine));
     else if (schedule.len > 0)
         snprintf(text, 128, "has a schedule that cannot be read: %.*s", LOG_SLICE(schedule));
     else

@@ -4,6 +4,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/stream/purge_report_private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define GONE_MAX (1u << 20) /* bytes of what has gone, beyond which consumers count anew */
@@ -115,6 +116,20 @@ static void report_removals(void *owner, int64_t now)
     stream_report_removals(owner, now);
 }
 
+void stream_note_unopened(struct stream *s, slice consumer)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    if (m->unopened[0] != '\0' && !slice_eq_str(consumer, m->unopened))
+        consumer = SLICE_LIT("*");
+    snprintf(m->unopened, sizeof m->unopened, "%.*s", (int)consumer.len, (const char *)consumer.ptr);
+}
+
+const char *stream_awaited_consumer(const struct stream *s)
+{
+    const char *name = s->consumer_registry.unopened;
+    return s->config.retention == RETENTION_INTEREST && name[0] != '\0' ? name : NULL;
+}
+
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
                                              const struct stream_consumer_ops *ops, void *consumer)
 {
@@ -133,6 +148,10 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     size_t at = place_of(m, name_of(config));
     memmove(&m->list[at + 1], &m->list[at], (m->count - at) * sizeof(struct stream_consumer *));
     m->list[at] = who;
+    if (m->unopened[0] != '\0' && slice_eq_str(name_of(config), m->unopened)) {
+        m->unopened[0] = '\0';
+        stream_check_interest(s);
+    }
     m->count++;
     m->internal += is_internal(config);
     list_dead_letters(m, who, true);

@@ -33,6 +33,8 @@ struct consumer_registry {
     size_t internal; /* how many are direct consumers of mirrors and sources */
     struct filter_index *filters;
     struct stream_holder *holder; /* NULL: none */
+    /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
+    char unopened[256];
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;
     struct stream_consumer *with_dead_letters; /* the consumers that have midge.dead_letter */

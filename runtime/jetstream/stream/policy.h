@@ -57,4 +57,11 @@ bool stream_take_expiry_request(struct stream *);
  * it has, a leader of an interest stream keeps all messages. */
 void stream_set_informed(struct stream *, bool informed);
 
+/* Records that a stored consumer could not be opened; "*" stands for unknown ones. An interest stream then
+ * keeps all messages until a consumer of that name joins. After "*" or a second name, it keeps them until it
+ * is opened again. */
+void stream_note_unopened(struct stream *, slice consumer);
+/* Returns the name for which an interest stream keeps all messages, or NULL. The stream owns the text. */
+const char *stream_awaited_consumer(const struct stream *);
+
 #endif

@@ -1,5 +1,7 @@
 #include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/directory/stored.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/stream/policy.h"
 #include "store/consumer/state_log.h"
 
 #include "base/sync_exemption.h"
@@ -81,6 +83,8 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
         rc = consumer_store_flush(c->state, js_shard_wall(s->shard), NULL);
     if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
         rc = js_refill_consumer(s, name, c->state);
+    if (rc != STORE_OK && o.host != NULL && stored_has_consumer(&s->shard->node->root, s->dir, name))
+        stream_note_unopened(s->engine, name);
     if (rc != STORE_OK)
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
                             reason[0] != '\0' ? reason : store_rc_text(rc));

@@ -1,5 +1,6 @@
 #include "jetstream/cluster/replication/consumer_state_json.h"
 #include "jetstream/node/recovery/recovery.h"
+#include "jetstream/stream/policy.h"
 #include "store/storage_edit.h"
 
 #include "base/sync_exemption.h"
@@ -15,7 +16,8 @@ struct js_loader {
     struct files_list streams; /* directories */
     size_t next;
     bool incomplete;                   /* a consumer of the last stream could not be read */
-    char unsupported[JS_NAME_MAX + 1]; /* or cannot run here: its name; empty: none */
+    bool unreadable;                   /* and it is more than the remains of an interrupted creation */
+    char unsupported[JS_NAME_MAX + 1]; /* a consumer that cannot run here: its name; empty: none */
 };
 
 struct js_unrecovered {
@@ -29,7 +31,7 @@ struct recovery {
     struct js_account *account;
     char name[JS_NAME_MAX + 1];
     bool complete; /* all its consumers could be read */
-    bool failed;
+    bool unreadable, failed;
     int64_t begun;
 };
 
@@ -184,6 +186,8 @@ static void stream_opened(struct js_goal *g, enum js_goal_result result)
         warn(g->stream, SLICE_EMPTY, g->failure.text);
     if (result == JS_GOAL_OPENED)
         log_restored(t);
+    if (result == JS_GOAL_OPENED && t->unreadable)
+        stream_note_unopened(g->stream->engine, SLICE_LIT("*"));
     if (result == JS_GOAL_OPENED && t->complete) /* An unreadable consumer may need any message. */
         stream_check_interest(g->stream->engine);
     stream_config_free(&t->start.config);
@@ -244,17 +248,6 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     return true;
 }
 
-/* Lists a directory. A missing one is empty; any other failure is logged and returns false. */
-static bool list_dir(const struct js_node *n, const char *dir, struct files_list *list)
-{
-    enum store_rc rc = files_list_dir(n->options.env->disk, dir, list);
-    if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(n->options.env->disk, dir)))
-        return true;
-    log_err(n->options.log, "JetStream could not read the directory \"%s\": %s", dir,
-            rc == STORE_NOT_FOUND ? "broken symbolic link" : store_rc_text(rc));
-    return false;
-}
-
 /* Returns the readable consumers in `dir`, and adds them to the catalog. `why` is NULL unless they come from
  * a backup. */
 static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
@@ -264,26 +257,26 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     struct files_list list = {0};
     struct found_consumer *all = NULL;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(m->name));
-    bool listed = files_path(obs, dir, "obs") && list_dir(l->node, obs, &list);
-    l->incomplete |= !listed;
-    if (listed) {
-        for (size_t i = 0; i < list.count && (why == NULL || why->error == JS_OK); i++) {
-            struct found_consumer *c =
-                list.is_dir[i] ? stored_read_consumer(js_stored(l->account), obs, name, list.names[i]) : NULL;
-            l->incomplete |= c == NULL && list.is_dir[i];
-            if (c == NULL)
-                continue;
-            c->next = all;
-            all = c;
-            if (why == NULL && c->offline[0] != 0) {
-                stored_log_unsupported(js_stored(l->account), obs, name, c->name, c->offline);
-                snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
-            }
-            if (why == NULL)
-                take_known(m, c);
-            else
-                take_new(m, c, slice_str(list.names[i]), why);
+    bool listed = files_path(obs, dir, "obs") && stored_list_dir(js_stored(l->account), obs, &list);
+    l->incomplete = l->unreadable = !listed;
+    for (size_t i = 0; listed && i < list.count && (why == NULL || why->error == JS_OK); i++) {
+        struct found_consumer *c =
+            list.is_dir[i] ? stored_read_consumer(js_stored(l->account), obs, name, list.names[i]) : NULL;
+        l->incomplete |= c == NULL && list.is_dir[i];
+        l->unreadable |=
+            c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, slice_str(list.names[i]));
+        if (c == NULL)
+            continue;
+        c->next = all;
+        all = c;
+        if (why == NULL && c->offline[0] != 0) {
+            stored_log_unsupported(js_stored(l->account), obs, name, c->name, c->offline);
+            snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
         }
+        if (why == NULL)
+            take_known(m, c);
+        else
+            take_new(m, c, slice_str(list.names[i]), why);
     }
     files_free_list(&list);
     return all;
@@ -315,6 +308,7 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
         (struct js_goal){.stream = h, .created = m->created, .consumers = consumers, .opened = stream_opened};
     snprintf(t->name, sizeof t->name, "%s", h->name);
     t->complete = !l->incomplete;
+    t->unreadable = l->unreadable;
     l->node->opening++;
     js_start_subscribe(&t->start);
 }
@@ -340,7 +334,6 @@ static void read_stream(struct js_loader *l, const char *name)
         log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
         return;
     }
-    l->incomplete = false;
     l->unsupported[0] = 0;
     struct found_consumer *consumers = read_consumers(l, m, dir, NULL);
     if (m->offline == NULL && l->unsupported[0] != 0) { /* it would lose what that one is to get */
@@ -421,7 +414,7 @@ bool js_load_begin(struct js_account *a)
     js_load_mark_recovered(a, SLICE_EMPTY);
     remove_leftovers(a);
     if (root_path(&n->root, dir, "%.*s/streams", LOG_SLICE(a->account->name)) &&
-        !list_dir(n, dir, &l->streams))
+        !stored_list_dir(js_stored(a), dir, &l->streams))
         mark_unrecovered(a, "*");                 /* any number of streams, for the health check */
     for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
