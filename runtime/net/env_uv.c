@@ -7,6 +7,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -406,10 +407,27 @@ int env_uv_adopt(int fd, struct env_pipe **out)
     return -err;
 }
 
+#define RESERVED_DESCRIPTORS_MAX 1024
+
+/* Returns whether the next descriptor would be one of the highest eighth. Accepted connections leave those to
+ * the store, reloads and outgoing connections. `fd` is any open descriptor. */
+static bool only_reserve_is_free(int fd)
+{
+    struct rlimit r;
+    int next = getrlimit(RLIMIT_NOFILE, &r) == 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+    if (next < 0)
+        return false; /* accept4 reports the cause. */
+    close(next);
+    rlim_t reserve = r.rlim_cur / 8 < RESERVED_DESCRIPTORS_MAX ? r.rlim_cur / 8 : RESERVED_DESCRIPTORS_MAX;
+    return (rlim_t)next >= r.rlim_cur - reserve;
+}
+
 static int real_accept(struct env_listener *s, struct env_pipe **out)
 {
     struct env_addr peer;
     int fd;
+    if (only_reserve_is_free(CONTAINER_OF(s, struct real_listener, base)->fd))
+        return -EMFILE;
     do {
         peer.len = sizeof peer.sa;
         fd = accept4(CONTAINER_OF(s, struct real_listener, base)->fd, (struct sockaddr *)&peer.sa, &peer.len,
