@@ -21,9 +21,10 @@ struct file_sink {
     struct log_sink sink;
     char path[DISK_PATH_MAX];
     int fd;
-    int64_t size;      /* bytes in the file */
-    int64_t limit;     /* 0: never rotate */
-    int64_t max_files; /* 0: keep all */
+    int64_t size;             /* bytes in the file */
+    int64_t limit;            /* 0: never rotate */
+    int64_t configured_limit; /* `limit` returns to this with each new file */
+    int64_t max_files;        /* 0: keep all */
 };
 
 static bool file_open(struct file_sink *f)
@@ -37,6 +38,7 @@ static bool file_open(struct file_sink *f)
         return false;
     }
     f->fd = fd;
+    f->limit = f->configured_limit;
     f->size = (int64_t)st.st_size;
     return true;
 }
@@ -144,6 +146,11 @@ static void rotate(struct file_sink *f, const struct log_line *cause)
     backup_name(f, cause->wall_ns, backup, sizeof backup);
     int old = f->fd;
     bool renamed = rename(f->path, backup) == 0;
+    if (!renamed && errno == ENOENT && file_open(f)) {
+        close(old);
+        note(f, cause, LOG_WRN, CRLF, "The previous log file was removed or renamed");
+        return;
+    }
     if (renamed && file_open(f)) {
         close(old);
         note(f, cause, LOG_INF, CRLF, "Rotated log, backup saved as \"%s\"", backup);
@@ -218,7 +225,7 @@ struct log_sink *log_sink_file(const char *path, int64_t size_limit, int64_t max
         return NULL;
     }
     f->sink = (struct log_sink){.write = file_write, .reopen = file_reopen, .close = file_close};
-    f->limit = size_limit;
+    f->configured_limit = size_limit;
     f->max_files = max_files;
     memcpy(f->path, path, strlen(path) + 1);
     if (!file_open(f)) {

@@ -277,15 +277,29 @@ static void test_rotation_fails(void)
     char err[LOG_ERROR_MAX];
     log_set_format(l, (struct log_format){.timestamps = false});
     CU_ASSERT_TRUE_FATAL(log_to_file(l, path_of("a.log"), 10, 0, err));
-    /* the live file is gone: rename fails */
+    /* The directory is gone, so the file can be neither renamed nor created. */
     int fd = open(path_of("a.log"), O_RDONLY);
     CU_ASSERT_EQUAL(unlink(path_of("a.log")), 0);
+    CU_ASSERT_EQUAL(rmdir(path_of("")), 0);
     log_inf(l, "first");
     char buf[512] = {0};
     CU_ASSERT_TRUE(read(fd, buf, sizeof buf - 1) > 0);
     CU_ASSERT_TRUE(matches(buf,
                            "\\[INF\\] first\n.*\\[ERR\\] Unable to rename logfile for rotation "
                            "\\(no such file or directory\\), will attempt next rotation at size 20\r\n"));
+    /* With the directory back, the log gets a new file and its configured limit. */
+    CU_ASSERT_EQUAL(mkdir(path_of(""), 0700), 0);
+    log_inf(l, "second");
+    CU_ASSERT_TRUE(matches(content("a.log"), "The previous log file was removed"));
+    close(fd);
+    fd = open(path_of("a.log"), O_RDONLY);
+    CU_ASSERT_EQUAL(unlink(path_of("a.log")), 0);
+    CU_ASSERT_EQUAL(rmdir(path_of("")), 0);
+    log_inf(l, "third");
+    memset(buf, 0, sizeof buf);
+    CU_ASSERT_TRUE(read(fd, buf, sizeof buf - 1) > 0);
+    CU_ASSERT_TRUE(matches(buf, "next rotation at size 20\r\n"));
+    CU_ASSERT_EQUAL(mkdir(path_of(""), 0700), 0);
     close(fd);
     log_free(l);
     folder_remove();
