@@ -69,7 +69,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
     if (s->mqtt != NULL)
         mqtt_loop_stop(mqtt_server_host(s->mqtt), l);
     monitor_loop_stop(s->monitor, l);
-    if (l->index != 0)
+    if (l->index != 0 || s->listener == NULL || s->websocket == NULL) /* NULL: make_loops has failed. */
         return;
     if (net_listener_close(s->listener))
         log_dbg(server_log(s), "Client accept loop exiting.."); /* not said of lame duck mode */
