@@ -183,6 +183,7 @@ static void ask_reload(void *ctx, void (*done)(void *arg, const char *error), vo
 static void reload_failed(struct program *p, slice why)
 {
     static const char before[] = "Failed to reload server configuration: ";
+    server_reload_failed(p->server);
     size_t len = sizeof before - 1 + why.len;
     char *text = malloc(len); /* what the file has may be in it, and so a NUL */
     if (text == NULL) {

@@ -55,6 +55,8 @@ bool server_reload(struct server *s, struct options *options, char *err);
 /* Blocks until every loop has applied the last reload, so that new accounts have their JetStream API. It is
  * for the thread that reloads, in a server with real threads. On allocation failure it does not wait. */
 void server_await_reload(struct server *s);
+/* Reports to monitoring that a new configuration could not be read or applied. */
+void server_reload_failed(struct server *s);
 const struct options *server_options(const struct server *s);
 
 /* [any thread, until server_free] Serves a client in the same process on this pipe, which the server owns

@@ -329,3 +329,8 @@ void server_await_reload(struct server *s)
         continue;
     sem_destroy(&b.passed);
 }
+
+void server_reload_failed(struct server *s)
+{
+    monitor_reload_failed(s->monitor);
+}

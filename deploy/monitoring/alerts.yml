@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "Clients of {{ $labels.instance }} do not read fast enough."
 
+      - alert: MidgeReloadFailed
+        expr: max by (job, instance) (gnatsd_varz_midge_reload_failed) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not reload, and runs with its old configuration."
+
       - alert: MidgeCertificateExpiring
         expr: min by (job, instance) ({__name__=~"gnatsd_varz_.*tls_cert_not_after"}) / 1000 - time() < 14 * 86400
         for: 5m

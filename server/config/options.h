@@ -301,6 +301,8 @@ struct options {
     struct arena *arena;
     slice config_file; /* -c as given; empty: none */
     slice digest;      /* "sha256:" + 64 hex digits; empty without a file */
+    /* The earliest expiry among the files of all TLS blocks, in seconds of Unix time; 0: there is none. */
+    int64_t tls_not_after;
 
     /* listener and identity */
     slice host;                       /* host, 0.0.0.0 */

@@ -182,6 +182,29 @@ static const char *match(X509 *leaf, EVP_PKEY *key)
     return EVP_PKEY_eq(public, key) == 1 ? NULL : "tls: private key does not match public key";
 }
 
+/* Lowers options.tls_not_after to the time when a file stops working. A chain does with its first certificate
+ * that expires, and a set of authorities with its last. */
+static void note_expiry(struct opt_reader *r, slice pem, bool is_chain)
+{
+    BIO *bio = pem_of_text(pem);
+    struct skipped skipped = {.count = 0};
+    struct pem_block block;
+    int64_t end = 0;
+    while (bio != NULL && next_block(bio, false, &block, &skipped)) {
+        struct tm tm;
+        X509 *cert = parse_certificate(&block);
+        int64_t at =
+            cert != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+        if (at > 0 && (end == 0 || (is_chain ? at < end : at > end)))
+            end = at;
+        OPENSSL_free(block.der);
+        X509_free(cert);
+    }
+    BIO_free(bio);
+    if (end > 0 && (r->o->tls_not_after == 0 || end < r->o->tls_not_after))
+        r->o->tls_not_after = end;
+}
+
 /* Stores the expiry in *not_after, unless an earlier pair has. */
 static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *pair, EVP_MD_CTX *content,
                               int64_t *not_after)
@@ -194,6 +217,7 @@ static const char *check_pair(struct opt_reader *r, const struct opt_tls_cert *p
         return error;
     add_content(content, cert_text);
     add_content(content, key_text);
+    note_expiry(r, cert_text, true);
     BIO *cert_bio = pem_of_text(cert_text);
     BIO *key_bio = pem_of_text(key_text);
     X509 *leaf = NULL;
@@ -227,6 +251,7 @@ static const char *check_authorities(struct opt_reader *r, slice path, EVP_MD_CT
     if (error != NULL)
         return error;
     add_content(content, pem);
+    note_expiry(r, pem, false);
     BIO *bio = pem_of_text(pem);
     struct skipped skipped = {.count = 0};
     struct pem_block block;

@@ -104,6 +104,7 @@ static enum midge_status reload(struct run *r, const char *config, struct midge_
         return embed_fail(error, MIDGE_FAILED, "out of memory");
     struct options *options = load(r, text, error);
     if (options == NULL || !server_reload(s->core, options, error->text)) {
+        server_reload_failed(s->core);
         log_err(r->log.lines, "Failed to reload server configuration: %s", error->text);
         free(text);
         return MIDGE_BAD_CONFIG;

@@ -46,6 +46,12 @@ void put_peer_expiry(struct codec_json_writer *w, const struct opt_tls *tls)
         put_time(w, "tls_cert_not_after", expiry_ns(tls->not_after));
 }
 
+void put_earliest_expiry(struct codec_json_writer *w, const struct options *o)
+{
+    if (o->tls_not_after > 0)
+        put_time(w, "midge_tls_cert_not_after", expiry_ns(o->tls_not_after));
+}
+
 void put_websocket(struct codec_json_writer *w, const struct options *o, const struct client_settings *s)
 {
     const struct opt_websocket *b = &o->websocket;

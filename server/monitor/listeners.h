@@ -19,6 +19,8 @@ void put_websocket(struct codec_json_writer *w, const struct options *o, const s
  * gateways and leaf nodes too. */
 void put_cluster_deadlines(struct codec_json_writer *w, const struct options *o);
 
+/* Writes midge_tls_cert_not_after, if the configuration has certificates. */
+void put_earliest_expiry(struct codec_json_writer *w, const struct options *o);
 /* These write tls_cert_not_after, from the context of a client listener or from the options of routes,
  * gateways or leaf nodes. They write nothing without a certificate; `tls` may be NULL. */
 void put_expiry(struct codec_json_writer *w, const struct net_tls_context *tls);

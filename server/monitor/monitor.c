@@ -363,9 +363,15 @@ void monitor_loop_stop(struct monitor *m, struct net_loop *l)
     stepper_end(&m->stepper[l->slot]);
 }
 
+void monitor_reload_failed(struct monitor *m)
+{
+    atomic_store(&m->reload_failed, true);
+}
+
 void monitor_reloaded(struct monitor *m, const struct options *o)
 {
     char err[SETTINGS_ERROR_MAX];
+    atomic_store(&m->reload_failed, false);
     atomic_store(&m->loaded, env_wall_ns(m->config.host->env));
     if (o->https_port != 0 && o->tls != NULL && !make_tls(m, o, err))
         log_err(log_of(m), "Monitoring keeps its old certificates: %s", err);

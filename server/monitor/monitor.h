@@ -65,6 +65,8 @@ void monitor_free(struct monitor *m);
 struct options;
 /* [any] Records the time of a reload, and renews the HTTPS certificate from the new options. */
 void monitor_reloaded(struct monitor *m, const struct options *o);
+/* [any] Shows a failed reload in /varz until the next monitor_reloaded. */
+void monitor_reload_failed(struct monitor *m);
 /* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);
 int monitor_profiling_port(const struct monitor *m);

@@ -42,6 +42,7 @@ struct varz_row {
         cpu, disk_free, disk_size, set_aside_items, set_aside_bytes;
     struct listener_row cluster, gateway, leaf, mqtt, websocket;
     struct jetstream_row jetstream;
+    slice earliest_expiry;
     bool has_cluster, has_gateway, has_leaf, has_mqtt, has_websocket, has_jetstream;
 };
 
@@ -64,6 +65,7 @@ ROW_TABLE(jetstream, ROW_OBJECT(jetstream_row, config, "config", store_table),
 ROW_TABLE(varz, ROW_STRING(varz_row, now, "now"), ROW_STRING(varz_row, version, "version"),
           ROW_STRING(varz_row, midge_version, "midge_version"), ROW_STRING(varz_row, uptime, "uptime"),
           ROW_STRING(varz_row, expiry, "tls_cert_not_after"),
+          ROW_STRING(varz_row, earliest_expiry, "midge_tls_cert_not_after"),
           ROW_NUMBER(varz_row, connections, "connections"),
           ROW_NUMBER(varz_row, max_connections, "max_connections"),
           ROW_NUMBER(varz_row, subscriptions, "subscriptions"), ROW_NUMBER(varz_row, leafnodes, "leafnodes"),
@@ -98,8 +100,8 @@ static slice view_of(struct arena *scratch, const struct survey_replies *all, si
 /* Returns the seconds until the first certificate expires, or NAN without TLS. */
 static double certificate_seconds(const struct varz_row *v, int64_t now)
 {
-    const slice all[] = {v->expiry,      v->cluster.expiry, v->gateway.expiry,
-                         v->leaf.expiry, v->mqtt.expiry,    v->websocket.expiry};
+    const slice all[] = {v->expiry,      v->cluster.expiry,   v->gateway.expiry, v->leaf.expiry,
+                         v->mqtt.expiry, v->websocket.expiry, v->earliest_expiry};
     double least = NAN;
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         struct js_time t;

@@ -275,6 +275,8 @@ static void put_config(struct view_request *a, const struct options *o)
     codec_json_object_end(w);
     put_time(w, "config_load_time", atomic_load(&a->monitor->loaded));
     codec_json_put_string(w, "config_digest", o->digest);
+    codec_json_put_uint(w, "midge_reload_failed", atomic_load(&a->monitor->reload_failed));
+    put_earliest_expiry(w, o);
     options_put_labels(o, w);
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     put_string_if(w, "system_account", system != NULL ? system->name : SLICE_EMPTY);

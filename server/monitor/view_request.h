@@ -41,6 +41,7 @@ struct monitor {
     struct monitor_config config;
     int64_t start, start_mono;             /* ns: wall clock and monotonic */
     _Atomic int64_t loaded;                /* ns of Unix time: the last start or reload */
+    _Atomic bool reload_failed;            /* the last reload was refused */
     _Atomic uint64_t asked[MONITOR_VIEWS]; /* counts the HTTP requests */
     struct http_server *http, *profiling;
     _Atomic(struct js_node *) jetstream;         /* NULL: no JetStream */

@@ -75,6 +75,18 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "Clients of a do not read fast enough."}
 
+  - name: MidgeReloadFailed
+    interval: 1m
+    input_series:
+      - {series: 'gnatsd_varz_midge_reload_failed{instance="a"}', values: '1x5'}
+    alert_rule_test:
+      - {alertname: MidgeReloadFailed, eval_time: 4m}
+      - alertname: MidgeReloadFailed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a could not reload, and runs with its old configuration."}
+
   - name: MidgeCertificateExpiring
     interval: 1m
     input_series:
