@@ -10,6 +10,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/queues/wire.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -232,6 +233,62 @@ static bool may_pull(const struct message *m, slice call, slice names, const str
     return codec_out_ok(&pull) && p->allows(p->ctx, codec_out_slice(&pull));
 }
 
+struct redrive_body {
+    void *memory;
+    slice stream, domain;
+};
+static const struct codec_json_field redrive_rows[] = {
+    FIELD(struct redrive_body, stream, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct redrive_body, domain, CODEC_JSON_T_STRING, KEEP)};
+static const struct codec_json_table redrive_table =
+    CODEC_JSON_TABLE("server.ConsumerRedriveRequest", struct redrive_body, redrive_rows);
+
+/* `prefix` is that of the redrive request, and applies if the body names no domain. */
+static bool may_call(struct account *a, slice prefix, const char *endpoint, const struct redrive_body *b,
+                     const struct delivery_publisher *p)
+{
+    char text[4 * JS_NAME_MAX];
+    struct codec_out to = codec_out_on(text, sizeof text);
+    if (b->domain.len > 0) {
+        codec_out_put(&to, SLICE_LIT("$JS."));
+        codec_out_put(&to, b->domain);
+        codec_out_put(&to, SLICE_LIT(".API."));
+    } else {
+        codec_out_put(&to, prefix);
+    }
+    codec_out_put(&to, slice_str(endpoint));
+    codec_out_put(&to, b->stream);
+    return codec_out_ok(&to) && all_mapped(a, codec_out_slice(&to), p->allows, p->ctx);
+}
+
+/* A redrive reads and deletes messages of the stream that it names, so its publisher must be allowed both. */
+static bool may_use_named_stream(struct account *a, const struct message *m, slice call,
+                                 const struct delivery_publisher *p)
+{
+    struct redrive_body body = {.memory = NULL};
+    struct js_failure ignored;
+    slice prefix = slice_first(m->subject, m->subject.len - call.len);
+    bool allowed = m->data.len == 0 || p->permissions == NULL;
+    if (m->data.len > 0 && js_document_read(&redrive_table, &body, m->data, false, &ignored))
+        allowed = body.stream.len == 0 || (may_call(a, prefix, "STREAM.MSG.GET.", &body, p) &&
+                                           may_call(a, prefix, "STREAM.MSG.DELETE.", &body, p));
+    js_document_free(&redrive_table, &body);
+    return allowed;
+}
+
+/* Returns the subject whose denial also closes this subject below "$MQTT.". */
+static slice mqtt_equivalent(slice subject)
+{
+    const slice stored = SLICE_LIT(QUEUES_TOPICS), retained = SLICE_LIT("$MQTT.rmsgs.");
+    if (slice_starts(subject, stored))
+        return slice_from(subject, stored.len);
+    if (slice_starts(subject, retained))
+        return slice_from(subject, retained.len);
+    return codec_subject_matches(SLICE_LIT(QUEUES_ADDRESS "*.info"), subject)
+               ? SLICE_LIT("$JS.API.CONSUMER.INFO." QUEUES_STREAM ".queue")
+               : SLICE_LIT("$JS.API.CONSUMER.DELETE." QUEUES_STREAM ".queue");
+}
+
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
@@ -249,6 +306,11 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
 bool js_screen(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                const struct delivery_publisher *p, uint32_t *takers)
 {
+    if (from->from == FROM_CLIENT && p->permissions != NULL &&
+        slice_starts(m->subject, SLICE_LIT("$MQTT."))) {
+        *takers = 0;
+        return permissions_forbids(p->permissions, mqtt_equivalent(m->subject));
+    }
     slice call = api_call(m->subject);
     if (call.len == 0 || a->system) /* in the system account a request was screened before its import */
         return false;
@@ -260,7 +322,8 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     if (slice_starts(call, SLICE_LIT("CONSUMER.REDRIVE.")) ||
         slice_starts(call, SLICE_LIT("CONSUMER.RELEASE."))) {
         *takers = 0;
-        return !may_pull(m, call, slice_from(call, sizeof "CONSUMER.REDRIVE." - 1), p);
+        return !may_pull(m, call, slice_from(call, sizeof "CONSUMER.REDRIVE." - 1), p) ||
+               !may_use_named_stream(a, m, call, p);
     }
     if (!slice_starts(call, SLICE_LIT("STREAM.RESTORE.")))
         return false;

@@ -12,7 +12,11 @@
  * connections either, when it is refused         "-"
  *
  * A request to create or update a stream that holds the settings for its consumers is screened like one for a
- * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer.
+ * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer, and get
+ * and delete the messages of a stream that it names.
+ *
+ * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if its deny list has
+ * the topic, or the API call with the same effect. fabric/leaf/leaf_rules.c has the rules for leaf nodes.
  *
  * A request with any midge.* key also gets the API level "midge". A Go server, or an earlier midge, refuses
  * that instead of creating a consumer whose settings it would ignore. Any loop. */
