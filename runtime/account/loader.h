@@ -31,6 +31,7 @@ struct account_load_request {
 struct account_loader {
     bool (*fetch)(struct account_loader *l, struct account_load_request *w);
     void (*demand)(struct account_loader *l, slice account);
+    bool (*is_gone)(struct account_loader *l, slice account);
 };
 
 /* Returns whether a resolver could have an account of this name. */
@@ -64,6 +65,14 @@ static inline struct account *accounts_lookup(const struct accounts_ref *ref, sl
     if (a == NULL && accounts_can_load(ref, name))
         ref->loader->demand(ref->loader, name);
     return a;
+}
+
+/* Returns true if the last load by accounts_lookup found no usable JWT in a full resolver or its peers, as
+ * after a deletion or an expiry. With other resolvers a failed load may be an outage, and the result is
+ * false. */
+static inline bool accounts_is_gone(const struct accounts_ref *ref, slice name)
+{
+    return accounts_can_load(ref, name) && ref->loader->is_gone(ref->loader, name);
 }
 
 #endif

@@ -1,6 +1,7 @@
 /* Is the server well? docs/spec/monitoring-events.md, section 16. */
 #include "server/monitor/view_request.h"
 
+#include "account/loader.h"
 #include "base/container_of.h"
 #include "jetstream/cluster/groups/manager.h"
 #include "jetstream/node/view.h"
@@ -204,10 +205,15 @@ static void note_behind(void *ctx, const struct js_view_name *n, const char *why
 static void note_absent(void *ctx, slice account, slice stream)
 {
     char text[TROUBLE_MAX];
-    const struct search *s = ctx;
+    struct search *s = ctx;
     const struct js_view_name name = {.account = account, .stream = stream};
     bool clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
-    if (stream.len == 0) {
+    if (stream.len == 0 && clustered && s->options.account.len == 0 &&
+        accounts_is_gone(&s->ask->monitor->config.host->accounts, account)) {
+        /* One deleted or expired account must not take every server out of service. */
+        snprintf(s->warning, sizeof s->warning, "JetStream account '%.*s' has streams, but no valid JWT",
+                 LOG_SLICE(account));
+    } else if (stream.len == 0) {
         snprintf(text, sizeof text,
                  clustered ? "JetStream can not lookup account \"%.*s\": account missing"
                            : "JetStream account '%.*s' could not be resolved",

@@ -19,6 +19,7 @@ struct demand {
     struct jwt_account_demands *set;
     int64_t named, retry_at, pause; /* monotonic ns */
     bool pending;                   /* the loader has the wish */
+    bool missing;                   /* the last load found no usable JWT */
 };
 
 struct jwt_account_demands {
@@ -57,6 +58,8 @@ static void on_outcome(struct net_task *task, struct net_loop *l)
     (void)l;
     pthread_mutex_lock(&d->lock);
     e->pending = false;
+    if (!e->wish.busy)
+        e->missing = !e->wish.found;
     e->retry_at = env_mono_ns(d->env) + e->pause;
     e->pause = e->pause < PAUSE_MAX / 2 ? 2 * e->pause : PAUSE_MAX;
     if (e->wish.found) {
@@ -106,6 +109,15 @@ bool jwt_account_demands_has(struct jwt_account_demands *d, slice account)
     bool has = table_get(&d->demands, account) != NULL;
     pthread_mutex_unlock(&d->lock);
     return has;
+}
+
+bool jwt_account_demands_is_missing(struct jwt_account_demands *d, slice account)
+{
+    pthread_mutex_lock(&d->lock);
+    const struct demand *e = table_get(&d->demands, account);
+    bool missing = e != NULL && e->missing;
+    pthread_mutex_unlock(&d->lock);
+    return missing;
 }
 
 void jwt_account_demands_run_on(struct jwt_account_demands *d, struct net_loop *loop)

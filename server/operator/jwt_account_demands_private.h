@@ -27,5 +27,7 @@ void jwt_account_demands_free(struct jwt_account_demands *d);
 void jwt_account_demands_add(struct jwt_account_demands *d, slice account);
 /* Returns whether the account was demanded recently, so that a JWT that arrives for it should be loaded. */
 bool jwt_account_demands_has(struct jwt_account_demands *d, slice account);
+/* Returns whether the account is demanded, and its last completed load found no usable JWT. */
+bool jwt_account_demands_is_missing(struct jwt_account_demands *d, slice account);
 
 #endif

@@ -687,6 +687,14 @@ static void demand(struct account_loader *loader, slice account)
     jwt_account_demands_add(((struct jwt_accounts *)loader)->demands, account);
 }
 
+static bool is_gone(struct account_loader *loader, slice account)
+{
+    struct jwt_accounts *t = (struct jwt_accounts *)loader;
+    return settings_options(client_settings(t->config.host))
+        ->
+        operator.resolver.kind == OPT_RESOLVER_FULL && jwt_account_demands_is_missing(t->demands, account);
+}
+
 void jwt_accounts_start(struct jwt_accounts *t, struct net_loop *first)
 {
     t->loop = first;
@@ -720,7 +728,7 @@ struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg)
     if (t == NULL)
         return NULL;
     memset(t, 0, sizeof *t);
-    t->loader = (struct account_loader){.fetch = fetch, .demand = demand};
+    t->loader = (struct account_loader){.fetch = fetch, .demand = demand, .is_gone = is_gone};
     t->demands = jwt_account_demands_new(cfg->host->env, &t->loader);
     if (t->demands == NULL) {
         free(t);
