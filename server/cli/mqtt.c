@@ -4,6 +4,7 @@
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/settings.h"
 
 #include "jetstream/queues/wire.h"
 #include "mqtt/topic.h"
@@ -201,8 +202,16 @@ static void list_session(const struct stored *session, const char *form, struct 
                    CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped, form));
 }
 
+/* Requests for queues and connections do not follow an import, and would reach those of our own account. */
+static void need_own_account(void)
+{
+    if (settings_get()->api_imported)
+        cli_fail(CLI_USAGE, "MQTT sessions cannot be reached through an API prefix; log in to their account");
+}
+
 static void run_ls(void)
 {
+    need_own_account();
     struct output_table t = output_table_of("CLIENT ID,QUEUED,DROPPED,FORM,FILTERS");
     struct codec_out out = cli_buffer(), queues = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
@@ -291,6 +300,7 @@ static struct stored find_session(slice id)
 /* The record goes last, so an interrupted command can be run again. */
 static void run_rm(void)
 {
+    need_own_account();
     slice id = slice_str(operand(0));
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED,

@@ -16,7 +16,7 @@
 
 static const struct flag flags[] = {
     {"dir d", FLAG_TEXT, "DIR", NULL, "the operator's directory (the current one)"},
-    {"force f", FLAG_SWITCH, NULL, NULL, "replace a newer JWT of the servers, too"},
+    {"force f", FLAG_SWITCH, NULL, NULL, "replace a JWT that is newer or has other revocations, too"},
     FLAGS_END,
 };
 
@@ -29,7 +29,30 @@ static slice read_account(const char *name)
     return jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
 }
 
-/* An old copy of the operator's directory would undo revocations. */
+static bool covers(const struct claim_revocations *list, const struct claim_revocation *r)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        const struct claim_revocation *own = &list->items[i];
+        if (own->at >= r->at && (slice_eq(own->key, r->key) || slice_eq_str(own->key, "*")))
+            return true;
+    }
+    return false;
+}
+
+/* Returns a copy of the first key that only `theirs` revokes, or an empty slice. */
+static slice lost_revocation(const struct jwt *own, const struct jwt *theirs)
+{
+    if (theirs == NULL || theirs->kind != JWT_ACCOUNT || own->kind != JWT_ACCOUNT)
+        return SLICE_EMPTY;
+    for (size_t i = 0; i < theirs->account.revocations.count; i++) {
+        const struct claim_revocation *r = &theirs->account.revocations.items[i];
+        if (!covers(&own->account.revocations, r))
+            return cli_format("%.*s", CLI_S(r->key));
+    }
+    return SLICE_EMPTY;
+}
+
+/* An old copy of the operator's directory would undo revocations, also after an edit has renewed its JWT. */
 static void refuse_if_older(const char *name)
 {
     char error[JWT_ERROR_MAX];
@@ -39,13 +62,19 @@ static void refuse_if_older(const char *name)
         cli_fail(CLI_FAILED, "account %s: %s", name, error);
     int64_t deadline = connection_deadline(), soon = cli_now() + LOOKUP_WAIT, issued = own->issued;
     slice subject = cli_format("$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP", CLI_S(own->subject));
-    jwt_unref(own);
     if (connection_request(subject, SLICE_EMPTY, SLICE_EMPTY, &m, soon < deadline ? soon : deadline))
         theirs = jwt_read(m.payload, error);
     bool older = theirs != NULL && theirs->issued > issued;
+    slice lost = lost_revocation(own, theirs);
+    jwt_unref(own);
     jwt_unref(theirs);
     if (older)
         cli_fail(CLI_FAILED, "the servers have a newer JWT of account %s; --force replaces it", name);
+    if (lost.len > 0)
+        cli_fail(
+            CLI_FAILED,
+            "the servers have revoked %.*s of account %s; revoke it here too, or admit it again with --force",
+            CLI_S(lost), name);
 }
 
 static void push(const char *name)

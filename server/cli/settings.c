@@ -108,6 +108,7 @@ static void read_prefixes(struct settings *s, slice context)
     slice saved_prefixes = flag_given("js-domain") || flag_given("js-api-prefix") ? SLICE_EMPTY : context;
     const char *domain = setting("js-domain", NULL, saved_prefixes, "jetstream_domain");
     s->api_prefix = setting("js-api-prefix", NULL, saved_prefixes, "jetstream_api_prefix");
+    s->api_imported = s->api_prefix != NULL && strcmp(s->api_prefix, "$JS.API") != 0;
     if (s->api_prefix == NULL)
         s->api_prefix = domain != NULL ? cli_str(cli_format("$JS.%s.API", domain)) : "$JS.API";
     s->inbox_prefix = setting("inbox-prefix", NULL, context, "inbox_prefix");

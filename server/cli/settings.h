@@ -14,6 +14,7 @@ struct settings {
     const char *cert, *key, *ca;
     const char *name, *inbox_prefix;
     const char *api_prefix; /* "$JS.API", or that of a domain or an import */
+    bool api_imported;      /* the prefix was given as such, so it may lead to another account */
     bool tls_first;
     int64_t timeout; /* ns */
 };

@@ -29,6 +29,9 @@ __attribute__((noreturn, format(printf, 1, 2))) void die(const char *fmt, ...);
 void *kept(void *memory);
 /* Sets the operator's directory, which is "." at first. `dir` is not copied. */
 void use_creds_dir(const char *dir);
+/* Waits until no other process changes an account's JWT, and keeps others out until this one exits. Does
+ * nothing in a directory without the operator's seed. */
+void lock_creds_dir(void);
 /* Returns `name` if it consists of 1 to 64 letters, digits, "-" and "_". `what` describes it in the error. */
 const char *checked_name(const char *what, const char *name);
 /* Returns "DIRECTORY/a/b", or "DIRECTORY/a" if `b` is NULL. */

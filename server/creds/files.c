@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,6 +25,17 @@ void die(const char *fmt, ...)
 void use_creds_dir(const char *dir)
 {
     folder = dir;
+}
+
+void lock_creds_dir(void)
+{
+    if (!exists(path_to("operator.seed", NULL)))
+        return;
+    /* NFS grants an exclusive lock only on a file that is open for writing. */
+    const char *path = path_to(".lock", NULL);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    if (fd < 0 || flock(fd, LOCK_EX) != 0)
+        die("%s: %s", path, strerror(errno));
 }
 
 const char *checked_name(const char *what, const char *name)

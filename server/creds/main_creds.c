@@ -400,12 +400,14 @@ static void make_account(const struct call *c, const char *name)
 
 static void run_account(const struct call *c)
 {
+    lock_creds_dir();
     only(c, OPT_CONNECTIONS, OPT_TAG);
     make_account(c, checked_name("an account", operand(c, 0, "the account's name")));
 }
 
 static void run_revoke(const struct call *c)
 {
+    lock_creds_dir();
     const char *account = checked_name("an account", operand(c, 0, "the account"));
     operand(c, 1, "the user's name");
     only(c, 0, 0);

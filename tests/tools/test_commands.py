@@ -16,6 +16,7 @@ import tempfile
 import threading
 import time
 import traceback
+import urllib.request
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -406,11 +407,104 @@ def test_credentials(p):
     assert "revoked" in p.run("creds", "renew", "B", "cy", "--expires", "1h", code=1)
     p.run("creds", "-d", ".", "push", "B")
     assert "newer" in p.run("creds", "push", "-d", "old", "B", code=REFUSED)
+    for name in ("operator.seed", "operator.jwt"):
+        shutil.copy(p.dir / name, p.dir / "old")
+    p.run("creds", "-d", "old", "account", "B", "--connections", "9")
+    assert "have revoked U" in p.run("creds", "push", "-d", "old", "B", code=REFUSED)
     for creds, code in (("bob.creds", UNREACHABLE), ("B/cy.creds", UNREACHABLE), ("B/dan.creds", 0)):
         p.run("pub", "a", "x", "--creds", creds, code=code)
     p.run("creds", "push", "B", "--creds", "B/dan.creds", code=NO_REPLY)
     (p.dir / "marked.creds").write_bytes(b"\xef\xbb\xbf" + (p.dir / "B/dan.creds").read_bytes())
     p.run("pub", "a", "x", "--creds", "marked.creds")
+
+
+def test_concurrent_revocations(p):
+    if p.program != MIDGE:
+        return
+    p.run("creds", "operator", "O")
+    p.run("creds", "account", "A")
+    for user in "abcd":
+        p.run("creds", "user", "A", user)
+    commands = [p.start("creds", "revoke", "A", user, ready=False) for user in "abcd"]
+    assert [c.wait() for c in commands] == [0] * 4
+    assert p.run("creds", "ls", "A").count("revoked") == 4
+
+
+def serve_with_denials(p, config, **denied):
+    users = [{"user": name, "password": "p", "permissions": {"publish": {"deny": subjects}}}
+             for name, subjects in denied.items()]
+    users.append({"user": "admin", "password": "p"})
+    p.serve(f"{config}\nauthorization {{ users: {json.dumps(users)} }}\nno_auth_user: admin")
+    return [["--user", name, "--password", "p"] for name in denied]
+
+
+def test_redrive_from_forbidden_stream(p):
+    if p.program != MIDGE:
+        return
+    logins = serve_with_denials(p, "jetstream { store_dir: js, domain: hub }", a=["$JS.API.STREAM.MSG.GET.AUDIT"],
+                                b=["$JS.API.STREAM.MSG.DELETE.AUDIT"])
+    for name in ("S", "DEAD", "AUDIT"):
+        p.run("stream", "add", name)
+    p.run("consumer", "add", "S", "c", "--dead-letter", "DEAD")
+    for login in logins:
+        for domain in ([], ["--from-domain", "hub"]):
+            redrive = ["consumer", "redrive", "S", "c", *login, *domain]
+            p.run(*redrive)
+            p.run(*redrive, "--from-stream", "DEAD")
+            p.run(*redrive, "--from-stream", "AUDIT", code=NO_REPLY)
+
+
+def test_denials_cover_mqtt_subjects(p):
+    if p.program != MIDGE:
+        return
+    port = p.port()
+    app, viewer = serve_with_denials(p, f"jetstream {{ store_dir: js }}\nmqtt {{ listen: 127.0.0.1:{port} }}",
+                                     app=["$JS.API.>", "a.b"], viewer=["$JS.API.*.DELETE.>"])
+    with socket.create_connection(("127.0.0.1", port), timeout=60) as device:
+        device.sendall(b"\x10\x0e\0\x04MQTT\x04\0\0\0\0\x02d1")
+        assert device.recv(4) == b"\x20\x02\0\0"
+        device.sendall(b"\x82\x08\0\x01\0\x03a/b\x01")
+        assert device.recv(5) == b"\x90\x03\0\x01\x01"
+    delete = p.json("stream", "info", "$MQTT_msgs")["state"]["midge_queues"]["address"] + ".delete"
+    for subject in (delete, "$MQTT.sess.x", "$MQTT.msgs.a.b", "$MQTT.rmsgs.a.b"):
+        assert "no responders" in p.run("request", subject, "x", *app, code=NO_REPLY)
+    assert "$MQTT_msgs" in p.run("request", "$MQTT.msgs.a.c", "x", *app)
+    assert "no responders" in p.run("request", delete, "x", *viewer, code=NO_REPLY)
+    assert p.json("mqtt", "ls", *viewer)[0]["form"] == "queue"
+
+
+def test_mqtt_through_import(p):
+    p.serve()
+    for command in (["ls"], ["rm", "d1", "-f"]):
+        assert "their account" in p.run("mqtt", *command, "--js-api-prefix", "A.API", code=USAGE)
+
+
+def test_health_without_an_account(p):
+    if p.program != MIDGE:
+        return
+    p.run("creds", "operator", "O")
+    key = p.run("creds", "account", "A", "--disk", "1M").split()[-1]
+    p.run("creds", "user", "A", "u")
+    routes, monitors = [p.port(), p.port()], [f"127.0.0.1:{p.port()}" for _ in range(2)]
+    configs = [p.run("creds", "config", "--resolver", f"r{i}") + f"jetstream {{ store_dir: js{i} }}\n"
+               f"http: {monitors[i]}\ncluster {{ name: c, listen: 127.0.0.1:{routes[i]}, "
+               f"routes: [nats://127.0.0.1:{routes[1 - i]}] }}" for i in range(2)]
+
+    def start():
+        servers = [p.serve(configs[i], f"n{i}")[0] for i in range(2)]
+        for monitor in monitors:
+            p.run("health", f"http://{monitor}", "--wait", "60s")
+        return servers
+    servers = start()
+    p.run("stream", "add", "S", "--replicas", "2", "--creds", "A/u.creds")
+    for server in servers:
+        server.terminate()
+        server.wait()
+    for i in range(2):
+        (p.dir / f"r{i}/{key}.jwt").unlink()  # The resolver does this when the JWT expires.
+    start()
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{monitors[0]}/healthz") as reply:
+        assert key in json.load(reply)["midge_warning"]
 
 
 def test_purge_account(p):
