@@ -171,6 +171,23 @@ static void renew_leafs(struct server *s)
     net_post(&s->host.loops->loops[0], &task->control.task);
 }
 
+static void run_announce(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    system_publish_statsz(((struct control_task *)task)->server->system);
+    free(task);
+}
+
+/* On allocation failure, the next periodic STATSZ event has the new labels. */
+static void announce_labels(struct server *s)
+{
+    struct control_task *task = s->system == NULL ? NULL : malloc(sizeof *task);
+    if (task == NULL)
+        return;
+    *task = (struct control_task){.task = {.fn = run_announce}, .server = s};
+    net_post(&s->host.loops->loops[0], &task->task);
+}
+
 static bool open_log(struct server *s, char *err)
 {
     if (s->config.open_log != NULL)
@@ -195,6 +212,8 @@ static void apply_areas(struct server *s, unsigned areas)
         renew_ports_file(s);
     if (!server_apply_settings(s, NULL))
         log_err(server_log(s), "out of memory: live connections keep their old settings");
+    if (areas & OPTIONS_AREA_LABELS)
+        announce_labels(s);
     evict_excess(&s->host);
     if (areas & OPTIONS_AREA_PINS)
         evict_unpinned(&s->host);

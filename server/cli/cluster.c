@@ -9,13 +9,18 @@
 #define GATHER_PAUSE (CLI_SECOND / 2) /* without a further reply, all servers that run have answered */
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
-enum { SERVERS_MAX = 4096, API_PEER_REMAP = 10075 };
+enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_PEER_REMAP = 10075 };
 
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
 static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
 static const struct flag remove_flags[] = {
     {"id", FLAG_SWITCH, NULL, NULL, "SERVER is a peer ID, as `midge cluster info` shows it"},
+    {"lose-data", FLAG_SWITCH, NULL, NULL, "give up the streams and consumers that only this server has"},
     FLAG_FORCE,
+    FLAGS_END};
+static const struct flag evacuate_flags[] = {
+    {"partial", FLAG_SWITCH, NULL, NULL,
+     "where no other server can take a replica, drop it unless it is the last"},
     FLAGS_END};
 static const struct flag purge_flags[] = {
     {"unseen", FLAG_SWITCH, NULL, NULL,
@@ -173,12 +178,29 @@ static void run_step_down(void)
     output_line("The leader of %.*s has stepped down", CLI_S(what));
 }
 
+/* Sends a request that takes streams off a server. Unless the flag `waiver` is on, the meta leader first
+ * checks the copies. A leader without that check refuses the unknown field. */
+static void leave_server(slice subject, slice body, const char *waiver, const char *advice)
+{
+    slice reply =
+        api_try(subject, flag_on(waiver) ? body : json_set(body, "midge_keep_copies", SLICE_LIT("true")));
+    if (api_error(reply) == API_PEER_REMAP)
+        cli_fail(CLI_FAILED, "server %s: %.*s. Nothing was changed: %s with --%s", operand(0),
+                 CLI_S(json_get_text(reply, "error.description")), advice, waiver);
+    if (api_error(reply) == API_INVALID_JSON && !flag_on(waiver))
+        cli_fail(CLI_FAILED,
+                 "the meta leader, a Go server or midge 0.2.0, cannot check the streams of %s. Nothing was "
+                 "changed: check them yourself, and go on with --%s",
+                 operand(0), waiver);
+    api_check(reply, cli_format("server %s", operand(0)));
+}
+
 static void run_evacuate(void)
 {
     need_cluster();
     need_system_account();
-    api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.EVACUATE"),
-             with_text("peer", operand(0)));
+    leave_server(SLICE_LIT("SERVER.EVACUATE"), with_text("peer", operand(0)), "partial",
+                 "add a server, change their placement or replicas, or accept fewer replicas");
     output_line("The streams of %s are being moved; `midge cluster info` shows when it has none", operand(0));
 }
 
@@ -186,9 +208,10 @@ static void run_remove(void)
 {
     need_cluster();
     need_system_account();
-    output_confirm("remove server %s from the cluster, with the streams that only it holds", operand(0));
-    api_call(cli_format("server %s", operand(0)), SLICE_LIT("SERVER.REMOVE"),
-             with_text(flag_on("id") ? "peer_id" : "peer", operand(0)));
+    output_confirm("remove server %s from the cluster%s", operand(0),
+                   flag_on("lose-data") ? ", with the streams that only it holds" : "");
+    leave_server(SLICE_LIT("SERVER.REMOVE"), with_text(flag_on("id") ? "peer_id" : "peer", operand(0)),
+                 "lose-data", "evacuate the server while it runs, or give them up");
     output_line("Server %s was removed", operand(0));
 }
 
@@ -297,7 +320,8 @@ const struct command cluster_commands[] = {
      "Show the servers and the meta group (system account).", NULL},
     {"step-down", "[STREAM] [CONSUMER]", run_step_down, step_down_flags, NULL,
      "Elect another leader of a stream, a consumer or the meta group (system account).", NULL},
-    {"evacuate", "SERVER", run_evacuate, NULL, NULL, "Move all streams off a server (system account).", NULL},
+    {"evacuate", "SERVER", run_evacuate, evacuate_flags, NULL,
+     "Move all streams off a server (system account).", NULL},
     {"remove peer-remove rm", "SERVER", run_remove, remove_flags, NULL,
      "Remove a dead server (system account).", NULL},
     {"replace", "STREAM SERVER", run_replace, force_flags, NULL, "Replace a stream's replica on a server.",

@@ -24,7 +24,7 @@ enum options_area {
     OPTIONS_AREA_PORTS_FILE = 1 << 8, /* remove the old file, write the new one */
     OPTIONS_AREA_ROUTES = 1 << 10,    /* servers to connect to */
     OPTIONS_AREA_LEAFS = 1 << 11,     /* hubs to connect to */
-    OPTIONS_AREA_LABELS = 1 << 9,     /* tags and metadata: only shown */
+    OPTIONS_AREA_LABELS = 1 << 9,     /* tags, metadata and limits, which STATSZ announces */
 };
 
 struct options_change {

@@ -247,6 +247,12 @@ static void tell(struct system *s)
         send_statsz(s, to);
 }
 
+void system_publish_statsz(struct system *s)
+{
+    if (s->statsz.slot != 0) /* The events have begun, and have not been stopped. */
+        tell(s);
+}
+
 static void on_timer(void *ctx)
 {
     struct system *s = ctx;

@@ -38,6 +38,8 @@ void system_publish_connections(struct server_info *, struct delivery *, struct 
 /* [first loop] Requests the other servers' connection counts for newly loaded accounts that have a limit, so
  * that the first login here is already checked against the total. */
 void system_accounts_changed(struct system *);
+/* [first loop] Publishes a STATSZ event now, from which the meta leader learns new tags and limits. */
+void system_publish_statsz(struct system *);
 /* [first loop] Publish `$SYS.SERVER.<id>.LAMEDUCK` and `.SHUTDOWN`. */
 void system_publish_lame_duck(struct system *);
 void system_publish_shutdown(struct system *);

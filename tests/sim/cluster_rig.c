@@ -19,6 +19,8 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
                       " A { jetstream: %s, users: [{user: a, password: a}] } }\n"
                       "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n",
                       n, n, r->limits != NULL ? r->limits : "enabled", r->jetstream);
+    if (r->tag != NULL)
+        at += snprintf(text + at, CONFIG_MAX - (size_t)at, "server_tags: \"%s\"\n", r->tag);
     if (r->routes == 1)
         return text;
     at += snprintf(text + at, CONFIG_MAX - (size_t)at,

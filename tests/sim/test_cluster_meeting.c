@@ -96,6 +96,26 @@ static void a_request_stays_in_its_cluster(void)
     }
 }
 
+static void a_server_without_jetstream_belongs_to_its_cluster(void)
+{
+    open_apart(1, false);
+    fill(WEST, 0);
+    add_gateways(false);
+    rig_stop(&rig, EAST + 2);
+    sim_server_again(rig.servers[EAST + 2],
+                     "server_name: plain\nlisten: \"10.0.0.3:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
+                     "accounts { SYS {}, A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+                     "cluster { name: east, listen: \"10.0.0.3:6222\", routes: [\"nats://10.0.0.1:6222\"] }\n"
+                     "gateway { name: east, listen: \"10.0.0.3:7222\"\n"
+                     "gateways: [{name: west, url: \"nats://10.0.0.4:7222\"}] }\n");
+    rig_run(&rig, 15 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, EAST + 2, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, EAST, INFO, "", "stream not found"));
+    CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+    rig_close(&rig);
+}
+
 static void an_empty_cluster_replaces_no_assignments(void)
 {
     for (unsigned seed = 0; seed < 24; seed++) {
@@ -114,6 +134,7 @@ static void an_empty_cluster_replaces_no_assignments(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_request_stays_in_its_cluster),
+    UNIT_TEST(a_server_without_jetstream_belongs_to_its_cluster),
     UNIT_TEST(an_empty_cluster_replaces_no_assignments),
 };
 UNIT_MAIN("two clusters meet", tests)

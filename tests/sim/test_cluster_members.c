@@ -64,6 +64,18 @@ static void a_dead_server_is_evacuated(void)
     }
 }
 
+static void placement_follows_reloaded_tags_at_once(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig_run(&rig, 60 * RIG_SECOND); /* The periodic STATSZ events are now far apart. */
+    rig.tag = "!jetstream";
+    for (unsigned i = 0; i < rig.count; i++)
+        CU_ASSERT(rig_reload(&rig, i));
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "exclude tag set"));
+    rig_close(&rig);
+}
+
 static void a_stream_grows_beside_a_dead_replica(void)
 {
     for (uint64_t seed = 1; seed <= seeds(); seed++) {
@@ -380,6 +392,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_disk_counts_beside_a_dead_server),
     UNIT_TEST(a_new_disk_says_for_whom_it_waits),
     UNIT_TEST(a_dead_server_is_evacuated),
+    UNIT_TEST(placement_follows_reloaded_tags_at_once),
     UNIT_TEST(a_stream_grows_beside_a_dead_replica),
     UNIT_TEST(the_leader_is_replaced_beside_a_dead_replica),
     UNIT_TEST(all_replicas_are_replaced_beside_a_dead_one),

@@ -532,6 +532,7 @@ def test_cluster(p):
             f"{json.dumps([f'nats://127.0.0.1:{r}' for r in routes])} }}\nno_auth_user: a\n"
             "accounts { A { jetstream: on, users: [{user: a, password: a}] }\n"
             "$SYS { users: [{user: s, password: s}] } }\n"
+            f"server_tags: n{i}\n"
             + (f"http: 127.0.0.1:{monitor}" if i == 2 else ""), f"n{i}"))
     system = ["--user", "s", "--password", "s"]
     p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
@@ -546,12 +547,19 @@ def test_cluster(p):
     assert "system account" in p.run("cluster", "remove", "n0", "-f", code=REFUSED)
     p.run("cluster", "remove", "n0", *system, code=USAGE)
     p.run("cluster", "remove", "n9", "-f", *system, code=REFUSED)
+    p.run("stream", "add", "PINNED", "--tag", "n0")
+    refusal = p.run("cluster", "evacuate", "n0", *system, code=REFUSED)
+    assert ("cannot check" if p.program == GO else "can take A > PINNED, A > S.") in refusal
+    assert "--lose-data" in p.run("cluster", "remove", "n0", "-f", *system, code=REFUSED)
     servers[0][0].send_signal(signal.SIGKILL)
     while not re.search("meta leader.*^n0 .* offline", p.run("cluster", "info", *system), re.M | re.S):
         time.sleep(0.1)
     listed = p.json("cluster", "info", *system)
     assert [s["state"] for s in listed if s["server"]["name"] == "n0"] == ["offline"]
-    p.run("cluster", "remove", "n0", "-f", *system)
+    refusal = p.run("cluster", "remove", "n0", "-f", *system, code=REFUSED)
+    assert ("cannot check" if p.program == GO else "only copy of A > PINNED.") in refusal
+    p.run("cluster", "evacuate", "n0", "--partial", *system)
+    p.run("cluster", "remove", "n0", "-f", "--lose-data", *system)
     while "n0" in p.run("cluster", "info", *system):
         time.sleep(0.1)
     p.run("pub", "-J", "S", "x", "-H", "Nats-Msg-Id:1")

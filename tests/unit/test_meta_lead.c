@@ -331,6 +331,55 @@ static void servers_leave_and_join(void)
     cluster_close(&c);
 }
 
+static void evacuated_servers_are_the_last_choice(void)
+{
+    for (unsigned seed = 0; seed < 16; seed++) {
+        struct js_failure f = {0};
+        struct meta_cluster c;
+        cluster_open(&c, 6, seed);
+        cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":3}", false);
+        for (size_t i = 0; i < 3; i++) {
+            CU_ASSERT(meta_lead_leave_server(c.lead, cluster_id(&c, i), true, c.now, &f));
+            if (seed % 2 == 0 || i == 2)
+                cluster_settle(&c);
+        }
+        for (size_t i = 0; i < 6; i++)
+            CU_ASSERT_EQUAL(asset_group_has(group_of(&c, "S"), cluster_id(&c, i)), i >= 3);
+        CU_ASSERT(meta_lead_leave_server(c.lead, cluster_id(&c, 3), true, c.now, &f));
+        cluster_settle(&c);
+        CU_ASSERT_EQUAL(group_of(&c, "S")->peers.count, 3);
+        cluster_close(&c);
+    }
+}
+
+static void a_check_names_the_copies_at_risk(void)
+{
+    struct js_failure f = {0};
+    struct meta_cluster c;
+    char at[9] = {0}, config[256];
+    cluster_open(&c, 3, 8);
+    cluster_create(&c, "{\"name\":\"ONE\"}", false);
+    memcpy(at, group_of(&c, "ONE")->peers.items[0].ptr, 8);
+    CU_ASSERT(meta_lead_check_leave(c.lead, slice_str(at), true, &f));
+    CU_ASSERT(meta_lead_leave_server(c.lead, slice_str(at), true, c.now, &f));
+    /* The move has only begun. */
+    CU_ASSERT(meta_lead_check_leave(c.lead, slice_str(at), true, &f));
+    CU_ASSERT(!meta_lead_check_leave(c.lead, slice_str(at), false, &f) && strstr(f.text, "> ONE") != NULL);
+    cluster_settle(&c);
+    cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":3}", false);
+    CU_ASSERT(meta_lead_check_leave(c.lead, slice_str(at), false, &f));
+    CU_ASSERT(!meta_lead_check_leave(c.lead, slice_str(at), true, &f) && strstr(f.text, "> S") != NULL);
+    cluster_consume(&c, "S", "c", "{\"durable_name\":\"c\",\"num_replicas\":1}");
+    memcpy(at, consumer_group(&c, "S", "c")->peers.items[0].ptr, 8);
+    CU_ASSERT(!meta_lead_check_leave(c.lead, slice_str(at), false, &f) && strstr(f.text, "> S > c") != NULL);
+    for (int i = 0; i < 8; i++) {
+        snprintf(config, sizeof config, "{\"name\":\"%0200d\",\"num_replicas\":3}", i);
+        cluster_create(&c, config, false);
+    }
+    CU_ASSERT(!meta_lead_check_leave(c.lead, slice_str(at), true, &f) && strstr(f.text, " and more") != NULL);
+    cluster_close(&c);
+}
+
 static void streams_of_a_single_server_stay(void)
 {
     struct meta_cluster c;
@@ -581,6 +630,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(replaced_servers),
     UNIT_TEST(one_consumer_moves_alone),
     UNIT_TEST(servers_leave_and_join),
+    UNIT_TEST(evacuated_servers_are_the_last_choice),
+    UNIT_TEST(a_check_names_the_copies_at_risk),
     UNIT_TEST(streams_of_a_single_server_stay),
     UNIT_TEST(late_reports_change_nothing),
     UNIT_TEST(consumers_of_backups_and_idle_ones),

@@ -13,7 +13,8 @@
  *   5. A server without a quorum is *kept out* if a foreign server has a leader. That ends without a restart,
  *      when a quorum has its ID or the foreign servers have gone.
  *   6. An *outsider* is a server that is no member of our meta group. A foreign outsider's API requests are
- *      dropped, because its own cluster serves them.
+ *      dropped, because its own cluster serves them. So are those of all servers with its cluster name,
+ * unless one of them is a member.
  *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
  * *rival* if one of us two is blank, and the other has an ID that no member of the blank one's group has
  * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
@@ -34,7 +35,16 @@
 #define GRACE     RAFT_S /* for the replies to a hello; the Go server and midge 0.2.0 send none */
 
 /* The offsets in a hello. Later releases may append fields. */
-enum { AT_SERVER = 0, AT_ID = 8, AT_LEADER = 16, AT_TERM = 24, AT_WANTS_REPLY = 32, AT_BLANK, HELLO_SIZE };
+enum {
+    AT_SERVER = 0,
+    AT_ID = 8,
+    AT_LEADER = 16,
+    AT_TERM = 24,
+    AT_WANTS_REPLY = 32,
+    AT_BLANK,
+    AT_CLUSTER,
+    HELLO_SIZE = AT_CLUSTER + 8
+};
 
 static struct js_wire *wire_of(const struct js_cluster *c)
 {
@@ -77,6 +87,8 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     memcpy(body + AT_SERVER, &c->self, sizeof c->self);
     memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
     memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
+    raft_id cluster = js_peer_id(c->options.cluster);
+    memcpy(body + AT_CLUSTER, &cluster, sizeof cluster);
     put_u64(body + AT_TERM, s.term);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, sizeof body));
@@ -284,6 +296,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     struct js_hello h = {.server = raft_id_of(body + AT_SERVER),
                          .id = raft_id_of(body + AT_ID),
                          .leader = raft_id_of(body + AT_LEADER),
+                         .cluster = raft_id_of(body + AT_CLUSTER),
                          .term = get_u64(m->data.ptr + AT_TERM),
                          .blank = body[AT_BLANK] != 0,
                          .until = m->came + HELLO_TTL};
@@ -333,7 +346,18 @@ bool js_identity_admits(const struct js_cluster *c, const struct internal_msg *m
     return !c->identity.kept_out && !is_foreign(c, h) && !is_rival(c, h);
 }
 
-bool js_cluster_admits_request(const struct js_cluster *c, slice origin, const struct internal_msg *m)
+static bool has_member_in(const struct js_cluster *c, slice cluster)
+{
+    const struct js_peers *peers = js_cluster_peers(c);
+    for (size_t i = 0; i < peers->count; i++) {
+        if (slice_eq(peers->list[i].cluster, cluster) && is_member(c, peers->list[i].id))
+            return true;
+    }
+    return false;
+}
+
+bool js_cluster_admits_request(const struct js_cluster *c, slice origin, slice cluster,
+                               const struct internal_msg *m)
 {
     if ((m->from != FROM_ROUTE && m->from != FROM_GATEWAY) || c->meta.group == NULL)
         return true;
@@ -342,6 +366,8 @@ bool js_cluster_admits_request(const struct js_cluster *c, slice origin, const s
         if (h->until <= m->came || !(is_foreign(c, h) || is_rival(c, h)) || is_member(c, h->server))
             continue;
         if (origin.len > 0 && h->server == js_peer_id(origin))
+            return false;
+        if (cluster.len > 0 && h->cluster == js_peer_id(cluster) && !has_member_in(c, cluster))
             return false;
         /* The system account's requests name no origin, and both clusters may have the account. */
         if (origin.len == 0 && slice_starts(m->subject, SLICE_LIT("$JS.API.ACCOUNT."))) {

@@ -181,10 +181,11 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 /* [API loop] Returns whether the store belongs to another cluster than the one around this server, which must
  * then run no streams and serve no requests. */
 bool js_cluster_is_kept_out(const struct js_cluster *);
-/* [API loop] Returns false if an API request is for a connected cluster with another ID. `origin` is the name
- * of the server at which it entered, or empty. */
+/* [API loop] Returns false if an API request is for a connected cluster with another ID. `origin` and
+ * `cluster` name the server at which it entered, or are empty. */
 struct internal_msg;
-bool js_cluster_admits_request(const struct js_cluster *, slice origin, const struct internal_msg *);
+bool js_cluster_admits_request(const struct js_cluster *, slice origin, slice cluster,
+                               const struct internal_msg *);
 /* [API loop] Returns true if this server leads the meta group. */
 bool js_cluster_leads(const struct js_cluster *);
 /* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.

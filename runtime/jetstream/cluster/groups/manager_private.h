@@ -200,6 +200,7 @@ bool js_hub_leads(const struct js_cluster *);
 
 struct js_hello {
     raft_id server, id, leader; /* 0: the server has no ID, or no leader */
+    raft_id cluster;            /* the hash of its cluster's name */
     uint64_t term;
     int64_t until; /* monotonic */
     bool blank;    /* the server has neither an ID nor a stream */

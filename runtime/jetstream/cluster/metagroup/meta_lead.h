@@ -92,6 +92,9 @@ bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, sli
 /* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
  * the meta group; with `wait` it is being drained. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
+/* Checks that call without proposing anything. Fails with JS_ERR_PEER_REMAP and a list of names if a stream
+ * or durable consumer would lose its only copy or, with `wait`, if a stream would get no replacement. */
+bool meta_lead_check_leave(struct meta_lead *, slice peer, bool wait, struct js_failure *);
 /* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
  * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */
 bool meta_lead_repair(struct meta_lead *, const struct peer_set *joined, int64_t now, struct js_failure *);

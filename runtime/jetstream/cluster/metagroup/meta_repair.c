@@ -1,6 +1,10 @@
 /* Replaces servers that leave a stream, and adds servers to streams that have too few. */
+#include "base/log.h"
 #include "jetstream/cluster/metagroup/meta_lead_private.h"
 #include "store/format/hash.h"
+
+#include <assert.h>
+#include <stdio.h>
 
 /* Who is to go, and how. */
 struct leaving {
@@ -42,6 +46,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
             .keep = stay,
             .avoid = &avoid,
             .only = w->only,
+            .last = &l->evacuated,
             .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
         if (placement_choose(&l->placement_view, &request, out, &why))
             return true;
@@ -54,7 +59,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
 
 /* Where the copies of a group's data are, with respect to the servers that leave. */
 struct copies {
-    bool stays, stays_online, leaves_online;
+    bool stays, stays_online, leaves, leaves_online;
 };
 
 static struct copies find_copies(const struct placement_state *placement_view, const struct asset_group *g,
@@ -68,6 +73,7 @@ static struct copies find_copies(const struct placement_state *placement_view, c
         bool leaves = peer_set_has(leaving, holders->items[i]);
         c.stays |= !leaves;
         c.stays_online |= !leaves && online;
+        c.leaves |= leaves;
         c.leaves_online |= leaves && online;
     }
     return c;
@@ -237,12 +243,86 @@ static bool leave(struct meta_lead *l, const struct asset_stream *s, const struc
     return propose(l, s->now, &d, f);
 }
 
+static void note_evacuation(struct meta_lead *l, slice peer)
+{
+    assert(peer.len == sizeof l->evacuated_ids[0]);
+    if (l->evacuated.count == PEER_SET_MAX)
+        l->evacuated.count = 0;
+    char *id = l->evacuated_ids[l->evacuated.count];
+    memcpy(id, peer.ptr, peer.len);
+    peer_set_add(&l->evacuated, slice_make(id, peer.len));
+}
+
 bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t now, struct js_failure *f)
 {
     struct leaving w = {.wait = wait, .now = now};
     peer_set_add(&w.ids, peer);
     lead_refresh(l, true);
+    if (wait)
+        note_evacuation(l, peer);
     return each_stream(l, leave, &w, f);
+}
+
+/* Appends a name to the failure's list. Returns false when the list is full. */
+static bool list_asset(struct js_failure *f, const struct stream_assignment *a, slice consumer)
+{
+    static const char more[] = " and more";
+    size_t at = strlen(f->text), room = sizeof f->text - sizeof more - at;
+    slice account = client_info_owner(&a->client);
+    int len =
+        snprintf(f->text + at, room, "%s %.*s > %.*s%s%.*s", f->error == JS_OK ? "" : ",", LOG_SLICE(account),
+                 LOG_SLICE(a->config.name), consumer.len > 0 ? " > " : "", LOG_SLICE(consumer));
+    f->error = JS_ERR_PEER_REMAP;
+    if ((size_t)len < room)
+        return true;
+    memcpy(f->text + at, more, sizeof more);
+    return false;
+}
+
+static bool loses_only_copy(const struct meta_lead *l, const struct asset_group *g, const struct leaving *w)
+{
+    const struct copies c = find_copies(&l->placement_view, g, &w->ids);
+    return c.leaves && !c.stays;
+}
+
+static bool list_only_copies(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                             struct js_failure *f)
+{
+    if (loses_only_copy(l, &s->now->group, w))
+        return list_asset(f, s->now, SLICE_EMPTY);
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *c = s->consumers.items[i].value;
+        if (c->stopped == NULL && c->now->config.durable_name.len > 0 &&
+            loses_only_copy(l, &c->now->group, w) && !list_asset(f, s->now, c->now->name))
+            return false;
+    }
+    return true;
+}
+
+static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                            struct js_failure *f)
+{
+    const struct peer_set target = base_of(&s->now->group);
+    struct group_builder d;
+    if (!peer_set_has(&target, w->ids.ids[0]) ||
+        (reassign(l, s->now, w, &d) &&
+         (d.desired.count >= target.count || !lacks_peers(&s->now->config, &d))))
+        return true;
+    return list_asset(f, s->now, SLICE_EMPTY);
+}
+
+bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js_failure *f)
+{
+    struct leaving w = {.wait = wait};
+    struct js_failure list = {.error = JS_OK};
+    snprintf(list.text, sizeof list.text, "%s",
+             wait ? "no other server of its cluster can take" : "it has the only copy of");
+    peer_set_add(&w.ids, peer);
+    lead_refresh(l, true);
+    each_stream(l, wait ? list_unreplaced : list_only_copies, &w, &list);
+    if (list.error != JS_OK)
+        *f = list;
+    return list.error == JS_OK;
 }
 
 /* Servers of the group that the meta group does not have. */

@@ -189,7 +189,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
-    if (!js_cluster_admits_request(c->node->cluster, info.server, l) ||
+    if (!js_cluster_admits_request(c->node->cluster, info.server, info.cluster, l) ||
         (stage < CLUSTERED_FETCHED && js_clustered_hold_request(c, r.account, l)) ||
         (stage < CLUSTERED_CONFIRMED && js_clustered_hold_late(c, r.account, info.server, l)))
         return;

@@ -35,12 +35,24 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
     answer(c, t, &why);
 }
 
+static bool keeps_copies(struct js_clustered *c, raft_id id, bool wait, struct js_failure *why)
+{
+    char text[9];
+    raft_id_text(id, text);
+    return c->lead == NULL ? js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL)
+                           : meta_lead_check_leave(c->lead, slice_str(text), wait, why);
+}
+
 /* Answered when it is committed. */
 void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     raft_id id = find(c, &t->replace);
+    if (id != 0 && t->replace.keep_copies && !keeps_copies(c, id, t->replace.wait, &why)) {
+        answer(c, t, &why);
+        return;
+    }
     if (t->replace.wait) {
         evacuate(c, t, id);
         return;
