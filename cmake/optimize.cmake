@@ -11,7 +11,9 @@ endif()
 
 # The objects also hold machine code. Tools, tests and libraries link that, which saves a minute for each of them.
 if(MIDGE_PROFILE STREQUAL "collect")
-    add_link_options(-fprofile-generate)
+    # The sysroot of a static build has the libgcov of another gcc.
+    execute_process(COMMAND ${CMAKE_C_COMPILER} -print-file-name=libgcov.a OUTPUT_VARIABLE gcov OUTPUT_STRIP_TRAILING_WHITESPACE)
+    string(APPEND CMAKE_C_STANDARD_LIBRARIES " ${gcov}")
 elseif(MIDGE_PROFILE STREQUAL "use")
     add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:MIDGE_LINK_OPTIMIZED>>,-flto=auto,-fno-lto> -Wno-stringop-overflow)
 endif()
