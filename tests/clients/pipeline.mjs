@@ -309,6 +309,52 @@ async function mistakesAreReported(a) {
     await rejects(a.jsm.streams.update('TWO', { metadata: { 'midge.stop_key': 'true' } }), /requires midge.order_by/);
 }
 
+// The copy is full after one message, so the origin has a backlog when the source changes.
+async function aChangedSourceKeepsItsBacklog(a) {
+    const changes = { widen: [['a'], ['*']], split: [['*'], ['a', 'b']], merge: [['a', 'b'], ['*']] };
+    const change = async (retention, how) => {
+        const name = `${how}_${retention}`, copy = `${name}_copy`;
+        const [before, after] = changes[how].map((all) => all.map((f) => ({ name, filter_subject: `${name}.${f}` })));
+        await a.stream({ name, subjects: [`${name}.*`], retention });
+        await a.stream({ name: copy, sources: before, max_msgs: 1, discard: 'new' });
+        const attached = (count) => until(`the consumers of ${name}`, async () => {
+            const { consumers } = await a.api(`CONSUMER.NAMES.${name}`, {});
+            return retention === 'limits' || consumers.length === count || consumers;
+        });
+        await attached(before.length);
+        for (const data of '1234')
+            await a.publish(`${name}.a`, data);
+        await holds(a, copy, 1);
+        await a.jsm.streams.deleteMessage(copy, 1, false);
+        await holds(a, copy, 1);
+        await a.jsm.streams.update(copy, { sources: after, max_msgs: -1 });
+        await holds(a, copy, 3);
+        for (const seq of [2, 3, 4])
+            assert.equal((await a.jsm.streams.getMessage(copy, { seq })).string(), `${seq}`);
+        await attached(after.length);
+        await holds(a, name, retention === 'limits' ? 4 : 0);
+    };
+    await Promise.all(['interest', 'workqueue', 'limits'].flatMap((r) => Object.keys(changes).map((how) => change(r, how))));
+}
+
+async function aSourceDrainsEveryJobOfAQueue(a) {
+    await a.stream({ name: 'DRAINED', subjects: ['drained.*'], retention: 'workqueue' });
+    await a.stream({ name: 'DRAINED_DEAD', subjects: ['drained_dead'] });
+    await a.consumer('DRAINED', 'w', dead('drained_dead'));
+    await a.publish('drained.a', 'redriven');
+    await terminate(a, 'DRAINED', 'w', 1);
+    await holds(a, 'DRAINED', 0);
+    await redrive(a, 'DRAINED.w');
+    await a.jsm.consumers.delete('DRAINED', 'w');
+    await a.publish('drained.b', 'later');
+    await a.stream({ name: 'DRAIN', sources: [{ name: 'DRAINED', filter_subject: 'drained.b' }] });
+    await holds(a, 'DRAINED', 1);
+    await a.jsm.streams.update('DRAIN', { sources: [{ name: 'DRAINED' }] });
+    await holds(a, 'DRAIN', 2);
+    assert.equal((await a.jsm.streams.getMessage('DRAIN', { seq: 2 })).string(), 'redriven');
+    await holds(a, 'DRAINED', 0);
+}
+
 async function walk(a, disturb) {
     await a.stream({ name: 'DEAD', subjects: ['dead.>'], duplicate_window: 3600e9 });
     for (const step of [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
@@ -316,7 +362,7 @@ async function walk(a, disturb) {
         aRestoredQueueRepeatsNoFinishedJob, aRestoredConsumerKeepsItsLastPerSubject, aNewFilterKeepsADeadLetter,
         aRedriveEvictsNothing, aDeadLetterStaysWhileALimitCanTakeItsMessage, aRedriveEndsAlthoughItsJobsFailAgain,
         aFailedRedriveIsRepeatedOrReleased, aStoppedKeyNeedsNoDeadLetter, aMessageExpiresBetweenDeliveries,
-        aFirstRedriveGetsItsReplies, mistakesAreReported])
+        aFirstRedriveGetsItsReplies, aChangedSourceKeepsItsBacklog, aSourceDrainsEveryJobOfAQueue, mistakesAreReported])
         await step(a, disturb);
 }
 

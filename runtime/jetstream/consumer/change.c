@@ -77,6 +77,20 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
     warn_of_update(c, &was);
 }
 
+/* A source whose filters change also takes the jobs of a work queue that its old filters passed over. */
+static void rewind_source(struct consumer *c, int64_t now)
+{
+    uint64_t first = c->config.opt_start_seq > 0 ? c->config.opt_start_seq : 1;
+    struct js_failure why = {0};
+    if (!c->config.sourcing || c->stream->config->retention != RETENTION_WORKQUEUE)
+        return;
+    bool found =
+        !c->config.has_opt_start_time ||
+        store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &first) == STORE_OK;
+    if (!found || !consumer_reset(c, first, now, &first, &why))
+        consumer_log(c, 2, "could not go back for its new filters: older jobs stay in the work queue");
+}
+
 void consumer_update(struct consumer *c, struct consumer_config *config, int64_t now)
 {
     struct consumer_config old = c->config;
@@ -105,6 +119,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
         filters_index(c);
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
         count_restart(c);
+        rewind_source(c, now);
     }
     make_ready(c);
 }

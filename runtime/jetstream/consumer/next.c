@@ -138,13 +138,15 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     return FOUND_NONE;
 }
 
-/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one. */
+/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one or that
+ * of a mirror or source. */
 static bool is_for_another(const struct consumer *c, const struct store_msg *m)
 {
     slice consumer = dead_copy_addressee(m->hdr);
-    if (consumer.len == 0 || c->config.direct || c->config.sourcing)
+    if (consumer.len == 0 || c->config.direct)
         return consumer.len > 0;
-    return !slice_eq(consumer, name_of(c)) && c->stream->config->retention != RETENTION_WORKQUEUE;
+    return (c->config.sourcing || !slice_eq(consumer, name_of(c))) &&
+           c->stream->config->retention != RETENTION_WORKQUEUE;
 }
 
 enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)

@@ -48,8 +48,23 @@ static void start_when(struct consumer_config *c, struct js_time time)
     c->has_opt_start_time = true;
 }
 
+/* Starts where the predecessors stopped, so that their backlog is not skipped. The request then names their
+ * origin's identity. Returns false if there is no such position. */
+static bool continue_predecessors(struct upstream *in, struct consumer_config *c)
+{
+    slice identity = SLICE_EMPTY;
+    uint64_t start = handover_start(in, &identity);
+    if (start == 0)
+        return false;
+    start_at(c, start);
+    in->continues = true;
+    clear(&in->offered);
+    codec_out_put(&in->offered, identity);
+    return true;
+}
+
 /* Behind what is there; at the configured place when nothing ever was. */
-static void choose_start(const struct upstream *in, struct consumer_config *c)
+static void choose_start(struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
     struct store_state st;
@@ -67,7 +82,8 @@ static void choose_start(const struct upstream *in, struct consumer_config *c)
                               js_time_cmp(o->opt_start_time, newest) < 0
                           ? newest
                           : o->opt_start_time);
-    else if (!upstream_is_mirror(in) && some && st.first > 1 && !in->recreated)
+    else if (!upstream_is_mirror(in) && some && st.first > 1 && !in->recreated &&
+             !continue_predecessors(in, c))
         start_when(c, newest);
 }
 
@@ -132,7 +148,7 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     codec_json_put_string(&w, "action", SLICE_EMPTY);
     codec_json_object_end(&w);
     free(several);
-    return codec_out_ok(out);
+    return codec_out_ok(out) && codec_out_ok(&in->offered);
 }
 
 static void put_headers(const struct upstream *in, struct codec_out *hdr)
@@ -295,21 +311,34 @@ void upstream_request_consumer(struct upstream *in, int64_t now)
     request_next(in, now);
 }
 
+bool upstream_delete_subject(const struct upstream *in, const struct stream_config *config,
+                             bool shares_origin, struct codec_out *to)
+{
+    struct codec_out name = js_out();
+    bool ok = !in->config->has_consumer &&
+              source_consumer_name(in->all, config, in->config, shares_origin, &name) &&
+              name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
+    free(name.ptr);
+    return ok;
+}
+
+void source_send_delete(const struct sourcing *s, slice subject)
+{
+    const struct sourcing_sink *sink = &s->options.sink;
+    struct codec_out reply = js_out();
+    codec_out_put(&reply, SLICE_LIT("$JSC.R."));
+    source_random(s, &reply);
+    if (codec_out_ok(&reply))
+        sink->send(sink->ctx, &(struct stream_message){.subject = subject, .reply = codec_out_slice(&reply)});
+    free(reply.ptr);
+}
+
 static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
 {
-    const struct sourcing *s = in->all;
-    const struct stream_source *c = in->config;
-    const struct sourcing_sink *sink = &s->options.sink;
-    struct codec_out name = js_out(), to = js_out(), reply = js_out();
-    codec_out_put(&reply, SLICE_LIT("$JSC.R."));
-    source_random(s, &reply); /* the reply is not awaited */
-    if (!c->has_consumer && source_consumer_name(s, config, c, shares_origin, &name) &&
-        name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, &to) && codec_out_ok(&reply))
-        sink->send(sink->ctx, &(struct stream_message){.subject = codec_out_slice(&to),
-                                                       .reply = codec_out_slice(&reply)});
-    free(name.ptr);
+    struct codec_out to = js_out();
+    if (upstream_delete_subject(in, config, shares_origin, &to))
+        source_send_delete(in->all, codec_out_slice(&to));
     free(to.ptr);
-    free(reply.ptr);
 }
 
 void upstream_remove_consumer(const struct upstream *in, const struct stream_config *config)
@@ -482,6 +511,8 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
     if (in->renamed) /* until now it has made an interest stream keep the messages */
         remove_consumer(in, in->all->config, !in->shares_origin);
     in->renamed = false;
+    in->acknowledges = takes_acks(a);
+    in->start = start < in->start ? start : in->start;
     in->delivery = 0;
     in->stalls = 0;
     clear(&in->stalled);

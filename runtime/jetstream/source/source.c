@@ -151,6 +151,7 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .requested_at = STORE_TIME_NONE,
                             .last_received = STORE_TIME_NONE,
                             .began = STORE_TIME_NONE,
+                            .start = UINT64_MAX,
                             .identity = js_out(),
                             .offered = js_out(),
                             .flow_reply = js_out(),
@@ -283,7 +284,8 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
-            upstream_remove_consumer(in, old);
+            if (!handover_retire(in, old))
+                upstream_remove_consumer(in, old);
             drop(s, i);
         }
     }
@@ -336,6 +338,8 @@ bool sourcing_update(struct sourcing *s, int64_t now)
         drop(s, i);
     s->config = config;
     free_config(old);
+    if (ok)
+        handovers_begin(s);
     struct upstream *mirror = find(s, SLICE_EMPTY);
     if (mirror != NULL && mirror->placed && mirror->state == UPSTREAM_WAITING &&
         upstream_is_resumed(mirror)) {
@@ -360,6 +364,7 @@ static void restart(struct sourcing *s, int64_t now)
         stop(s->slots[i]);
         s->slots[i]->placed = false;
     }
+    handovers_forget_positions(s);
     s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
@@ -387,6 +392,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
 
 void sourcing_leave(struct sourcing *s)
 {
+    handovers_settle(s, true);
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL)
             upstream_remove_consumer(s->slots[i], s->config);
@@ -399,6 +405,7 @@ void sourcing_free(struct sourcing *s)
         return;
     for (size_t i = 0; i < s->count; i++)
         drop(s, i);
+    handovers_free(s);
     free(s->slots);
     free(s->by_name.items);
     free_config(s->config);
@@ -499,6 +506,8 @@ void sourcing_run(struct sourcing *s, int64_t now)
         restart(s, now);
     if (s->locating)
         locate(s, now);
+    if (s->handing_over)
+        handovers_settle(s, false);
     if (s->config != NULL && s->config->sealed) { /* for good: a stream cannot be unsealed */
         for (size_t i = 0; i < s->count; i++) {
             if (s->slots[i] != NULL)

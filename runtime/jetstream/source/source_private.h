@@ -71,8 +71,11 @@ struct upstream {
     bool wanted; /* during sourcing_update: the new configuration has this upstream */
     /* Other sources name the same stream, so the consumer's name includes the filters. */
     bool shares_origin;
-    bool renamed; /* `shares_origin` changed: the old consumer is deleted once the new one exists */
-    bool placed;  /* its position is known */
+    bool renamed;      /* `shares_origin` changed: the old consumer is deleted once the new one exists */
+    bool placed;       /* its position is known */
+    bool succeeds;     /* an update has put it in the place of other upstreams of its origin (handover.c) */
+    bool continues;    /* it has started at their position */
+    bool acknowledges; /* its last consumer took acks */
     enum upstream_state state;
     int64_t at;
 
@@ -88,6 +91,7 @@ struct upstream {
 
     /* Progress. */
     uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */
+    uint64_t start;    /* the lowest sequence after which one of its consumers began, or UINT64_MAX */
     uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
     uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
@@ -115,10 +119,12 @@ struct sourcing {
     struct stream_config *config; /* a copy of the stream's */
     struct upstream **slots;
     size_t count;
-    size_t first_free;    /* no slot below this index is free */
-    struct names by_name; /* name -> upstream */
-    uint64_t losses;      /* the last value of stream_losses */
-    bool locating;        /* the positions of some upstreams are still being searched */
+    size_t first_free;      /* no slot below this index is free */
+    struct names by_name;   /* name -> upstream */
+    uint64_t losses;        /* the last value of stream_losses */
+    bool locating;          /* the positions of some upstreams are still being searched */
+    struct names handovers; /* origin -> struct handover */
+    bool handing_over;      /* one of them waits for a consumer */
     struct copy_search search;
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
@@ -154,6 +160,30 @@ void upstream_on_timeout(struct upstream *, int64_t now);
 /* Requests that the origin delete the consumer of an upstream that ends, unless the user created that
  * consumer. `config` contains the source. */
 void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
+/* Appends the subject of such a request. Returns false if the user created the consumer, and on allocation
+ * failure. */
+bool upstream_delete_subject(const struct upstream *, const struct stream_config *config, bool shares_origin,
+                             struct codec_out *);
+/* Sends the request, and does not await its reply. */
+void source_send_delete(const struct sourcing *, slice subject);
+
+/* ---- handover.c ---- */
+
+/* Records an upstream of `config` that an update removes. After false, the caller removes its consumer. */
+bool handover_retire(const struct upstream *, const struct stream_config *config);
+/* Finds the successors at the end of an update. */
+void handovers_begin(struct sourcing *);
+/* Deletes the old consumers that no successor needs any more, or all of them if `leaving`. */
+void handovers_settle(struct sourcing *, bool leaving);
+/* Discards the old positions, because the stream has lost messages. */
+void handovers_forget_positions(struct sourcing *);
+void handovers_free(struct sourcing *);
+/* Returns the first sequence that a predecessor had yet to finish and sets its origin's identity, or returns
+ * 0.
+ */
+uint64_t handover_start(const struct upstream *, slice *identity);
+/* Returns true if the upstream continues a predecessor that has copied this message. */
+bool handover_has_copied(const struct upstream *, const struct codec_ack_reply *, slice subject);
 
 /* ---- receive.c ---- */
 

@@ -1,0 +1,237 @@
+/* Hands an origin over from the upstreams that an update removes to those that it adds.
+ *
+ * A source with another filter or transform is another upstream, the *successor*. An interest stream keeps
+ * its backlog only while the predecessor's consumer exists, so that consumer is deleted after all successors
+ * have theirs, and never if one of them uses its name. The predecessor's position shows which unacknowledged
+ * messages were copied already. Only the leader knows all this, and only in memory. */
+#include "jetstream/source/source_private.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+#define PREDECESSORS_MAX 1024 /* of one origin */
+
+struct predecessor {
+    struct predecessor *next;
+    struct codec_out name, identity;
+    struct codec_out deletes[2]; /* subjects of the requests that delete its consumers; empty: none is due */
+    bool has_position;
+    uint64_t start, seq; /* it has copied its messages after `start`, through `seq` */
+    uint64_t finished;   /* the origin awaits no ack through this sequence */
+    int64_t latest;      /* no message up to `seq` is newer */
+};
+
+struct handover {
+    struct codec_out origin;
+    struct predecessor *first;
+    size_t count;
+    bool has_successor;
+    bool waits; /* a successor has no consumer yet */
+};
+
+static slice take_until(slice *rest, char separator)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
+    slice part = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, part.len + 1);
+    return part;
+}
+
+static slice origin_of(const struct codec_out *name)
+{
+    slice rest = codec_out_slice(name);
+    return take_until(&rest, ' ');
+}
+
+static struct handover *handover_of(const struct upstream *in)
+{
+    return in != NULL && in->succeeds ? names_get(&in->all->handovers, origin_of(&in->name)) : NULL;
+}
+
+static void free_predecessors(struct predecessor *p)
+{
+    for (struct predecessor *next; p != NULL; p = next) {
+        next = p->next;
+        free(p->name.ptr);
+        free(p->identity.ptr);
+        free(p->deletes[0].ptr);
+        free(p->deletes[1].ptr);
+        free(p);
+    }
+}
+
+static void free_handover(struct handover *h)
+{
+    free_predecessors(h->first);
+    free(h->origin.ptr);
+    free(h);
+}
+
+void handovers_free(struct sourcing *s)
+{
+    for (size_t i = 0; i < s->handovers.count; i++)
+        free_handover(s->handovers.items[i].value);
+    free(s->handovers.items);
+}
+
+/* Returns the origin's handover without the predecessors of a finished one, or NULL on allocation failure. */
+static struct handover *open_handover(struct sourcing *s, slice origin)
+{
+    struct handover *h = names_get(&s->handovers, origin);
+    if (h != NULL) {
+        if (!h->waits) {
+            free_predecessors(h->first);
+            *h = (struct handover){.origin = h->origin, .waits = true};
+        }
+        return h;
+    }
+    h = malloc(sizeof *h);
+    if (h == NULL)
+        return NULL;
+    *h = (struct handover){.origin = js_out(), .waits = true};
+    codec_out_put(&h->origin, origin);
+    if (codec_out_ok(&h->origin) && names_put(&s->handovers, codec_out_slice(&h->origin), h))
+        return h;
+    free_handover(h);
+    return NULL;
+}
+
+bool handover_retire(const struct upstream *in, const struct stream_config *config)
+{
+    struct sourcing *s = in->all;
+    struct predecessor *p = malloc(sizeof *p);
+    if (p == NULL)
+        return false;
+    *p = (struct predecessor){.name = js_out(),
+                              .identity = js_out(),
+                              .deletes = {js_out(), js_out()},
+                              .has_position = in->placed && s->losses == stream_losses(s->options.stream) &&
+                                              (in->seq > 0 || in->last_received != STORE_TIME_NONE),
+                              .start = in->start,
+                              .seq = in->seq,
+                              .finished = in->acknowledges && in->start < in->seq ? in->start : in->seq,
+                              .latest = in->last.ts != STORE_TIME_NONE ? in->last.ts : in->last.latest};
+    source_name(in->config, &p->name);
+    codec_out_put(&p->identity, codec_out_slice(&in->identity));
+    bool ok = codec_out_ok(&p->name) && codec_out_ok(&p->identity) &&
+              upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]) &&
+              (!in->renamed || upstream_delete_subject(in, config, !in->shares_origin, &p->deletes[1]));
+    struct handover *h = ok ? open_handover(s, origin_of(&p->name)) : NULL;
+    if (h == NULL || h->count == PREDECESSORS_MAX) {
+        free_predecessors(p);
+        return false;
+    }
+    p->next = h->first;
+    h->first = p;
+    h->count++;
+    return true;
+}
+
+/* Cancels the deletion of the consumer that `in` uses, or of all on allocation failure. */
+static void keep_consumer(struct handover *h, const struct upstream *in)
+{
+    struct codec_out own = js_out();
+    bool known = upstream_delete_subject(in, in->all->config, in->shares_origin, &own);
+    for (struct predecessor *p = h->first; p != NULL; p = p->next) {
+        for (size_t i = 0; i < 2; i++) {
+            if (!known || slice_eq(codec_out_slice(&own), codec_out_slice(&p->deletes[i])))
+                p->deletes[i].len = 0;
+        }
+    }
+    free(own.ptr);
+}
+
+void handovers_begin(struct sourcing *s)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        struct upstream *in = s->slots[i];
+        struct handover *h = in != NULL ? names_get(&s->handovers, origin_of(&in->name)) : NULL;
+        if (h != NULL && h->waits) {
+            in->succeeds = in->last_received == STORE_TIME_NONE;
+            keep_consumer(h, in);
+        }
+    }
+    handovers_settle(s, false);
+}
+
+static void delete_consumers(const struct sourcing *s, struct handover *h)
+{
+    for (struct predecessor *p = h->first; p != NULL; p = p->next) {
+        for (size_t i = 0; i < 2; i++) {
+            if (p->deletes[i].len > 0)
+                source_send_delete(s, codec_out_slice(&p->deletes[i]));
+            p->deletes[i].len = 0;
+        }
+    }
+}
+
+void handovers_settle(struct sourcing *s, bool leaving)
+{
+    for (size_t i = 0; i < s->handovers.count; i++) {
+        struct handover *h = s->handovers.items[i].value;
+        h->has_successor = h->waits = false;
+    }
+    for (size_t i = 0; !leaving && i < s->count; i++) {
+        struct handover *h = handover_of(s->slots[i]);
+        if (h != NULL) {
+            h->has_successor = true;
+            h->waits |= s->slots[i]->last_received == STORE_TIME_NONE;
+        }
+    }
+    s->handing_over = false;
+    for (size_t i = s->handovers.count; i-- > 0;) {
+        struct handover *h = s->handovers.items[i].value;
+        s->handing_over |= h->waits;
+        if (!h->waits)
+            delete_consumers(s, h);
+        if (!h->has_successor) {
+            names_take(&s->handovers, codec_out_slice(&h->origin));
+            free_handover(h);
+        }
+    }
+}
+
+void handovers_forget_positions(struct sourcing *s)
+{
+    for (size_t i = 0; i < s->handovers.count; i++) {
+        const struct handover *h = s->handovers.items[i].value;
+        for (struct predecessor *p = h->first; p != NULL; p = p->next)
+            p->has_position = false;
+    }
+}
+
+uint64_t handover_start(const struct upstream *in, slice *identity)
+{
+    const struct handover *h = handover_of(in);
+    uint64_t start = 0;
+    for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
+        if (p->has_position && (start == 0 || p->finished < start)) {
+            start = p->finished + 1;
+            *identity = codec_out_slice(&p->identity);
+        }
+    }
+    return start;
+}
+
+static bool had_subject(const struct predecessor *p, slice subject)
+{
+    slice rest = slice_from(codec_out_slice(&p->name), origin_of(&p->name).len + 1);
+    for (slice filters = take_until(&rest, ' '); filters.len > 0;) {
+        if (codec_subject_matches(take_until(&filters, '\f'), subject))
+            return true;
+    }
+    return false;
+}
+
+bool handover_has_copied(const struct upstream *in, const struct codec_ack_reply *r, slice subject)
+{
+    const struct handover *h = in->continues || in->acknowledges ? handover_of(in) : NULL;
+    for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
+        if (p->has_position && r->stream_seq > p->start && r->stream_seq <= p->seq &&
+            r->timestamp <= p->latest &&
+            slice_eq(codec_out_slice(&p->identity), codec_out_slice(&in->identity)) &&
+            had_subject(p, subject))
+            return true;
+    }
+    return false;
+}
