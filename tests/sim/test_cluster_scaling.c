@@ -288,6 +288,67 @@ static void a_pending_message_waits_for_a_replica_that_lags(void)
     rig_close(&rig);
 }
 
+/* ---- interest retention ---- */
+
+/* Publishes throughout a change that ends with one replica. C needs every message, and then releases one. */
+static void expect_no_message_is_dropped(unsigned server)
+{
+    for (int i = 0; i < 500; i++, rig_run(&rig, 20 * RIG_MS))
+        send_change(server, "s.1", "more");
+    CU_ASSERT_FATAL(await_replicas(server, STREAM_INFO, 1));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, "\"first_seq\":1,"));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"num_deleted\""));
+    consume(server, "message-1-");
+    CU_ASSERT(rig_await(&rig, server, STREAM_INFO, "", "\"first_seq\":2,"));
+    rig_close(&rig);
+}
+
+/* The consumer leaves the stream's new leader, because the old one has chosen to keep itself. */
+static void an_interest_stream_keeps_messages_while_it_shrinks(void)
+{
+    open_cluster(3, STREAM("interest", 3));
+    send_change(order[0], STREAM_UPDATE, STREAM("interest", 1));
+    rig_run(&rig, 200 * RIG_MS);
+    sim_server_end(rig.servers[order[0]], SIM_END_KILL);
+    rig_run(&rig, 3 * RIG_SECOND);
+    rig_start(&rig, order[0]);
+    expect_no_message_is_dropped(order[1]);
+}
+
+static void an_interest_stream_keeps_messages_while_it_moves(void)
+{
+    static const char *const requests[] = {EVACUATE, "$JS.API.STREAM.PEER.REMOVE.S"};
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        open_cluster(3, STREAM("interest", 3));
+        send_change(order[0], STREAM_UPDATE, STREAM("interest", 1));
+        CU_ASSERT_FATAL(await_replicas(order[0], STREAM_INFO, 1));
+        expect(order[1], requests[i], peer(order[0]), "\"success\":true");
+        expect_no_message_is_dropped(order[1]);
+    }
+}
+
+/* ---- health ---- */
+
+/* It learns of its removal from a snapshot, which the second removal causes. */
+static void a_server_that_missed_its_removal_is_unhealthy(void)
+{
+    open_cluster(5, STREAM("limits", 3));
+    for (unsigned i = 3; i < 5; i++) {
+        rig_stop(&rig, order[i]);
+        rig_run(&rig, 6 * RIG_SECOND);
+        rig_request(&rig, order[0], true, "$JS.API.SERVER.REMOVE", peer(order[i]), RIG_SECOND);
+        CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, "\"success\":true"));
+    }
+    rig_run(&rig, 3 * RIG_SECOND);
+    rig_start(&rig, order[3]);
+    rig_run(&rig, 10 * RIG_SECOND);
+    char filter[32];
+    snprintf(filter, sizeof filter, "{\"server_name\":\"s%u\"}", order[3] + 1);
+    rig_request(&rig, order[3], true, "$SYS.REQ.SERVER.PING.HEALTHZ", filter, RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, "\"unavailable\""));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_evacuation_during_a_scale_down_needs_a_replacement),
     UNIT_TEST(a_leader_that_removed_itself_can_lead_again),
@@ -297,5 +358,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_power_cut_does_not_bring_back_the_log_of_a_stream),
     UNIT_TEST(a_work_queue_without_a_leader_keeps_a_confirmed_ack),
     UNIT_TEST(a_pending_message_waits_for_a_replica_that_lags),
+    UNIT_TEST(an_interest_stream_keeps_messages_while_it_shrinks),
+    UNIT_TEST(an_interest_stream_keeps_messages_while_it_moves),
+    UNIT_TEST(a_server_that_missed_its_removal_is_unhealthy),
 };
 UNIT_MAIN("faults while a stream or a consumer is scaled", tests)

@@ -272,7 +272,7 @@ static enum stream_applied skip_it(struct stream *s, const struct incoming *d, u
 bool incoming_is_unwanted(const struct incoming *d)
 {
     struct stream *s = d->s;
-    return s->config.retention == RETENTION_INTEREST && stream_awaited_consumer(s) == NULL &&
+    return s->config.retention == RETENTION_INTEREST && !stream_may_lack_consumers(s) &&
            !registry_has_interest(&s->consumer_registry, d->subject) && !schedule_is_needed(s, d->hdr);
 }
 

@@ -130,6 +130,20 @@ const char *stream_awaited_consumer(const struct stream *s)
     return s->config.retention == RETENTION_INTEREST && name[0] != '\0' ? name : NULL;
 }
 
+void stream_set_migrating(struct stream *s, bool migrating)
+{
+    bool kept_all = stream_may_lack_consumers(s);
+    s->consumer_registry.migrating = migrating;
+    if (kept_all && !migrating)
+        stream_check_interest(s);
+}
+
+bool stream_may_lack_consumers(const struct stream *s)
+{
+    const struct consumer_registry *m = &s->consumer_registry;
+    return s->config.retention == RETENTION_INTEREST && (m->migrating || m->unopened[0] != '\0');
+}
+
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
                                              const struct stream_consumer_ops *ops, void *consumer)
 {

@@ -63,5 +63,10 @@ void stream_set_informed(struct stream *, bool informed);
 void stream_note_unopened(struct stream *, slice consumer);
 /* Returns the name for which an interest stream keeps all messages, or NULL. The stream owns the text. */
 const char *stream_awaited_consumer(const struct stream *);
+/* Says whether the stream is changing its servers. Consumers reach a server after their stream and leave it
+ * first, so an interest stream keeps all messages until the change has ended. */
+void stream_set_migrating(struct stream *, bool migrating);
+/* Returns true for an interest stream that may have consumers which are not registered on this server. */
+bool stream_may_lack_consumers(const struct stream *);
 
 #endif

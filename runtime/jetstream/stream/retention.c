@@ -48,7 +48,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     struct stream_holder *holder = s->consumer_registry.holder;
     struct need n = {.holder = holder, .seq = seq, .consumed = consumed};
     bool failed = false;
-    if (stream_awaited_consumer(s) != NULL || (holder != NULL && holder->needs(holder, seq, subject)))
+    if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;

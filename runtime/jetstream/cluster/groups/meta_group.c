@@ -311,6 +311,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
     if (s.leader == 0)
         return js_group_explain(c, c->meta.group, "JetStream has not established contact with a meta leader",
                                 text);
+    if (!js_group_has_member(&s, js_cluster_self(c)))
+        return "JetStream is not a member of the meta group";
     if (js_clocks_differ(c))
         return "JetStream found the system clock more than 10s away from those of the other servers";
     if (js_group_health_error(c, c->meta.group, text) == NULL)

@@ -207,6 +207,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
             ? NULL
             : meta_engine_stream(n->clustered->table, a->account->name, s->config.name);
     o->replica.consumers = known == NULL ? 0 : known->consumers.count;
+    o->replica.migrating = s->group.has_desired;
     give(o, a);
 }
 

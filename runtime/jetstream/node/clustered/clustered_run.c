@@ -1,6 +1,7 @@
 #include "jetstream/cluster/metagroup/group_builder.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/stream/policy.h"
 
 /* ---- the view ---- */
 
@@ -233,6 +234,14 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
     return a != NULL && !known && stored_created(js_stored(a), stream, consumer) == created;
 }
 
+/* [stream's loop] A lingering stream gets no order, but may still lead when its consumers have left. */
+static void note_lingering(struct hosted_stream *h, const struct js_args *none)
+{
+    (void)none;
+    if (hosted_stream_is_open(h))
+        stream_set_migrating(h->engine, true);
+}
+
 void js_clustered_run(void *ctx, const struct meta_change *m)
 {
     struct js_clustered *c = ctx;
@@ -268,6 +277,10 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
         run.effect = META_RUN;
     if (!lingers || run.effect == META_RUN)
         (m->consumer != NULL ? run_consumer : run_stream)(c, &run);
+    struct hosted_stream *h =
+        lingers && m->consumer == NULL ? js_node_hosted(c->node, m->account, m->stream->config.name) : NULL;
+    if (h != NULL && !js_call_stream(h->shard, h, note_lingering, (struct js_args){.in_order = true}))
+        log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
     js_converge_on_change(c, m);
 }
 

@@ -34,6 +34,7 @@ struct replica_config {
     /* A stream applies no entry until this many consumer replicas are open, for ten seconds at most, because
      * interest and work queue retention depend on them. */
     size_t consumers;
+    bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
     /* The client that gets a reply when this server leads, or NULL. A successful call takes ownership. */
