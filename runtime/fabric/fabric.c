@@ -587,7 +587,7 @@ bool fabric_set_tls(struct fabric *f, const struct link_params *asked)
         return false;
     }
     uint8_t *at = t->tls_name;
-    t->params = f->options.params;
+    t->params = link_params_copy(&f->options.params);
     t->params.tls = asked->tls;
     t->params.auth_timeout = asked->auth_timeout;
     t->params.tls_name = bytes_keep(&at, asked->tls_name);

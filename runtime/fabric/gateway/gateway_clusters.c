@@ -192,7 +192,7 @@ static struct gateway_cluster *new_cluster(struct gateways *gs, slice name)
         return NULL;
     snprintf(c->name, sizeof c->name, "%.*s", LOG_SLICE(name));
     c->hash = gateway_hash_of(name);
-    c->params = gs->options.params;
+    c->params = link_params_copy(&gs->options.params);
     c->dial = (struct dial){.kind = &gs->dialling, .owner = gs};
     return c;
 }

@@ -40,7 +40,7 @@ static bool set_entry(struct leaf_nodes *n, const struct leaf_inbound *inbound)
         net_tls_context_drop(inbound->tls);
         return false;
     }
-    e->params = n->options.params;
+    e->params = link_params_copy(&n->options.params);
     e->params.tls = inbound->tls;
     e->params.compression = inbound->compression;
     e->inbound = *inbound;

@@ -98,7 +98,7 @@ static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
 
 static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
 {
-    d->params = n->options.params;
+    d->params = link_params_copy(&n->options.params);
     d->params.auth_timeout = HUB_TIMEOUT + d->remote.tls_timeout + d->remote.proxy_tls_timeout;
     d->params.compression = d->remote.effective_compression;
     d->params.tls_name = first_name(&d->remote);

@@ -52,8 +52,16 @@ struct link_params {
     struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
     /* Of the accepted connections together: [0] before their authentication, [1] after it. */
-    struct log_budget log_budgets[2];
+    struct log_budget log_budgets[2]; /* last */
 };
+
+/* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
+static inline struct link_params link_params_copy(const struct link_params *from)
+{
+    struct link_params copy = {0};
+    memcpy(&copy, from, offsetof(struct link_params, log_budgets));
+    return copy;
+}
 
 enum { LOG_PORT_BURST = 1000, LOG_PORT_RATE = 20 }; /* lines, and lines a second, of each */
 
