@@ -17,7 +17,6 @@
 #define SEGMENT_MAX (4ULL << 30)
 #define SALT_SIZE   16
 #define SPARE       "midge.journal.spare"
-#define SMALL_GROUP (32u << 10)
 #define PIECE       64 /* pages by which a file grows ahead of its entries */
 
 /* A segment that a crash has left, and what of it is still claimed. */
@@ -52,8 +51,7 @@ struct journal {
     struct disk_file *file; /* the segment that takes entries; NULL before the first */
     uint64_t generation;
     struct appender out;
-    uint64_t groups; /* in this segment */
-    uint64_t end;    /* of the file: behind the entries are zeros, or what it held before */
+    uint64_t end; /* of the file: behind the entries are zeros, or what it held before */
     struct hash_key key;
     bool has_spare;   /* SPARE is the file of a retired segment, to be used again */
     uint64_t spoiled; /* the youngest generation whose write has failed: no file up to it is used again, as
@@ -475,7 +473,6 @@ int journal_roll(struct journal *j)
     j->file = NULL;
     appender_free(&j->out);
     j->generation++;
-    j->groups = 0;
     if (!segment_path(j, j->generation, path))
         return -ENAMETOOLONG;
     struct disk_stat there = {0};
@@ -510,12 +507,11 @@ static uint64_t grown_to(const struct journal *j)
     return disk_whole_pages(j->end > j->out.size ? j->end : j->out.size);
 }
 
-/* The space ahead follows the entries, so a quiet server keeps a small journal. Large groups gain less from
- * it than writing their space twice costs. */
+/* The space ahead follows the entries, so a quiet server keeps a small journal. */
 bool journal_can_grow(const struct journal *j)
 {
     return j->file != NULL && grown_to(j) < j->segment_bytes && j->out.size > DISK_PAGE &&
-           grown_to(j) < 2 * j->out.size && j->out.size < j->groups * SMALL_GROUP;
+           grown_to(j) < 2 * j->out.size;
 }
 
 int journal_grow(struct journal *j)
@@ -611,7 +607,6 @@ size_t journal_group_size(const struct journal *j)
 
 int journal_flush(struct journal *j)
 {
-    j->groups++;
     return note_result(j, appender_flush(&j->out, j->file));
 }
 

@@ -430,27 +430,6 @@ static void test_stop_growing(void)
     sweep(&m);
 }
 
-static void test_large_groups_get_no_space_ahead(void)
-{
-    static char large[200000];
-    struct manual m;
-    start_with(&m, (struct storage_options){.ahead = true});
-    open_one(&m, 0, NULL);
-    open_one(&m, 1, NULL);
-    memset(large, 'x', sizeof large - 1);
-    for (int i = 0; i < 4; i++) {
-        append(&m, 0, large);
-        append(&m, 1, large);
-        let_run(&m);
-    }
-    CU_ASSERT(present_size(&m) > 8 * (off_t)sizeof large && present_size(&m) < 9 * (off_t)sizeof large);
-    for (size_t i = 0; i < 2; i++)
-        CU_ASSERT_EQUAL(store_close(m.stores[i], 1), STORE_OK);
-    storage_port_free(m.f.host.port);
-    CU_ASSERT_EQUAL(storage_close(m.f.storage), 0);
-    sweep(&m);
-}
-
 /* What is large is synced by itself: the others' groups do not wait for it. */
 static void test_bulk(void)
 {
@@ -646,7 +625,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_void),
     UNIT_TEST(test_segments),
     UNIT_TEST(test_stop_growing),
-    UNIT_TEST(test_large_groups_get_no_space_ahead),
     UNIT_TEST(test_bulk),
     UNIT_TEST(test_a_name_that_is_used_again_holds_up_no_group),
     UNIT_TEST(test_notified_before_done),
