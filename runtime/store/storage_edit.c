@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define REMAINS_MAX 1024
 #define DETOURS_MAX 32         /* pages */
 #define EDIT_MAX    (1u << 30) /* bytes */
 
@@ -134,6 +135,25 @@ int storage_make_dir(struct disk *d, const char *path, uint64_t parents)
 }
 
 /* Without its meta.inf a directory is no stream or consumer, whatever else a failure leaves of it. */
+/* NFS and FUSE keep a removed block under another name while the storage has it open. The remains of a stream
+ * then get a hidden name, which the next such removal or the next start clears. Any other directory stays
+ * owed, and a sync removes it. */
+static int remove_tree(struct disk *d, const char *path)
+{
+    char hidden[DISK_PATH_MAX];
+    slice parent = storage_parent(slice_str(path));
+    int rc = files_errno(files_remove_tree(d, path));
+    if ((rc != -ENOTEMPTY && rc != -EBUSY) ||
+        !slice_eq_str(slice_from(parent, storage_parent(parent).len), "/streams"))
+        return rc;
+    for (unsigned i = 0; i < REMAINS_MAX; i++) {
+        int n = snprintf(hidden, sizeof hidden, "%.*s/.removed.%u", (int)parent.len, path, i);
+        if (n < DISK_PATH_MAX && files_remove_tree(d, hidden) == STORE_OK)
+            return disk_rename(d, path, hidden);
+    }
+    return rc;
+}
+
 int storage_remove_path(struct disk *d, const char *path)
 {
     char meta[DISK_PATH_MAX];
@@ -143,7 +163,7 @@ int storage_remove_path(struct disk *d, const char *path)
         rc = disk_unlink(d, path);
     else if (rc == 0 && files_path(meta, path, "meta.inf") &&
              ((rc = disk_unlink(d, meta)) == 0 || rc == -ENOENT))
-        rc = files_errno(files_remove_tree(d, path));
+        rc = remove_tree(d, path);
     return rc == -ENOENT ? 0 : rc;
 }
 

@@ -615,7 +615,38 @@ static void test_a_lone_stream_is_synced_in_its_block(void)
     CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
 }
 
+static int rmdir_as_on_nfs(struct disk *d, const char *path)
+{
+    return strstr(path, "/S/msgs") != NULL ? -ENOTEMPTY : disk_posix()->ops->rmdir(d, path);
+}
+
+static void test_a_stream_is_removed_where_open_files_stay(void)
+{
+    struct disk_ops ops = *disk_posix()->ops;
+    struct disk disk = {&ops};
+    struct storage *storage;
+    char top[] = "/tmp/midge-nfs-XXXXXX", dir[64];
+    ops.rmdir = rmdir_as_on_nfs;
+    CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(top));
+    snprintf(dir, sizeof dir, "%s/streams/S", top);
+    CU_ASSERT_EQUAL_FATAL(storage_open(&(struct storage_options){.disk = &disk, .dir = top}, &storage), 0);
+    struct storage_port *port = storage_port_new(storage, NULL, NULL);
+    for (int i = 0; i < 2; i++) {
+        struct storage_job create = {.dir = dir, .sync = true}, removal = create;
+        storage_edits_add(&create.edits, JOURNAL_MKDIR, dir, "msgs", 2, SLICE_EMPTY);
+        storage_edits_add(&removal.edits, JOURNAL_REMOVE, dir, NULL, 1, SLICE_EMPTY);
+        CU_ASSERT(storage_run_job(port, &create) == 0 && access(dir, F_OK) == 0);
+        CU_ASSERT(storage_run_job(port, &removal) == 0 && access(dir, F_OK) != 0);
+        storage_edits_free(&create.edits);
+        storage_edits_free(&removal.edits);
+    }
+    storage_port_free(port);
+    CU_ASSERT_EQUAL(storage_close(storage), 0);
+    CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_stream_is_removed_where_open_files_stay),
     UNIT_TEST(test_a_lone_stream_is_synced_in_its_block),
     UNIT_TEST(test_marks),
     UNIT_TEST(test_full_blocks_are_written),
