@@ -1,5 +1,6 @@
 #include "delivery/run.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* The targets that have been seen, in an open-addressed table. */
@@ -65,6 +66,7 @@ static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, st
 static size_t offer_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
                              struct message_run run)
 {
+    assert(g->count > 0);
     size_t done = 0, share = run.count > g->count ? run.count / g->count : 1;
     uint32_t at = sublist_queue_start(g->count, delivery_random(d));
     for (uint32_t refused = 0; done < run.count && refused < g->count;
