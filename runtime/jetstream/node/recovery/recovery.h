@@ -128,7 +128,7 @@ void js_early_free(struct js_account *);
  *
  * Owner thread: the stream's loop. */
 
-/* Returns whether a PREPARED stream needs a recovery job, and has files of 64 MiB or more. */
+/* Returns whether a PREPARED stream needs a recovery job, and has files of 16 MiB or more. */
 bool hosted_stream_is_large_recovery(const struct hosted_stream *);
 /* Starts a job for a PREPARED stream and pauses its tasks. Returns false if no job is needed or memory is
  * short; the caller then calls hosted_stream_open itself. After true, `fn` is called once, perhaps before

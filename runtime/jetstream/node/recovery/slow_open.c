@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #define CACHE ((size_t)16 << 20)
-#define LARGE (UINT64_C(64) << 20) /* bytes of a store's files */
+#define LARGE (UINT64_C(16) << 20) /* bytes of a store's files */
 
 struct js_store_opening {
     struct js_open_job job;
