@@ -350,6 +350,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_STREAM_IMPORT] = &import_stream_ops;
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
     s->delivery.screen = js_screen;
+    s->delivery.needs_screen = js_needs_screen;
     if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))
         return server_fail(err, "out of memory");
     const struct jwt_accounts_config config = {.host = h,

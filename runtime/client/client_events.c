@@ -1,6 +1,5 @@
 #include "client/client_principal.h"
 #include "client/client_private.h"
-#include "codec/bytes.h"
 
 #include <midge/info.h>
 #include <stdlib.h>
@@ -8,9 +7,10 @@
 #define SINK_MIN           8192     /* payloads from here on are read straight into a body */
 #define STALL_BUDGET       10000000 /* ns that one read may be held back in all */
 #define REST_READ          32768    /* bytes of a read after which a client may rest */
-#define RUN_AFTER          2  /* repetitions of a subject after which the next messages are tried as a run */
-#define SNIPPET            32 /* bytes of the stream shown in an error */
-#define STALL_WORTH_A_LINE 5000000 /* ns */
+#define RUN_AFTER          2        /* single messages of a read after which a run is tried */
+#define RUN_WORTHWHILE     4        /* messages; after a shorter run, the next try waits four times as long */
+#define SNIPPET            32       /* bytes of the stream shown in an error */
+#define STALL_WORTH_A_LINE 5000000  /* ns */
 
 /* ---- a PUB whose payload is not all there ---- */
 
@@ -310,15 +310,15 @@ size_t client_bytes(struct net_conn *conn, slice all)
     if (!is_leftover(conn, all))
         begin_read(c);
     struct delivery *d = client_delivery(c);
-    slice subject = SLICE_EMPTY; /* of the last PUB */
-    size_t repeats = 0;
+    size_t singles = 0, run_at = RUN_AFTER;
     delivery_begin_read(d);
     while (may_go_on(c)) {
         struct codec_client_event ev;
         if (delivery_yields(d, &c->conn, in) || (c->principal.rate != NULL && !is_within_rate(c, in)))
             break;
-        if (repeats == RUN_AFTER && in.len > 0) {
-            repeats += client_publish_run(c, subject, &in) == 0;
+        if (singles >= run_at && in.len > 0) {
+            run_at = client_publish_run(c, &in) >= RUN_WORTHWHILE ? 0 : 4 * run_at + RUN_AFTER;
+            singles = 0;
             if (c->origin.stall > ORIGIN_PACING_NS)
                 stall(c);
             continue;
@@ -331,8 +331,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
         }
         if (ev.kind == CODEC_CLIENT_PUB) { /* most are */
             on_pub(c, &ev, &in);
-            repeats = bytes_equal(ev.pub.subject, subject) ? repeats + 1 : 0;
-            subject = ev.pub.subject;
+            singles++;
         } else {
             if ((ev.kind == CODEC_CLIENT_SUB || ev.kind == CODEC_CLIENT_UNSUB) && in.ptr >= prefetched)
                 prefetched = client_prefetch_subs(c, in);

@@ -179,9 +179,9 @@ bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice
 /* Publish; payload has CRLF behind it. `body` (may be NULL) is where the payload stands. */
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body);
-/* Publishes the next messages of `in` as one run (delivery/run.h), as far as they have this subject and need
- * no check of their own. Advances `in` past them, and returns their number. */
-size_t client_publish_run(struct client *c, slice subject, slice *in);
+/* Publishes the next messages of `in` as one run (delivery/run.h), as far as they share their receivers and
+ * need no check of their own. Advances `in` past them, and returns their number. */
+size_t client_publish_run(struct client *c, slice *in);
 
 /* client_traced.c: messages whose headers may ask for a trace (delivery/msg_trace.h) */
 void client_publish_headers(struct client *c, const struct codec_client_pub *pub, slice payload,

@@ -263,54 +263,80 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
 
 /* ---- runs ---- */
 
-/* Returns whether one decision holds for all messages with this subject. A weighted mapping, a rate limit and
- * a permission to respond each decide for one message at a time. */
-static bool allows_runs(struct client *c, slice subject)
+/* A weighted mapping and a rate limit each decide for one message at a time. */
+static bool allows_runs(struct client *c)
 {
     const struct share *share = account_share(c->principal.account);
     return !c->verbose && c->principal.rate == NULL && !client_tracing(c) &&
-           (share == NULL || share->mappings == NULL) && !is_reserved(c, subject) &&
-           permissions_publish(c->principal.perms, &c->principal.publish_cache, subject);
+           (share == NULL || share->mappings == NULL) && codec_client_at_verb(&c->parser);
 }
 
-static inline bool joins_run(const struct client *c, const struct codec_client_event *ev, slice subject)
+/* A permission to respond counts each message, so it is not enough. */
+static inline bool is_allowed_in_run(struct client *c, slice subject)
+{
+    return is_free(c, subject) ||
+           (!is_reserved(c, subject) &&
+            permissions_publish(c->principal.perms, &c->principal.publish_cache, subject));
+}
+
+/* Parses the next event, and returns whether it is a whole PUB that needs no check but of its subject. */
+static inline bool next_is_plain(const struct client *c, struct codec_client *parser, slice *in,
+                                 struct codec_client_event *ev)
 {
     const struct codec_client_pub *pub = &ev->pub;
-    return ev->kind == CODEC_CLIENT_PUB && pub->payload_complete && client_pub_line_is_plain(c, pub) &&
-           bytes_equal(pub->subject, subject) && !(pub->has_reply && permissions_reserved_reply(pub->reply));
+    return codec_client_next(parser, in, ev) == CODEC_EVENT && ev->kind == CODEC_CLIENT_PUB &&
+           pub->payload_complete && client_pub_line_is_plain(c, pub) &&
+           !(pub->has_reply && permissions_reserved_reply(pub->reply));
 }
 
-size_t client_publish_run(struct client *c, slice subject, slice *in)
+/* Parses the messages of a run with a copy of the parser, and returns their number. */
+static size_t gather_run(struct client *c, slice in, struct codec_client_event events[RUN_MESSAGES_MAX])
 {
     struct delivery *d = client_delivery(c);
-    struct run_item items[RUN_MESSAGES_MAX];
-    struct message_run run = {subject, items, 0};
-    if (!allows_runs(c, subject) || !delivery_run_begin(d, &c->origin, c->principal.account, subject))
+    struct account *a = c->principal.account;
+    struct codec_client parser = c->parser;
+    if (!next_is_plain(c, &parser, &in, &events[0]) || !is_allowed_in_run(c, events[0].pub.subject))
         return 0;
+    const slice first = events[0].pub.subject;
+    const enum run_scope scope = delivery_run_begin(d, &c->origin, a, first);
+    if (scope == RUN_IMPOSSIBLE)
+        return 0;
+    size_t n = 1;
+    for (; n < RUN_MESSAGES_MAX && next_is_plain(c, &parser, &in, &events[n]); n++) {
+        const slice subject = events[n].pub.subject;
+        if (!bytes_equal(subject, first) &&
+            !(scope == RUN_MANY_SUBJECTS && delivery_run_admits(d, &c->origin, a, subject) &&
+              is_allowed_in_run(c, subject)))
+            break;
+    }
+    return n;
+}
+
+size_t client_publish_run(struct client *c, slice *in)
+{
+    struct codec_client_event events[RUN_MESSAGES_MAX];
+    struct run_item items[RUN_MESSAGES_MAX];
     /* A run must fit well between the fill level at which an outbox stalls publishers and its limit. */
     size_t bytes = 0, room = client_settings(c->host)->max_pending / 16;
     room = room < RUN_BYTES_MAX ? room : RUN_BYTES_MAX;
-    const slice unread = *in;
-    while (run.count < RUN_MESSAGES_MAX) {
-        struct codec_client_event ev;
-        const struct codec_client before = c->parser;
-        const size_t left = in->len; /* A copy of the whole slice would wait for the parser's two stores. */
-        if (codec_client_next(&c->parser, in, &ev) != CODEC_EVENT || !joins_run(c, &ev, subject) ||
-            unread.len - in->len > room) {
-            c->parser = before;
-            *in = slice_from(unread, unread.len - left);
-            break;
-        }
-        items[run.count++] = (struct run_item){ev.pub.reply, ev.pub.payload, ev.pub.size_text};
-        bytes += ev.pub.payload.len;
-    }
-    if (run.count == 0)
+    size_t n = allows_runs(c) ? gather_run(c, slice_first(*in, in->len < room ? in->len : room), events) : 0;
+    if (n == 0)
         return 0;
-    count(c, run.count, bytes);
-    size_t reached = delivery_run_publish(d, &c->origin, c->principal.account, run);
-    for (size_t i = reached; i < run.count && c->no_responders; i++) {
-        if (items[i].reply.len > 0)
-            send_no_responders(c, subject, items[i].reply);
+    /* A copy directly after the parser would make the processor wait for the parser's stores. */
+    for (size_t i = 0; i < n; i++) {
+        const struct codec_client_pub *pub = &events[i].pub;
+        items[i] = (struct run_item){pub->subject, pub->reply, pub->payload, pub->size_text};
+        bytes += pub->payload.len;
     }
-    return run.count;
+    size_t used = (size_t)(items[n - 1].data.ptr - in->ptr) + items[n - 1].data.len + CRLF_SIZE;
+    codec_client_messages_taken(&c->parser, used);
+    *in = slice_from(*in, used);
+    count(c, n, bytes);
+    uint64_t reached = delivery_run_publish(client_delivery(c), &c->origin, c->principal.account,
+                                            (struct message_run){items, n});
+    for (size_t i = 0; i < n && c->no_responders; i++) {
+        if (items[i].reply.len > 0 && (reached >> i & 1) == 0)
+            send_no_responders(c, items[i].subject, items[i].reply);
+    }
+    return n;
 }

@@ -122,12 +122,16 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     if ((const void *)to == from->self && from->no_echo)
         return 0;
     outbox_lock(o);
-    if (judge(to, from, sub, &(struct message){.subject = run.subject}) != DELIVERY_YES) {
+    if (judge(to, from, sub, &(struct message){.subject = run.items[0].subject}) != DELIVERY_YES) {
         outbox_unlock(o);
         return 0;
     }
     if (sub->max > 0 && sub->max - sub->delivered < run.count)
         run.count = (size_t)(sub->max - sub->delivered);
+    for (size_t i = 1; (sub->flags & CLIENT_SUB_CHECK_DENY) && i < run.count; i++) {
+        if (!slice_eq(run.items[i].subject, run.items[0].subject) && denies(to, sub, run.items[i].subject))
+            run.count = i;
+    }
     uint64_t msgs = o->msgs, bytes = o->bytes;
     begin_count(o, sub);
     message_frame_run(run, sub_sid(sub), o, &d->loop->touched);

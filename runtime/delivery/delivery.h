@@ -220,6 +220,8 @@ struct delivery_host {
      * has published the message itself, with more headers (jetstream/api/screen.h). May be NULL. */
     bool (*screen)(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                    const struct delivery_publisher *, uint32_t *takers);
+    /* [any loop] Returns false if `screen` passes every message on this subject. Set together with it. */
+    bool (*needs_screen)(slice subject);
     /* Writes the `"server": {...}` field of the server's own messages. May be NULL. */
     void (*put_server)(void *ctx, struct codec_json_writer *w);
     void *put_server_ctx;

@@ -45,14 +45,18 @@ static inline struct internal_msg envelope(const struct delivery *d, const struc
                                  .came = d->loop->now};
 }
 
+static bool declines(struct internal_sub *box, const struct origin *from, const struct sub *sub)
+{
+    return (from->self == box && from->no_echo) || sub_closed(sub) ||
+           (sub_queue(sub).len > 0 && atomic_load_explicit(&box->yields, memory_order_relaxed) &&
+            net_loop_stalled(box->mail.owner));
+}
+
 static enum delivery_verdict letter_take(struct delivery *d, struct origin *from, struct sub *sub,
                                          struct message *m)
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;
-    if ((from->self == box && from->no_echo) || sub_closed(sub) || (box->wants != NULL && !box->wants(m)))
-        return DELIVERY_NO;
-    if (sub_queue(sub).len > 0 && atomic_load_explicit(&box->yields, memory_order_relaxed) &&
-        net_loop_stalled(box->mail.owner))
+    if (declines(box, from, sub) || (box->wants != NULL && !box->wants(m)))
         return DELIVERY_NO;
     if (box->choose != NULL)
         box = box->choose(box, sub->max, m);
@@ -73,7 +77,9 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     struct internal_sub *box = (struct internal_sub *)sub->target;
     size_t taken = 0;
     assert(box->wants == NULL && box->choose == NULL);
-    for (; taken < run.count && !sub_closed(sub); taken++) {
+    if (declines(box, from, sub))
+        return 0;
+    for (; taken < run.count; taken++) {
         const struct message m = message_of_run(run, taken);
         struct internal_msg *l =
             (taken == 0 ? mailbox_room : mailbox_more_room)(&box->mail, room_for(&m, NULL));

@@ -62,11 +62,10 @@ struct body *message_share(struct message *m);
  * itself. */
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t);
 
-/* Small messages without headers that share a subject (run.h). */
+/* Small messages without headers that have the same receivers (run.h). */
 struct message_run {
-    slice subject;
     const struct run_item {
-        slice reply, data, size_text;
+        slice subject, reply, data, size_text;
     } * items;
     size_t count;
 };
@@ -75,7 +74,7 @@ static inline struct message message_of_run(struct message_run run, size_t index
 {
     const struct run_item *i = &run.items[index];
     return (struct message){
-        .subject = run.subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
+        .subject = i->subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
 }
 
 /* Does what message_frame does for each message of the run. */

@@ -1,5 +1,7 @@
 #include "delivery/run.h"
 
+#include "delivery/internal_sub.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -11,6 +13,10 @@ struct receivers {
 
 static bool takes_runs(const struct sub *sub)
 {
+    if (delivery_kind(sub) == DELIVERY_MAILBOX) {
+        const struct internal_sub *box = (const struct internal_sub *)sub->target;
+        return box->wants == NULL && box->choose == NULL;
+    }
     if (delivery_kind(sub) != DELIVERY_SERVICE)
         return delivery_kind(sub) == DELIVERY_CLIENT;
     struct delivery_service *service = (struct delivery_service *)sub->target;
@@ -32,11 +38,8 @@ static bool add_targets(struct receivers *seen, struct sub *const *subs, uint32_
     return true;
 }
 
-bool delivery_run_begin(struct delivery *d, const struct origin *from, struct account *a, slice subject)
+static bool all_take_runs(const struct sublist_result *r)
 {
-    if (delivery_screens(d, subject) || delivery_may_leave_unmatched(d, from, subject))
-        return false;
-    const struct sublist_result *r = delivery_match(d, a, subject);
     size_t count = r->plain_count, size = 2;
     for (uint32_t i = 0; i < r->group_count; i++)
         count += r->groups[i].count;
@@ -53,46 +56,77 @@ bool delivery_run_begin(struct delivery *d, const struct origin *from, struct ac
     return possible;
 }
 
+static bool goes_alone(const struct delivery *d, const struct origin *from, slice subject)
+{
+    return (delivery_screens(d, subject) && d->host->needs_screen(subject)) ||
+           delivery_may_leave_unmatched(d, from, subject);
+}
+
+enum run_scope delivery_run_begin(struct delivery *d, const struct origin *from, struct account *a,
+                                  slice subject)
+{
+    struct sublist_result *r = &d->levels[d->depth].result;
+    if (goes_alone(d, from, subject))
+        return RUN_IMPOSSIBLE;
+    if (sublist_match_pattern_only(a->sublist, subject, d->scratch, r))
+        return all_take_runs(r) ? RUN_MANY_SUBJECTS : RUN_IMPOSSIBLE;
+    return all_take_runs(delivery_match(d, a, subject)) ? RUN_ONE_SUBJECT : RUN_IMPOSSIBLE;
+}
+
+bool delivery_run_admits(const struct delivery *d, const struct origin *from, const struct account *a,
+                         slice subject)
+{
+    return sublist_matches_alike(a->sublist, subject, d->scratch) && !goes_alone(d, from, subject);
+}
+
 static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
 {
-    if (delivery_kind(sub) == DELIVERY_CLIENT)
-        return d->ops[DELIVERY_CLIENT]->take_run(d, from, sub, run);
+    if (delivery_kind(sub) != DELIVERY_SERVICE)
+        return d->ops[delivery_kind(sub)]->take_run(d, from, sub, run);
     struct delivery_service *service = (struct delivery_service *)sub->target;
     service->take_run(service, d, from, run);
     return run.count;
 }
 
-/* Returns how many messages the members have taken. */
-static size_t offer_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
-                             struct message_run run)
+static_assert(RUN_MESSAGES_MAX <= 64, "each message has a bit");
+
+/* Gives each message to one of the subscriptions, and skips a message that all refuse. Returns a bit for each
+ * message that was taken. */
+static uint64_t offer_in_turn(struct delivery *d, struct origin *from, struct sub *const *subs,
+                              uint32_t count, struct message_run run)
 {
-    assert(g->count > 0);
-    size_t done = 0, share = run.count > g->count ? run.count / g->count : 1;
-    uint32_t at = sublist_queue_start(g->count, delivery_random(d));
-    for (uint32_t refused = 0; done < run.count && refused < g->count;
-         at = sublist_queue_next(at, g->count)) {
-        size_t count = run.count - done < share ? run.count - done : share;
+    assert(count > 0);
+    size_t share = run.count > count ? run.count / count : 1;
+    uint32_t at = count == 1 ? 0 : sublist_queue_start(count, delivery_random(d)), refused = 0;
+    uint64_t reached = 0;
+    for (size_t done = 0; done < run.count; at = sublist_queue_next(at, count)) {
+        size_t left = run.count - done;
         size_t taken =
-            offer(d, from, g->members[at], (struct message_run){run.subject, run.items + done, count});
-        done += taken;
-        refused = taken > 0 ? 0 : refused + 1;
+            offer(d, from, subs[at], (struct message_run){run.items + done, left < share ? left : share});
+        if (taken > 0) {
+            reached |= UINT64_MAX >> (64 - taken) << done;
+            done += taken;
+            refused = 0;
+        } else if (++refused == count) {
+            done++;
+            refused = 0;
+        }
     }
-    return done;
+    return reached;
 }
 
-size_t delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
-                            struct message_run run)
+uint64_t delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
+                              struct message_run run)
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     struct account *before = d->account;
-    size_t reached = 0;
+    uint64_t reached = 0;
     d->account = a;
     d->offers += run.count * delivery_cost(r);
-    for (uint32_t i = 0; i < r->plain_count + r->group_count; i++) {
-        size_t taken = i < r->plain_count ? offer(d, from, r->plain[i], run)
-                                          : offer_to_group(d, from, &r->groups[i - r->plain_count], run);
-        reached = taken > reached ? taken : reached;
-    }
+    for (uint32_t i = 0; i < r->plain_count; i++)
+        reached |= offer_in_turn(d, from, &r->plain[i], 1, run);
+    for (uint32_t i = 0; i < r->group_count; i++)
+        reached |= offer_in_turn(d, from, r->groups[i].members, r->groups[i].count, run);
     d->account = before;
     return reached;
 }

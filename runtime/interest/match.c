@@ -12,6 +12,7 @@ enum {
     CACHED_SUBJECT_MAX = 512,  /* longer subjects are not cached */
     CACHED_PATTERNS_MAX = 256, /* nor subjects that match more patterns */
     PREFIX_MAX = 128,          /* bytes of the last walk's subject that are kept */
+    SUFFIXED_MAX = 62,         /* bytes of a subject whose suffix is kept, too */
     ARRAY_MIN = 16,
     LINEAR_GROUPS = 16, /* groups up to which they are merged without an index */
 };
@@ -24,14 +25,16 @@ struct stamp {
     unsigned stripe;
 };
 
-/* Describes the subjects for which the last walk would have found the same patterns: those with its prefix
- * and as many tokens after it. Acks, replies to one inbox and the keys of one bucket come in such runs, and
- * each of them is too rare for the cache. */
+/* Describes the subjects for which the last walk would have found the same patterns: those with its prefix,
+ * its suffix and as many tokens between them. Acks, replies to one inbox and the keys of one bucket come in
+ * such runs, and each of them is too rare for the cache. */
 struct last_walk {
     struct stamp stamp;
     size_t prefix_len; /* 0: none */
+    size_t suffix_len;
     size_t tokens;
-    uint8_t prefix[PREFIX_MAX]; /* ends with a dot */
+    uint8_t prefix[PREFIX_MAX];   /* ends with a dot */
+    uint8_t suffix[SUFFIXED_MAX]; /* is empty, or begins with a dot */
 };
 
 /* Which patterns match a subject. */
@@ -246,11 +249,41 @@ static size_t count_tokens(slice s)
     return tokens;
 }
 
-static bool is_like_last_walk(const struct last_walk *last, const struct sublist *sl, slice subject)
+static inline bool is_like_last_walk(const struct last_walk *last, slice subject)
 {
-    return last->prefix_len > 0 && slice_starts(subject, slice_make(last->prefix, last->prefix_len)) &&
-           is_current(&last->stamp, sl) &&
-           count_tokens(slice_from(subject, last->prefix_len)) == last->tokens;
+    if (last->prefix_len == 0 || subject.len <= last->prefix_len + last->suffix_len)
+        return false;
+    size_t end = subject.len - last->suffix_len;
+    return bytes_equal(slice_first(subject, last->prefix_len), slice_make(last->prefix, last->prefix_len)) &&
+           bytes_equal(slice_from(subject, end), slice_make(last->suffix, last->suffix_len)) &&
+           count_tokens(slice_from(slice_first(subject, end), last->prefix_len)) == last->tokens;
+}
+
+static size_t bit_length(uint64_t bits)
+{
+    return bits == 0 ? 0 : 64 - (size_t)__builtin_clzll(bits);
+}
+
+/* Keeps the subject without its last series of tokens that the walk did not compare. The stripe depends on
+ * the first token, so the prefix always includes that. */
+static void describe_walk(struct last_walk *last, const struct tree_walk *w, slice subject, size_t first_len)
+{
+    size_t from = w->compared > first_len ? w->compared : first_len + 1, to = subject.len;
+    if (from > subject.len && subject.len <= SUFFIXED_MAX) {
+        uint64_t fixed = w->compared_bytes | ((UINT64_C(2) << first_len) - 1);
+        size_t free_end = bit_length(~fixed & ((UINT64_C(1) << subject.len) - 1));
+        if (free_end == 0)
+            return;
+        to = free_end - 1;
+        from = bit_length(fixed & ((UINT64_C(1) << to) - 1));
+    }
+    if (from >= to || from > PREFIX_MAX)
+        return;
+    last->prefix_len = from;
+    last->suffix_len = subject.len - to;
+    memcpy(last->prefix, subject.ptr, last->prefix_len);
+    memcpy(last->suffix, subject.ptr + to, last->suffix_len);
+    last->tokens = count_tokens(slice_from(slice_first(subject, to), from));
 }
 
 /* Fills sc->walk and sc->last for a subject without empty tokens. Returns false on allocation failure. */
@@ -264,14 +297,25 @@ static bool walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
     last->stamp.any_gen = atomic_load_explicit(&sl->any_gen, memory_order_acquire);
     if (!tree_walk(&sl->patterns, subject, &sc->walk))
         return false;
-    /* The stripe depends on the first token, so the prefix always includes it. */
-    size_t len = sc->walk.compared > first.len ? sc->walk.compared : first.len + 1;
-    if (len < subject.len && len <= PREFIX_MAX) {
-        memcpy(last->prefix, subject.ptr, len);
-        last->prefix_len = len;
-        last->tokens = count_tokens(slice_from(subject, len));
-    }
+    describe_walk(last, &sc->walk, subject, first.len);
     return true;
+}
+
+/* Collects the words of matching patterns into sc->words, without the cache. Returns 1, or 0 for a subject
+ * with an empty token, or -ENOMEM. */
+static inline int walk_patterns(struct sublist *sl, slice subject, struct sublist_scratch *sc)
+{
+    if (!is_like_last_walk(&sc->last, subject) || !is_current(&sc->last.stamp, sl)) {
+        if (count_tokens(subject) == 0)
+            return 0;
+        if (!walk(sl, subject, sc))
+            return -ENOMEM;
+    }
+    for (size_t i = 0; i < sc->walk.found_count; i++) {
+        if (!push_word(sc, atomic_load_explicit(&sc->walk.found[i]->word, memory_order_acquire)))
+            return -ENOMEM;
+    }
+    return 1;
 }
 
 /* Collects the words of matching patterns into sc->words. -ENOMEM, else whether it was a hit. */
@@ -287,16 +331,9 @@ static int match_patterns(struct sublist *sl, slice subject, uint64_t hash, stru
         }
         return 1;
     }
-    if (!is_like_last_walk(&sc->last, sl, subject)) {
-        if (count_tokens(subject) == 0)
-            return 0;
-        if (!walk(sl, subject, sc))
-            return -ENOMEM;
-    }
-    for (size_t i = 0; i < sc->walk.found_count; i++) {
-        if (!push_word(sc, atomic_load_explicit(&sc->walk.found[i]->word, memory_order_acquire)))
-            return -ENOMEM;
-    }
+    int rc = walk_patterns(sl, subject, sc);
+    if (rc <= 0)
+        return rc;
     if (sc->walk.found_count > CACHED_PATTERNS_MAX || subject.len > CACHED_SUBJECT_MAX)
         return 0;
     if (place == NULL)
@@ -577,6 +614,33 @@ int sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc,
         return match_anew(sl, subject, sc, res);
     count_again(&sl->cells[sc->slot], (uint64_t)res->plain_count + res->group_count);
     return 0;
+}
+
+static inline bool has_literal(const struct sublist *sl, slice subject)
+{
+    struct dirhash_pos pos;
+    return sublist_literal(sl, subject, sublist_hash(sl, subject), &pos) != 0;
+}
+
+/* The result and the description of its subjects come from one walk, so no concurrent change divides them. */
+bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublist_scratch *sc,
+                                struct sublist_result *res)
+{
+    sc->word_count = 0;
+    if (has_literal(sl, subject) || walk_patterns(sl, subject, sc) <= 0)
+        return false;
+    res->made_id = 0;
+    res->plain_count = 0;
+    res->group_count = 0;
+    if (!build(sl, sc, res))
+        return false;
+    count_match(&sl->cells[sc->slot], false, (uint64_t)res->plain_count + res->group_count);
+    return true;
+}
+
+bool sublist_matches_alike(const struct sublist *sl, slice subject, const struct sublist_scratch *sc)
+{
+    return is_like_last_walk(&sc->last, subject) && !has_literal(sl, subject);
 }
 
 bool sublist_has_interest(struct sublist *sl, slice subject, struct sublist_scratch *sc)

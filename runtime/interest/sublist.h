@@ -235,6 +235,14 @@ uint64_t sublist_scratch_cached(const struct sublist_scratch *sc);
  * arrays nor the counts may be changed. 0 or -ENOMEM (the result is then empty). */
 int sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res);
 
+/* Does what sublist_match does, for a valid subject without a literal subscription. For any other, and on
+ * allocation failure, it returns false and leaves the result unusable until the next match. */
+bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublist_scratch *sc,
+                                struct sublist_result *res);
+/* Returns true only if the result of that call is also right for this subject. The scratch must not have been
+ * used for another match since. */
+bool sublist_matches_alike(const struct sublist *sl, slice subject, const struct sublist_scratch *sc);
+
 /* [a scratch's loop, online] Is there a subscription, not closed, that matches? */
 bool sublist_has_interest(struct sublist *sl, slice subject, struct sublist_scratch *sc);
 

@@ -221,6 +221,8 @@ static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, 
         at += token.len + 1;
         if (has_literals(n)) {
             w->compared = at > w->compared ? at : w->compared;
+            if (at < 64)
+                w->compared_bytes |= (UINT64_C(1) << at) - (UINT64_C(1) << (at - token.len - 1));
             n = literal_child(t, n, token);
         } else {
             n = NULL;
@@ -237,6 +239,7 @@ bool tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
 {
     size_t depth = 0;
     w->found_count = w->compared = 0;
+    w->compared_bytes = 0;
     for (struct tree_step step = {t->root, 0}; walk_path(t, subject, w, &depth, step);
          step = w->stack[--depth]) {
         if (depth == 0)

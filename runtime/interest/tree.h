@@ -56,6 +56,8 @@ struct tree_walk {
     /* The walk compared no token after this many bytes, a dot included; it only counted those. It is more
      * than the subject's length if the last token was compared. */
     size_t compared;
+    /* A bit for each byte of the compared tokens and their dots, if the subject has fewer than 63 bytes. */
+    uint64_t compared_bytes;
     struct tree_step *stack;
     size_t stack_cap;
 };

@@ -1,4 +1,5 @@
-/* Bursts with one subject are delivered as runs (delivery/run.h), with the results of single messages. */
+/* Bursts with the same receivers are delivered as runs (delivery/run.h), with the results of single messages.
+ */
 #include "delivery/run.h"
 #include "sim/sim_frame.h"
 #include "sim/sim_server.h"
@@ -11,8 +12,8 @@ static struct sim_client *publisher;
 static size_t in_runs;
 
 __typeof__(delivery_run_publish) __real_delivery_run_publish, __wrap_delivery_run_publish;
-size_t __wrap_delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
-                                   struct message_run run)
+uint64_t __wrap_delivery_run_publish(struct delivery *d, struct origin *from, struct account *a,
+                                     struct message_run run)
 {
     in_runs += run.count;
     return __real_delivery_run_publish(d, from, a, run);
@@ -154,12 +155,81 @@ static void a_stream_takes_runs_unless_they_could_fill_its_queue(void)
     CU_ASSERT_EQUAL(in_runs, 0);
 }
 
+/* Message n goes to a.K.x, where K is n modulo 50. */
+static void varied_burst(void)
+{
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB a.%u.x inbox 3\r\n%03u\r\n", n % 50, n);
+}
+
+static void a_run_ends_at_a_subject_with_other_receivers(void)
+{
+    unsigned all[BURST + 1] = {0}, some[BURST + 1] = {0};
+    start("");
+    struct sim_client *wide = subscriber("SUB a.*.x 1\r\n"), *narrow = subscriber("SUB a.30.x 1\r\n");
+    varied_burst();
+    sim_client_send(publisher, "PUB a.1.y 1\r\n1\r\n");
+    sim_client_sync(publisher);
+    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT_EQUAL(take_in_order(wide, all), BURST);
+    CU_ASSERT_EQUAL(take_in_order(narrow, some), BURST / 50);
+    for (unsigned n = 1; n <= BURST; n++)
+        CU_ASSERT(all[n] == 1 && some[n] == (n % 50 == 30));
+    sim_server_free(server);
+}
+
+static void permissions_hold_for_each_subject_of_a_run(void)
+{
+    unsigned seen[BURST + 1] = {0};
+    start("no_auth_user: u, authorization { users: [{user: u, password: p,"
+          " permissions: {publish: {deny: \"a.20.x\"}, subscribe: {deny: \"a.40.x\"}}}] }");
+    struct sim_client *plain = subscriber("SUB a.> 1\r\n"), *member = subscriber("SUB a.> q 1\r\n");
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    varied_burst();
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "503\r\nNats-Subject: a.40.x"), BURST / 50);
+    CU_ASSERT(in_runs > BURST / 2);
+    take_in_order(plain, seen);
+    take_in_order(member, seen);
+    for (unsigned n = 1; n <= BURST; n++)
+        CU_ASSERT_EQUAL(seen[n], n % 50 == 20 || n % 50 == 40 ? 0 : 2);
+    sim_server_free(server);
+}
+
+static void request(const char *call, const char *body, const char *expected)
+{
+    sim_client_send(publisher, "PUB $JS.API.%s inbox %zu\r\n%s\r\n", call, strlen(body), body);
+    sim_client_expect(publisher, expected);
+}
+
+static void acks_reach_their_consumer_as_runs(void)
+{
+    start("jetstream { store_dir: \"/store\" }");
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    request("STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"a\"],\"storage\":\"memory\"}", "did_create");
+    request("CONSUMER.CREATE.S.c",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}",
+            "num_pending");
+    burst("a");
+    request("CONSUMER.MSG.NEXT.S.c", "300", "\r\n300\r\n");
+    in_runs = 0;
+    for (unsigned n = 2; n <= BURST; n++)
+        sim_client_send(publisher, "PUB $JS.ACK.S.c.1.%u.%u.1.0 %s 0\r\n\r\n", n, n,
+                        n == BURST ? "inbox" : "");
+    sim_client_expect(publisher, "MSG inbox 1 0\r\n");
+    CU_ASSERT(in_runs > BURST / 2);
+    request("CONSUMER.INFO.S.c", "", "\"num_ack_pending\":1,");
+    sim_server_free(server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(each_subscriber_and_one_member_get_each_message),
     UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),
     UNIT_TEST(each_request_without_a_receiver_gets_its_status),
     UNIT_TEST(no_message_of_a_burst_passes_a_guard),
     UNIT_TEST(a_stream_takes_runs_unless_they_could_fill_its_queue),
+    UNIT_TEST(a_run_ends_at_a_subject_with_other_receivers),
+    UNIT_TEST(permissions_hold_for_each_subject_of_a_run),
+    UNIT_TEST(acks_reach_their_consumer_as_runs),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };
 UNIT_MAIN("runs of messages", tests)

@@ -673,6 +673,49 @@ static void test_cache_collision(void)
     teardown(&f);
 }
 
+/* Writes up to four of the first `kinds` tokens. The long one takes some subjects past 62 bytes. */
+static const char *draw_subject(char text[160], unsigned *seed, const char *const *tokens, int kinds)
+{
+    size_t len = 0;
+    for (int left = 1 + rand_r(seed) % 4; left > 0; left--)
+        len += (size_t)snprintf(text + len, 160 - len, "%s%s", tokens[rand_r(seed) % kinds],
+                                left > 1 ? "." : "");
+    return text;
+}
+
+static void test_alike_subjects_have_the_same_matches(void)
+{
+    static const char *const published[] = {"a", "a", "a", "ab", "", "abcdefghijklmnopqrstuvwxyz012"};
+    static const char *const subscribed[] = {"a", "ab", "*", "*", "*", "*", "abcdefghijklmnopqrstuvwxyz012"};
+    unsigned seed = 1, alike = 0, wrong = 0;
+    for (int round = 0; round < 400; round++) {
+        struct fixture f;
+        struct sub *subs[4];
+        char first[160], text[160];
+        setup(&f, 3);
+        for (size_t i = 0; i < 4; i++)
+            subs[i] = add(&f, draw_subject(text, &seed, subscribed, 7), "");
+        for (int pair = 0; pair < 2000; pair++) {
+            slice other = slice_str(draw_subject(text, &seed, published, 6));
+            if (!sublist_match_pattern_only(f.sl, slice_str(draw_subject(first, &seed, published, 6)), f.sc,
+                                            &f.res) ||
+                !sublist_matches_alike(f.sl, other, f.sc))
+                continue;
+            alike += f.res.plain_count > 0 && strcmp(first, text) != 0;
+            wrong += !codec_subject_is_literal(other);
+            for (size_t i = 0; i < 4; i++) {
+                bool found = false;
+                for (uint32_t k = 0; k < f.res.plain_count; k++)
+                    found |= f.res.plain[k] == subs[i];
+                wrong += found != codec_subject_matches(sub_subject(subs[i]), other);
+            }
+        }
+        teardown(&f);
+    }
+    CU_ASSERT(alike > 500);
+    CU_ASSERT_EQUAL(wrong, 0);
+}
+
 /* ---- reverse match ---- */
 
 static void count_seen(void *ctx, struct sub *s)
@@ -974,6 +1017,7 @@ static void test_threads(void)
 static const struct unit_test tests[] = {UNIT_TEST(test_rules),
                                          UNIT_TEST(test_empty_token_anywhere),
                                          UNIT_TEST(test_runs_with_one_prefix),
+                                         UNIT_TEST(test_alike_subjects_have_the_same_matches),
                                          UNIT_TEST(test_refused),
                                          UNIT_TEST(test_many_tokens),
                                          UNIT_TEST(test_groups),

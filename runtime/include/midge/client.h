@@ -147,6 +147,12 @@ static inline size_t codec_client_payload_left(const struct codec_client *p)
 /* The caller took n bytes of the payload, from the front of *in or past the parser; at most payload_left. */
 CODEC_API void codec_client_payload_taken(struct codec_client *p, size_t n);
 
+/* The caller has consumed n bytes of whole messages with a copy of this parser, which is at a verb. */
+static inline void codec_client_messages_taken(struct codec_client *p, size_t n)
+{
+    p->line.offset += n;
+}
+
 /* True when the next byte is the first of a verb. (A server that waits for CONNECT looks at that byte.) */
 static inline bool codec_client_at_verb(const struct codec_client *p)
 {

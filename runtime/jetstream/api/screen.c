@@ -303,6 +303,14 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
     return pass_on(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
 }
 
+bool js_needs_screen(slice subject)
+{
+    if (!slice_starts(subject, SLICE_LIT("$JS.")))
+        return !slice_starts(subject, SLICE_LIT("$KV."));
+    slice call = api_call(subject);
+    return call.len > 0 && !slice_starts(call, SLICE_LIT("DIRECT.GET."));
+}
+
 bool js_screen(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                const struct delivery_publisher *p, uint32_t *takers)
 {

@@ -38,6 +38,8 @@ struct origin;
  * caller publishes the message. */
 bool js_screen(struct delivery *, struct origin *, struct account *, const struct message *,
                const struct delivery_publisher *, uint32_t *takers);
+/* Returns false for acks, direct gets and puts, which js_screen passes unseen. The subject begins with $. */
+bool js_needs_screen(slice subject);
 
 /* Both return whether the requester, given by its description, may have the consumer's dead letters published
  * in the account. They are true for a consumer without midge.dead_letter. */

@@ -95,7 +95,7 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     size_t size = 0;
     for (size_t i = 0; i < run.count; i++)
-        size += run.subject.len + run.items[i].reply.len + run.items[i].data.len;
+        size += run.items[i].subject.len + run.items[i].reply.len + run.items[i].data.len;
     count(h, run.count, size);
     for (size_t i = internal_sub_ops.take_run(d, from, h->enqueue_sub, run); i < run.count; i++) {
         const struct message m = message_of_run(run, i);
