@@ -183,6 +183,11 @@ bool permissions_forbids(const struct permissions *p, slice subject)
            subject_set_ask(p->publish.deny, subject, SLICE_EMPTY).plain;
 }
 
+bool permissions_forbids_some(const struct permissions *p)
+{
+    return p != NULL && p->publish.deny != NULL;
+}
+
 bool permissions_publish_static(const struct permissions *p, slice subject)
 {
     if (p->publish.allow != NULL && !subject_set_ask(p->publish.allow, subject, SLICE_EMPTY).plain)
@@ -292,7 +297,11 @@ bool permissions_names(const struct permissions *p, bool publish, slice subject)
 
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue)
 {
-    if (p == NULL || p->subscribe.deny == NULL || (queue.len == 0 && !codec_subject_has_wildcard(subject)))
+    if (p == NULL || p->subscribe.deny == NULL)
+        return false;
+    if (codec_subject_collide(reply_prefix_strip(subject), SLICE_LIT("$MQTT.>")))
+        return true;
+    if (queue.len == 0 && !codec_subject_has_wildcard(subject))
         return false;
     /* Any denied subject can stand behind a gateway's prefix. */
     return subject_set_overlaps(p->subscribe.deny, subject, queue) ||
@@ -313,4 +322,17 @@ bool permissions_deliver(const struct permissions *p, slice subject, slice queue
     slice behind = reply_prefix_strip(subject);
     return !denies_delivery(p, subject, queue) &&
            (behind.len == subject.len || !denies_delivery(p, behind, queue));
+}
+
+bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue)
+{
+    const slice stored = SLICE_LIT("$MQTT.msgs."), retained = SLICE_LIT("$MQTT.rmsgs.");
+    subject = reply_prefix_strip(subject);
+    if (p == NULL || p->subscribe.deny == NULL || !slice_starts(subject, SLICE_LIT("$MQTT.")))
+        return false;
+    if (slice_starts(subject, stored))
+        return denies_delivery(p, slice_from(subject, stored.len), queue);
+    if (slice_starts(subject, retained))
+        return denies_delivery(p, slice_from(subject, retained.len), queue);
+    return true;
 }

@@ -77,6 +77,8 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Does an entry forbid it, whatever the allowed ones are? */
 bool permissions_forbids(const struct permissions *p, slice subject);
+/* [any] Returns whether there is a deny list for publishing. */
+bool permissions_forbids_some(const struct permissions *p);
 
 /* Subjects that clients may not use whatever their permissions (accounts-auth 11.3). */
 bool permissions_reserved_publish(slice subject, bool system_account);
@@ -132,5 +134,10 @@ bool permissions_needs_filter(const struct permissions *p, slice subject, slice 
 
 /* [any] May a message on this subject be delivered to a subscription with this queue (or none)? */
 bool permissions_deliver(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether the deny list hides a message that is routed on this subject from a NATS client,
+ * because it belongs to MQTT. Stored and retained messages are judged by their topic. All else below "$MQTT."
+ * can hold any topic's payload, so every deny list hides it. */
+bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue);
 
 #endif

@@ -54,9 +54,11 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
-static bool denies(const struct client *to, const struct sub *sub, slice subject)
+static bool denies(const struct client *to, const struct sub *sub, const struct message *m)
 {
-    return to->principal.perms != NULL && !permissions_deliver(to->principal.perms, subject, sub_queue(sub));
+    const struct permissions *p = to->principal.perms;
+    return !permissions_deliver(p, message_shown(m), sub_queue(sub)) ||
+           permissions_hides_mqtt(p, m->subject, sub_queue(sub));
 }
 
 /* What the outbox's state says of this delivery; its lock is held. */
@@ -70,7 +72,7 @@ static inline enum delivery_verdict judge(const struct client *to, const struct 
         return DELIVERY_NOT_NOW;
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall)
         return DELIVERY_NO;
-    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, message_shown(m)))
+    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -159,7 +161,7 @@ static const char *obstacle(const struct client *to, const struct origin *from, 
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, message_shown(m)))
+    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"

@@ -311,7 +311,38 @@ static void test_grants_are_bounded_and_keep_what_is_in_use(void)
     leaf_grants_free(&g);
 }
 
+static void deny_lists_of_clients_cover_mqtt_subjects(void)
+{
+    static const struct {
+        const char *subject;
+        unsigned read, written;
+    } subjects[] = {{"$MQTT.msgs.open", 1, 1},    {"$MQTT.msgs.secret", 0, 0}, {"$MQTT.rmsgs.open", 1, 0},
+                    {"$MQTT.rmsgs.secret", 0, 0}, {"$MQTT.qos2.in.d.1", 0, 0}, {"$MQTT.sub.x", 0, 0},
+                    {"$MQTT.JSA.a.b", 0, 0},      {"$MQTT.sess.x", 0, 0}};
+    struct sim_server *s =
+        sim_server_with_disk(1, 1,
+                             "listen: \"10.0.0.1:4222\"\nno_auth_user: a\n"
+                             "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+                             "authorization { users: [{user: a, password: p}, {user: b, password: p\n"
+                             "permissions: {publish: {deny: secret}, subscribe: {deny: secret}}}] }\n");
+    struct sim_client *admin = sim_client_new(s, true), *user = sim_client_new(s, false);
+    sim_client_send(admin, "SUB > 1\r\n");
+    sim_client_sync(admin);
+    sim_client_send(user, "CONNECT {\"verbose\":false,\"user\":\"b\",\"pass\":\"p\"}\r\n"
+                          "SUB > all\r\nSUB $MQTT.> workers prefix\r\n");
+    for (unsigned i = 0; i < sizeof subjects / sizeof subjects[0]; i++) {
+        const char *subject = subjects[i].subject;
+        sim_client_send(user, "SUB %s %u\r\nPUB %s 7\r\nwritten\r\n", subject, i, subject);
+        sim_client_sync(user);
+        sim_client_send(admin, "PUB %s 4\r\nread\r\n", subject);
+        CU_ASSERT_EQUAL(sim_client_count(admin, "written"), subjects[i].written);
+        CU_ASSERT_EQUAL(sim_client_count(user, "read"), 3 * subjects[i].read);
+    }
+    sim_server_free(s);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(deny_lists_of_clients_cover_mqtt_subjects),
     UNIT_TEST(test_every_row_behind_every_prefix),
     UNIT_TEST(test_a_responder_cannot_claim_the_reply_subject),
     UNIT_TEST(test_a_refused_reply_keeps_the_connection_and_opens_nothing),

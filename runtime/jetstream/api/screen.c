@@ -276,17 +276,17 @@ static bool may_use_named_stream(struct account *a, const struct message *m, sli
     return allowed;
 }
 
-/* Returns the subject whose denial also closes this subject below "$MQTT.". */
-static slice mqtt_equivalent(slice subject)
+/* Returns whether the deny list closes this subject below "$MQTT.". */
+static bool forbids_mqtt(const struct permissions *p, slice subject)
 {
-    const slice stored = SLICE_LIT(QUEUES_TOPICS), retained = SLICE_LIT("$MQTT.rmsgs.");
-    if (slice_starts(subject, stored))
-        return slice_from(subject, stored.len);
-    if (slice_starts(subject, retained))
-        return slice_from(subject, retained.len);
-    return codec_subject_matches(SLICE_LIT(QUEUES_ADDRESS "*.info"), subject)
-               ? SLICE_LIT("$JS.API.CONSUMER.INFO." QUEUES_STREAM ".queue")
-               : SLICE_LIT("$JS.API.CONSUMER.DELETE." QUEUES_STREAM ".queue");
+    if (slice_starts(subject, SLICE_LIT(QUEUES_TOPICS)))
+        return permissions_forbids(p, slice_from(subject, sizeof QUEUES_TOPICS - 1));
+    if (codec_subject_matches(SLICE_LIT(QUEUES_ADDRESS "*.info"), subject))
+        return permissions_forbids(p, SLICE_LIT("$JS.API.CONSUMER.INFO." QUEUES_STREAM ".queue"));
+    if (slice_starts(subject, SLICE_LIT(QUEUES_ADDRESS)))
+        return permissions_forbids(p, SLICE_LIT("$JS.API.CONSUMER.DELETE." QUEUES_STREAM ".queue"));
+    /* Retained and staged messages, wills and deliveries can name any topic in their headers or payload. */
+    return permissions_forbids_some(p);
 }
 
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
@@ -317,7 +317,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     if (from->from == FROM_CLIENT && p->permissions != NULL &&
         slice_starts(m->subject, SLICE_LIT("$MQTT."))) {
         *takers = 0;
-        return permissions_forbids(p->permissions, mqtt_equivalent(m->subject));
+        return forbids_mqtt(p->permissions, m->subject);
     }
     slice call = api_call(m->subject);
     if (call.len == 0 || a->system) /* in the system account a request was screened before its import */

@@ -16,7 +16,8 @@
  * and delete the messages of a stream that it names.
  *
  * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if its deny list has
- * the topic, or the API call with the same effect. fabric/leaf/leaf_rules.c has the rules for leaf nodes.
+ * the topic, or the API call with the same effect. Where the subject does not tell the topic, any deny list
+ * drops it. fabric/leaf/leaf_rules.c has the rules for leaf nodes.
  *
  * A request with any midge.* key also gets the API level "midge". A Go server, or an earlier midge, refuses
  * that instead of creating a consumer whose settings it would ignore. Any loop. */
