@@ -67,9 +67,8 @@ static inline struct account *accounts_lookup(const struct accounts_ref *ref, sl
     return a;
 }
 
-/* Returns true if the last load by accounts_lookup found no usable JWT in a full resolver or its peers, as
- * after a deletion or an expiry. With other resolvers a failed load may be an outage, and the result is
- * false. */
+/* Returns true if the last load by accounts_lookup found no usable JWT, as after a deletion or an expiry.
+ * A load that ended in overload does not count. */
 static inline bool accounts_is_gone(const struct accounts_ref *ref, slice name)
 {
     return accounts_can_load(ref, name) && ref->loader->is_gone(ref->loader, name);

@@ -202,17 +202,25 @@ static void note_behind(void *ctx, const struct js_view_name *n, const char *why
     note(ctx, n, text);
 }
 
+static bool jwt_denies_jetstream(const struct accounts_ref *accounts, slice name)
+{
+    const struct account_jetstream *js = accounts_jetstream_of(accounts_now(accounts), name);
+    return js != NULL && !js->enabled && accounts_can_load(accounts, name);
+}
+
 static void note_absent(void *ctx, slice account, slice stream)
 {
     char text[TROUBLE_MAX];
     struct search *s = ctx;
     const struct js_view_name name = {.account = account, .stream = stream};
     bool clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
-    if (stream.len == 0 && clustered && s->options.account.len == 0 &&
-        accounts_is_gone(&s->ask->monitor->config.host->accounts, account)) {
-        /* One deleted or expired account must not take every server out of service. */
-        snprintf(s->warning, sizeof s->warning, "JetStream account '%.*s' has streams, but no valid JWT",
-                 LOG_SLICE(account));
+    const struct accounts_ref *accounts = &s->ask->monitor->config.host->accounts;
+    bool withdrawn =
+        stream.len == 0 ? accounts_is_gone(accounts, account) : jwt_denies_jetstream(accounts, account);
+    if (withdrawn && s->options.account.len == 0) {
+        /* One deleted, expired or suspended account must not take every server out of service. */
+        snprintf(s->warning, sizeof s->warning, "JetStream account '%.*s' has streams, but no valid JWT%s",
+                 LOG_SLICE(account), stream.len == 0 ? "" : " that grants storage");
     } else if (stream.len == 0) {
         snprintf(text, sizeof text,
                  clustered ? "JetStream can not lookup account \"%.*s\": account missing"

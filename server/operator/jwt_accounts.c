@@ -690,9 +690,7 @@ static void demand(struct account_loader *loader, slice account)
 static bool is_gone(struct account_loader *loader, slice account)
 {
     struct jwt_accounts *t = (struct jwt_accounts *)loader;
-    return settings_options(client_settings(t->config.host))
-        ->
-        operator.resolver.kind == OPT_RESOLVER_FULL && jwt_account_demands_is_missing(t->demands, account);
+    return jwt_account_demands_is_missing(t->demands, account);
 }
 
 void jwt_accounts_start(struct jwt_accounts *t, struct net_loop *first)

@@ -507,6 +507,27 @@ def test_health_without_an_account(p):
         assert key in json.load(reply)["midge_warning"]
 
 
+def test_health_of_one_server_without_an_account(p):
+    if p.program != MIDGE:
+        return
+    p.run("creds", "operator", "O")
+    removed = p.run("creds", "config")
+    key = p.run("creds", "account", "A").split()[-1]
+    suspended = p.run("creds", "config")
+    p.run("creds", "account", "A", "--disk", "1M")
+    p.run("creds", "user", "A", "u")
+    working, monitor = p.run("creds", "config"), f"127.0.0.1:{p.port()}"
+    for config in (working, suspended, removed):
+        server = p.serve(config + f"jetstream {{ store_dir: js }}\nhttp: {monitor}", "n")[0]
+        p.run("health", f"http://{monitor}", "--wait", "30s")
+        if config == working:
+            p.run("stream", "add", "S", "--creds", "A/u.creds")
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{monitor}/healthz") as reply:
+            assert (key in json.load(reply).get("midge_warning", "")) == (config != working)
+        server.terminate()
+        server.wait()
+
+
 def test_purge_account(p):
     if p.program != MIDGE:
         return
