@@ -1,6 +1,7 @@
 #include "account/answers.h"
 
 #include "account/account.h"
+#include <midge/subject.h>
 #include <stdlib.h>
 
 static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -27,9 +28,9 @@ bool answer_id_read(slice text, uint64_t *id)
 
 /* ---- one entry ---- */
 
-struct answer *answer_new(struct account *requestor, slice reply)
+struct answer *answer_new(struct account *requestor, slice reply, struct answer_grant grant)
 {
-    struct answer *a = calloc(1, sizeof *a + reply.len);
+    struct answer *a = calloc(1, sizeof *a + reply.len + grant.subject.len);
     if (a == NULL)
         return NULL;
     a->requestor = account_ref(requestor);
@@ -40,7 +41,30 @@ struct answer *answer_new(struct account *requestor, slice reply)
     atomic_init(&a->refs, 1);
     memcpy(a->bytes, slice_ptr(reply), reply.len);
     a->reply = slice_make(a->bytes, reply.len);
+    memcpy(a->bytes + reply.len, slice_ptr(grant.subject), grant.subject.len);
+    a->grant = grant;
+    a->grant.subject = slice_make(a->bytes + reply.len, grant.subject.len);
     return a;
+}
+
+bool answer_is_granted(struct answer *a)
+{
+    if (a->grant.importer == NULL)
+        return true;
+    const struct share *now = account_share(a->grant.importer);
+    if (now == NULL)
+        return false;
+    if (now->generation == atomic_load_explicit(&a->granted_in, memory_order_relaxed))
+        return true;
+    for (size_t i = 0; i < now->service_count; i++) {
+        const struct service_import *im = &now->services[i];
+        if (im->exporter->account == a->grant.exporter &&
+            codec_subject_subset(a->grant.subject, im->subject)) {
+            atomic_store_explicit(&a->granted_in, now->generation, memory_order_relaxed);
+            return true;
+        }
+    }
+    return false;
 }
 
 void answer_drop(struct answer *a, struct epoch_reader *r)
@@ -53,7 +77,7 @@ void answer_drop(struct answer *a, struct epoch_reader *r)
 
 static size_t size_of(const struct answer *a)
 {
-    return sizeof *a + a->reply.len;
+    return sizeof *a + a->reply.len + a->grant.subject.len;
 }
 
 /* ---- the table ---- */

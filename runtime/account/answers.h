@@ -24,6 +24,13 @@ enum {
     ANSWER_ID_CHARS = 6, /* base 62 */
 };
 
+/* The service import that a request came through. One account owns the table, and the other is the
+ * requestor, so both outlive the entry. */
+struct answer_grant {
+    const struct account *importer, *exporter; /* NULL: the entry depends on no import */
+    slice subject;                             /* the import's subject in the exporting account */
+};
+
 struct answer {
     struct answer *next;          /* in its slot, or in a list of those taken out */
     struct answer *older, *newer; /* private: by the last sign of life */
@@ -34,6 +41,8 @@ struct answer {
     /* Of the request; only to be compared, and with those of the same table of accounts. */
     const struct share_export *export;
     uint64_t generation;
+    struct answer_grant grant;
+    _Atomic uint64_t granted_in; /* the last generation that is known to have that import */
     enum share_response response;
     int64_t threshold;       /* ns */
     int64_t deadline;        /* monotonic */
@@ -56,9 +65,13 @@ struct answers {
 void answers_init(struct answers *t);
 void answers_free(struct answers *t); /* empty */
 
-/* NULL when out of memory. The reply is copied; the caller holds the one reference and sets the rest. */
-struct answer *answer_new(struct account *requestor, slice reply);
+/* NULL when out of memory. Reply and grant are copied; the caller holds the one reference and sets the rest.
+ */
+struct answer *answer_new(struct account *requestor, slice reply, struct answer_grant grant);
 void answer_drop(struct answer *a, struct epoch_reader *r);
+
+/* [any, online] Returns whether the importer still imports the subject of the entry's grant. */
+bool answer_is_granted(struct answer *a);
 
 static inline struct answer *answer_ref(struct answer *a)
 {

@@ -71,5 +71,8 @@ slice import_reply_subject(slice reply);
 /* Returns true if this server has imported a request into `owner` with that reply subject, and would still
  * pass a response on. */
 bool import_is_pending(const struct delivery *d, struct account *owner, slice reply);
+/* Returns true if this server made that reply subject and would no longer pass a response on. The wildcard
+ * subscription for responses still matches it then. */
+bool import_is_abandoned(const struct delivery *d, struct account *owner, slice reply);
 
 #endif

@@ -26,7 +26,7 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
     bool stays = account_share(r->owner) != NULL; /* who left the table settles no more */
     const struct sub *answers =
         stays ? imports_answers_sub(d->host->imports, r->owner, &d->loop->reader) : NULL;
-    struct answer *a = answers != NULL ? answer_new(r->requestor, r->reply) : NULL, *full;
+    struct answer *a = answers != NULL ? answer_new(r->requestor, r->reply, r->grant) : NULL, *full;
     if (a == NULL) {
         latency_end(d, r->latency, 0);
         return NULL;
@@ -35,6 +35,7 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
     a->id = delivery_random64(d) % ANSWER_IDS + (measured ? ANSWER_MEASURED : 0);
     a->export = r->export;
     a->generation = r->generation;
+    atomic_init(&a->granted_in, r->generation);
     a->response = r->response;
     a->threshold = r->threshold;
     a->deadline = d->loop->now + r->threshold;
@@ -75,12 +76,23 @@ slice import_reply_subject(slice reply)
     return slice_starts(tail, SLICE_LIT("_R_.")) ? tail : SLICE_EMPTY;
 }
 
-bool import_is_pending(const struct delivery *d, struct account *owner, slice reply)
+static bool read_own_reply(const struct delivery *d, struct account *owner, slice reply, uint64_t *id)
 {
     const struct sub *answers = atomic_load_explicit(&owner->answers_sub, memory_order_acquire);
-    uint64_t id;
     return answers != NULL && slice_starts(reply, slice_first(sub_subject(answers), REPLY_PREFIX_LEN)) &&
-           read_reply_subject(d, reply, &id) && answers_has(&owner->answers, id);
+           read_reply_subject(d, reply, id);
+}
+
+bool import_is_pending(const struct delivery *d, struct account *owner, slice reply)
+{
+    uint64_t id;
+    return read_own_reply(d, owner, reply, &id) && answers_has(&owner->answers, id);
+}
+
+bool import_is_abandoned(const struct delivery *d, struct account *owner, slice reply)
+{
+    uint64_t id;
+    return read_own_reply(d, owner, reply, &id) && !answers_has(&owner->answers, id);
 }
 
 /* An answer may want one in turn: then both change their places. */
@@ -92,6 +104,7 @@ static bool ask_back(struct delivery *d, struct account *owner, const struct ans
                                      .reply = m->reply,
                                      .export = a->export,
                                      .generation = a->generation,
+                                     .grant = a->grant,
                                      .response = a->response,
                                      .threshold = a->threshold};
     *back = NULL;
@@ -125,24 +138,34 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
     return n;
 }
 
+/* Once the import is withdrawn, only a single response that ends the exchange may still pass. */
+static bool may_pass(struct answer *a, const struct message *m)
+{
+    return (a->response == SHARE_SINGLETON && m->reply.len == 0) || answer_is_granted(a);
+}
+
 enum delivery_verdict import_answer(struct delivery *d, struct origin *from, struct account *owner,
                                     struct message *m)
 {
     uint64_t id;
     struct answer *a =
         read_reply_subject(d, m->subject, &id) ? answers_find(&owner->answers, id, d->loop->now) : NULL;
-    if (a == NULL) /* late, or the second one: nobody waits for it, and nobody is told */
-        return DELIVERY_YES;
+    if (a == NULL) /* late, or the second one: nobody waits for it */
+        return from->patient ? DELIVERY_NO : DELIVERY_YES;
     if (a->latency != NULL) { /* then it wants one answer, and is ours alone */
         latency_on_response(d, a->latency, from, m->subject);
         a->latency = NULL;
     }
-    bool last = message_size(m) == 0;
-    uint32_t n = a->reply.len == 0 ? 0 : pass_on(d, from, owner, a, m);
-    if ((last || n == 0) && answers_remove(&owner->answers, a))
+    /* A stored message may be empty too, but a consumer's delivery does not end the responses. */
+    bool last = message_size(m) == 0 && !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
+    uint32_t n = a->reply.len > 0 && may_pass(a, m) ? pass_on(d, from, owner, a, m) : 0;
+    enum delivery_verdict verdict = DELIVERY_YES;
+    if (n == 0 && from->patient)
+        verdict = from->stall > 0 ? DELIVERY_NOT_NOW : DELIVERY_NO;
+    if (verdict != DELIVERY_NOT_NOW && (last || n == 0) && answers_remove(&owner->answers, a))
         answer_drop(a, &d->loop->reader);
     answer_drop(a, &d->loop->reader);
-    return DELIVERY_YES;
+    return verdict;
 }
 
 /* ---- never answered ---- */

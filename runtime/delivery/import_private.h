@@ -51,6 +51,7 @@ struct answer_request {
     slice reply;
     const struct share_export *export; /* that the request goes through */
     uint64_t generation;               /* of the accounts table that `export` belongs to */
+    struct answer_grant grant;
     enum share_response response;
     int64_t threshold;
     struct latency *latency;
@@ -63,7 +64,8 @@ void import_request_sent(struct delivery *d, struct account *owner, struct answe
 /* Removes the entry and releases the caller's reference. `status` is as for import_settle. */
 void import_withdraw(struct delivery *d, struct account *owner, struct answer *a, int status);
 /* Passes a message on the account's response subscription to the requestor. A late or duplicate response
- * is dropped. Always returns DELIVERY_YES. */
+ * is dropped, and so is one whose import was withdrawn. Only a patient sender, such as a consumer, learns
+ * that the requestor did not take it; for others the result is always DELIVERY_YES. */
 enum delivery_verdict import_answer(struct delivery *d, struct origin *from, struct account *owner,
                                     struct message *m);
 /* Releases a list of removed entries. Those with latency tracking publish a metric with `status`, unless

@@ -68,6 +68,7 @@ static bool expect(struct delivery *d, const struct service_import *im, const st
                                      .reply = m->reply,
                                      .export = im->export,
                                      .generation = im->importer->generation,
+                                     .grant = {im->importer->account, im->exporter->account, im->subject},
                                      .response = im->export->response,
                                      .threshold = im->export->threshold,
                                      .latency = l};

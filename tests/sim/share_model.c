@@ -12,6 +12,7 @@ struct target {
     char subject[PLAN_SUBJECT];
     int group; /* -1: for itself */
     bool sure;
+    bool withdrawn; /* the second plan lacks a service import on the way here */
 };
 
 struct group {
@@ -160,6 +161,17 @@ static void tell_on(struct way *w, unsigned publish, unsigned account, const cha
     }
 }
 
+static bool covers_service(const struct plan_account *a, const struct plan_import *im)
+{
+    for (unsigned i = 0; i < a->import_count; i++) {
+        const struct plan_import *other = &a->imports[i];
+        if (other->service && other->from == im->from && plan_matches(other->subject, im->subject) &&
+            (strchr(im->subject, '>') == NULL || strchr(other->subject, '>') != NULL))
+            return true;
+    }
+    return false;
+}
+
 static void publish_in(struct way *w, unsigned account, const char *published, bool request)
 {
     char subject[PLAN_SUBJECT], there[PLAN_SUBJECT];
@@ -175,7 +187,10 @@ static void publish_in(struct way *w, unsigned account, const char *published, b
         const struct plan_import *im = &a->imports[i];
         if (im->service && plan_matches(im->local, subject)) {
             plan_convert(im->local, im->subject, subject, there);
+            unsigned first = w->target_count;
             publish_in(w, im->from, there, true);
+            for (unsigned t = first; t < w->target_count; t++)
+                w->targets[t].withdrawn |= !covers_service(&w->c->plans[1]->accounts[account], im);
         }
     }
 }
@@ -218,8 +233,9 @@ static bool assign(struct way *w, unsigned i, bool *taken)
     return false;
 }
 
-static bool fits(struct way *w)
+static bool fits(struct way *w, void *ctx)
 {
+    (void)ctx;
     const struct model_case *c = w->c;
     bool taken[TARGETS] = {false}, lossy = c->lossy;
     for (unsigned t = 0; t < w->target_count; t++)
@@ -232,22 +248,24 @@ static bool fits(struct way *w)
 }
 
 /* Calls fn for each way, until one is true. */
-static bool each_way(const struct model_case *c, struct way *w, bool (*fn)(struct way *w))
+static bool each_way(const struct model_case *c, struct way *w, bool (*fn)(struct way *w, void *ctx),
+                     void *ctx)
 {
     for (unsigned which = 0; which < 2; which++) {
         *w = (struct way){.c = c, .plan = c->plans[which]};
         do {
             w->target_count = w->group_count = w->publishes = w->choice_count = 0;
             publish_in(w, c->account, c->subject, false);
-            if (fn(w))
+            if (fn(w, ctx))
                 return true;
         } while (next_way(w));
     }
     return false;
 }
 
-static bool never(struct way *w)
+static bool never(struct way *w, void *ctx)
 {
+    (void)ctx;
     (void)w;
     return false;
 }
@@ -256,12 +274,38 @@ unsigned model_reach(const struct model_case *c)
 {
     struct way w;
     unsigned reach = 0;
-    each_way(c, &w, never);
+    each_way(c, &w, never, NULL);
     reach = w.reach; /* of the second plan: it is kept from way to way */
     struct model_case before = *c;
     before.plans[1] = c->plans[0];
-    each_way(&before, &w, never);
+    each_way(&before, &w, never, NULL);
     return reach | w.reach;
+}
+
+struct response {
+    const struct model_seen *seen;
+    unsigned outcomes;
+};
+
+static bool note_outcomes(struct way *w, void *ctx)
+{
+    struct response *r = ctx;
+    if (!fits(w, NULL))
+        return false;
+    for (unsigned i = 0; i < w->target_count; i++) {
+        const struct target *t = &w->targets[i];
+        if (t->sub == r->seen->sub && strcmp(t->subject, r->seen->subject) == 0)
+            r->outcomes |= t->withdrawn ? MODEL_DROPPED : MODEL_PASSES;
+    }
+    return false;
+}
+
+unsigned model_response(const struct model_case *c, const struct model_seen *seen)
+{
+    struct way w;
+    struct response r = {.seen = seen};
+    each_way(c, &w, note_outcomes, &r);
+    return r.outcomes;
 }
 
 /* ---- words ---- */
@@ -287,7 +331,7 @@ bool model_allows(const struct model_case *c, char why[MODEL_WHY])
     struct way w;
     if (c->lossy && c->seen_count == 0) /* it may not have been sent */
         return true;
-    if (each_way(c, &w, fits))
+    if (each_way(c, &w, fits, NULL))
         return true;
     explain(c, why);
     return false;

@@ -45,4 +45,9 @@ bool model_allows(const struct model_case *c, char why[MODEL_WHY]);
 /* Returns the accounts that the message may have entered, as a bit set. */
 unsigned model_reach(const struct model_case *c);
 
+/* Returns what may become of a streamed response to this delivery after the reload, as a bit set. It passes
+ * only if all imports that the request crossed still exist. */
+enum { MODEL_PASSES = 1, MODEL_DROPPED = 2 };
+unsigned model_response(const struct model_case *c, const struct model_seen *seen);
+
 #endif

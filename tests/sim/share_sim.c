@@ -30,6 +30,7 @@ struct player {
 /* One who answers a request, and where to. */
 struct reply {
     unsigned sub;
+    const struct model_seen *seen;
     bool answered;
     char subject[192];
 };
@@ -153,6 +154,7 @@ static void take_message(struct simulation *g, struct sent *m, unsigned sub, con
     snprintf(seen->subject, sizeof seen->subject, "%.23s", f->subject);
     if (f->reply[0] != '\0') {
         m->replies[m->reply_count].sub = sub;
+        m->replies[m->reply_count].seen = seen;
         snprintf(m->replies[m->reply_count++].subject, sizeof m->replies[0].subject, "%s", f->reply);
     }
     g->result->deliveries++;
@@ -286,14 +288,16 @@ static void answer(struct simulation *g, struct sent *m)
         m->replies[i].answered = true;
         for (unsigned k = 0; k < i; k++)
             first = first && !(m->replies[k].answered && strcmp(m->replies[k].subject, r->subject) == 0);
-        if (crossed ? g->now->many_answers : account == m->fate.account)
-            m->least++;
+        if (crossed ? g->now->many_answers : account == m->fate.account) {
+            unsigned outcomes = crossed ? model_response(&m->fate, r->seen) : MODEL_PASSES;
+            m->least += outcomes == MODEL_PASSES;
+            m->most += outcomes != MODEL_DROPPED;
+        }
         once += crossed && first;
         sim_client_send(p->client, "PUB %s %d\r\nr%u %c\r\n", r->subject,
                         snprintf(NULL, 0, "r%u %c", m->number, 'A' + account), m->number, 'A' + account);
     }
     /* Of a service that answers once, and asks another one in its turn, one of both is heard. */
-    m->most = m->least;
     if (!g->now->many_answers && once > 0) {
         m->least++;
         m->most += once;

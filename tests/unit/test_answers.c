@@ -48,7 +48,7 @@ static void end(struct rig *g)
 
 static uint64_t add(struct rig *g, uint64_t id, enum share_response response, int64_t now, slice reply)
 {
-    struct answer *a = answer_new(g->requestor, reply), *full;
+    struct answer *a = answer_new(g->requestor, reply, (struct answer_grant){0}), *full;
     CU_ASSERT_PTR_NOT_NULL_FATAL(a);
     a->id = id;
     a->response = response;

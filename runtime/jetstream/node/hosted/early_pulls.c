@@ -1,3 +1,4 @@
+#include "delivery/import.h"
 #include "delivery/mapped_reply.h"
 #include "jetstream/node/hosted/hosted.h"
 
@@ -8,6 +9,8 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
     static const struct origin from = {.from = FROM_INTERNAL};
     struct account *a = c->stream->account;
     struct delivery *d = c->stream->shard->delivery;
+    if (import_is_abandoned(d, a, subject))
+        return false;
     return sublist_has_interest(a->sublist, subject, d->scratch) ||
            reply_map_find(d, &from, a, subject).len > 0;
 }
