@@ -186,6 +186,61 @@ static uint32_t choose_remote(struct delivery *d, const struct sublist_group *g,
     return 0;
 }
 
+static bool has_other_filter(const struct sub *s, const struct sub *served)
+{
+    return delivery_kind(s) == DELIVERY_MQTT && !slice_eq(sub_sid(s), sub_sid(served));
+}
+
+static int by_sid(const void *a, const void *b)
+{
+    return slice_cmp(sub_sid(*(struct sub *const *)a), sub_sid(*(struct sub *const *)b));
+}
+
+static bool hand_to_one(struct delivery *d, struct origin *from, struct sub *const *members, uint32_t count,
+                        struct message *m)
+{
+    uint32_t at = sublist_queue_start(count, delivery_random(d));
+    for (uint32_t tried = 0; tried < count; tried++, at = sublist_queue_next(at, count)) {
+        if (hand_over(d, from, members[at], m) == DELIVERY_YES)
+            return true;
+    }
+    return false;
+}
+
+/* MQTT identifies a shared subscription by its name and its filter, which the sid holds. So when an MQTT
+ * member has taken a message, one member here of each other filter gets it too. Returns their number. */
+static __attribute__((noinline)) uint32_t serve_other_filters(struct delivery *d, struct origin *from,
+                                                              const struct sublist_group *g,
+                                                              const struct sub *served, struct message *m)
+{
+    uint32_t at = 0, count = 0, n = 0;
+    while (at < g->count && !has_other_filter(g->members[at], served))
+        at++;
+    struct sub **others = at == g->count ? NULL : malloc((g->count - at) * sizeof(struct sub *));
+    if (others == NULL)
+        return 0;
+    for (; at < g->count; at++) {
+        if (has_other_filter(g->members[at], served))
+            others[count++] = g->members[at];
+    }
+    qsort(others, count, sizeof(struct sub *), by_sid);
+    for (uint32_t first = 0, end = 1; end <= count; end++) {
+        if (end == count || has_other_filter(others[end], others[first])) {
+            n += hand_to_one(d, from, others + first, end - first, m);
+            first = end;
+        }
+    }
+    free(others);
+    return n;
+}
+
+/* Returns the number of members here that have the message, now that `served` has taken it. */
+static inline uint32_t finish_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
+                                    const struct sub *served, struct message *m)
+{
+    return delivery_kind(served) == DELIVERY_MQTT ? 1 + serve_other_filters(d, from, g, served, m) : 1;
+}
+
 /* Whoever stands behind a row of others must not get their share, too: the walk begins at a member here. */
 static uint32_t start_here(struct delivery *d, const struct sublist_group *g)
 {
@@ -237,7 +292,7 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
         if (!is_remote(s) && hand_over(d, from, s, m) == DELIVERY_YES)
-            return 1;
+            return finish_group(d, from, g, s, m);
         if (is_remote(s) && leaf == NULL && peers_may(from, peer_of(s), m->subject) && accepts(d, s, m))
             leaf = s;
         members_here = members_here || !sub_closed(s);
@@ -268,7 +323,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         struct sub *s = g->members[at];
         if (!is_remote(s)) {
             if (hand_over(d, from, s, m) == DELIVERY_YES)
-                return 1;
+                return finish_group(d, from, g, s, m);
             continue;
         }
         if (!peers_may(from, peer_of(s), m->subject) || is_of_origin(from, s) || !accepts(d, s, m))
