@@ -250,6 +250,7 @@ static void take_record(struct mqtt_session *s)
      */
     s->has_staged = s->present || s->account->had_staged;
     if (!s->present || is_over(s)) {
+        mqtt_session_request_will(s);
         mqtt_session_empty(s);
         s->present = false;
     } else { /* The client is back in time. */

@@ -25,7 +25,8 @@ struct watch {
     struct mqtt_reaper *reaper;
     struct net_timer timer;
     struct delayed_will delayed;
-    bool reading, again; /* again: the record has changed during the read */
+    struct mqtt_waiter *waiters; /* for the end of an inspection */
+    bool reading, again;         /* again: the record has changed during the read */
     char hash[MQTT_HASH + 1];
 };
 
@@ -90,9 +91,8 @@ static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
     const struct mqtt_lifecycle *then = &w->delayed.lifecycle;
     if (w->delayed.will == NULL)
         return;
-    /* A clean start makes a delayed will due. One that was due before must not follow the new connection. */
-    bool ended = lifecycle == NULL || (w->delayed.will->delay > 0 && lifecycle->created != 0 &&
-                                       lifecycle->created != then->created);
+    /* No will may follow a newer connection. A clean start calls for it before it writes the record. */
+    bool ended = lifecycle == NULL;
     if (!ended && (lifecycle->connected != then->connected || lifecycle->will_due != 0))
         drop_will(w->reaper, &w->delayed); /* the client has come back, or the record has the will */
     else if (ended || w->reaper->loop->now >= w->delayed.due ||
@@ -124,11 +124,21 @@ static void schedule(struct watch *w, int64_t delay)
         net_arm(l, &w->timer, at, inspect, w);
 }
 
+static void call_waiters(struct watch *w)
+{
+    while (w->waiters != NULL) {
+        struct mqtt_waiter *first = w->waiters;
+        w->waiters = first->next;
+        first->fn(first->ctx);
+    }
+}
+
 static void end_inspection(struct watch *w)
 {
     struct mqtt_reaper *r = w->reaper;
     r->busy--;
     w->reading = false;
+    call_waiters(w);
     if (w->again)
         schedule(w, 0);
     if (w->delayed.will != NULL)
@@ -399,8 +409,20 @@ struct note {
     struct delayed_will delayed;
     int64_t delay;
     bool only_with_will;
+    struct mqtt_waiter *waiter; /* of mqtt_reaper_end_delay, or NULL */
     char hash[MQTT_HASH + 1];
 };
+
+static void end_delay(struct watch *w, struct mqtt_waiter *waiter)
+{
+    if (w == NULL || w->delayed.will == NULL) {
+        waiter->fn(waiter->ctx);
+        return;
+    }
+    w->delayed.due = w->reaper->loop->now;
+    waiter->next = w->waiters;
+    w->waiters = waiter;
+}
 
 static void run_note(struct net_task *task, struct net_loop *l)
 {
@@ -419,6 +441,8 @@ static void run_note(struct net_task *task, struct net_loop *l)
     }
     if (w != NULL && (!n->only_with_will || w->delayed.will != NULL))
         schedule(w, must_release_will(w) ? 0 : n->delay);
+    if (n->waiter != NULL)
+        end_delay(w, n->waiter);
     free(n);
 }
 
@@ -457,6 +481,12 @@ bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w)
     const struct note n = {.delay = s->abandoned ? 0 : delay, /* another server has the session already */
                            .delayed = {.will = w, .due = s->loop->now + delay, .lifecycle = s->lifecycle}};
     return post_note(s->account->reaper, slice_str(s->hash), &n);
+}
+
+bool mqtt_reaper_end_delay(struct mqtt_reaper *r, slice hash, struct mqtt_waiter *w)
+{
+    w->loop = r->loop;
+    return post_note(r, hash, &(struct note){.only_with_will = true, .waiter = w});
 }
 
 /* ---- lifetime ---- */
@@ -511,6 +541,7 @@ void mqtt_reaper_stop(struct mqtt_reaper *r)
          w = table_item_after(&r->watches, &w->link)) {
         net_disarm(r->loop, &w->timer);
         publish_will(w);
+        call_waiters(w);
     }
 }
 

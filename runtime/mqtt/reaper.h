@@ -34,5 +34,8 @@ void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool scan);
  * unless the record shows a newer connection. Returns false on
  * allocation failure; the caller then keeps the will. */
 bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w);
+/* Makes the session's waiting will due, if it has one. Sets w->loop to the first loop, and calls w->fn there
+ * after one attempt to publish the will. Returns false on allocation failure, without that call. */
+bool mqtt_reaper_end_delay(struct mqtt_reaper *r, slice hash, struct mqtt_waiter *w);
 
 #endif

@@ -546,6 +546,9 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t s
 void mqtt_session_check_takeover(struct mqtt_session *s);
 /* Asks the server that wrote the record to close and save the session. The next step waits for that. */
 void mqtt_session_request_handover(struct mqtt_session *s);
+/* Asks the server that may hold the session's delayed will to publish it now. The next step waits for that.
+ */
+void mqtt_session_request_will(struct mqtt_session *s);
 /* Writes the subject on which the server `node` replies to liveness probes, and returns it. With `verify`,
  * the probe also sends MQTT_SIGNAL_VERIFY to its sessions. */
 slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME]);

@@ -515,6 +515,44 @@ static void settle(struct simulation *g, bool (*reached)(const struct simulation
     }
 }
 
+/* Lets ten seconds pass, in which the NATS client does not become stale. */
+static void run_with(struct simulation *g, struct sim_client *c)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        sim_client_send(c, "PONG\r\n");
+        run(g, SECOND);
+    }
+}
+
+/* A device with a delayed will starts anew, with or without having closed its connection, and publishes its
+ * status at once. A subscriber must get the will first. */
+static void check_will_precedes_clean_start(struct simulation *g)
+{
+    struct sim_client *watcher = sim_client_new(g->servers[any_server(g)], true);
+    struct peer device = {.id = "device", .version = 5, .clean = true};
+    sim_client_send(watcher, "SUB status 1\r\n");
+    device.conn = sim_peer_new(g->servers[any_server(g)], MQTT_PORT);
+    const struct codec_mqtt_connect first = {.level = 5,
+                                             .client_id = slice_str(device.id),
+                                             .properties = SLICE_LIT("\x11\0\1\0\0"),
+                                             .has_will = true,
+                                             .will_properties = SLICE_LIT("\x18\0\1\0\0"),
+                                             .will_topic = SLICE_LIT("status"),
+                                             .will_payload = SLICE_LIT("offline")};
+    send_packet(&device, (struct codec_mqtt_event){.type = CODEC_MQTT_CONNECT, .connect = first});
+    run_with(g, watcher);
+    if (sched_chance(g->sched, 0.5))
+        hang_up(&device);
+    run(g, (int64_t)sched_below(g->sched, 20) * MS);
+    connect_to(g, &device, any_server(g));
+    sim_client_put(device.conn, SLICE_LIT("\x30\x0f\0\6status\0online"));
+    run_with(g, watcher);
+    const char *will = strstr(sim_client_text(watcher), "offline");
+    if (will == NULL || strstr(will, "online") == NULL || strstr(will + 1, "offline") != NULL)
+        violate(&device, "its status did not follow one will: %s", sim_client_text(watcher));
+    hang_up(&device);
+}
+
 /* Clean sessions replace the others, and end: by a crash of their server if `crash` is set. */
 static void check_nothing_is_left(struct simulation *g, bool crash)
 {
@@ -527,6 +565,7 @@ static void check_nothing_is_left(struct simulation *g, bool crash)
         hang_up(&g->peers[i]);
     }
     settle(g, all_are_subscribed, "clean sessions cannot subscribe");
+    check_will_precedes_clean_start(g);
     if (crash)
         restart(g, any_server(g), SIM_END_KILL);
     for (unsigned i = 0; i < PEERS; i++)
