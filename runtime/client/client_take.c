@@ -131,7 +131,8 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     if (sub->max > 0 && sub->max - sub->delivered < run.count)
         run.count = (size_t)(sub->max - sub->delivered);
     for (size_t i = 1; (sub->flags & CLIENT_SUB_CHECK_DENY) && i < run.count; i++) {
-        if (!slice_eq(run.items[i].subject, run.items[0].subject) && denies(to, sub, run.items[i].subject))
+        const struct message m = message_of_run(run, i);
+        if (!slice_eq(m.subject, run.items[0].subject) && denies(to, sub, &m))
             run.count = i;
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;
