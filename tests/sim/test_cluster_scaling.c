@@ -327,6 +327,52 @@ static void an_interest_stream_keeps_messages_while_it_moves(void)
     }
 }
 
+/* ---- a replica with another max_deliver than its leader had ---- */
+
+#define LIMITED(deliveries)                                                                  \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"," \
+    "\"ack_wait\":2000000000,\"max_deliver\":" #deliveries "}}"
+
+/* Lets the server lead C, and checks what it delivers when every ack wait has ended. */
+static void expect_next_from(unsigned server, const char *wanted)
+{
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT_FATAL(rig_lead_consumer(&rig, server, "C"));
+    rig_run(&rig, 3 * RIG_SECOND);
+    pull(server, wanted);
+    rig_close(&rig);
+}
+
+/* The replica hears the consumer's leader, but not the meta leader. */
+static void a_redelivery_before_the_raised_limit_stays_pending(void)
+{
+    open_cluster(3, STREAM("limits", 3));
+    expect(order[0], CONSUMER_PUT, LIMITED(1), "\"max_deliver\":1");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+    rig_run(&rig, RIG_SECOND);
+    rig_stall(&rig, order[1], order[2], true);
+    expect(order[0], CONSUMER_PUT, LIMITED(9), "\"max_deliver\":9");
+    expect(order[0], pull(order[0], "message-1-"), "-NAK", "MSG ");
+    pull(order[0], "message-1-");
+    rig_run(&rig, 1500 * RIG_MS);
+    rig_stall(&rig, order[1], order[2], false);
+    expect_next_from(order[2], "message-1-");
+}
+
+/* The replica hears the meta leader, but not the consumer's leader. */
+static void an_exhaustion_after_the_raised_limit_holds(void)
+{
+    open_cluster(3, STREAM("limits", 3));
+    expect(order[0], CONSUMER_PUT, LIMITED(1), "\"max_deliver\":1");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+    rig_stall(&rig, order[0], order[2], true);
+    expect(order[0], pull(order[0], "message-1-"), "-NAK", "MSG ");
+    expect(order[0], CONSUMER_PUT, LIMITED(9), "\"max_deliver\":9");
+    rig_run(&rig, 1500 * RIG_MS);
+    rig_stall(&rig, order[0], order[2], false);
+    expect_next_from(order[2], "message-2-");
+}
+
 /* ---- health ---- */
 
 /* It learns of its removal from a snapshot, which the second removal causes. */
@@ -360,6 +406,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_pending_message_waits_for_a_replica_that_lags),
     UNIT_TEST(an_interest_stream_keeps_messages_while_it_shrinks),
     UNIT_TEST(an_interest_stream_keeps_messages_while_it_moves),
+    UNIT_TEST(a_redelivery_before_the_raised_limit_stays_pending),
+    UNIT_TEST(an_exhaustion_after_the_raised_limit_holds),
     UNIT_TEST(a_server_that_missed_its_removal_is_unhealthy),
 };
 UNIT_MAIN("faults while a stream or a consumer is scaled", tests)

@@ -70,7 +70,7 @@ static void test_deliveries(void)
         CU_ASSERT_EQUAL(seqmap_get(&s->pending, 10)->b, FIXTURE_NOW + 3 * SECOND);
         CU_ASSERT_EQUAL(seqmap_get(&s->redelivered, 10)->a, 1);
         is_at(c, 3, 12, 0, 0);
-        CU_ASSERT_EQUAL(deliver(c, 4, 10, 3), STORE_OK); /* more often than it may be */
+        CU_ASSERT_EQUAL(deliver(c, 1, 10, 3), STORE_OK); /* exhausted: it takes no consumer sequence */
         CU_ASSERT_PTR_NULL(seqmap_get(&consumer_store_state(c)->pending, 10));
         CU_ASSERT_EQUAL(seqmap_get(&consumer_store_state(c)->redelivered, 10)->a, 2);
         close_one(c);

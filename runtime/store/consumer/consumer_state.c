@@ -1,6 +1,7 @@
 #include "store/consumer/consumer_state.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 void consumer_state_free(struct consumer_state *s)
 {
@@ -52,15 +53,33 @@ static void raise_to(uint64_t *value, uint64_t to)
         *value = to;
 }
 
-/* A redelivery counts up redelivered; past max_deliver the message is no longer pending. */
-static enum store_rc count_redelivery(struct consumer_state *s, const struct consumer_policy *p,
-                                      const struct consumer_delivery *d)
+/* Returns true if `d` is no delivery, but says that the pending message `e` has reached max_deliver.
+ *
+ * The limit alone cannot tell: it arrives through the meta group, so a replica that catches up or replays its
+ * log may have another one than the leader had. An exhaustion raises the count without taking a consumer
+ * sequence, and normally repeats the last delivery's time, which a stored state has only to the second. */
+static bool is_exhaustion(const struct consumer_state *s, const struct consumer_policy *p,
+                          const struct seqmap_entry *e, const struct consumer_delivery *d)
+{
+    const int64_t second = 1000000000;
+    if (d->count <= 1 || d->dseq > s->delivered.consumer)
+        return false;
+    const struct seqmap_entry *r = seqmap_get(&s->redelivered, d->sseq);
+    if (r != NULL && d->count - 1 <= r->a) /* a replay, or a Go leader's NAK with a delay */
+        return false;
+    bool repeats = d->dseq == e->a && llabs(d->ts / second - e->b / second) <= 1;
+    return repeats || (p->max_deliver > 0 && d->count > p->max_deliver);
+}
+
+/* A redelivery counts up redelivered; an exhausted message is no longer pending. */
+static enum store_rc count_redelivery(struct consumer_state *s, const struct consumer_delivery *d,
+                                      bool exhausted)
 {
     struct seqmap_entry *r = seqmap_put(&s->redelivered, d->sseq);
     if (r == NULL)
         return STORE_NO_MEMORY;
     raise_to(&r->a, d->count - 1);
-    if (p->max_deliver > 0 && d->count > p->max_deliver)
+    if (exhausted)
         remove_pending(s, d->sseq);
     return STORE_OK;
 }
@@ -116,6 +135,7 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
     struct seqmap_entry *e = seqmap_get(&s->pending, d->sseq);
     if (e == NULL && d->dseq <= s->floor.consumer)
         return STORE_OK;
+    bool exhausted = e != NULL && is_exhaustion(s, p, e, d);
     if (d->sseq <= s->delivered.stream) {
         /* A redelivery keeps the consumer sequence of the first delivery. */
         if (e != NULL)
@@ -136,7 +156,7 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
     if (!consumer_is_mark(d->ts))
         raise_to(&s->delivered.consumer, d->dseq);
     raise_to(&s->delivered.stream, d->sseq);
-    return d->count > 1 ? count_redelivery(s, p, d) : STORE_OK;
+    return d->count > 1 ? count_redelivery(s, d, exhausted) : STORE_OK;
 }
 
 /* An entry of a version 1 file has no consumer sequence: it holds the floor where it is. */
