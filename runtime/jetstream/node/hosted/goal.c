@@ -27,6 +27,15 @@ static void fail(struct js_goal *g, enum js_goal_result result, enum js_error er
     reach(g, result);
 }
 
+/* Returns true if the shard has stopped, which ends the goal. */
+static bool fail_if_stopped(struct js_goal *g)
+{
+    if (!g->shard->stopped)
+        return false;
+    fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+    return true;
+}
+
 static void log_regroup(const struct js_goal *g, const char *what, const struct js_failure *why)
 {
     log_err(g->shard->node->options.log, "JetStream could not %s '%.*s > %.*s%s%.*s': %s", what,
@@ -205,10 +214,8 @@ static void continue_update(struct net_task *task, struct net_loop *l)
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
     (void)l;
-    if (g->shard->stopped) {
-        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+    if (fail_if_stopped(g))
         return;
-    }
     if (!hosted_stream_is_open(h))
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     else if (!update_stream(g))
@@ -321,10 +328,8 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *l)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     (void)l;
-    if (g->shard->stopped) {
-        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+    if (fail_if_stopped(g))
         return;
-    }
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
     if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
         reach(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
@@ -340,10 +345,8 @@ static void update_saved_consumer(struct net_task *task, struct net_loop *l)
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
     (void)l;
-    if (g->shard->stopped) {
-        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+    if (fail_if_stopped(g))
         return;
-    }
     struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
     if (c == NULL || c->replica != NULL) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
@@ -443,10 +446,8 @@ static void reconcile(struct net_task *task, struct net_loop *l)
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
     (void)l;
-    if (g->shard->stopped) {
-        fail(g, JS_GOAL_INTERRUPTED, JS_ERR_STREAM_NOT_FOUND);
+    if (fail_if_stopped(g))
         return;
-    }
     if (is_queued(g)) {
         if (opens_consumer(g) && g->replica == NULL) /* Its pulls and acks wait, too. */
             hosted_consumer_prepare(h, g->consumer, g->consumer_config);
