@@ -19,7 +19,7 @@ static struct game {
     struct cluster_rig rig;
     FILE *log;
     bool down[SERVERS];
-    bool work_queue;
+    const char *retention;
     bool single; /* the stream may have one replica */
     unsigned published, last_acked;
     unsigned bodies[SEQS]; /* by sequence: the number in an acknowledged or delivered message; 0: unknown */
@@ -140,8 +140,8 @@ static const char *configure(const char *subject)
     char body[160];
     unsigned size = sizes[below(g.single ? 6 : 4)];
     snprintf(body, sizeof body,
-             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"%s\",\"num_replicas\":%u}",
-             g.work_queue ? "workqueue" : "limits", size);
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"%s\",\"num_replicas\":%u}", g.retention,
+             size);
     return request(false, subject, body);
 }
 
@@ -246,7 +246,8 @@ static bool is_consumed(void)
 static bool is_stored(void)
 {
     char wanted[64];
-    snprintf(wanted, sizeof wanted, "\"state\":{\"messages\":%u,", g.work_queue ? 0 : g.last_acked);
+    snprintf(wanted, sizeof wanted, "\"state\":{\"messages\":%u,",
+             strcmp(g.retention, "limits") == 0 ? g.last_acked : 0);
     return strstr(request(false, STREAM_INFO, ""), wanted) != NULL;
 }
 
@@ -296,7 +297,8 @@ static bool has_consumer(void)
 
 const char *resize_sim(uint64_t seed, FILE *log)
 {
-    g = (struct game){.log = log, .work_queue = seed % 2 == 0, .single = seed % 3 != 0};
+    static const char *const retentions[] = {"workqueue", "limits", "workqueue", "interest"};
+    g = (struct game){.log = log, .retention = retentions[seed % 4], .single = seed % 3 != 0};
     rig_open(&g.rig, seed, SERVERS, "");
     sim_server_log(g.rig.servers[0], log);
     await(is_created, "the stream");

@@ -234,6 +234,43 @@ static void retention_waits_for_consumers(void)
     cluster_close(&c);
 }
 
+/* Each step of the change tells a Go server to apply limits retention, and leaves midge's as it is. */
+static void expect_interest_is_held(struct meta_cluster *c)
+{
+    CU_ASSERT(group_of(c, "S")->has_desired);
+    for (int i = 0; i < 100 && group_of(c, "S")->has_desired; i++, cluster_step(c)) {
+        const struct group_desired *d = &group_of(c, "S")->desired;
+        struct stream_config running;
+        CU_ASSERT(d->has_origin && d->origin.has_retention && d->origin.retention == RETENTION_INTEREST);
+        CU_ASSERT_FATAL(stream_assignment_config(cluster_stream(c, "S")->now, &running));
+        CU_ASSERT_EQUAL(running.retention, RETENTION_INTEREST);
+        stream_config_free(&running);
+    }
+    cluster_settle(c);
+}
+
+static void interest_is_held_during_every_reconfiguration(void)
+{
+    const struct client_info client = cluster_client();
+    const struct meta_request ask = {&client, SLICE_LIT("s"), SLICE_LIT("r"), CLUSTER_NOW};
+    struct js_failure f = {0};
+    struct meta_cluster c;
+    char gone[9] = {0};
+    cluster_open(&c, 5, 2);
+    cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":1,\"retention\":\"interest\"}", false);
+    cluster_consume(&c, "S", "c", "{\"durable_name\":\"c\"}");
+    CU_ASSERT(meta_lead_move_stream(c.lead, &ask, SLICE_LIT("S"), &(struct meta_move){0}, &f));
+    expect_interest_is_held(&c);
+    cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":3,\"retention\":\"interest\"}", true);
+    expect_interest_is_held(&c);
+    memcpy(gone, group_of(&c, "S")->peers.items[0].ptr, 8);
+    CU_ASSERT(meta_lead_leave_server(c.lead, slice_str(gone), true, c.now, &f));
+    CU_ASSERT(meta_lead_cancel_move(c.lead, &ask, SLICE_LIT("S"), &f));
+    expect_interest_is_held(&c);
+    CU_ASSERT(group_of(&c, "S")->peers.count == 3 && !asset_group_has(group_of(&c, "S"), slice_str(gone)));
+    cluster_close(&c);
+}
+
 /* ---- servers that come and go ---- */
 
 static void replaced_servers(void)
@@ -627,6 +664,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(one_change_at_a_time),
     UNIT_TEST(moves_can_be_taken_back),
     UNIT_TEST(retention_waits_for_consumers),
+    UNIT_TEST(interest_is_held_during_every_reconfiguration),
     UNIT_TEST(replaced_servers),
     UNIT_TEST(one_consumer_moves_alone),
     UNIT_TEST(servers_leave_and_join),

@@ -221,7 +221,9 @@ bool stream_assignment_config(const struct stream_assignment *a, struct stream_c
     const struct group_desired *d = &a->group.desired;
     if (!stream_config_copy(to, &a->config))
         return false;
-    if (a->group.has_desired && d->has_origin && d->origin.has_retention)
+    /* hold_interest in meta_lead.c marks that for other servers. This one has stream_set_migrating. */
+    bool stays_interest = to->retention == RETENTION_INTEREST && d->origin.retention == RETENTION_INTEREST;
+    if (a->group.has_desired && d->has_origin && d->origin.has_retention && !stays_interest)
         to->retention = RETENTION_LIMITS;
     return true;
 }

@@ -46,11 +46,32 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, struct js_fail
     return ok;
 }
 
+/* A replica on a Go server or on midge 0.2.0 drops an interest stream's messages while their consumers have
+ * not reached it, or have left it. A retention in the origin makes it apply limits retention until the
+ * reconfiguration ends. */
+static void hold_interest(struct stream_assignment *a)
+{
+    struct group_desired *d = &a->group.desired;
+    if (a->config.retention != RETENTION_INTEREST || !a->group.has_desired ||
+        (d->has_origin && d->origin.has_retention))
+        return;
+    if (!d->has_origin) /* A repair cannot be rolled back, so a cancellation keeps its target. */
+        d->origin = (struct group_origin){.peers = d->peers,
+                                          .cluster = d->cluster,
+                                          .replicas = a->config.num_replicas,
+                                          .placement = a->config.placement,
+                                          .has_placement = a->config.has_placement};
+    d->has_origin = d->origin.has_retention = true;
+    d->origin.retention = RETENTION_INTEREST;
+}
+
 bool lead_propose_stream(struct meta_lead *l, enum meta_op op, const struct stream_assignment *a,
                          struct js_failure *f)
 {
     struct codec_out entry = js_out();
-    stream_assignment_write(&entry, op, a);
+    struct stream_assignment held = *a;
+    hold_interest(&held);
+    stream_assignment_write(&entry, op, &held);
     return propose(l, &entry, f);
 }
 
