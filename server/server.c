@@ -461,6 +461,12 @@ bool server_has_peers(void *ctx)
     return fabric_remotes(s->fabric) > 0 || gateways_connected(s->gateways);
 }
 
+static void take_cluster_id(void *ctx, uint64_t id)
+{
+    const struct server *s = ctx;
+    gateways_set_cluster_id(s->gateways, id);
+}
+
 bool server_open_jetstream(struct server *s, char *err)
 {
     const struct net_loops_config config = {.count = worker_count(s),
@@ -474,7 +480,7 @@ bool server_open_jetstream(struct server *s, char *err)
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", strerror(-rc));
         return false;
     }
-    s->jetstream = jetstream_open(s->options, &s->host, server_has_peers, s, err);
+    s->jetstream = jetstream_open(s->options, &s->host, server_has_peers, take_cluster_id, s, err);
     return s->jetstream != NULL;
 }
 

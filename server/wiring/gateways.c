@@ -76,6 +76,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
         .host = (const char *)b->host.ptr,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .name = b->name,
+        .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
         .login = {.user = b->user, .password = b->password},
         .remotes = b->remotes,
         .remote_count = b->remote_count,

@@ -155,7 +155,8 @@ bool jetstream_is_clustered(const struct options *o)
 }
 
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
-                               void *ctx, char err[JETSTREAM_ERROR_MAX])
+                               void (*identified)(void *ctx, uint64_t id), void *ctx,
+                               char err[JETSTREAM_ERROR_MAX])
 {
     const struct opt_jetstream *js = &o->jetstream;
     bool hub = jetstream_has_hub(o), shared = jetstream_is_clustered(o);
@@ -215,6 +216,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .snapshots_sources = options_feature(o, OPT_FEATURE_SNAPSHOT_SOURCES),
                        .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE),
                        .connected = connected,
+                       .identified = identified,
                        .ctx = ctx},
     };
     char why[JS_NODE_ERROR_MAX];

@@ -52,7 +52,7 @@ static void open_apart(uint64_t seed, bool domains)
     fill(EAST, 3);
 }
 
-static void add_gateways(bool rolling)
+static void restart_with_gateways(bool rolling)
 {
     for (unsigned i = 0; !rolling && i < SERVERS; i++)
         rig_stop(&rig, i);
@@ -64,6 +64,11 @@ static void add_gateways(bool rolling)
         sim_server_again(rig.servers[server], config_of(server, true));
         rig_run(&rig, rolling ? 10 * RIG_SECOND : RIG_MS);
     }
+}
+
+static void add_gateways(bool rolling)
+{
+    restart_with_gateways(rolling);
     rig_run(&rig, 30 * RIG_SECOND);
 }
 
@@ -86,10 +91,9 @@ static void a_request_stays_in_its_cluster(void)
         CU_ASSERT(rig_expect(&rig, EAST, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
         rig_run(&rig, RIG_SECOND);
         CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
-        unsigned purges = 0;
         for (unsigned i = EAST; i < WEST; i++)
-            purges += strstr(rig_request(&rig, i, true, PURGE, "", RIG_SECOND), "\"initiated\":true") != NULL;
-        CU_ASSERT_EQUAL(purges, 1);
+            CU_ASSERT(strstr(rig_request(&rig, i, true, PURGE, "", RIG_SECOND), "\"initiated\":true") !=
+                      NULL);
         rig_run(&rig, RIG_SECOND);
         CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
         rig_close(&rig);
@@ -116,6 +120,65 @@ static void a_server_without_jetstream_belongs_to_its_cluster(void)
     rig_close(&rig);
 }
 
+static void nothing_crosses_while_the_gateways_connect(void)
+{
+    for (unsigned seed = 0; seed < 4; seed++) {
+        open_apart(seed, seed % 2);
+        fill(WEST, 0);
+        restart_with_gateways(false);
+        rig_run(&rig, 100 * RIG_MS);
+        for (unsigned i = 0; i < 600; i++) {
+            rig_request(&rig, i % SIZE, false, i % 2 ? "s.0" : "$JS.API.STREAM.DELETE.S", "", 10 * RIG_MS);
+            rig_run(&rig, 10 * RIG_MS);
+        }
+        CU_ASSERT(rig_await(&rig, EAST, INFO, "", "stream not found"));
+        CU_ASSERT(rig_await(&rig, WEST, INFO, "", "\"messages\":0,"));
+        rig_close(&rig);
+    }
+}
+
+/* Starts the last server again as a third cluster without JetStream. */
+static void become_north(const char *system_account)
+{
+    char text[1024];
+    snprintf(text, sizeof text,
+             "server_name: plain\nlisten: \"10.0.0.6:4222\"\nno_auth_user: a\nsystem_account: %s\n"
+             "accounts { SYS {}, OWN {}, A { jetstream: enabled, users: [{user: a, password: a}] } }\n"
+             "gateway { name: north, listen: \"10.0.0.6:7333\", gateways: [\n"
+             "{name: east, url: \"nats://10.0.0.1:7222\"}, {name: west, url: \"nats://10.0.0.4:7222\"}] }\n",
+             system_account);
+    rig_stop(&rig, SERVERS - 1);
+    sim_server_again(rig.servers[SERVERS - 1], text);
+    rig_run(&rig, 15 * RIG_SECOND);
+}
+
+static void a_third_cluster_reaches_one_jetstream(void)
+{
+    for (unsigned seed = 0; seed < 4; seed++) {
+        open_apart(seed, false);
+        fill(WEST, 0);
+        add_gateways(false);
+        become_north("SYS");
+        CU_ASSERT(rig_expect(&rig, SERVERS - 1, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        rig_run(&rig, RIG_SECOND);
+        bool east = rig_expect(&rig, EAST, INFO, "", "\"messages\":3,");
+        CU_ASSERT(east != rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+        rig_close(&rig);
+    }
+}
+
+static void another_system_account_is_not_refused(void)
+{
+    open_apart(1, false);
+    fill(WEST, 0);
+    add_gateways(false);
+    become_north("OWN");
+    CU_ASSERT(rig_expect(&rig, SERVERS - 1, "s.0", "", "\"seq\":"));
+    CU_ASSERT(rig_await(&rig, EAST, INFO, "", "\"messages\":4,"));
+    CU_ASSERT(rig_await(&rig, WEST, INFO, "", "\"messages\":1,"));
+    rig_close(&rig);
+}
+
 static void an_empty_cluster_replaces_no_assignments(void)
 {
     for (unsigned seed = 0; seed < 24; seed++) {
@@ -128,6 +191,9 @@ static void an_empty_cluster_replaces_no_assignments(void)
         if (!apart)
             printf("seed %u: %s\n", seed, rig.reply);
         CU_ASSERT(apart);
+        CU_ASSERT(rig_publish(&rig, EAST, 4, 4, 1, 20));
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
         rig_close(&rig);
     }
 }
@@ -135,6 +201,9 @@ static void an_empty_cluster_replaces_no_assignments(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_request_stays_in_its_cluster),
     UNIT_TEST(a_server_without_jetstream_belongs_to_its_cluster),
+    UNIT_TEST(nothing_crosses_while_the_gateways_connect),
+    UNIT_TEST(a_third_cluster_reaches_one_jetstream),
+    UNIT_TEST(another_system_account_is_not_refused),
     UNIT_TEST(an_empty_cluster_replaces_no_assignments),
 };
 UNIT_MAIN("two clusters meet", tests)

@@ -38,6 +38,8 @@ void gateway_send_info(struct gateway *g, struct touched *t)
     struct gateways *gs = gateways_of(g);
     struct codec_out out = {.grow = delivery_text_grow};
     struct codec_info info = gs->options.info;
+    uint8_t statement[GATEWAY_STATEMENT];
+    info.gateway_cmd_payload = gateways_statement(gs, statement);
     info.gateway_urls = own_urls(gs);
     info.tls_required = info.tls_verify = g->link.params->tls != NULL;
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
@@ -146,6 +148,9 @@ static void let_in(struct gateway *g, const struct codec_info *info)
     }
     link_log(&g->link, LOG_INF, "Inbound gateway connection from \"%s\" (%s) registered", g->name, g->id);
     clusters_discovered(gs, info); /* this side wants a connection, too */
+    uint8_t statement[GATEWAY_STATEMENT];
+    if (gateways_statement(gs, statement).len > 0) /* The ID may be newer than the first INFO. */
+        gateway_send_info(g, &g->link.conn.loop->touched);
     gateway_begin_advertising(g);
 }
 
@@ -229,6 +234,8 @@ static void hear(struct gateway *g, const struct codec_info *info)
         return;
     if (info->gateway_urls.count > 0)
         clusters_set_urls(cluster_of(l->dial), &info->gateway_urls);
+    if (!gateway_check_identity(g, info))
+        return;
     bool is_first = !g->received_info;
     if (is_first)
         answer(g, info);
@@ -289,6 +296,17 @@ void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct 
     }
 }
 
+void gateways_gossip_payload(struct gateways *gs, struct route *to, slice payload, struct touched *t)
+{
+    char id[ROUTE_TEXT + 2];
+    make_id(gs, id);
+    const struct codec_info gossip = {.server_id = slice_str(id),
+                                      .gateway = gs->options.name,
+                                      .gateway_cmd = GATEWAY_GOSSIP,
+                                      .gateway_cmd_payload = payload};
+    tell_route(to, &gossip, t);
+}
+
 struct greeting {
     struct gateways *gateways;
     struct route *to;
@@ -311,5 +329,7 @@ void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touc
     struct greeting s = {gs, to, t};
     make_id(gs, id);
     const struct codec_info like = {.server_id = slice_str(id), .gateway_cmd = GATEWAY_GOSSIP};
+    if (atomic_load(&gs->cluster_id) != 0)
+        gateways_state_to_route(gs, to, t);
     clusters_each(gs, &like, greet_route, &s);
 }

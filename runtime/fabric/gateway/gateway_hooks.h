@@ -16,8 +16,8 @@ void gateways_accounts_changed(struct gateways *gs);
 void gateways_send_urls(struct gateways *gs, struct touched *t);
 /* [any, online] Gossips all known clusters to a newly connected server of this cluster. */
 void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touched *t);
-/* [any] Handles gossip about a cluster: the first loop dials it if it is new, or adds its URLs. */
-void clusters_discovered(struct gateways *gs, const struct codec_info *info);
+/* [the route's loop] Handles gossip about another cluster, or about the peer's JetStream cluster ID. */
+void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info);
 
 /* Returns an empty state for gateway_account_free to free, or NULL on allocation failure. */
 struct gateway_account *gateway_account_new(struct env *env);

@@ -5,6 +5,7 @@
  *     gateway_clusters.c   which clusters are dialled, and where
  *     gateway.c            the lifecycle of a connection
  *     gateway_handshake.c  INFO, CONNECT and commands
+ *     gateway_identity.c   refuses clusters with another JetStream
  *     gateway_advertise.c  inbound: advertises this cluster's interest
  *     gateway_interest.c   outbound: stores the remote cluster's interest
  *     gateway_forward.c    messages, and gateway reply mapping */
@@ -57,7 +58,8 @@ struct gateway {
     struct sid_map subs;          /* the other side's interest; keys are "account subject queue" */
     struct table remote_interest; /* by account, under the lock */
     struct held_total held;
-    _Atomic size_t again; /* the number of accounts whose `again` is set */
+    _Atomic uint64_t cluster_id; /* the JetStream cluster ID that the peer has stated, or 0 */
+    _Atomic size_t again;        /* the number of accounts whose `again` is set */
     /* Inbound. */
     struct adverts adverts; /* under the lock; also holds each account's stage (gateway_advertise.c) */
     size_t strangers;       /* under the lock: unknown accounts for which A- was sent */
@@ -122,6 +124,8 @@ struct gateways {
     char url[300];                       /* the advertised "host:port" */
     struct delivery_peer answers; /* subscribed in each account to the mapped replies of other clusters */
     _Atomic uint64_t next_gid;
+    _Atomic uint64_t cluster_id; /* see gateways_set_cluster_id */
+    struct gateway_hash system;  /* of the system account's name */
     _Atomic(struct gateway_set *) set;
     pthread_mutex_t lock;             /* guards the following fields and changes to `set` */
     struct gateway_cluster *clusters; /* changed by the first loop alone */
@@ -159,6 +163,8 @@ struct net_tls_context *gateways_tls_to(struct gateways *gs, slice cluster);
 void clusters_start(struct gateways *gs);
 void clusters_stop(struct gateways *gs);
 void clusters_free(struct gateways *gs);
+/* [any] Handles gossip about a cluster: the first loop dials it if it is new, or adds its URLs. */
+void clusters_discovered(struct gateways *gs, const struct codec_info *info);
 /* [any] Returns whether the cluster is configured or has been discovered. */
 bool clusters_know(struct gateways *gs, slice name);
 /* [first loop] Replaces the discovered URLs with those that the cluster itself announces. Configured URLs
@@ -194,6 +200,20 @@ void gateway_on_connect(struct link *l, slice json);
 void gateway_on_info(struct link *l, slice json);
 /* [any, online] Gossips the remote cluster in `info` to the other servers of this cluster. */
 void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct touched *t);
+/* [any, online] Sends the route gossip that names this cluster itself, and has only a payload. */
+void gateways_gossip_payload(struct gateways *gs, struct route *to, slice payload, struct touched *t);
+
+/* ---- gateway_identity.c ---- */
+
+enum { GATEWAY_STATEMENT = sizeof(uint64_t) + MAPPED_REPLY_HASH };
+/* [any, online] Returns the payload that states the local cluster ID, in `room`. It is empty without an ID.
+ */
+slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEMENT]);
+/* [the route's loop] States this server's own cluster ID to the route. */
+void gateways_state_to_route(struct gateways *gs, struct route *to, struct touched *t);
+/* [its loop] Records the ID in an outbound connection's INFO. Returns false if it has closed the connection.
+ */
+bool gateway_check_identity(struct gateway *g, const struct codec_info *info);
 
 /* ---- gateway_advertise.c ---- */
 

@@ -177,6 +177,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
         gs->tls[1 + i] = (struct gateway_tls){o->remotes[i].tls, o->remotes[i].tls != NULL};
     gs->fabric = fabric;
     gs->cluster = gateway_hash_of(o->name);
+    gs->system = gateway_hash_of(o->system_account);
     gs->server = gateway_hash_of(o->info.server_id);
     gs->answers = (struct delivery_peer){.kind = DELIVERY_GATEWAY, .answers = true};
     atomic_init(&gs->next_gid, 1);

@@ -32,6 +32,7 @@ struct gateways_options {
     const char *host;          /* the listen address */
     uint16_t port;             /* 0: any free port */
     slice name;                /* of this cluster */
+    slice system_account;      /* its name */
     struct peer_login login;   /* the credentials required of peers and presented to them */
     const struct gateway_remote *remotes;
     size_t remote_count;
@@ -57,6 +58,9 @@ int gateways_port(const struct gateways *);
 /* [any] Sets the TLS context (NULL: no TLS) of new connections to `remote`, and takes over its reference.
  * An empty `remote` means all inbound connections and those to clusters without a context of their own. */
 void gateways_set_tls(struct gateways *, slice remote, struct net_tls_context *tls);
+/* [any] Sets this server's JetStream cluster ID: eight characters, or 0 for none. Connections to clusters
+ * with another ID are then closed and refused. NULL is allowed. */
+void gateways_set_cluster_id(struct gateways *, uint64_t id);
 /* [any loop] Returns whether any gateway connection exists. NULL is allowed. */
 bool gateways_connected(const struct gateways *);
 

@@ -320,7 +320,7 @@ static void meet(struct route *r, const struct codec_info *info)
 }
 
 /* It tells of another cluster. */
-static void hear_of_cluster(const struct route *r, const struct codec_info *info)
+static void hear_of_cluster(struct route *r, const struct codec_info *info)
 {
     if (fabric_of(r)->gateways == NULL)
         link_log(&r->link, LOG_ERR,
@@ -329,7 +329,7 @@ static void hear_of_cluster(const struct route *r, const struct codec_info *info
     else if (info->gateway_cmd != GATEWAY_GOSSIP)
         link_log(&r->link, LOG_ERR, "Unknown command %u from server %s", info->gateway_cmd, r->id);
     else
-        clusters_discovered(fabric_of(r)->gateways, info);
+        gateways_on_route_gossip(fabric_of(r)->gateways, r, info);
 }
 
 /* A reload of the peer has given that account a connection of its own. It waits until it hears that nothing

@@ -68,8 +68,9 @@ struct route {
     atomic_bool forgets_leafs; /* it can remove leaf interest by origin cluster */
     atomic_bool unnamed_leafs; /* it also does so for leaf nodes without a cluster */
     char id[ROUTE_TEXT], name[ROUTE_NAME];
-    char address[300];     /* the peer's route address */
-    char gateway_url[300]; /* its gateway address; empty: none */
+    char address[300];           /* the peer's route address */
+    char gateway_url[300];       /* its gateway address; empty: none */
+    _Atomic uint64_t cluster_id; /* its JetStream cluster ID, or 0 (gateway_identity.c) */
     _Atomic(struct peer_permissions *)
         peer_permissions; /* set before it is registered, replaced as a whole */
     char leaf_url[300];   /* its leaf node address; empty: none or not advertised */

@@ -94,6 +94,14 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
                     slice_make(body, sizeof body));
 }
 
+/* Lets the gateways refuse other IDs (gateway_identity.c). A server that is kept out serves no requests, so
+ * its clients may use the gateways of the cluster around it. */
+static void report_id(const struct js_cluster *c)
+{
+    if (c->options.identified != NULL)
+        c->options.identified(c->options.connected_ctx, c->identity.kept_out ? 0 : c->identity.id);
+}
+
 /* ---- what the others have stated ---- */
 
 /* Returns the server's latest hello, or NULL if it has expired at that time. */
@@ -186,6 +194,7 @@ static void record(struct js_cluster *c, raft_id id)
         return;
     }
     c->identity.id = id;
+    report_id(c);
     log_inf(c->options.log, "JetStream cluster ID is %s", text);
     send_hello(c, false);
 }
@@ -258,6 +267,7 @@ static struct census review(struct js_cluster *c)
     if (out == d->kept_out)
         return seen;
     d->kept_out = out;
+    report_id(c);
     if (out)
         log_kept_out(c, seen.foreign);
     else
@@ -404,6 +414,7 @@ bool js_identity_open(struct js_cluster *c)
     else if (rc != STORE_NOT_FOUND)
         log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
                 store_rc_text(rc));
+    report_id(c);
     d->sub =
         internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);
     return d->sub != NULL;

@@ -62,6 +62,7 @@ bool js_clustered_open(struct js_node *n)
         .cluster = o->clustering.name,
         .domain = o->domain,
         .connected = o->clustering.connected,
+        .identified = o->clustering.identified,
         .connected_ctx = o->clustering.ctx,
         .has_hub = o->clustering.has_hub,
         .meta = &js_clustered_upper,

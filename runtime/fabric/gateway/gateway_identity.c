@@ -1,0 +1,133 @@
+/* Keeps a server from forwarding messages to two JetStreams that were founded apart, because both would carry
+ * out each request. JetStream's cluster ID (cluster_id.c) tells them apart.
+ *
+ * A server states its own ID to its routes, as gossip about its own cluster. In each INFO to a gateway it
+ * states its *local* ID: its own, or else the one on which its routes agree. The statement is the
+ * gateway_cmd_payload, which the Go server ignores in both places.
+ *
+ * Messages leave only on outbound connections, so the dialling side decides, before it sends CONNECT and
+ * whenever an ID changes. It refuses a peer whose ID differs from the local one or, without a local one, from
+ * that of its oldest outbound connection. Clusters with different system accounts share no API requests, so
+ * their IDs are not compared. */
+#include "fabric/gateway/gateway_private.h"
+
+#define ID_TEXT(id) (int)sizeof(id), (const char *)&(id)
+
+static slice write_statement(const struct gateways *gs, uint64_t id, uint8_t room[GATEWAY_STATEMENT])
+{
+    memcpy(room, &id, sizeof id);
+    memcpy(room + sizeof id, gs->system.text, MAPPED_REPLY_HASH);
+    return id == 0 ? (slice){0} : slice_make(room, GATEWAY_STATEMENT);
+}
+
+/* Returns the stated ID, or 0. Later releases may append fields. */
+static uint64_t read_statement(const struct gateways *gs, const struct codec_info *info)
+{
+    slice s = info->gateway_cmd_payload;
+    uint64_t id = 0;
+    if (s.len >= GATEWAY_STATEMENT && memcmp(s.ptr + sizeof id, gs->system.text, MAPPED_REPLY_HASH) == 0)
+        memcpy(&id, s.ptr, sizeof id);
+    return id;
+}
+
+static uint64_t local_id(const struct gateways *gs)
+{
+    const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
+    uint64_t id = atomic_load(&gs->cluster_id);
+    if (id != 0 || set == NULL)
+        return id;
+    for (size_t i = 0; i < set->count; i++) {
+        uint64_t stated = atomic_load(&set->routes[i]->cluster_id);
+        if (stated != 0 && id != 0 && stated != id)
+            return 0;
+        id = stated != 0 ? stated : id;
+    }
+    return id;
+}
+
+slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEMENT])
+{
+    return write_statement(gs, local_id(gs), room);
+}
+
+void gateways_state_to_route(struct gateways *gs, struct route *to, struct touched *t)
+{
+    uint8_t room[GATEWAY_STATEMENT];
+    if (to->gateway_url[0] != '\0')
+        gateways_gossip_payload(gs, to, write_statement(gs, atomic_load(&gs->cluster_id), room), t);
+}
+
+/* ---- decisions ---- */
+
+static void refuse_if_foreign(struct gateway *g)
+{
+    const struct gateway_set *set = gateways_now(gateways_of(g));
+    uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
+    for (size_t i = 0; ours == 0 && set != NULL && i < set->count; i++)
+        ours = atomic_load(&set->gateways[i]->cluster_id);
+    if (ours != 0 && theirs != 0 && ours != theirs)
+        link_refuse(&g->link, "Wrong Gateway",
+                    "Gateway \"%s\" is refused, because its JetStream was founded separately: it has the "
+                    "cluster ID %.*s instead of %.*s. Connect independent JetStreams with leaf nodes",
+                    g->name, ID_TEXT(theirs), ID_TEXT(ours));
+}
+
+static void review_outbound(struct net_loop *l, void *ctx)
+{
+    const struct gateway_set *set = gateways_now(ctx);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (set->gateways[i]->link.conn.loop == l)
+            refuse_if_foreign(set->gateways[i]);
+    }
+}
+
+static void local_id_changed(struct net_loop *l, void *ctx)
+{
+    review_outbound(l, ctx);
+    if (l->index == 0)
+        gateways_send_urls(ctx, &l->touched);
+}
+
+static void own_id_changed(struct net_loop *l, void *ctx)
+{
+    struct gateways *gs = ctx;
+    const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (set->routes[i]->link.conn.loop == l)
+            gateways_state_to_route(gs, set->routes[i], &l->touched);
+    }
+    local_id_changed(l, gs);
+}
+
+static void on_each_loop(struct gateways *gs, void (*fn)(struct net_loop *, void *))
+{
+    if (net_gather(gs->options.params.loops, fn, NULL, gs) < 0)
+        log_err(gs->options.params.log, "out of memory: open gateways are not checked against a cluster ID");
+}
+
+/* ---- changes ---- */
+
+void gateways_set_cluster_id(struct gateways *gs, uint64_t id)
+{
+    if (gs != NULL && atomic_exchange(&gs->cluster_id, id) != id)
+        on_each_loop(gs, own_id_changed);
+}
+
+void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info)
+{
+    uint64_t id = read_statement(gs, info);
+    if (!slice_eq(info->gateway, gs->options.name))
+        clusters_discovered(gs, info);
+    else if (atomic_exchange(&from->cluster_id, id) != id && atomic_load(&gs->cluster_id) == 0)
+        on_each_loop(gs, local_id_changed);
+}
+
+bool gateway_check_identity(struct gateway *g, const struct codec_info *info)
+{
+    uint64_t id = read_statement(gateways_of(g), info);
+    bool changed = atomic_exchange(&g->cluster_id, id) != id;
+    refuse_if_foreign(g);
+    if (changed && !g->link.conn.closing)
+        on_each_loop(gateways_of(g), review_outbound);
+    return !g->link.conn.closing;
+}
