@@ -49,6 +49,13 @@ static bool is_member(const struct codec_json_table *config, slice key)
     return slice_eq_str(key, "Created") || (config == &consumer_config_table && slice_eq_str(key, "Name"));
 }
 
+static bool is_object(struct codec_json *p, slice json)
+{
+    struct codec_json_token tok;
+    codec_json_init(p, json);
+    return codec_json_next(p, &tok) == CODEC_JSON_OBJECT && codec_json_skip(p, CODEC_JSON_OBJECT, &tok, NULL);
+}
+
 /* Members that a server does not know keep what has them offline. */
 static void check_members(struct check *c, const char *file, slice json,
                           const struct codec_json_table *config)
@@ -59,6 +66,8 @@ static void check_members(struct check *c, const char *file, slice json,
     snprintf(f.file, sizeof f.file, "%s", file);
     if (p == NULL)
         return;
+    if (!is_object(p, json))
+        check_add(c, f, "it is not a JSON object");
     codec_json_init(p, json);
     enum codec_json_event e = codec_json_next(p, &tok);
     while (e == CODEC_JSON_OBJECT && codec_json_next(p, &tok) == CODEC_JSON_KEY) {
@@ -163,7 +172,7 @@ static void check_consumers(struct check *c, uint64_t last)
         snprintf(f.file, sizeof f.file, "obs/%s", list[i].name);
         if (!list[i].good)
             check_add(c, f, "%s", list[i].why);
-        if (list[i].config.len > 0) {
+        if (list[i].good || list[i].config.len > 0) {
             snprintf(f.file, sizeof f.file, "obs/%s/meta.inf", list[i].name);
             check_members(c, f.file, buf_view(&list[i].config), &consumer_config_table);
         }

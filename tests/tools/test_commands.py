@@ -334,6 +334,39 @@ def test_backups(p):
     p.run("stream", "restore", "in/here", code=REFUSED)
 
 
+def test_restore_with_fewer_replicas(p):
+    p.program = MIDGE  # The Go server refuses the consumer.
+    routes = [p.port() for _ in range(2)]
+    for i, route in enumerate(routes):
+        monitor = p.port()
+        p.serve(f"http: 127.0.0.1:{monitor}\njetstream {{ store_dir: js{i} }}\ncluster {{ name: c, "
+                f"listen: 127.0.0.1:{route}, routes: {json.dumps([f'nats://127.0.0.1:{r}' for r in routes])} }}",
+                f"n{i}")
+    p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
+    p.run("stream", "add", "S", "--replicas", "2")
+    p.run("consumer", "add", "S", "C", "--replicas", "2")
+    p.run("stream", "backup", "S", "copy")
+    server, _ = p.serve("jetstream { store_dir: single }")
+    p.run("stream", "restore", "copy", "--replicas", "1")
+    server.terminate()
+    server.wait()
+    p.serve("jetstream { store_dir: single }")
+    assert p.json("consumer", "info", "S", "C")["config"]["num_replicas"] == 1
+
+
+def test_verify_reads_consumers(p):
+    server, _ = p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S")
+    p.run("consumer", "add", "S", "C")
+    server.terminate()
+    server.wait()
+    p.run("store", "verify", "js")
+    for text in ("junk", '{"Name":"C",', ""):
+        (p.dir / "js/jetstream/$G/streams/S/obs/C/meta.inf").write_text(text)
+        r = subprocess.run([MIDGE, "store", "verify", p.dir / "js"], capture_output=True)
+        assert r.returncode == 2 and b"DAMAGE  obs/C" in r.stdout, r
+
+
 def test_logins(p):
     subprocess.run([ROOT / "tests/certs.sh", p.dir / "certs", "few"], check=True)
     _, port = p.serve('authorization { users: [{user: u, password: "p@ss", permissions: {publish: ok}},'

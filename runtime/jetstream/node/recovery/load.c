@@ -120,9 +120,12 @@ void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
     JS_ASSERT_OWNER(h->shard);
     struct js_failure why = {0};
     for (; c != NULL; c = c->next) {
-        const struct hosted_consumer *opened =
+        struct hosted_consumer *opened =
             hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, &why);
-        if (opened == NULL)
+        /* A restore may have changed the replicas (fit_replicas). */
+        bool saves =
+            opened != NULL && opened->engine != NULL && h->restored != NULL && c->config.num_replicas > 0;
+        if (opened == NULL || (saves && !hosted_consumer_save_config(opened, &c->config, &why)))
             warn(h, c->name, why.text);
         if (opened != NULL && opened->engine != NULL)
             follow_stream(h, opened->engine);
@@ -220,6 +223,13 @@ static void take_known(struct meta_stream *m, const struct found_consumer *c)
         consumer_config_free(&known);
 }
 
+/* A restore may lower the stream's replicas, and no consumer can have more. */
+static void fit_replicas(struct consumer_config *c, const struct stream_config *stream)
+{
+    if (c->num_replicas > stream->num_replicas)
+        c->num_replicas = stream->num_replicas;
+}
+
 /* A backup is untrusted, so its consumer is validated like a new one. */
 static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
@@ -228,6 +238,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     struct js_failure f = {0};
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
+    fit_replicas(&c->config, &m->config);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (ok &&
