@@ -37,6 +37,69 @@ static void test_republish(void)
     rig_stop(&r);
 }
 
+#define APPENDED                                                                                          \
+    "Nats-Stream: A\r\nNats-Subject: a\r\nNats-Sequence: 7\r\nNats-Time-Stamp: T\r\nNats-Last-Sequence: " \
+    "0\r\n"
+#define SOURCED "Nats-Stream-Source: O 1 > > o.a id\r\n"
+
+/* Publishes the header lines `sent`, and expects `stored`, or a refusal if that is NULL. */
+static void expect_copy(const char *allows, const char *reply, const char *sent, const char *stored)
+{
+    struct stream_rig r;
+    char text[1024], want[STREAM_TEXT] = "";
+    snprintf(text, sizeof text, "%s\"subjects\":[\"s.a\"],\"republish\":{\"src\":\"s.a\",\"dest\":\"r\"}",
+             allows);
+    rig_start(&r, text, "memory");
+    snprintf(text, sizeof text, "NATS/1.0\r\n%s\r\n", sent);
+    const struct stream_publish p = {
+        .message = {.subject = SLICE_LIT("s.a"), .reply = slice_str(reply), .hdr = slice_str(text)}};
+    CU_ASSERT(stream_publish(r.stream, &p, r.now));
+    if (stored == NULL) {
+        CU_ASSERT_STRING_EQUAL(r.republished, "");
+    } else {
+        snprintf(text, sizeof text, "NATS/1.0\r\n%sNats-Stream: S", stored);
+        rig_text(want, SLICE_LIT("r"), slice_str(text), SLICE_LIT(""));
+        CU_ASSERT_NSTRING_EQUAL(r.republished, want, strlen(want) - 1);
+    }
+    rig_stop(&r);
+}
+
+static void test_stores_republished_copy(void)
+{
+    static const char *const lines[] = {
+        SOURCED,
+        "Nats-Expected-Stream: A\r\n",
+        "Nats-Expected-Last-Subject-Sequence: 6\r\n",
+        "Nats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\nNats-Batch-Commit: 1\r\n",
+        "Nats-Scheduler: a.s\r\nNats-Schedule-Next: purge\r\n",
+        "Nats-TTL: 1h\r\n",
+        "Nats-Incr: 1\r\n",
+        "Nats-Rollup: sub\r\n",
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        char sent[512];
+        snprintf(sent, sizeof sent, "%sA: b\r\n" APPENDED, lines[i]);
+        expect_copy("", "", sent, "A: b\r\n" APPENDED);
+        /* What a client publishes or adds is checked as ever. */
+        expect_copy("", "inbox", sent, NULL);
+        expect_copy("", "", lines[i], NULL);
+        snprintf(sent, sizeof sent, APPENDED "%s", lines[i]);
+        expect_copy("", "", sent, NULL);
+    }
+    expect_copy("\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,", "",
+                SOURCED "Nats-TTL: 1h\r\nNats-Rollup: sub\r\n" APPENDED,
+                "Nats-TTL: 1h\r\nNats-Rollup: sub\r\n" APPENDED);
+}
+
+static void test_republished_loop_ends(void)
+{
+    expect_copy("", "", "Nats-Stream-Source: S 1 > > s.b id\r\n" APPENDED, NULL);
+    expect_copy("", "", "Nats-Stream-Source: S:hash 1 > > s.b id\r\n" APPENDED, NULL);
+    expect_copy("", "", "Nats-Stream-Source: O 1 > > s.a\r\n" APPENDED, NULL);
+    expect_copy("", "", APPENDED SOURCED APPENDED, NULL);
+    expect_copy("", "", "Nats-Stream-Source: S2 1 > > s.a.b\r\n" APPENDED, APPENDED);
+}
+
 /* covers: JS-112 JS-113 JS-37 */
 static void test_no_interest(void)
 {
@@ -50,6 +113,8 @@ int main(int argc, char **argv)
     static const struct unit_test tests[] = {
         UNIT_TEST(test_transform),
         UNIT_TEST(test_republish),
+        UNIT_TEST(test_stores_republished_copy),
+        UNIT_TEST(test_republished_loop_ends),
         UNIT_TEST(test_no_interest),
     };
     return unit_run("stream_subjects", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);

@@ -3,9 +3,11 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "account/reply_prefix.h"
+#include "jetstream/stream/republished.h"
 #include "store/room.h"
 #include "tier/tier.h"
 #include <midge/headers.h>
+#include <stdlib.h>
 
 static uint64_t size_of(const struct incoming *d)
 {
@@ -170,7 +172,7 @@ static struct stream_message without_response_topic(struct stream_message m)
     return m;
 }
 
-bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
+static bool route_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
@@ -199,6 +201,23 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
     if (!incoming_begin(&d))
         return true;
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
+}
+
+bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
+{
+    if (p->message.hdr.len == 0)
+        return route_publish(s, p, now);
+    struct stream_publish copy = *p;
+    struct codec_out hdr = js_out();
+    if (republished_strip(&s->config, &p->message, &hdr)) {
+        if (codec_out_ok(&hdr))
+            copy.message.hdr = codec_out_slice(&hdr);
+        else
+            stream_log(s, 3, "Out of memory: a republished message may be refused");
+    }
+    bool taken = route_publish(s, &copy, now);
+    free(hdr.ptr);
+    return taken;
 }
 
 bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t now)

@@ -1,0 +1,99 @@
+/* Recognizes a republished copy, and removes the headers that were addressed to its first stream. */
+#include "jetstream/stream/republished.h"
+
+#include "jetstream/stream/stream_private.h"
+
+#include <midge/headers.h>
+
+/* Takes the text up to the next `end`, including that byte, or else all of it. */
+static slice take_through(slice *rest, char end)
+{
+    const uint8_t *at = rest->len == 0 ? NULL : memchr(rest->ptr, end, rest->len);
+    slice part = at == NULL ? *rest : slice_first(*rest, (size_t)(at - rest->ptr) + 1);
+    *rest = slice_from(*rest, part.len);
+    return part;
+}
+
+static bool begins(slice line, const char *prefix)
+{
+    return slice_starts(line, slice_str(prefix));
+}
+
+/* Returns the offset of the headers that the last republish appended, or 0 if there are none. */
+static size_t find_appended(slice hdr)
+{
+    static const char *const names[] = {
+        "Nats-Stream:", "Nats-Subject:", "Nats-Sequence:", "Nats-Time-Stamp:", "Nats-Last-Sequence:"};
+    const size_t count = sizeof names / sizeof names[0];
+    size_t found = 0;
+    for (slice rest = hdr; rest.len > 0; take_through(&rest, '\n')) {
+        size_t matched = 0;
+        for (slice run = rest; matched < count && begins(run, names[matched]); matched++)
+            take_through(&run, '\n');
+        if (matched == count)
+            found = hdr.len - rest.len;
+    }
+    return found;
+}
+
+static bool was_republished_there_before(slice hdr, size_t appended)
+{
+    slice before = slice_first(hdr, appended), rest = slice_from(hdr, appended);
+    slice stream = take_through(&rest, '\n');
+    while (before.len > 0) {
+        if (slice_eq(take_through(&before, '\n'), stream))
+            return true;
+    }
+    return false;
+}
+
+/* Whether `text` is `word`, alone or before a space or a colon. */
+static bool leads_with(slice text, slice word)
+{
+    return slice_starts(text, word) &&
+           (text.len == word.len || text.ptr[word.len] == ' ' || text.ptr[word.len] == ':');
+}
+
+/* Nats-Stream-Source: <stream>[:<hash>] <seq> <filter> <destination> <subject>[ <identity>] */
+static bool returns_to_origin(const struct stream_config *c, const struct stream_message *m)
+{
+    enum { FIELDS_BEFORE_SUBJECT = 4 };
+    slice source;
+    if (!codec_headers_get(m->hdr, header_name(HEADER_STREAM_SOURCE), &source))
+        return false;
+    if (leads_with(source, c->name))
+        return true;
+    for (int i = 0; i < FIELDS_BEFORE_SUBJECT; i++)
+        take_through(&source, ' ');
+    return leads_with(source, m->subject);
+}
+
+static bool is_for_first_stream(const struct stream_config *c, slice line)
+{
+    return begins(line, "Nats-Stream-Source:") || begins(line, "Nats-Expected-") ||
+           begins(line, "Nats-Scheduler:") || begins(line, "Nats-Schedule-Next:") ||
+           (begins(line, "Nats-Batch-") && !c->allow_atomic) ||
+           (begins(line, "Nats-TTL:") && !c->allow_msg_ttl) ||
+           (begins(line, "Nats-Incr:") && !c->allow_msg_counter) ||
+           (begins(line, "Nats-Rollup:") && !stream_policy_of(c).rollups);
+}
+
+bool republished_strip(const struct stream_config *c, const struct stream_message *m, struct codec_out *out)
+{
+    size_t appended = m->reply.len > 0 ? 0 : find_appended(m->hdr);
+    /* A copy in a loop keeps its headers, because its refusal ends the loop. */
+    if (appended == 0 || was_republished_there_before(m->hdr, appended) || returns_to_origin(c, m))
+        return false;
+    bool stripped = false;
+    slice rest = slice_first(m->hdr, appended);
+    codec_out_put(out, take_through(&rest, '\n'));
+    while (rest.len > 0) {
+        slice line = take_through(&rest, '\n');
+        if (is_for_first_stream(c, line))
+            stripped = true;
+        else
+            codec_out_put(out, line);
+    }
+    codec_out_put(out, slice_from(m->hdr, appended));
+    return stripped;
+}
