@@ -12,6 +12,9 @@
 #   parts.pem                    a subject with every type that Go's text of it has, and with domain components
 #   web.pem, web-rsa.pem         servers too: *.example.com, by an EC and by an RSA key
 #   middle-ca.pem, below.pem     an authority below ca, and a client of it
+#   old-middle-ca.pem            middle-ca as it was before a renewal: expired
+#   chain.pem                    below, followed by middle-ca
+#   signer.pem, signed.pem       a certificate with keyCertSign but without basic constraints, and a client of it
 #   false-ca.pem, false.pem      an authority with the name of ca and a key of its own, and a client of it
 #   old.pem, young.pem           clients whose certificate has expired, and is not valid yet
 #   any.pem, odd.pem             clients: for any purpose; for TLS clients, but with a key usage and a Netscape type of servers
@@ -82,6 +85,14 @@ make_others() {
     openssl x509 -req -in middle-ca.csr -CA ca.pem -CAkey ca-key.pem -CAcreateserial -days 3650 \
         -extfile middle-ca.ext -out middle-ca.pem 2>/dev/null
     certificate below middle-ca "/CN=below" clientAuth ""
+    openssl ca -batch -config ca.conf -name ca -rand_serial -cert ca.pem -keyfile ca-key.pem -in middle-ca.csr \
+        -startdate 20200101000000Z -enddate 20200201000000Z -extfile middle-ca.ext -notext -out old-middle-ca.pem 2>/dev/null
+    cat below.pem middle-ca.pem >chain.pem
+    cp below-key.pem chain-key.pem
+    certificate signer ca "/CN=signer" clientAuth ""
+    printf 'keyUsage=digitalSignature,keyCertSign\n' >signer.ext
+    openssl x509 -req -in signer.csr -signkey signer-key.pem -days 3650 -extfile signer.ext -out signer.pem 2>/dev/null
+    certificate signed signer "/CN=signed" clientAuth ""
     authority false-ca "midge test authority"
     certificate false false-ca "/CN=client" clientAuth ""
     certificate any ca "/CN=any" anyExtendedKeyUsage ""

@@ -99,6 +99,30 @@ static struct net_tls *session_of(const X509_STORE_CTX *store)
     return ssl == NULL ? NULL : SSL_get_app_data(ssl);
 }
 
+static bool has_signed(X509 *issuer, X509 *x)
+{
+    return X509_check_issued(issuer, x) == X509_V_OK && X509_verify(x, X509_get0_pubkey(issuer)) == 1;
+}
+
+static bool is_current(X509_STORE_CTX *store, const X509 *x)
+{
+    return X509_cmp_timeframe(X509_STORE_CTX_get0_param(store), X509_get0_notBefore(x),
+                              X509_get0_notAfter(x)) == 0;
+}
+
+/* Returns whether the peer has sent a current certificate with the name and key of `authority`. */
+static bool peer_sent_renewal(X509_STORE_CTX *store, const X509 *authority)
+{
+    STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
+    for (int i = 0; i < sk_X509_num(sent); i++) {
+        const X509 *x = sk_X509_value(sent, i);
+        if (X509_subject_name_cmp(x, authority) == 0 && is_current(store, x) &&
+            ASN1_STRING_cmp(X509_get0_pubkey_bitstr(x), X509_get0_pubkey_bitstr(authority)) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Of the authorities with the right name the one that has signed x, if it can be one that is valid now. */
 static X509 *issuer_of(X509_STORE_CTX *store, X509 *x)
 {
@@ -107,10 +131,11 @@ static X509 *issuer_of(X509_STORE_CTX *store, X509 *x)
     ERR_set_mark();
     for (int i = 0; i < sk_X509_num(named); i++) {
         X509 *candidate = sk_X509_value(named, i);
-        if (X509_check_issued(candidate, x) != X509_V_OK || X509_verify(x, X509_get0_pubkey(candidate)) != 1)
+        if (!has_signed(candidate, x))
             continue;
-        bool valid = X509_cmp_timeframe(X509_STORE_CTX_get0_param(store), X509_get0_notBefore(candidate),
-                                        X509_get0_notAfter(candidate)) == 0;
+        bool valid = is_current(store, candidate);
+        if (!valid && peer_sent_renewal(store, candidate))
+            continue; /* OpenSSL then takes the peer's, which needs a trusted issuer of its own. */
         if (best == NULL || valid)
             best = candidate;
         if (valid)
@@ -212,6 +237,18 @@ static int simplify(int error)
     }
 }
 
+/* OpenSSL takes the last issuer for an authority even if only its key usage or Netscape type says so. RFC
+ * 5280 4.2.1.9 demands CA:TRUE of every version 3 issuer. */
+static bool issuers_are_authorities(X509_STORE_CTX *store)
+{
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    for (int i = 1; i < sk_X509_num(chain); i++) {
+        if ((X509_get_extension_flags(sk_X509_value(chain, i)) & (EXFLAG_CA | EXFLAG_V1)) == 0)
+            return false;
+    }
+    return true;
+}
+
 static int judge_use(X509_STORE_CTX *store, uint32_t use)
 {
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
@@ -234,6 +271,8 @@ static int judge_peer(X509_STORE_CTX *store, const char *server)
 {
     if (X509_verify_cert(store) != 1)
         return simplify(X509_STORE_CTX_get_error(store));
+    if (!issuers_are_authorities(store))
+        return X509_V_ERR_INVALID_CA;
     int error = judge_use(store, server != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
     return error == X509_V_OK && server != NULL ? judge_name(store, server) : error;
 }
