@@ -199,6 +199,20 @@ static void loop_main(void *arg)
     uv_run(&l->uv, UV_RUN_DEFAULT);
 }
 
+/* When descriptors run out in uv_loop_init, libuv leaks its epoll descriptor, or aborts if it is the first
+ * loop of the process. So this first checks that enough are free. Returns 0 or -errno. */
+static int init_uv_loop(uv_loop_t *loop)
+{
+    enum { NEEDED = 7 }; /* epoll, io_uring, an eventfd, and the signal pipes of the loop and the process */
+    int fds[NEEDED], count = 0;
+    while (count < NEEDED && (fds[count] = eventfd(0, EFD_CLOEXEC)) >= 0)
+        count++;
+    int rc = count < NEEDED ? -errno : 0;
+    while (count > 0)
+        close(fds[--count]);
+    return rc < 0 ? rc : uv_loop_init(loop);
+}
+
 static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *ctx, struct env_loop **out)
 {
     struct real_loop *l = calloc(1, sizeof *l);
@@ -208,7 +222,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     l->env = CONTAINER_OF(e, struct real_env, base);
     l->handler = *h;
     l->ctx = ctx;
-    int rc = uv_loop_init(&l->uv);
+    int rc = init_uv_loop(&l->uv);
     if (rc < 0) {
         free(l);
         return rc;

@@ -34,7 +34,16 @@ static void reap(struct midge_server *s)
     pthread_join(s->control, NULL);
     free(s->config);
     s->config = NULL;
+    s->process = 0;
     s->phase = EMBED_IDLE;
+}
+
+/* Returns whether this is a forked child's copy of a running server. It has no threads, and its mutex may be
+ * locked forever. */
+static bool is_inherited(const struct midge_server *s)
+{
+    pid_t process = s->process;
+    return process != 0 && process != getpid();
 }
 
 /* Locks the server for a call that may wait for it. Returns false, unlocked, if the call is a misuse. */
@@ -43,6 +52,10 @@ static bool lock_to_wait(struct midge_server *s, struct midge_error *error)
     if (s == NULL || embed_log_in_callback()) {
         embed_fail(error, MIDGE_MISUSE,
                    s == NULL ? "the server is NULL" : "a log callback must not wait for a server");
+        return false;
+    }
+    if (is_inherited(s)) {
+        embed_fail(error, MIDGE_MISUSE, "the server runs in the parent process");
         return false;
     }
     pthread_mutex_lock(&s->lock);
@@ -206,7 +219,7 @@ enum midge_status midge_server_start(midge_server *server, const char *config, s
 {
     if (config == NULL)
         return embed_fail(error, MIDGE_MISUSE, "the configuration is NULL");
-    if (server != NULL && !embed_log_in_callback()) {
+    if (server != NULL && !is_inherited(server) && !embed_log_in_callback()) {
         host_setup_descriptors();
         embed_exit_watch(server);
     }
@@ -221,6 +234,7 @@ enum midge_status midge_server_start(midge_server *server, const char *config, s
         server->config = NULL;
         return unlock(server, fail_errno(error, "cannot start the server", rc));
     }
+    server->process = getpid();
     server->run++;
     server->phase = EMBED_CREATING;
     server->outcome = MIDGE_OK;
@@ -259,7 +273,7 @@ enum midge_status midge_server_stop(midge_server *server)
 
 int midge_server_port(midge_server *server)
 {
-    if (server == NULL)
+    if (server == NULL || is_inherited(server))
         return 0;
     pthread_mutex_lock(&server->lock);
     int port = is_ready(server) ? server_port(server->core) : 0;

@@ -14,6 +14,7 @@
 
 #include <midge.h>
 #include <pthread.h>
+#include <sys/types.h>
 
 enum { EMBED_LOOPS_MAX = 16 };
 
@@ -42,6 +43,7 @@ struct embed_request {
 struct midge_server {
     pthread_mutex_t lock;
     pthread_cond_t changed;
+    _Atomic pid_t process;             /* where the control thread exists; 0 while the server is idle */
     struct midge_server *next_started; /* under the lock of embed_exit.c */
 
     /* The settings change only while the server is idle. */

@@ -565,6 +565,47 @@ static void a_stop_releases_everything_while_a_forked_child_lives(void)
     host_free(h);
 }
 
+static void a_forked_child_does_not_wait_for_the_parents_server(void)
+{
+    struct host *h = host_new();
+    int status = -1;
+    CU_ASSERT_EQUAL_FATAL(start(h, LOCAL), MIDGE_OK);
+    pid_t child = fork();
+    if (child == 0) {
+        if (midge_server_wait_stopped(h->server, 0, NULL) != MIDGE_MISUSE ||
+            midge_server_reload(h->server, NULL, NULL) != MIDGE_MISUSE)
+            _exit(1);
+        midge_server_free(h->server);
+        _exit(0);
+    }
+    CU_ASSERT(waitpid(child, &status, 0) == child && status == 0);
+    CU_ASSERT_EQUAL(midge_server_reload(h->server, NULL, NULL), MIDGE_OK);
+    host_free(h);
+}
+
+static int lowest_free_descriptor(void)
+{
+    int fd = dup(STDERR_FILENO);
+    close(fd);
+    return fd;
+}
+
+static void a_start_without_enough_descriptors_fails_and_keeps_none(void)
+{
+    struct host *h = host_new();
+    struct rlimit before;
+    int lowest = lowest_free_descriptor();
+    CU_ASSERT_FATAL(getrlimit(RLIMIT_NOFILE, &before) == 0);
+    for (rlim_t spare = 0; spare < 5; spare++) {
+        CU_ASSERT(setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)lowest + spare, before.rlim_max}) == 0);
+        CU_ASSERT_EQUAL(start(h, LOCAL), MIDGE_FAILED);
+        CU_ASSERT_FATAL(setrlimit(RLIMIT_NOFILE, &before) == 0);
+        CU_ASSERT_EQUAL(lowest_free_descriptor(), lowest);
+    }
+    CU_ASSERT_EQUAL(start(h, LOCAL), MIDGE_OK);
+    host_free(h);
+}
+
 static midge_server *left_running;
 
 static void check_stopped(void)
@@ -591,6 +632,8 @@ static void a_host_may_close_its_descriptors_and_exit(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_host_may_close_its_descriptors_and_exit),
+    UNIT_TEST(a_forked_child_does_not_wait_for_the_parents_server),
+    UNIT_TEST(a_start_without_enough_descriptors_fails_and_keeps_none),
     UNIT_TEST(a_stop_releases_everything_while_a_forked_child_lives),
     UNIT_TEST(two_servers_start_and_stop_100_times),
     UNIT_TEST(errors_come_as_text),

@@ -9,7 +9,8 @@
  *
  * Threads. A server runs on threads of its own, which block all signals and end when it stops. A process may
  * have any number of servers. Any thread may call any function, also concurrently, except that nothing may
- * overlap midge_server_free of the same server. A server does not survive fork() in the child.
+ * overlap midge_server_free of the same server. In a child of fork(), a server that was running
+ * answers MIDGE_MISUSE, except that midge_server_port returns 0 and midge_server_free does nothing.
  *
  * The process. The library installs no signal handler, never calls exit(), writes nothing to stdout or
  * stderr, and leaves the allocator, the resource limits, the umask and the working directory alone.
