@@ -5,7 +5,7 @@
 
 static bool is_open(const struct options *o)
 {
-    return o->blank_login && !options_auth_required(o);
+    return (o->blank_login || o->password.len > 0) && !options_auth_required(o);
 }
 
 static bool is_loopback(slice host)
