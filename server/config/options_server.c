@@ -337,7 +337,7 @@ static const struct opt_key keys[] = {
     OPT_KEY("disable_sublist_cache no_sublist_cache", OPT_FIELD(OPT_BOOL, no_sublist_cache), OPT_NONE,
             OPT_RESTART("NoSublistCache"), "Accepted for compatibility; no effect."),
     OPT_KEY("proxy_protocol", OPT_FIELD(OPT_BOOL, proxy_protocol), OPT_NONE, OPT_RESTART("ProxyProtocol"),
-            "Expect a PROXY protocol header (version 1 or 2) on client connections, and take the client's "
+            "Accept a PROXY protocol header (version 1 or 2) on client connections, and take the client's "
             "address from it."),
     OPT_KEY("lame_duck_duration", OPT_FIELD_SET(OPT_DURATION, lame_duck_duration_ns, set_lame_duck_duration),
             OPT_DEFAULT(OPT_SECONDS(120)), OPT_RESTART("LameDuckDuration"),
