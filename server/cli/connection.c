@@ -262,7 +262,7 @@ void connection_close(void)
 
 const char *connection_try(bool login)
 {
-    const char *why = "no server is named";
+    const char *why = "no server is named", *refusal = NULL;
     for (slice rest = slice_str(settings_get()->urls); rest.len > 0;) {
         struct server_url url = dial_parse_url(cli_split(&rest, ','));
         connection_close();
@@ -271,9 +271,10 @@ const char *connection_try(bool login)
             return NULL;
         why =
             cli_str(cli_format("%s %s: %s", nc.refused ? "refused by" : "cannot connect to", url.shown, why));
+        refusal = nc.refused ? why : refusal;
     }
     connection_close();
-    return why;
+    return refusal != NULL ? refusal : why;
 }
 
 static void need_connection(void)

@@ -24,7 +24,7 @@ struct nats_message {
 };
 
 /* Connects to the first server that accepts the login. With `login` false it stops after a server's INFO if
- * that server wants credentials or TLS. Returns NULL, or the reason for the last failure. */
+ * that server wants credentials or TLS. Returns NULL, or the last refusal, or else the last failure. */
 const char *connection_try(bool login);
 bool connection_is_logged_in(void);
 void connection_close(void);

@@ -1,5 +1,8 @@
 /* midge kv: key-value buckets, in the form that the NATS client libraries use. Bucket B is the stream KV_B,
  * and its key K is the subject $KV.B.K. */
+#include "base/env.h"
+#include "base/list.h"
+#include "base/table.h"
 #include "base/time_text.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
@@ -9,10 +12,10 @@
 #include "server/cli/settings.h"
 
 #include <midge/headers.h>
+#include <stdlib.h>
 
 enum { VALUE_MAX = 64 << 20, HISTORY_MAX = 64 };
-#define DUPLICATE_WINDOW (120 * CLI_SECOND)
-#define NAME_BYTES       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+#define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
 static const struct flag add_flags[] = {
     {"history", FLAG_NUMBER, "N", "max_msgs_per_subject",
@@ -103,14 +106,13 @@ static slice put(slice headers, slice value)
 
 static void run_add(void)
 {
-    int64_t history = flag_number("history", 1), ttl = flag_number("ttl", 0);
+    int64_t history = flag_number("history", 1);
     if (history < 1 || history > HISTORY_MAX)
         cli_fail(CLI_USAGE, "--history must be from 1 to %d", HISTORY_MAX);
     slice config = cli_format("{\"name\":\"KV_%s\",\"subjects\":[\"$KV.%s.>\"],\"max_msgs_per_subject\":1,"
                               "\"discard\":\"new\",\"allow_rollup_hdrs\":true,\"deny_delete\":true,"
-                              "\"allow_direct\":true,\"duplicate_window\":%lld}",
-                              bucket(), bucket(),
-                              (long long)(ttl > 0 && ttl < DUPLICATE_WINDOW ? ttl : DUPLICATE_WINDOW));
+                              "\"allow_direct\":true}",
+                              bucket(), bucket());
     api_call(named(), cli_format("STREAM.CREATE.KV_%s", bucket()), flags_apply(config));
     output_line("Bucket %s was created", bucket());
 }
@@ -141,19 +143,54 @@ static void list_buckets(void)
         output_table_print(&t, "No buckets");
 }
 
-static bool print_key(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
+struct listed_key {
+    struct table_item item;
+    struct listed_key *next;
+    bool has_value;
+    char name[];
+};
+
+/* A key arrives more than once if it changes meanwhile, or if the reader resumes in the bucket's history.
+ * Its last entry decides, so nothing is printed before the end. */
+struct listing {
+    struct table by_name;
+    struct listed_key *first, *last;
+};
+
+static bool collect_key(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place)
 {
-    size_t *count = ctx;
+    struct listing *keys = ctx;
+    slice name = key_of(m->subject);
+    struct listed_key *key = table_get(&keys->by_name, name);
     (void)place;
-    if (!slice_eq_str(operation_of(m->headers), "PUT"))
-        return true;
-    if (flag_on("json"))
-        output_raw(
-            cli_format("%s\n  %.*s", *count == 0 ? "[" : ",", CLI_S(json_of_text(key_of(m->subject)))));
-    else
-        output_line("%.*s", CLI_S(key_of(m->subject)));
-    ++*count;
+    if (key == NULL) {
+        key = calloc(1, sizeof *key + name.len);
+        if (key == NULL)
+            cli_fail(CLI_FAILED, "out of memory");
+        memcpy(key->name, slice_ptr(name), name.len);
+        table_put(&keys->by_name, &key->item, slice_make(key->name, name.len));
+        QUEUE_APPEND(keys, key, next);
+    }
+    key->has_value = slice_eq_str(operation_of(m->headers), "PUT");
     return true;
+}
+
+static void print_keys(const struct listing *keys)
+{
+    size_t count = 0;
+    for (const struct listed_key *key = keys->first; key != NULL; key = key->next) {
+        if (!key->has_value)
+            continue;
+        struct arena *outer = cli_scope_begin();
+        if (flag_on("json"))
+            output_raw(cli_format("%s\n  %.*s", count == 0 ? "[" : ",", CLI_S(json_of_text(key->item.key))));
+        else
+            output_line("%.*s", CLI_S(key->item.key));
+        count++;
+        cli_scope_end(outer);
+    }
+    if (flag_on("json"))
+        puts(count == 0 ? "[]" : "\n]");
 }
 
 static struct reader_options reader_of(const char *pattern)
@@ -166,18 +203,19 @@ static struct reader_options reader_of(const char *pattern)
 
 static void run_ls(void)
 {
-    size_t count = 0;
+    struct listing keys = {.first = NULL};
     if (operand(0) == NULL) {
         list_buckets();
         return;
     }
     struct reader_options o = reader_of(operand(1));
     o.headers_only = true;
-    o.each = print_key;
-    o.ctx = &count;
+    o.each = collect_key;
+    o.ctx = &keys;
+    env_random(cli_env(), &keys.by_name.seed, sizeof keys.by_name.seed);
     reader_run(&o);
-    if (flag_on("json"))
-        puts(count == 0 ? "[]" : "\n]");
+    print_keys(&keys);
+    table_free_items(&keys.by_name);
 }
 
 static void run_put(void)

@@ -19,6 +19,7 @@ struct reader {
     const char *policy;
     char created[TIME_TEXT_MAX]; /* of the stream that `next` refers to */
     bool again;                  /* it has had a consumer before */
+    int batch;                   /* messages of one pull */
     uint64_t delivered;          /* by this consumer */
     uint64_t next; /* the stream sequence at which another consumer must start; 0: as the first */
 };
@@ -61,6 +62,8 @@ static int64_t create_consumer(struct reader *r)
     r->again = true;
     r->name = json_get_text(info, "name");
     r->delivered = 0;
+    int64_t most = json_get_int(info, "config.max_batch"); /* the server's max_request_batch */
+    r->batch = most > 0 && most < BATCH ? (int)most : BATCH;
     if (r->next == 0 && strcmp(r->policy, "new") == 0)
         r->next = (uint64_t)json_get_int(info, "delivered.stream_seq") + 1;
     return json_get_int(info, "num_pending");
@@ -83,9 +86,9 @@ static enum step pull(struct reader *r, unsigned sid)
     struct arena *outer = cli_scope_begin();
     connection_publish(api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%.*s", r->o->stream, CLI_S(r->name))),
                        r->inbox, SLICE_EMPTY,
-                       cli_format("{\"batch\":%d,\"expires\":%lld}", BATCH, (long long)PULL_EXPIRES));
+                       cli_format("{\"batch\":%d,\"expires\":%lld}", r->batch, (long long)PULL_EXPIRES));
     cli_scope_end(outer);
-    for (int n = 0; n < BATCH && step == STEP_MORE && !expired;) {
+    for (int n = 0; n < r->batch && step == STEP_MORE && !expired;) {
         struct nats_message m;
         outer = cli_scope_begin();
         if (!connection_next(&m, cli_now() + PULL_PATIENCE)) {

@@ -2,11 +2,13 @@
 """test_commands.py BUILD: runs the client commands of BUILD/midge against that server, and against $NATS_SERVER.
 
 With --all as a second argument the cluster case runs on the Go server too."""
+import contextlib
 import fcntl
 import json
 import os
 import pty
 import re
+import select
 import shutil
 import signal
 import socket
@@ -270,6 +272,43 @@ def test_replaced_bucket(p):
         p.run("kv", "put", "b", key, "v")
     watch.send_signal(signal.SIGCONT)
     assert watch.communicate()[0].endswith(b"first: v\n")
+
+
+def test_bucket_under_server_limits(p):
+    p.serve('jetstream { store_dir: js, limits { max_request_batch: 2, duplicate_window: "30s" } }')
+    for name, ttl, window in ("short", "10s", 10), ("b", "1h", 30):
+        p.run("kv", "add", name, "--ttl", ttl)
+        assert p.json("stream", "info", f"KV_{name}")["config"]["duplicate_window"] == window * 10**9
+    for key in "abcde":
+        p.run("kv", "put", "b", key, "v")
+    assert p.json("kv", "ls", "b") == list("abcde")
+    assert p.run("kv", "watch", "b", "--count", "5").count("PUT") == 5
+
+
+def test_keys_that_change_while_listed(p):
+    _, port = p.serve("jetstream { store_dir: js }")
+    p.run("kv", "add", "b", "--history", "5")
+    for key in "changed", "gone":
+        p.run("kv", "put", "b", key, "1")
+    with socket.create_server(("127.0.0.1", 0)) as proxy:
+        ls = p.start("kv", "ls", "b", "-s", f"127.0.0.1:{proxy.getsockname()[1]}", ready=False)
+        # The command may end with a reply unread, which resets its connection.
+        with proxy.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server, \
+                contextlib.suppress(ConnectionError):
+            changed = False
+            while data := (source := select.select([client, server], [], [])[0][0]).recv(65536):
+                if b"MSG.NEXT" in data and not changed:
+                    p.run("kv", "put", "b", "changed", "2")
+                    p.run("kv", "del", "b", "gone", "-f")
+                    changed = True
+                (server if source is client else client).sendall(data)
+    assert changed and ls.communicate()[0] == b"changed\n" and ls.returncode == 0
+
+
+def test_refusal_before_unreachable_server(p):
+    _, port = p.serve("authorization { token: secret }")
+    urls = f"127.0.0.1:{port},127.0.0.1:{p.port()}"
+    assert "Authorization Violation" in p.run("pub", "a", "b", "-s", urls, code=UNREACHABLE)
 
 
 def test_mirrored_bucket(p):
