@@ -66,7 +66,7 @@ play() {
     client "$column" "$program" "$loops" tests/clients/test_libnats_js.c "build/$type/tests/test_libnats_js"
     client "$column" "$program" "$loops" tests/clients/test_paho.c "build/$type/tests/test_paho"
     for source in tests/clients/*.mjs; do
-        [ "$source" = tests/clients/peer.mjs ] || client "$column" "$program" "$loops" "$source" node "$source"
+        [ -z "$(covers_of "$source")" ] || client "$column" "$program" "$loops" "$source" node "$source"
     done
 }
 
