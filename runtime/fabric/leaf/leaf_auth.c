@@ -71,15 +71,30 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
         f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
 }
 
+/* A peer filters messages and interest by the permissions that it received in the handshake, and sends no
+ * withheld interest later. So it must reconnect to use new rights. This side alone enforces lost ones. */
+static void follow_rules(struct leaf *f, const struct leaf_rules *before)
+{
+    if (!leaf_rules_cover(before, leaf_rules_of(f))) {
+        link_log(&f->link, LOG_INF,
+                 "Closing the connection so that the leaf node learns its new permissions");
+        link_close(&f->link, "Client Closed");
+        return;
+    }
+    f->narrowed = f->narrowed || !leaf_rules_cover(leaf_rules_of(f), before);
+    leaf_follow_account(f);
+}
+
 /* A connection that was checked again stays in its account, with what it may do now. */
 static void keep_in(struct leaf *f, const struct leaf_check *c)
 {
+    const struct leaf_rules *before = leaf_rules_of(f); /* valid for this turn */
     if (c->auth.account != f->principal.account)
         link_close(&f->link, "Client Closed");
     else if (!leaf_set_rules(f, NULL, &c->connect, c->connect.domain))
         link_close(&f->link, "Protocol Violation");
     else
-        leaf_follow_account(f);
+        follow_rules(f, before);
 }
 
 /* Keeps the check, or frees it. */
@@ -345,9 +360,31 @@ static void attempt(struct leaf_check *c, bool parked)
     }
 }
 
+/* The WebSocket listener has done the TLS handshake of its connections, so its pins apply to them. Closes the
+ * connection and returns false if none matches. */
+static bool check_websocket_pin(struct leaf *f)
+{
+    const char **pins = client_settings(leaf_nodes_of(f)->options.client_host)->websocket.tls_pins;
+    char pin[65];
+    if (!f->link.websocket || pins == NULL)
+        return true;
+    bool known = f->link.conn.tls != NULL && net_tls_peer_pin(f->link.conn.tls, pin);
+    for (; known && *pins != NULL; pins++) {
+        if (strcmp(*pins, pin) == 0)
+            return true;
+    }
+    link_log(&f->link, LOG_ERR, "TLS leafnode handshake error: certificate not pinned");
+    link_close(&f->link, "TLS Handshake Failure");
+    return false;
+}
+
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
 {
     const struct codec_leaf_connect *said = &c->connect;
+    if (!check_websocket_pin(f)) {
+        free(c);
+        return;
+    }
     c->leaf = f;
     c->loop = f->link.conn.loop;
     c->request = (struct auth_request){.user = said->user,
@@ -363,7 +400,7 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
                                        .connection_type = f->link.websocket ? ACCOUNT_CONN_LEAFNODE_WS
                                                                             : ACCOUNT_CONN_LEAFNODE};
     c->request.cert = f->cert;
-    c->request.tls_map = !f->link.websocket && leaf_inbound_state_of(f)->inbound.tls_map;
+    c->request.tls_map = leaf_inbound_state_of(f)->inbound.tls_map;
     env_random(f->link.params->env, &c->request.seed, sizeof c->request.seed);
     f->check = c;
     attempt(c, false);
@@ -398,6 +435,8 @@ void leaf_reauthenticate(struct leaf *f)
         review_dialled(f, t);
         return;
     }
+    if (!check_websocket_pin(f))
+        return;
     enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t); /* NULL: a check is running */
     if (r == PRINCIPAL_STAYS)
         leaf_follow_account(f);
@@ -412,7 +451,7 @@ void leaf_reauthenticate(struct leaf *f)
     c->fetched = c->asked = false;
     c->again = true;
     c->request.now = env_wall_ns(f->link.params->env) / INT64_C(1000000000);
-    c->request.tls_map = !f->link.websocket && leaf_inbound_state_of(f)->inbound.tls_map;
+    c->request.tls_map = leaf_inbound_state_of(f)->inbound.tls_map;
     snprintf(c->request.proxy, sizeof c->request.proxy, "%s", f->proxy);
     attempt(c, false);
 }

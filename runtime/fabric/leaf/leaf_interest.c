@@ -710,7 +710,7 @@ void leaf_follow_streams(struct leaf *f)
 static bool is_refused(struct leaf *f, slice subject, slice queue)
 {
     enum leaf_verdict v = leaf_rules_may_subscribe(leaf_rules_of(f), subject, queue);
-    if (v == LEAF_VIOLATION)
+    if (v == LEAF_VIOLATION && !f->narrowed)
         leaf_permission_violation(f, false, subject);
     return v != LEAF_ALLOW;
 }

@@ -60,6 +60,7 @@ struct leaf {
     struct cert_identity *cert; /* of a certificate that names the user */
     /* Set before registration, replaced after a hub's later INFO, and read under an epoch. */
     _Atomic(struct leaf_rules *) rules;
+    bool narrowed; /* its user has lost rights since the handshake, which the peer does not know */
     /* What the peer may send and get beyond the rules; under the outbox lock. */
     struct leaf_grants may_send, may_get;
     bool greeted;       /* INFO has been sent to an accepted peer */

@@ -268,6 +268,34 @@ bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool
     return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);
 }
 
+/* Returns whether each entry of `narrow` lies within one of `wide`. */
+static bool list_covers(struct codec_json_strings wide, struct codec_json_strings narrow)
+{
+    bool covered = true;
+    size_t at = 0; /* Each search starts at the last match, so lists in the same order take linear time. */
+    for (size_t i = 0; covered && i < narrow.count; i++) {
+        const struct permission_entry n = entry_of(narrow.items[i]);
+        covered = false;
+        for (size_t k = 0; !covered && k < wide.count; k++, at++) {
+            const struct permission_entry w = entry_of(wide.items[at % wide.count]);
+            covered = slice_eq(n.queue, w.queue) && codec_subject_subset(n.subject, w.subject);
+        }
+    }
+    return covered;
+}
+
+static bool covers(const struct codec_permission *wide, const struct codec_permission *narrow)
+{
+    return (wide->allow.count == 0 || (narrow->allow.count > 0 && list_covers(wide->allow, narrow->allow))) &&
+           list_covers(narrow->deny, wide->deny);
+}
+
+bool leaf_rules_cover(const struct leaf_rules *wide, const struct leaf_rules *narrow)
+{
+    return covers(&wide->rights.publish, &narrow->rights.publish) &&
+           covers(&wide->rights.subscribe, &narrow->rights.subscribe);
+}
+
 bool leaf_rules_same_domain(const struct leaf_rules *r)
 {
     return r->same_domain;

@@ -80,4 +80,8 @@ const struct codec_permission *leaf_rules_gets(const struct leaf_rules *r);
 /* Returns the `user` of the configuration, or NULL, without taking a reference. */
 struct permissions *leaf_rules_user(const struct leaf_rules *r);
 
+/* Returns whether the user of `wide` may do all that the user of `narrow` may. It compares single entries,
+ * so it can return false for lists that say the same in different ways. */
+bool leaf_rules_cover(const struct leaf_rules *wide, const struct leaf_rules *narrow);
+
 #endif

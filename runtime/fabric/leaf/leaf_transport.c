@@ -57,6 +57,8 @@ void leaf_open(struct leaf *f)
 {
     struct link *l = &f->link;
     const struct leaf_inbound *inbound = &leaf_inbound_state_of(f)->inbound;
+    if (inbound->tls_map && l->conn.tls != NULL) /* The WebSocket listener has done the handshake. */
+        leaf_store_certificate(f);
     if (l->conn.layer != NULL || inbound->tls == NULL) {
         leaf_send_first_info(f);
     } else if (inbound->tls_first && inbound->tls_wait > 0) {
