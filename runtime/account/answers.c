@@ -218,6 +218,17 @@ bool answers_has(struct answers *t, uint64_t id)
     return found;
 }
 
+struct answer *answers_take(struct answers *t, uint64_t id, const struct account *requestor)
+{
+    pthread_mutex_lock(&t->lock);
+    struct answer *a = lookup(t, id);
+    bool found = a != NULL && a->requestor == requestor;
+    if (found)
+        take_out(t, a);
+    pthread_mutex_unlock(&t->lock);
+    return found ? a : NULL;
+}
+
 bool answers_remove(struct answers *t, struct answer *a)
 {
     pthread_mutex_lock(&t->lock);

@@ -28,7 +28,7 @@ enum {
  * requestor, so both outlive the entry. */
 struct answer_grant {
     const struct account *importer, *exporter; /* NULL: the entry depends on no import */
-    slice subject;                             /* the import's subject in the exporting account */
+    slice subject;                             /* the import's, or a pull request's own, in the exporter */
 };
 
 struct answer {
@@ -89,6 +89,10 @@ struct answer *answers_find(struct answers *t, uint64_t id, int64_t now);
 
 /* Returns true if the table has an entry with this id. */
 bool answers_has(struct answers *t, uint64_t id);
+
+/* Removes the entry with this id if it is that requestor's, and returns it for the caller to drop; or NULL.
+ */
+struct answer *answers_take(struct answers *t, uint64_t id, const struct account *requestor);
 
 /* Take out: true for the one who did it, who has the table's reference then. */
 bool answers_remove(struct answers *t, struct answer *a);

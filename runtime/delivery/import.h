@@ -40,7 +40,8 @@ struct imports {
     struct net_loop *sweeper;            /* that loop */
     struct net_task arm;                 /* hands the timer from a worker to a connection loop */
     struct net_timer timer;
-    size_t sweep_at; /* the account at which the sweep resumes */
+    _Atomic uint64_t seed; /* for the ids of pull requests that pass several imports; 0: not drawn yet */
+    size_t sweep_at;       /* the account at which the sweep resumes */
 };
 
 /* Initializes `im`. Returns false on allocation failure. */

@@ -1,7 +1,45 @@
 /* Answers on their way back, and those that never come. */
 #include "delivery/import_private.h"
 
+#include "account/reply_prefix.h"
+#include "base/hash.h"
+#include "base/pull_cancel.h"
+#include "delivery/event.h"
+
+#include <midge/subject.h>
+
 /* ---- asked ---- */
+
+bool import_is_pull(slice subject)
+{
+    static const char call[] = ".CONSUMER.MSG.NEXT.";
+    return subject.len >= sizeof call && memmem(subject.ptr, subject.len, call, sizeof call - 1) != NULL &&
+           codec_subject_is_literal(subject);
+}
+
+static uint64_t id_from_reply(const struct delivery *d, slice reply)
+{
+    _Atomic uint64_t *seed = &d->host->imports->seed;
+    if (atomic_load(seed) == 0) {
+        uint64_t none = 0, drawn;
+        env_random(d->host->env, &drawn, sizeof drawn);
+        atomic_compare_exchange_strong(seed, &none, drawn | 1);
+    }
+    return hash_bytes(reply, atomic_load(seed)) % ANSWER_IDS;
+}
+
+/* A pull request that has passed another import gets an id by which that import's cancellation finds it. */
+static uint64_t choose_id(struct delivery *d, const struct answer_request *r)
+{
+    uint64_t flag = r->latency != NULL ? ANSWER_MEASURED : 0;
+    slice reply = reply_prefix_strip(r->reply);
+    if (slice_starts(reply, SLICE_LIT("_R_.")) && import_is_pull(r->grant.subject)) {
+        uint64_t id = id_from_reply(d, reply) + flag;
+        if (!answers_has(&r->owner->answers, id))
+            return id;
+    }
+    return delivery_random64(d) % ANSWER_IDS + flag;
+}
 
 /* The subject that the responder answers to. */
 static slice reply_subject(const struct delivery *d, const struct sub *answers, uint64_t id, bool measured,
@@ -32,7 +70,7 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
         return NULL;
     }
     bool measured = r->latency != NULL;
-    a->id = delivery_random64(d) % ANSWER_IDS + (measured ? ANSWER_MEASURED : 0);
+    a->id = choose_id(d, r);
     a->export = r->export;
     a->generation = r->generation;
     atomic_init(&a->granted_in, r->generation);
@@ -162,13 +200,43 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     enum delivery_verdict verdict = DELIVERY_YES;
     if (n == 0 && from->patient)
         verdict = from->stall > 0 ? DELIVERY_NOT_NOW : DELIVERY_NO;
-    if (verdict != DELIVERY_NOT_NOW && (last || n == 0) && answers_remove(&owner->answers, a))
+    if (verdict != DELIVERY_NOT_NOW && (last || n == 0) && answers_remove(&owner->answers, a)) {
+        if (n == 0 && from->from != FROM_INTERNAL) /* A consumer on this server notices by itself. */
+            import_cancel_pull(d, owner, a);
         answer_drop(a, &d->loop->reader);
+    }
     answer_drop(a, &d->loop->reader);
     return verdict;
 }
 
 /* ---- never answered ---- */
+
+void import_cancel_pull(struct delivery *d, struct account *owner, const struct answer *a)
+{
+    char reply[REPLY_MEASURED_LEN], text[sizeof PULL_CANCEL + REPLY_MEASURED_LEN];
+    const struct share *share = account_share(owner);
+    if (a->grant.exporter != owner || !import_is_pull(a->grant.subject) || share == NULL)
+        return;
+    const struct sub *answers = atomic_load_explicit(&owner->answers_sub, memory_order_acquire);
+    struct codec_out body = codec_out_on(text, sizeof text);
+    codec_out_put(&body, SLICE_LIT(PULL_CANCEL));
+    codec_out_put(&body, reply_subject(d, answers, a->id, a->id >= ANSWER_MEASURED, reply));
+    slice subject = delivery_mapped(d, share, a->grant.subject, d->depth + 1);
+    if (subject.len > 0)
+        event_send(d, owner, subject, &body);
+}
+
+void import_forward_cancel(struct delivery *d, const struct service_import *im, slice target)
+{
+    struct account *owner = im->exporter->account;
+    uint64_t id = id_from_reply(d, target);
+    struct answer *a = answers_take(&owner->answers, id, im->importer->account);
+    if (a == NULL)
+        a = answers_take(&owner->answers, id + ANSWER_MEASURED, im->importer->account);
+    if (a != NULL)
+        import_cancel_pull(d, owner, a);
+    import_settle(d, a, 408);
+}
 
 void import_settle(struct delivery *d, struct answer *list, int status)
 {

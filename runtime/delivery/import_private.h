@@ -71,6 +71,13 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
 /* Releases a list of removed entries. Those with latency tracking publish a metric with `status`, unless
  * it is 0. */
 void import_settle(struct delivery *d, struct answer *list, int status);
+/* Returns whether a request on this subject is a pull request, under any API prefix. The grant of its entry
+ * holds that subject instead of the import's. */
+bool import_is_pull(slice subject);
+/* If the removed entry is that of a pull request, cancels it at its consumer (base/pull_cancel.h). */
+void import_cancel_pull(struct delivery *d, struct account *owner, const struct answer *a);
+/* Removes and cancels the pull request that came through `im` with the reply subject `target`, if any. */
+void import_forward_cancel(struct delivery *d, const struct service_import *im, slice target);
 
 /* import_table.c: returns the account's response subscription, which lives as long as the account. It is
  * created for the first request, so peers learn of it before they receive that request. Returns NULL on

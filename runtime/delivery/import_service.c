@@ -2,6 +2,7 @@
 #include "delivery/import_private.h"
 #include "delivery/msg_trace.h"
 
+#include "base/pull_cancel.h"
 #include "interest/transform.h"
 
 static bool is_jetstream_api(const struct service_import *im)
@@ -59,16 +60,24 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     return d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
 }
 
+/* Returns the exporter's subject for a pull request, and an empty slice for any other message. */
+static slice pull_subject(struct delivery *d, const struct service_import *im, const struct message *m)
+{
+    slice subject = subject_there(im, m->subject, &d->levels[d->depth + 1].subject);
+    return import_is_pull(subject) ? subject : SLICE_EMPTY;
+}
+
 /* The reply subject that the responder sees; false: there can be no answer. */
 static bool expect(struct delivery *d, const struct service_import *im, const struct message *m,
                    struct latency *l, char text[REPLY_MEASURED_LEN], struct answer **answer, slice *reply)
 {
+    slice pull = pull_subject(d, im, m), granted = pull.len > 0 ? pull : im->subject;
     const struct answer_request r = {.owner = im->exporter->account,
                                      .requestor = im->importer->account,
                                      .reply = m->reply,
                                      .export = im->export,
                                      .generation = im->importer->generation,
-                                     .grant = {im->importer->account, im->exporter->account, im->subject},
+                                     .grant = {im->importer->account, im->exporter->account, granted},
                                      .response = im->export->response,
                                      .threshold = im->export->threshold,
                                      .latency = l};
@@ -117,7 +126,13 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
     if (sub->flags & IMPORT_SUB_ANSWERS)
         return import_answer(d, from, (struct account *)sub->target, m);
     const struct service_import *im = (const struct service_import *)sub->target;
-    return takes(d, from, im, m->subject) ? request(d, from, im, m) : DELIVERY_NO;
+    if (!takes(d, from, im, m->subject))
+        return DELIVERY_NO;
+    slice cancelled = m->reply.len == 0 ? pull_cancel_target(m->data) : SLICE_EMPTY;
+    if (cancelled.len == 0 || pull_subject(d, im, m).len == 0)
+        return request(d, from, im, m);
+    import_forward_cancel(d, im, cancelled);
+    return DELIVERY_YES;
 }
 
 const struct delivery_ops import_service_ops = {.take = take};

@@ -264,12 +264,13 @@ static bool is_wanted_in_system(void *ctx, const struct answer *a)
 }
 
 /* Those whose time is over have another status than those that nobody waits for. */
-static void settle_due(struct delivery *d, struct answer *list)
+static void settle_due(struct delivery *d, struct account *owner, struct answer *list)
 {
     while (list != NULL) {
         struct answer *a = list;
         list = a->next;
         a->next = NULL;
+        import_cancel_pull(d, owner, a);
         import_settle(d, a, a->deadline <= d->loop->now ? 504 : 408);
     }
 }
@@ -279,8 +280,9 @@ static void sweep_account(struct delivery *d, struct account *a, int *steps)
 {
     bool more = true;
     for (; *steps > 0 && more && answers_count(&a->answers) > 0; --*steps)
-        settle_due(d, answers_expire(&a->answers, d->loop->now, a->system ? is_wanted_in_system : is_wanted,
-                                     d, &more));
+        settle_due(
+            d, a,
+            answers_expire(&a->answers, d->loop->now, a->system ? is_wanted_in_system : is_wanted, d, &more));
 }
 
 static bool any_pending(const struct accounts *t)

@@ -1,6 +1,8 @@
 /* Validates and queues a pull request (semantics 13.7, jetstream-api.md 14). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/pull_cancel.h"
+
 #include <midge/ack.h>
 #include <midge/duration.h>
 #include <midge/headers.h>
@@ -189,9 +191,22 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
     }
 }
 
+static void cancel(struct consumer *c, slice target, int64_t now)
+{
+    struct request *r = c->waiting.first;
+    while (r != NULL && !pull_cancel_matches(target, r->reply))
+        r = r->next;
+    if (r == NULL)
+        return;
+    waiting_end(c, r);
+    used(c, now);
+}
+
 void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
-    if (r->reply.len > 0 && !is_push(c) && level_is_too_high(r->hdr))
+    if (r->reply.len == 0)
+        cancel(c, pull_cancel_target(r->data), now);
+    else if (!is_push(c) && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");
     else
         pull(c, r, now);
