@@ -1,6 +1,10 @@
 /* A stream with several replicas: its leader admits and proposes, all apply what the log gives back. */
 #include "stream_rig.h"
 
+#include "base/hash.h"
+
+#include <midge/subject.h>
+
 #define REPLICAS 2
 #define LOG_MAX  32
 
@@ -95,6 +99,71 @@ static void test_propose(void)
     CU_ASSERT_STRING_EQUAL(rig_publish(&g.replica[1], "s.a", NULL, ""), ""); /* does not lead */
     CU_ASSERT_EQUAL(g.proposed, g.applied);
     stop(&g);
+}
+
+#define EXPECTS(seq, filter) \
+    "Nats-Expected-Last-Subject-Sequence: " seq "\nNats-Expected-Last-Subject-Sequence-Subject: " filter "\n"
+
+static void test_expectation_sees_proposals(void)
+{
+    static struct group g;
+    struct stream_rig *leader = &g.replica[0];
+    start(&g, "\"subjects\":[\"s.>\"],\"allow_atomic\":true,\"allow_rollup_hdrs\":true");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.1", EXPECTS("0", "s.a.*"), ""), "");
+    SAYS(rig_publish(leader, "s.a.2", EXPECTS("0", "s.a.*"), ""), "10164");
+    SAYS(rig_publish(leader, "s.a.2",
+                     EXPECTS("0", "s.>") "Nats-Batch-Id: x\nNats-Batch-Sequence: 1\nNats-Batch-Commit: 1\n",
+                     ""),
+         "10164");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b.1", EXPECTS("0", "s.b.*"), ""), "");
+    SAYS(commit(&g), "\"seq\":2}");
+    rig_publish(leader, "s.c", "Nats-Rollup: ALL\n", "");
+    SAYS(rig_publish(leader, "s.a.1", EXPECTS("1", "s.a.1"), ""), "10164");
+    stream_proposal_dropped(leader->stream, &g.log[--g.proposed].e);
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.2", EXPECTS("1", "s.a.*"), ""), "");
+    SAYS(commit(&g), "\"seq\":3}");
+    stop(&g);
+}
+
+/* Returns the last sequence that matches the filter once the first `count` entries of the log are applied. */
+static size_t last_in_log(const struct group *g, size_t count, const char *filter)
+{
+    for (; count > 0; count--) {
+        const struct entry *n = &g->log[count - 1];
+        if (codec_subject_matches(slice_str(filter), n->e.message.subject))
+            return count;
+        if (strstr(n->hdr, "Nats-Rollup: all") != NULL)
+            break;
+    }
+    return 0;
+}
+
+/* Writers expect what is applied while the log lags. An admitted expectation must hold at its place in the
+ * log, and only a conflicting proposal may refuse one. */
+static void test_racing_writers(void)
+{
+    static const char *const filters[] = {"s.a.1", "s.a.2", "s.b.1", "s.b.2", "s.a.*", "s.b.>", "s.*.1", ">"};
+    static struct group g;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        start(&g, "\"subjects\":[\"s.>\"],\"allow_rollup_hdrs\":true");
+        for (uint64_t step = 0; step < LOG_MAX; step++) {
+            uint64_t draw = hash_bytes(slice_make(&step, sizeof step), seed);
+            const char *filter = filters[draw % 8];
+            size_t before = g.proposed, seen = last_in_log(&g, g.applied, filter);
+            char hdr[200];
+            snprintf(hdr, sizeof hdr, EXPECTS("%zu", "%s") "%s", seen, filter,
+                     (draw >> 8) % 8 == 0 ? "Nats-Rollup: all\n" : "");
+            bool written = false;
+            for (size_t i = g.applied; i < before; i++)
+                written |= codec_subject_matches(slice_str(filter), g.log[i].e.message.subject);
+            rig_publish(&g.replica[0], filters[(draw >> 16) % 4], hdr, "");
+            CU_ASSERT_EQUAL(g.proposed > before, !written && last_in_log(&g, before, filter) == seen);
+            if ((draw >> 24) % 4 == 0)
+                commit(&g);
+        }
+        commit(&g);
+        stop(&g);
+    }
 }
 
 static void test_counter(void)
@@ -351,6 +420,8 @@ int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
         UNIT_TEST(test_propose),
+        UNIT_TEST(test_expectation_sees_proposals),
+        UNIT_TEST(test_racing_writers),
         UNIT_TEST(test_counter),
         UNIT_TEST(test_step_down),
         UNIT_TEST(test_burst_of_puts),

@@ -43,14 +43,16 @@ static enum verdict admit_last_seq(struct incoming *d)
     return d->batch->msgs > 0 ? refuse(d, JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT) : VERDICT_PASS;
 }
 
-/* A subject that is being written to has no last sequence that could be expected. */
+/* A subject that is being written to or rolled up has no last sequence that could be expected. Within an
+ * atomic batch, a wildcard refers to the stream before the batch, so each message may repeat it. */
 static enum verdict admit_subject_seq(struct incoming *d)
 {
     uint64_t want;
     slice other = header_value(&d->headers, HEADER_EXPECTED_SUBJECT),
           subject = other.len > 0 ? other : d->subject;
     if (header_number(&d->headers, HEADER_EXPECTED_SUBJECT_SEQ, &want) &&
-        (inflight_find(d->batch, subject) != NULL || inflight_find(&d->s->inflight, subject) != NULL))
+        (inflight_find(d->batch, subject) != NULL || inflight_matches(&d->s->inflight, subject) ||
+         (want > 0 && d->s->inflight.rollups > 0)))
         return refuse(d, JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT);
     return rule_expected_subject_seq(d);
 }

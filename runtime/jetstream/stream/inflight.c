@@ -1,5 +1,6 @@
 #include "jetstream/stream/inflight.h"
 
+#include <midge/subject.h>
 #include <stdlib.h>
 
 struct inflight_id {
@@ -20,6 +21,16 @@ static void put(const struct inflight *f, struct table *t, struct table_item *it
 const struct inflight_subject *inflight_find(const struct inflight *f, slice subject)
 {
     return f->subjects.count == 0 ? NULL : table_get(&f->subjects, subject);
+}
+
+bool inflight_matches(const struct inflight *f, slice filter)
+{
+    if (!codec_subject_has_wildcard(filter))
+        return inflight_find(f, filter) != NULL;
+    const struct table_item *item = table_item_after(&f->subjects, NULL);
+    while (item != NULL && !codec_subject_matches(filter, item->key))
+        item = table_item_after(&f->subjects, item);
+    return item != NULL;
 }
 
 static struct inflight_subject *get_subject(struct inflight *f, slice subject)
@@ -107,6 +118,7 @@ bool inflight_add(struct inflight *f, const struct inflight_message *m)
     s->bytes += m->bytes;
     s->schedule = m->schedule;
     f->msgs++;
+    f->rollups += m->rolls_up_all;
     f->bytes += m->bytes;
     if (m->bytes > s->largest)
         s->largest = m->bytes;
@@ -114,7 +126,7 @@ bool inflight_add(struct inflight *f, const struct inflight_message *m)
     return true;
 }
 
-void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes)
+void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes, bool rolls_up_all)
 {
     struct inflight_subject *s = table_get(&f->subjects, subject);
     if (id.len > 0)
@@ -124,6 +136,8 @@ void inflight_remove(struct inflight *f, slice subject, slice id, uint64_t bytes
     s->msgs--;
     s->bytes -= bytes;
     f->msgs--;
+    if (rolls_up_all && f->rollups > 0)
+        f->rollups--;
     f->bytes -= bytes;
     update_growth(f, s);
     if (s->msgs == 0)

@@ -22,7 +22,8 @@ struct inflight_growth {
 struct inflight {
     uint64_t seed; /* random seed of the hash tables */
     uint64_t msgs;
-    uint64_t bytes; /* as the store counts them */
+    uint64_t bytes;   /* as the store counts them */
+    uint64_t rollups; /* messages that roll up the whole stream */
     /* The stream's max_msgs_per_subject; 0 or less for none. The owner may change it at any time. */
     int64_t max_per_subject;
     struct inflight_growth growth; /* the sum over the subjects */
@@ -50,6 +51,7 @@ struct inflight_message {
     slice id;
     uint64_t bytes;
     bool schedule;
+    bool rolls_up_all;
     bool keep;
     slice hdr;
     slice data;
@@ -57,10 +59,13 @@ struct inflight_message {
 /* Counts a message. Returns false on allocation failure; the counts are then unchanged. */
 bool inflight_add(struct inflight *, const struct inflight_message *);
 /* Removes a message that has been applied or dropped. The arguments must equal those of inflight_add. */
-void inflight_remove(struct inflight *, slice subject, slice id, uint64_t bytes);
+void inflight_remove(struct inflight *, slice subject, slice id, uint64_t bytes, bool rolls_up_all);
 
 /* Returns the subject's entry, which is valid until the next change, or NULL. */
 const struct inflight_subject *inflight_find(const struct inflight *, slice subject);
+/* Returns true if the subject of a message matches the filter. With a wildcard, the cost is linear in the
+ * subjects in flight. */
+bool inflight_matches(const struct inflight *, slice filter);
 /* Returns true if a message with this Nats-Msg-Id is in flight. */
 bool inflight_has_id(const struct inflight *, slice id);
 /* Frees all entries. The struct stays usable and keeps its seed and its limit. */

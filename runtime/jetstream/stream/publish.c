@@ -51,6 +51,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
                                        .id = header_value(&d->headers, HEADER_MSG_ID),
                                        .bytes = size_of(d),
                                        .schedule = header_value(&d->headers, HEADER_SCHEDULE).len > 0,
+                                       .rolls_up_all = rollup_requested(d) == ROLLUP_ALL,
                                        .keep = s->config.allow_msg_counter,
                                        .hdr = d->hdr,
                                        .data = d->data};
@@ -64,7 +65,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
         out_set(&s->proposed_id, m.id); /* without memory it is empty, and matches no expected id */
         return true;
     }
-    inflight_remove(&s->inflight, m.subject, m.id, m.bytes);
+    inflight_remove(&s->inflight, m.subject, m.id, m.bytes, m.rolls_up_all);
     return false;
 }
 
@@ -114,7 +115,8 @@ uint64_t stream_last_proposed(const struct stream *s)
 void inflight_resolved(struct incoming *d)
 {
     if (d->s->inflight.msgs > 0)
-        inflight_remove(&d->s->inflight, d->subject, header_value(&d->headers, HEADER_MSG_ID), size_of(d));
+        inflight_remove(&d->s->inflight, d->subject, header_value(&d->headers, HEADER_MSG_ID), size_of(d),
+                        rollup_requested(d) == ROLLUP_ALL);
 }
 
 void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)

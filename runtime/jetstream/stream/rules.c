@@ -182,6 +182,12 @@ static bool is_word(slice text, const char *word)
     return text.len == strlen(word) && strncasecmp((const char *)text.ptr, word, text.len) == 0;
 }
 
+enum rollup rollup_requested(const struct incoming *d)
+{
+    slice value = header_value(&d->headers, HEADER_ROLLUP);
+    return is_word(value, "sub") ? ROLLUP_SUBJECT : is_word(value, "all") ? ROLLUP_ALL : ROLLUP_NONE;
+}
+
 enum verdict rule_rollup(struct incoming *d)
 {
     slice value = header_value(&d->headers, HEADER_ROLLUP);
@@ -190,9 +196,7 @@ enum verdict rule_rollup(struct incoming *d)
         return VERDICT_PASS;
     if (!d->admitted && !allowed && !d->entry->sourced)
         return refuse_text(d, JS_ERR_STREAM_ROLLUP_FAILED, "rollup not permitted");
-    enum rollup rollup = is_word(value, "sub")   ? ROLLUP_SUBJECT
-                         : is_word(value, "all") ? ROLLUP_ALL
-                                                 : ROLLUP_NONE;
+    enum rollup rollup = rollup_requested(d);
     if (!d->admitted && rollup == ROLLUP_NONE)
         return bad_rollup(d, value);
     d->rollup = allowed ? rollup : ROLLUP_NONE;

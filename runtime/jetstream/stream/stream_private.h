@@ -257,6 +257,7 @@ enum verdict rule_no_source(struct incoming *);
 enum verdict rule_duplicate(struct incoming *);
 enum verdict rule_expected_last_id(struct incoming *);
 enum verdict rule_rollup(struct incoming *);
+enum rollup rollup_requested(const struct incoming *); /* by the header, whether allowed or not */
 enum verdict rule_server_room(struct incoming *);
 enum verdict rule_ttl(struct incoming *);
 enum verdict rule_increment(struct incoming *); /* counter.c */
