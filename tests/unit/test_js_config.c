@@ -306,6 +306,29 @@ static void test_limits(void)
     stream_config_free(&c);
 }
 
+static int64_t inherited_threshold(const struct stream_config *stream, bool sourcing)
+{
+    const struct consumer_rules rules = {.account = JS_ACCOUNT_UNLIMITED, .stream = stream};
+    struct consumer_config c = {.durable_name = SLICE_LIT("c"),
+                                .deliver_subject = SLICE_LIT("to"),
+                                .ack_policy = CONSUMER_ACK_FLOW_CONTROL,
+                                .sourcing = sourcing};
+    CU_ASSERT_TRUE(consumer_config_check(&c, &rules, &failure));
+    int64_t threshold = c.inactive_threshold;
+    consumer_config_free(&c);
+    return threshold;
+}
+
+static void test_source_outlasts_inactivity_limit(void)
+{
+    struct stream_config stream = {
+        .retention = RETENTION_INTEREST, .num_replicas = 1, .consumer_limits.inactive_threshold = 5000};
+    CU_ASSERT_EQUAL(inherited_threshold(&stream, true), 0);
+    CU_ASSERT_EQUAL(inherited_threshold(&stream, false), 5000);
+    stream.retention = RETENTION_WORKQUEUE;
+    CU_ASSERT_EQUAL(inherited_threshold(&stream, true), 5000);
+}
+
 /* Many subjects are compared quickly, also if their wildcards cross, unless they have many shapes as well. */
 static void test_many_subjects(void)
 {
@@ -369,10 +392,15 @@ static void test_suspects(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_streams),          UNIT_TEST(test_suspects),
-    UNIT_TEST(test_consumers),        UNIT_TEST(test_stream_updates),
-    UNIT_TEST(test_consumer_updates), UNIT_TEST(test_bound_and_paused_consumers),
-    UNIT_TEST(test_lengths),          UNIT_TEST(test_limits),
+    UNIT_TEST(test_streams),
+    UNIT_TEST(test_suspects),
+    UNIT_TEST(test_consumers),
+    UNIT_TEST(test_stream_updates),
+    UNIT_TEST(test_consumer_updates),
+    UNIT_TEST(test_bound_and_paused_consumers),
+    UNIT_TEST(test_lengths),
+    UNIT_TEST(test_limits),
+    UNIT_TEST(test_source_outlasts_inactivity_limit),
     UNIT_TEST(test_many_subjects),
 };
 UNIT_MAIN("jetstream configurations", tests)

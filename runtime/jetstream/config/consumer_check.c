@@ -81,6 +81,14 @@ static bool settle_acks(struct consumer_check *k)
     return true;
 }
 
+/* Returns true for the consumer of a mirror or source whose removal would drop the messages not yet copied.
+ */
+static bool holds_backlog_of_copy(const struct consumer_check *k)
+{
+    return k->c.sourcing && k->c.durable_name.len > 0 && k->c.ack_policy == CONSUMER_ACK_FLOW_CONTROL &&
+           k->rules->stream->retention == RETENTION_INTEREST;
+}
+
 /* What was left out follows the stream, then the server and the account. */
 static bool settle_from_limits(struct consumer_check *k)
 {
@@ -94,7 +102,7 @@ static bool settle_from_limits(struct consumer_check *k)
         c->max_ack_pending = stream->max_ack_pending;
     if (c->inactive_threshold == 0 && stream->inactive_threshold > 0 && pedantic)
         return insist(k, "inactive_threshold must be set if it's configured in stream limits");
-    if (c->inactive_threshold == 0)
+    if (c->inactive_threshold == 0 && !holds_backlog_of_copy(k))
         c->inactive_threshold = stream->inactive_threshold;
     if (c->max_ack_pending == 0 && c->ack_policy != CONSUMER_ACK_NONE) {
         const int64_t limits[] = {server->max_ack_pending, k->rules->account.max_ack_pending};
