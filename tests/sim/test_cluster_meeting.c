@@ -39,8 +39,7 @@ static void fill(unsigned server, uint64_t messages)
     rig_run(&rig, 5 * RIG_SECOND);
 }
 
-/* The east has S with three messages. */
-static void open_apart(uint64_t seed, bool domains)
+static void open_empty(uint64_t seed, bool domains)
 {
     has_domains = domains;
     rig = (struct cluster_rig){.count = SERVERS};
@@ -49,6 +48,12 @@ static void open_apart(uint64_t seed, bool domains)
     for (unsigned i = 1; i < SERVERS; i++)
         rig.servers[i] = sim_server_beside(rig.servers[0], 1, config_of(i, false));
     rig_run(&rig, 10 * RIG_SECOND);
+}
+
+/* The east has S with three messages. */
+static void open_apart(uint64_t seed, bool domains)
+{
+    open_empty(seed, domains);
     fill(EAST, 3);
 }
 
@@ -198,6 +203,43 @@ static void an_empty_cluster_replaces_no_assignments(void)
     }
 }
 
+/* A cluster has no ID if one member has been down since before its first stream. */
+static void clusters_with_streams_and_no_id_stay_apart(void)
+{
+    for (unsigned seed = 0; seed < 24; seed++) {
+        const bool down[SERVERS] = {[EAST + 2] = seed % 3 != 0, [WEST + 2] = seed % 3 != 1};
+        bool west_is_blank = seed % 4 >= 2;
+        open_empty(seed, false);
+        for (unsigned i = 0; i < SERVERS; i++) {
+            if (down[i])
+                rig_stop(&rig, i);
+        }
+        rig_run(&rig, 10 * RIG_SECOND);
+        CU_ASSERT_FATAL(rig_create(&rig, EAST, "\"num_replicas\":2"));
+        CU_ASSERT_FATAL(rig_publish(&rig, EAST, 1, 3, 1, 20));
+        CU_ASSERT_FATAL(west_is_blank || rig_create(&rig, WEST, "\"num_replicas\":2"));
+        for (unsigned i = 0; i < SERVERS; i++) {
+            if (down[i])
+                continue;
+            rig_stop(&rig, i);
+            sim_server_again(rig.servers[i], config_of(i, true));
+            rig_run(&rig, seed % 2 ? 10 * RIG_SECOND : RIG_MS);
+        }
+        rig_run(&rig, 30 * RIG_SECOND);
+        rig_request(&rig, WEST, false, "$JS.API.STREAM.PURGE.S", "", RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, EAST, INFO, "", "\"messages\":3,"));
+        CU_ASSERT(rig_expect(&rig, WEST, INFO, "", west_is_blank ? "stream not found" : "\"messages\":0,"));
+        for (unsigned i = 0; i < SERVERS; i++) {
+            if (down[i])
+                sim_server_again(rig.servers[i], config_of(i, true));
+        }
+        rig_run(&rig, 30 * RIG_SECOND);
+        CU_ASSERT(!west_is_blank || rig_create(&rig, WEST, "\"num_replicas\":2"));
+        CU_ASSERT(each_has_its_own());
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_request_stays_in_its_cluster),
     UNIT_TEST(a_server_without_jetstream_belongs_to_its_cluster),
@@ -205,5 +247,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_third_cluster_reaches_one_jetstream),
     UNIT_TEST(another_system_account_is_not_refused),
     UNIT_TEST(an_empty_cluster_replaces_no_assignments),
+    UNIT_TEST(clusters_with_streams_and_no_id_stay_apart),
 };
 UNIT_MAIN("two clusters meet", tests)

@@ -18,6 +18,8 @@
  *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
  * *rival* if one of us two is blank, and the other has an ID that no member of the blank one's group has
  * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
+ *   8. A group can have streams and no ID, because rule 1 waits for every member. So members of two founded
+ *      groups are also rivals if the groups share no member, one of the two has no ID, and one is not blank.
  *
  * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
  * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
@@ -43,7 +45,10 @@ enum {
     AT_WANTS_REPLY = 32,
     AT_BLANK,
     AT_CLUSTER,
-    HELLO_SIZE = AT_CLUSTER + 8
+    HELLO_SIZE = AT_CLUSTER + 8,  /* the minimum */
+    AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
+    AT_MEMBERS = AT_MEMBER_COUNT + 8,
+    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id)
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -73,25 +78,33 @@ static bool is_member(const struct js_cluster *c, raft_id server)
     return false;
 }
 
-static bool is_blank(const struct js_cluster *c)
+static bool is_founded(const struct js_cluster *c)
 {
     const struct raft_status s = js_group_state(c->meta.group);
-    return c->identity.id == 0 && s.pindex > 0 && s.peers.count > 1 && is_member(c, c->self) &&
-           oldest_stream(c) == 0;
+    return s.pindex > 0 && s.peers.count > 1 && is_member(c, c->self);
+}
+
+static bool is_blank(const struct js_cluster *c)
+{
+    return c->identity.id == 0 && is_founded(c) && oldest_stream(c) == 0;
 }
 
 static void send_hello(struct js_cluster *c, bool wants_reply)
 {
     const struct raft_status s = js_group_state(c->meta.group);
-    uint8_t body[HELLO_SIZE] = {[AT_WANTS_REPLY] = wants_reply, [AT_BLANK] = is_blank(c)};
+    uint8_t body[HELLO_MAX] = {[AT_WANTS_REPLY] = wants_reply, [AT_BLANK] = is_blank(c)};
     memcpy(body + AT_SERVER, &c->self, sizeof c->self);
     memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
     memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
     raft_id cluster = js_peer_id(c->options.cluster);
     memcpy(body + AT_CLUSTER, &cluster, sizeof cluster);
     put_u64(body + AT_TERM, s.term);
+    size_t members = is_founded(c) ? s.peers.count : 0;
+    put_u64(body + AT_MEMBER_COUNT, members);
+    for (size_t i = 0; i < members; i++)
+        memcpy(body + AT_MEMBERS + i * sizeof(raft_id), &s.peers.ids[i], sizeof(raft_id));
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
-                    slice_make(body, sizeof body));
+                    slice_make(body, AT_MEMBERS + members * sizeof(raft_id)));
 }
 
 /* Lets the gateways refuse other IDs (gateway_identity.c). A server that is kept out serves no requests, so
@@ -130,9 +143,24 @@ static bool is_foreign(const struct js_cluster *c, const struct js_hello *h)
     return h != NULL && h->id != 0 && c->identity.id != 0 && h->id != c->identity.id;
 }
 
-/* Applies rule 7. */
+/* Returns true if the hello's sender and we are in founded groups that share no member. */
+static bool is_disjoint(const struct js_cluster *c, slice hello)
+{
+    uint64_t count = hello.len < AT_MEMBERS ? 0 : get_u64(hello.ptr + AT_MEMBER_COUNT);
+    if (count == 0 || count > RAFT_PEERS_MAX || hello.len < AT_MEMBERS + count * sizeof(raft_id))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (is_member(c, raft_id_of((const char *)hello.ptr + AT_MEMBERS + i * sizeof(raft_id))))
+            return false;
+    }
+    return is_founded(c);
+}
+
+/* Applies rules 7 and 8. */
 static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
 {
+    if (h != NULL && h->disjoint && (h->id == 0 || c->identity.id == 0) && !(h->blank && is_blank(c)))
+        return true;
     if (h == NULL || (c->identity.id != 0 ? !h->blank : h->id == 0) || is_member(c, h->server))
         return false;
     if (c->identity.id != 0)
@@ -309,6 +337,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
                          .cluster = raft_id_of(body + AT_CLUSTER),
                          .term = get_u64(m->data.ptr + AT_TERM),
                          .blank = body[AT_BLANK] != 0,
+                         .disjoint = is_disjoint(c, m->data),
                          .until = m->came + HELLO_TTL};
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -334,7 +363,7 @@ static enum raft_place place_of(slice subject)
 void js_identity_precede(struct js_cluster *c, slice subject)
 {
     enum raft_place to = place_of(subject);
-    if ((to == RAFT_TO_VOTE || to == RAFT_TO_APPEND) && (c->identity.id != 0 || is_blank(c)))
+    if ((to == RAFT_TO_VOTE || to == RAFT_TO_APPEND) && (c->identity.id != 0 || is_founded(c)))
         send_hello(c, false);
 }
 

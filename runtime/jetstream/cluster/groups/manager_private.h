@@ -205,6 +205,7 @@ struct js_hello {
     int64_t until; /* monotonic */
     bool blank;    /* the server has neither an ID nor a stream */
     bool logged;
+    bool disjoint; /* its meta group and ours share no member */
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */
