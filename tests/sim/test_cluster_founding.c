@@ -275,7 +275,9 @@ static void restore_beside_a_client(const char *config, uint64_t seed)
     CU_ASSERT(arrives(u.client, "\"created\"", RIG_SECOND));
     rig_run(&rig, 6 * RIG_SECOND);
     expect_first_pending();
-    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":1,"));
+    /* The last request for d can commit after the restore. Unless d overlaps c, it then succeeds. */
+    bool has_d = strcmp(config, QUEUE) != 0 && strstr(sim_client_text(other), "\"name\":\"d\"") != NULL;
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", has_d ? "\"total\":2," : "\"total\":1,"));
     for (unsigned i = 0; i < 3; i++)
         CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"ok\""));
     sim_client_close(other);
