@@ -4,7 +4,7 @@
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 . tests/tools/consumer.sh
-releases=(315967e 0498dfd)
+releases=(9438a35c 315967e 0498dfd)
 for release in "${releases[@]}"; do
     git cat-file -e "$release^{commit}" 2>/dev/null || skip "the git history lacks release $release"
 done
@@ -31,7 +31,7 @@ passes() {
     grep -q "^[1-9][0-9]* passed, $# failed\$" output && [ "$failing" = "$*" ] || { tail -n 30 output && return 1; }
 }
 
-# A test that is still in the tree unchanged runs anyway, and one that both releases have runs once.
+# A test that is still in the tree unchanged runs anyway, and one that several releases have runs once.
 declare -A seen
 for source in tests/unit/test_{codec_*,event_data,capture}.c; do seen[$(cksum <"$source")]=1; done
 root=$PWD

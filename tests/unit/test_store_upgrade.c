@@ -1,5 +1,5 @@
-/* Store directories of the release 315967e open whole, stopped cleanly or killed, alone and as a cluster.
- * tests/golden/store/README.md says what they hold. */
+/* Store directories of the releases 315967e and 9438a35c open whole, stopped cleanly or killed, alone and as
+ * a cluster. tests/golden/store/README.md says what they hold. */
 #include "midge_process.h"
 
 #include <poll.h>
@@ -160,8 +160,7 @@ static void open_twice(const char *fixture, int count)
     int reserved[SERVERS_MAX];
     use_midge();
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(u.dir));
-    CU_ASSERT_EQUAL_FATAL(
-        shell(out, "tar -xzf tests/golden/store/midge-315967e/%s.tar.gz -C %s", fixture, u.dir), 0);
+    CU_ASSERT_EQUAL_FATAL(shell(out, "tar -xzf tests/golden/store/midge-%s.tar.gz -C %s", fixture, u.dir), 0);
     for (int i = 0; i < count; i++)
         u.route_port[i] = reserve_port(&reserved[i]);
     for (int life = 0; life < 2; life++) {
@@ -177,14 +176,18 @@ static void open_twice(const char *fixture, int count)
 
 static void test_one_server(void)
 {
-    open_twice("stopped", 1);
-    open_twice("killed", 1);
+    open_twice("315967e/stopped", 1);
+    open_twice("9438a35c/stopped", 1);
+    open_twice("315967e/killed", 1);
+    open_twice("9438a35c/killed", 1);
 }
 
 static void test_cluster(void)
 {
-    open_twice("cluster-stopped", SERVERS_MAX);
-    open_twice("cluster-killed", SERVERS_MAX);
+    open_twice("315967e/cluster-stopped", SERVERS_MAX);
+    open_twice("9438a35c/cluster-stopped", SERVERS_MAX);
+    open_twice("315967e/cluster-killed", SERVERS_MAX);
+    open_twice("9438a35c/cluster-killed", SERVERS_MAX);
 }
 
 /* The way back: the Go server reads today's tombstones, floors and erased records, from the blocks alone. */
