@@ -92,6 +92,51 @@ static void test_seal(void)
          GET("1", "s.a||"));
 }
 
+#define SEALED       ANY ",\"sealed\":true"
+#define STILL_SEALED SEALED ",\"deny_delete\":true,\"deny_purge\":true"
+
+static void test_no_update_empties_a_sealed_stream(void)
+{
+    static const char *const updates[] = {STILL_SEALED ",\"max_msgs_per_subject\":1",
+                                          STILL_SEALED ",\"retention\":\"interest\"",
+                                          STILL_SEALED ",\"max_msgs\":1",
+                                          STILL_SEALED ",\"max_bytes\":1",
+                                          STILL_SEALED ",\"max_age\":1000000000",
+                                          STILL_SEALED ",\"allow_msg_ttl\":true"};
+    for (size_t n = 0; n < 2 * (sizeof updates / sizeof *updates); n++) {
+        struct stream_rig r;
+        rig_start(&r, ANY, n % 2 ? "file" : "memory");
+        rig_publish(&r, "s.a", NULL, "x");
+        rig_publish(&r, "s.a", NULL, "x");
+        rig_update(&r, SEALED);
+        rig_update(&r, updates[n / 2]);
+        rig_pass(&r, INT64_C(2000000000));
+        CU_ASSERT_STRING_EQUAL(rig_ask(&r, &(const struct step)STATE(NULL)), "2 1 2");
+        CU_ASSERT_FALSE(stream_config(r.stream)->allow_msg_ttl); /* sourced messages may have TTLs */
+        rig_stop(&r);
+    }
+}
+
+/* A restore and every later update send the configuration that sealing has left. */
+static void test_sealed_configuration_is_valid(void)
+{
+    static const char *const features[] = {
+        SEALED ",\"allow_msg_counter\":true", SEALED ",\"allow_msg_schedules\":true",
+        SEALED ",\"subject_delete_marker_ttl\":1000000000", SEALED ",\"allow_rollup_hdrs\":true"};
+    const struct stream_rules rules = {.account = JS_ACCOUNT_UNLIMITED};
+    for (size_t i = 0; i < sizeof features / sizeof *features; i++) {
+        struct stream_config sealed, again;
+        struct js_failure why = {0};
+        rig_config(&sealed, features[i], "file");
+        CU_ASSERT(stream_config_check_update(&sealed, &sealed, &why));
+        CU_ASSERT_FATAL(stream_config_copy(&again, &sealed));
+        CU_ASSERT(stream_config_check(&again, &rules, &why) && stream_config_equal(&sealed, &again));
+        CU_ASSERT(stream_config_check_update(&sealed, &again, &why));
+        stream_config_free(&sealed);
+        stream_config_free(&again);
+    }
+}
+
 /* covers: JS-122 (without consumers) JS-107 */
 static void test_interest(void)
 {
@@ -103,9 +148,14 @@ static void test_interest(void)
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_state),  UNIT_TEST(test_new_limit_takes_turns),
-        UNIT_TEST(test_limits), UNIT_TEST(test_window),
-        UNIT_TEST(test_seal),   UNIT_TEST(test_interest),
+        UNIT_TEST(test_state),
+        UNIT_TEST(test_new_limit_takes_turns),
+        UNIT_TEST(test_limits),
+        UNIT_TEST(test_window),
+        UNIT_TEST(test_seal),
+        UNIT_TEST(test_interest),
+        UNIT_TEST(test_no_update_empties_a_sealed_stream),
+        UNIT_TEST(test_sealed_configuration_is_valid),
     };
     return unit_run("stream_update", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

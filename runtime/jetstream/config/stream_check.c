@@ -110,12 +110,19 @@ static bool check_ages(struct stream_check *k)
     return true;
 }
 
+/* Sealing sets discard new and turns rollups off, whatever features the stream has. The result must stay
+ * valid, because restores and updates send it back. */
+static bool discards_new(const struct stream_config *c)
+{
+    return c->discard == STORE_DISCARD_NEW && !c->sealed;
+}
+
 static bool check_counter(struct stream_check *k)
 {
     const struct stream_config *c = &k->c;
     if (!c->allow_msg_counter)
         return true;
-    if (c->discard == STORE_DISCARD_NEW)
+    if (discards_new(c))
         return refuse(k, "counter stream cannot use discard new");
     if (c->allow_msg_ttl)
         return refuse(k, "counter stream cannot use message TTLs");
@@ -129,7 +136,7 @@ static bool check_counter(struct stream_check *k)
 /* Markers and schedules are roll-ups of their subjects, which need the right to purge. */
 static bool settle_rollup(struct stream_check *k, const char *must)
 {
-    if (k->c.allow_rollup_hdrs)
+    if (k->c.allow_rollup_hdrs || k->c.sealed)
         return true;
     if (k->rules->pedantic)
         return refuse(k, must);
@@ -167,7 +174,7 @@ static bool check_features(struct stream_check *k)
         return refuse(k, "discard new per subject requires max msgs per subject > 0");
     if (!check_markers(k))
         return false;
-    if (c->allow_msg_schedules && c->discard == STORE_DISCARD_NEW)
+    if (c->allow_msg_schedules && discards_new(c))
         return refuse(k, "message scheduling cannot use discard new");
     return !c->allow_msg_schedules ||
            settle_rollup(k, "message scheduling cannot be set if roll-ups are disabled");

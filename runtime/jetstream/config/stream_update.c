@@ -5,6 +5,16 @@
 #include "jetstream/config/tier_settings.h"
 #include <stdlib.h>
 
+/* A sealed stream has no max_age, and its discard policy keeps max_msgs and max_bytes from removing anything.
+ */
+static bool may_remove_sealed(const struct stream_config *old, const struct stream_config *next)
+{
+    int64_t before = old->max_msgs_per_subject, after = next->max_msgs_per_subject;
+    return (after > 0 && (before <= 0 || after < before)) ||
+           (next->retention == RETENTION_INTEREST && old->retention != RETENTION_INTEREST) ||
+           (next->allow_msg_ttl && !old->allow_msg_ttl);
+}
+
 /* What an update would take back or turn round that must stay: the reason, or NULL. */
 static const char *forbidden(const struct stream_config *old, const struct stream_config *next)
 {
@@ -19,6 +29,8 @@ static const char *forbidden(const struct stream_config *old, const struct strea
         return "stream configuration update can not cancel deny message deletes";
     if (old->deny_purge && !next->deny_purge)
         return "stream configuration update can not cancel deny purge";
+    if (old->sealed && may_remove_sealed(old, next))
+        return "stream configuration update can not remove messages of a sealed stream";
     return NULL;
 }
 
