@@ -212,7 +212,7 @@ struct store_hooks {
     void (*lost)(void *ctx, struct store_lost what);
     /* A replica may have what was lost: true when it will be brought by store_repair. */
     bool (*can_repair)(void *ctx, uint64_t first, uint64_t last);
-    /* With marker_ttl_ns: this message has expired; `last_of_subject` when no younger one remains. The owner
+    /* With marker_ttl_ns: this message has expired; `last_of_subject` when all of its subject have. The owner
      * removes it (or replaces it by a marker) through calls of its own, later. */
     void (*expired)(void *ctx, const struct store_msg *m, enum store_expire_why why, bool last_of_subject);
     /* A line for the server's log. */

@@ -450,6 +450,52 @@ static void a_marker_spares_a_new_value(void)
     stop(&w);
 }
 
+/* Every order of three lifetimes on one subject, with removals that commit at once or stay in flight. */
+static void a_marker_spares_older_messages(void)
+{
+    static const char *const ttls[] = {"Nats-TTL: 10\n", "Nats-TTL: 11\n", "Nats-TTL: 13\n", NULL};
+    for (unsigned n = 0; n < 128; n++) {
+        uint64_t lasting = 0;
+        struct store_state st;
+        begin(SUBJECTS ",\"subject_delete_marker_ttl\":10000000000", true);
+        for (unsigned i = 0; i < 3; i++) {
+            const char *ttl = ttls[n >> 2 * i & 3];
+            store_one(0, "s.a", ttl);
+            lasting += ttl == NULL;
+        }
+        for (int second = 0; second < 15; second++) {
+            pass(1);
+            if (n < 64)
+                commit(&w);
+        }
+        commit(&w);
+        store_state(stream_store(w.replicas[2].rig.stream), &st);
+        CU_ASSERT(lasting > 0 ? st.msgs == lasting && st.last == 3 : st.msgs == 1 && st.last == 4);
+        equal(&w);
+        stop(&w);
+    }
+}
+
+/* A follower applies a lower max_age, and leads when the subject has a new value. */
+static void a_new_leader_stores_no_outdated_marker(void)
+{
+    begin(SUBJECTS ",\"subject_delete_marker_ttl\":60000000000", false);
+    store_one(0, "s.a", NULL);
+    pass(20);
+    for (int k = 0; k < REPLICAS; k++)
+        configure(k, SUBJECTS ",\"subject_delete_marker_ttl\":60000000000,\"max_age\":10000000000", 2);
+    commit(&w);
+    pass(1);
+    commit(&w);
+    store_one(0, "s.a", NULL);
+    choose(&w, 1, 2);
+    commit(&w);
+    pass(1);
+    commit(&w);
+    CU_ASSERT_STRING_EQUAL(get(2, "3"), "s.a||x");
+    stop(&w);
+}
+
 /* The old leader's store had set the message aside for a marker that was never committed. */
 static void a_message_expires_everywhere_when_markers_end(void)
 {
@@ -579,6 +625,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_leader_checks_the_expected_id),
     UNIT_TEST(a_replica_that_lost_the_id_keeps_the_numbering),
     UNIT_TEST(a_marker_spares_a_new_value),
+    UNIT_TEST(a_marker_spares_older_messages),
+    UNIT_TEST(a_new_leader_stores_no_outdated_marker),
     UNIT_TEST(a_message_expires_everywhere_when_markers_end),
     UNIT_TEST(a_firing_schedule_spares_its_replacement),
     UNIT_TEST(a_snapshot_remembers_messages_that_are_gone),

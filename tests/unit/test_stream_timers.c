@@ -134,7 +134,46 @@ static void test_message_expires_though_its_marker_is_refused(void)
     rig_stop(&r);
 }
 
+/* Every order of four lifetimes on one subject: each message lives for its own, and one marker follows. */
+static void test_marker_waits_for_the_whole_subject(void)
+{
+    static const char *const ttls[] = {"Nats-TTL: 10\n", "Nats-TTL: 20\n", NULL, "Nats-TTL: never\n"};
+    for (unsigned n = 0; n < 512; n++) {
+        struct stream_rig r;
+        uint64_t ending[4] = {0}, left = 4;
+        rig_start(&r,
+                  "\"subjects\":[\"s.>\"],\"max_age\":30000000000,\"subject_delete_marker_ttl\":1000000000",
+                  n < 256 ? "memory" : "file");
+        for (unsigned i = 0; i < 4; i++) {
+            unsigned kind = n >> 2 * i & 3;
+            rig_publish(&r, "s.a", ttls[kind], "x");
+            ending[kind]++;
+        }
+        rig_pass(&r, 5 * SECOND);
+        for (int kind = 0; kind < 3; kind++) {
+            rig_pass(&r, 10 * SECOND);
+            left -= ending[kind];
+            CU_ASSERT_EQUAL_FATAL(state_of(&r).msgs, left);
+            CU_ASSERT_EQUAL_FATAL(state_of(&r).last, left == 0 ? 5 : 4);
+        }
+        rig_stop(&r);
+    }
+}
+
+static void test_subject_with_a_wildcard_gets_no_marker(void)
+{
+    struct stream_rig r;
+    rig_start(&r, MARKERS, "file");
+    rig_publish(&r, "s.a", "Nats-TTL: never\n", "x");
+    rig_publish(&r, "s.*", NULL, "x");
+    rig_pass(&r, 2 * SECOND);
+    CU_ASSERT(state_of(&r).msgs == 1 && state_of(&r).first == 1 && state_of(&r).last == 2);
+    rig_stop(&r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_marker_waits_for_the_whole_subject),
+    UNIT_TEST(test_subject_with_a_wildcard_gets_no_marker),
     UNIT_TEST(test_due_schedules_do_not_wait_for_a_timer),
     UNIT_TEST(test_publishes_do_not_postpone_schedules),
     UNIT_TEST(test_refused_schedule_fires_when_there_is_room),

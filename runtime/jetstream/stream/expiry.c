@@ -6,6 +6,7 @@
 
 #include <midge/duration.h>
 #include <midge/headers.h>
+#include <midge/subject.h>
 
 #define NS_PER_S     1000000000LL
 #define EXPIRE_COST  10 /* of one message, in the units of a budget */
@@ -28,7 +29,8 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why,
     if (s->ended)
         return;
     buf_u64(&s->expired, m->seq);
-    buf_u8(&s->expired, last_of_subject && !is_marker(m->hdr));
+    /* The rollup of a subject with a wildcard would remove other subjects. */
+    buf_u8(&s->expired, last_of_subject && !is_marker(m->hdr) && !codec_subject_has_wildcard(m->subject));
     buf_u32(&s->expired, (uint32_t)m->subject.len);
     buf_slice(&s->expired, m->subject);
 }
@@ -53,7 +55,14 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     return stream_ingest(s, &e, now) != STREAM_REFUSED;
 }
 
-static void handle_expired(struct stream *s, int64_t now)
+static bool is_newest(struct stream *s, slice subject, uint64_t seq)
+{
+    struct store_subject_state st;
+    return store_subject_state(s->store, subject, &st) == STORE_OK && st.last == seq;
+}
+
+/* `late`: an update of the limits has queued the messages, and their subjects may have new ones by now. */
+static void handle_expired(struct stream *s, bool late, int64_t now)
 {
     struct byte_buf expired = s->expired;
     struct byte_reader r = byte_reader_of(buf_view(&expired));
@@ -64,7 +73,8 @@ static void handle_expired(struct stream *s, int64_t now)
         slice subject = take_bytes(&r, take_u32(&r));
         struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = stream_wall(s, now)};
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
-        marker = marker && inflight_find(&s->inflight, subject) == NULL;
+        marker =
+            marker && inflight_find(&s->inflight, subject) == NULL && (!late || is_newest(s, subject, seq));
         if (!marker || !store_marker(s, subject, now))
             stream_submit(s, &gone, now);
     }
@@ -87,10 +97,12 @@ bool expire(struct stream *s, size_t budget, int64_t now)
     }
     if (!policy_expires_by_clock(s))
         return false;
+    if (s->expired.len > 0)
+        handle_expired(s, true, now);
     if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
         s->expire_at = wall + NS_PER_S;
     if (s->expired.len > 0)
-        handle_expired(s, now);
+        handle_expired(s, false, now);
     return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;
 }
 

@@ -4,6 +4,7 @@
  * after two seconds. Unless a call runs out of budget, the next one is due in 250 ms at the soonest. */
 #include "store/file/fs_private.h"
 
+#include "store/file/match_private.h"
 #include "store/msg_ttl.h"
 
 #define CHECK_MIN_NS 250000000LL
@@ -27,6 +28,37 @@ static void due_at(struct expire_run *x, int64_t at)
         x->due = at;
 }
 
+static bool is_handed_up(const struct file_store *fs, uint64_t seq)
+{
+    return seqmap_get(&fs->handed_up, seq) != NULL;
+}
+
+/* Sets `*all` if every message of the subject has been handed up. Both ends are tested first, so that a
+ * subject is searched about once. A message that is handed up `again` counts only if it is the newest. */
+static enum store_rc subject_expired(struct file_store *fs, slice subject, uint64_t seq, bool again,
+                                     bool *all)
+{
+    struct subject_entry *e = fs->subjects == NULL ? NULL : subject_index_find(fs->subjects, subject);
+    *all = e != NULL && e->msgs == 1;
+    if (e == NULL || *all || e->msgs > fs->handed_up.count)
+        return STORE_OK;
+    struct byte_buf name = {0}; /* a search may move the message's bytes */
+    buf_slice(&name, subject);
+    if (name.len != subject.len)
+        return STORE_NO_MEMORY;
+    const struct matcher f = {.kind = MATCH_LITERAL, .literal = buf_view(&name)};
+    struct store_subject_state st;
+    enum store_rc rc = fs_subject_state(&fs->base, f.literal, &st);
+    if (rc == STORE_OK && (!again || seq == st.last) && is_handed_up(fs, st.first)) {
+        struct store_msg m = {.seq = st.last};
+        while (rc == STORE_OK && m.seq > st.first && is_handed_up(fs, m.seq))
+            rc = walk_down(fs, &f, m.seq - 1, st.first, &m);
+        *all = rc == STORE_OK && m.seq == st.first;
+    }
+    buf_free(&name);
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
 /* The message leaves, one way or the other. */
 static enum store_rc let_go(struct expire_run *x, struct block *b, const struct store_msg *m,
                             enum store_expire_why why)
@@ -37,17 +69,17 @@ static enum store_rc let_go(struct expire_run *x, struct block *b, const struct 
     if (fs->limits.marker_ttl_ns <= 0)
         return fs_remove_message(
             fs, b, seq, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
+    bool repeated = is_handed_up(fs, seq), last;
     struct seqmap_entry *handed = seqmap_put(&fs->handed_up, seq);
     if (handed == NULL)
         return STORE_NO_MEMORY;
     handed->b = x->now;
-    struct subject_entry *e = fs->subjects == NULL ? NULL : subject_index_find(fs->subjects, m->subject);
-    enum store_rc rc = e == NULL ? STORE_OK : fs_exact_last(fs, m->subject, e);
+    enum store_rc rc = subject_expired(fs, m->subject, seq, repeated, &last);
     struct store_msg again;
     if (rc == STORE_OK)
         rc = block_message(b, seq, &again); /* looking for the last may have moved the bytes */
     if (rc == STORE_OK && fs->hooks.expired != NULL)
-        fs->hooks.expired(fs->hooks.ctx, &again, why, e != NULL && e->last == seq);
+        fs->hooks.expired(fs->hooks.ctx, &again, why, last);
     due_at(x, x->now + HAND_AGAIN);
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }

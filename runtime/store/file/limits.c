@@ -263,8 +263,9 @@ static enum store_rc set_limits(struct file_store *fs, const struct store_limits
     fs->age_from = fs->listed_through = 0;
     if (old.max_msgs <= 0 && old.max_bytes <= 0) /* it may have been opened without its limits */
         fs_suspect_front(fs);
-    /* Messages that wait for a marker were put off; without markers they are due at their own time again. */
-    bool waited = l->marker_ttl_ns <= 0 && fs->handed_up.count > 0;
+    /* Messages that wait for a marker were put off; without markers they are due at their own time again.
+     * Under another max_age they may not have expired. */
+    bool waited = (l->marker_ttl_ns <= 0 || l->max_age_ns != old.max_age_ns) && fs->handed_up.count > 0;
     if (waited)
         seqmap_free(&fs->handed_up);
     if (l->allow_ttl && (!old.allow_ttl || waited))

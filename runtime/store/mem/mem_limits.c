@@ -148,6 +148,25 @@ static bool handed_lately(struct check *c, uint64_t seq)
     return lately;
 }
 
+static bool is_handed_up(const struct mem_store *ms, uint64_t seq)
+{
+    return seqmap_get(&ms->handed_up, seq) != NULL;
+}
+
+/* Returns true if every message of the subject has been handed up. Both ends are tested first, so that a
+ * subject is walked about once. */
+static bool subject_expired(struct mem_store *ms, slice subject)
+{
+    struct store_subject_state st;
+    if (mem_subject_state(&ms->base, subject, &st) != STORE_OK || st.msgs > ms->handed_up.count ||
+        !is_handed_up(ms, st.first))
+        return false;
+    uint64_t seq = st.last;
+    while (seq > st.first && is_handed_up(ms, seq))
+        seq = pages_get(&ms->pages, seq)->older;
+    return seq == st.first;
+}
+
 /* The message leaves: removed, or with subject delete markers handed to the owner. */
 static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why why)
 {
@@ -157,6 +176,7 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
         mem_remove_message(ms, seq, false);
         return STORE_OK;
     }
+    bool repeated = is_handed_up(ms, seq);
     struct seqmap_entry *handed = seqmap_put(&ms->handed_up, seq);
     if (handed == NULL)
         return STORE_NO_MEMORY;
@@ -164,7 +184,7 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
     const struct mem_msg *m = pages_get(&ms->pages, seq);
     struct store_msg msg;
     mem_message(m, seq, &msg);
-    bool last = ms->subjects != NULL && m->subject_len > 0 && m->newer == 0;
+    bool last = (!repeated || m->newer == 0) && subject_expired(ms, msg.subject);
     if (ms->hooks.expired != NULL)
         ms->hooks.expired(ms->hooks.ctx, &msg, why, last);
     due_at(c, c->now + HAND_AGAIN);
@@ -278,8 +298,9 @@ static enum store_rc set_limits(struct mem_store *ms, const struct store_limits 
     ms->totals_due = true;
     ms->subjects_due = ms->subjects != NULL && l->max_per_subject > 0 &&
                        (old.max_per_subject <= 0 || l->max_per_subject < old.max_per_subject);
-    /* Messages that wait for a marker were put off; without markers they are due at their own time again. */
-    bool waited = l->marker_ttl_ns <= 0 && ms->handed_up.count > 0;
+    /* Messages that wait for a marker were put off; without markers they are due at their own time again.
+     * Under another max_age they may not have expired. */
+    bool waited = (l->marker_ttl_ns <= 0 || l->max_age_ns != old.max_age_ns) && ms->handed_up.count > 0;
     if (waited)
         seqmap_free(&ms->handed_up);
     if (!l->allow_ttl || waited)
