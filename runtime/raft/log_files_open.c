@@ -126,6 +126,20 @@ static int load_keys(struct file_log *l)
     return rc;
 }
 
+/* A quiet group keeps its blocks indefinitely, and the next start may lack the previous key. */
+static int convert_keys(struct file_log *l)
+{
+    char path[DISK_PATH_MAX];
+    int rc = 0;
+    for (size_t i = 0; i < l->block_count && rc == 0; i++) {
+        const struct block *b = &l->blocks[i];
+        if (!log_file_path(l, b->number, "key", path))
+            return -ENAMETOOLONG;
+        rc = raft_log_keyring_convert(l->keyring, l->disk, path, b->number, &b->key);
+    }
+    return rc;
+}
+
 /* The block that a killed process wrote last; block_count when there is none. */
 static size_t written_last(const struct file_log *l)
 {
@@ -221,6 +235,8 @@ int log_files_load(struct file_log *l, const char *group_dir, bool *damaged)
     int rc = open_dir(l, group_dir);
     if (rc == 0)
         rc = load_keys(l);
+    if (rc == 0)
+        rc = convert_keys(l); /* recover syncs the directory */
     if (rc == 0)
         rc = drop_index(l);
     return rc == 0 ? recover(l, damaged) : rc;

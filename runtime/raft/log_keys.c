@@ -70,6 +70,22 @@ int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, c
     return files_errno(rc);
 }
 
+int raft_log_keyring_convert(const struct raft_log_keyring *k, struct disk *disk, const char *path,
+                             uint32_t block, const struct raft_block_key *key)
+{
+    char text[512];
+    uint8_t kek[32], file[CRYPT_KEY_FILE_MAX];
+    if (!key->encrypted || !key->read_only || k->keys.prev_key.len == 0)
+        return 0;
+    /* The nonce stays, because the block's key stream depends on it. It seals only this seed. */
+    crypt_kek(k->keys.key, k->keys.info, context_of(k, block, text), kek);
+    bool sealed = crypt_key_seal(&key->key, kek, file);
+    explicit_bzero(kek, sizeof kek);
+    if (!sealed)
+        return -ENOMEM;
+    return files_errno(files_write(disk, path, slice_make(file, crypt_key_file_size(key->key.cipher)), NULL));
+}
+
 int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
                           uint8_t file[CRYPT_KEY_FILE_MAX])
 {

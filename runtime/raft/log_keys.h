@@ -1,7 +1,7 @@
 /* log_keys.h: the keys of an encrypted log, one a block: N.key beside N.blk, as the Go server writes them
  * (docs/spec/storage.md section 7). The key's info and context are the group's name; new keys are for
  * ChaCha20 whatever cipher streams have. Blocks under a previous key or another cipher, or without a key,
- * stay readable; nothing is appended to them any more, and the next snapshot takes them away.
+ * stay readable; a log that finds them so appends to a new block.
  *
  * Results are 0 or -errno: -ENOKEY (encrypted, and no key is configured), -EKEYREJECTED (none of them fits).
  * One thread at a time. */
@@ -26,6 +26,10 @@ void raft_log_keyring_free(struct raft_log_keyring *k);
 /* The key of the block whose key file would be `path`. Reads it. */
 int raft_log_keyring_load(const struct raft_log_keyring *k, struct disk *disk, const char *path,
                           uint32_t block, struct raft_block_key *out);
+/* Replaces the file of a loaded key that may need the previous server key by one under the current key. The
+ * block is unchanged. The caller syncs the directory. */
+int raft_log_keyring_convert(const struct raft_log_keyring *k, struct disk *disk, const char *path,
+                             uint32_t block, const struct raft_block_key *key);
 /* Makes the key of a new block. If that is encrypted, `file` gets the bytes of the key's file. */
 int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
                           uint8_t file[CRYPT_KEY_FILE_MAX]);

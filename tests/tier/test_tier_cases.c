@@ -274,6 +274,54 @@ static void keys_can_be_added_and_changed(void)
     rig_close(r);
 }
 
+/* One start with both keys converts the Raft logs too, however that run ends. */
+static void a_cluster_needs_its_previous_key_once(void)
+{
+    static const char *const steps[] = {TIER ", key: two, prev_key: one", TIER ", key: two"};
+    static const enum sim_end ends[] = {SIM_END_KILL, SIM_END_POWER, SIM_END_STOP};
+    for (size_t end = 0; end < 3; end++) {
+        open_with(3, TIER ", key: one", "\"num_replicas\":3," TIERED);
+        NEED(rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                       "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "\"config\""));
+        evict(1, 5, 1);
+        for (size_t step = 0; step < 2; step++) {
+            r->jetstream = steps[step];
+            for (unsigned i = 0; i < 3; i++)
+                sim_server_end(r->servers[i], ends[end]);
+            for (unsigned i = 0; i < 3; i++)
+                rig_start(r, i);
+            CU_ASSERT_TRUE(has_first(0));
+            CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":5"));
+        }
+        rig_close(r);
+    }
+}
+
+/* The leader changes its key last, and writes a checkpoint under the old one just before. */
+static void a_rolling_key_change_reaches_the_checkpoint(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with(3, TIER ", key: one", "\"num_replicas\":3," TIERED);
+    evict(1, 5, 1);
+    NEED(rig_replicas(r, 0, order) == 3);
+    r->jetstream = TIER ", key: two, prev_key: one";
+    for (unsigned i = 3; i-- > 0;) {
+        if (i == 0)
+            evict(6, 10, 1);
+        restart(order[i], SIM_END_STOP);
+        rig_run(r, PROBATION + 30 * RIG_SECOND);
+    }
+    r->jetstream = TIER ", key: two";
+    for (unsigned i = 0; i < 3; i++) {
+        rig_stop(r, i);
+        sim_server_wipe(r->servers[i]);
+    }
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(r, i);
+    CU_ASSERT_TRUE(rig_await(r, 0, CREATE, recovering(STREAM, "A/S/", 10), "\"config\"") && has_first(0));
+    rig_close(r);
+}
+
 /* The server that returns learns that its stream was deleted. */
 static void a_lost_server_spares_its_successor(void)
 {
@@ -613,6 +661,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(publishes_remember_evicted_messages),
     UNIT_TEST(a_name_can_be_used_again),
     UNIT_TEST(keys_can_be_added_and_changed),
+    UNIT_TEST(a_cluster_needs_its_previous_key_once),
+    UNIT_TEST(a_rolling_key_change_reaches_the_checkpoint),
     UNIT_TEST(a_lost_server_spares_its_successor),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
     UNIT_TEST(the_last_of_each_subject_is_found),

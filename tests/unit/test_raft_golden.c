@@ -289,12 +289,11 @@ static void an_encrypted_log_needs_its_key(void)
     CU_ASSERT_EQUAL_FATAL(raft_log_open_files(&c, &l, &damaged), 0);
     CU_ASSERT(l->last == 7 && !damaged);
     CU_ASSERT_EQUAL(raft_log_append(l, SLICE_LIT("new"), FIXTURE_NOW), 0);
-    CU_ASSERT_EQUAL(raft_log_compact(l, 7), 0);
     raft_log_close(l);
     keys.prev_key = SLICE_EMPTY;
-    c.base = 7;
     slice body;
     CU_ASSERT_EQUAL_FATAL(raft_log_open_files(&c, &l, &damaged), 0);
+    CU_ASSERT(!damaged && same_file(blk, was) && raft_log_read(l, 7, &body) == 0);
     CU_ASSERT(raft_log_read(l, 8, &body) == 0 && slice_eq_str(body, "new"));
     raft_log_close(l);
     scratch_remove();
