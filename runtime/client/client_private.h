@@ -23,7 +23,9 @@ static inline const char **client_pins(const struct client *c)
 static inline bool client_tls_map(const struct client *c)
 {
     const struct client_listener *own = client_listener(c);
-    return c->conn.tls != NULL && (own != NULL ? own->tls_map : client_settings(c->host)->tls_map);
+    /* A WebSocket port without TLS must not exempt MQTT clients from showing a certificate. */
+    return (c->conn.tls != NULL || c->kind == CLIENT_MQTT_WEBSOCKET) &&
+           (own != NULL ? own->tls_map : client_settings(c->host)->tls_map);
 }
 
 static inline int64_t client_ping_interval(const struct client *c)

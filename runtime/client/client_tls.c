@@ -278,7 +278,7 @@ void client_begin_upgraded(struct client *c)
         client_close(c, CLOSE_TLS);
         return;
     }
-    if (client_tls_map(c))
+    if (c->conn.tls != NULL && client_tls_map(c))
         read_certificate(c);
     client_started(c);
 }
