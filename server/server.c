@@ -241,24 +241,24 @@ static void worker_take_settings(struct net_loop *l, void *ctx)
     js_node_loop_reloaded(ctx, l);
 }
 
-bool server_apply_settings(struct server *s, void (*done)(void *ctx))
-{
-    struct js_node *js = s->jetstream;
-    bool ok = js == NULL || net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js) == 0;
-    return net_gather(s->host.loops, loop_take_settings, done, s) == 0 && ok;
-}
-
 /* [a loop] */
 static void all_have_settings(void *ctx)
 {
     evict_accounts(&((struct server *)ctx)->host);
 }
 
+bool server_apply_settings(struct server *s)
+{
+    struct js_node *js = s->jetstream;
+    bool ok = js == NULL || net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js) == 0;
+    return net_gather(s->host.loops, loop_take_settings, all_have_settings, s) == 0 && ok;
+}
+
 /* [any thread, online] The accounts of operators are others now. */
 static void jwt_accounts_changed(void *ctx)
 {
     struct server *s = ctx;
-    if (!server_apply_settings(s, all_have_settings))
+    if (!server_apply_settings(s))
         log_err(server_log(s), "out of memory: open connections keep their old permissions");
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);

@@ -210,7 +210,7 @@ static void apply_areas(struct server *s, unsigned areas)
         renew_leafs(s);
     if (areas & OPTIONS_AREA_PORTS_FILE)
         renew_ports_file(s);
-    if (!server_apply_settings(s, NULL))
+    if (!server_apply_settings(s))
         log_err(server_log(s), "out of memory: live connections keep their old settings");
     if (areas & OPTIONS_AREA_LABELS)
         announce_labels(s);

@@ -37,9 +37,9 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
         client_settings_changed(c);
         return true;
     }
-    /* A client of an operator's account keeps its place: when the limit is lowered, the newest are closed. */
-    bool stays =
-        p->account == account && c->authenticated && accounts_trust(accounts_now(&c->host->accounts)) != NULL;
+    /* A client that stays in its account keeps its place: when the limit is lowered, the newest are closed.
+     */
+    bool stays = p->account == account && c->authenticated;
     /* In one step: a delivery on another loop must never find the client without its deny list. */
     principal_set_permissions(p, &c->conn.out, perms);
     if (p->account != NULL)

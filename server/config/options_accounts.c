@@ -179,7 +179,7 @@ static bool set_account_mappings(struct opt_reader *r, void *into, const struct 
 #define OPT_OWNER struct account_limits
 static const struct opt_key limit_keys[] = {
     OPT_KEY("max_connections max_conn", OPT_FIELD(OPT_INTEGER, connections), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Client connections of the account."),
+            "Client and leaf node connections of the account."),
     OPT_KEY("max_subscriptions max_subs", OPT_FIELD(OPT_INTEGER, subscriptions), OPT_UNSET("unlimited"),
             OPT_LIVE, "Subscriptions of each of its connections."),
     OPT_KEY("max_payload max_pay", OPT_FIELD(OPT_SIZE, payload), OPT_UNSET("unlimited"), OPT_LIVE,

@@ -310,7 +310,7 @@ static const struct opt_key keys[] = {
             OPT_RESTART("MaxSubs"), "Maximum number of subscriptions of one connection."),
     OPT_KEY("max_sub_tokens max_subscription_tokens",
             OPT_FIELD_SET(OPT_INT, max_sub_tokens, set_max_sub_tokens), OPT_UNSET("unlimited"),
-            OPT_RESTART("MaxSubTokens"), "Maximum number of tokens in a subscription's subject, 1 to 255."),
+            OPT_RESTART("MaxSubTokens"), "Maximum number of tokens in a client's subscription, 1 to 255."),
     OPT_KEY("max_control_line", OPT_FIELD_SET(OPT_INT, max_control_line, set_max_control_line),
             OPT_DEFAULT(4096), OPT_LIVE, "Longest protocol line that a client may send, in bytes."),
     OPT_KEY("max_payload", OPT_FIELD_SET(OPT_INT, max_payload, set_max_payload), OPT_DEFAULT(1 << 20),

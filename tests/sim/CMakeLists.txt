@@ -142,6 +142,8 @@ midge_warnings_for(main_fabric_sim.c test_fabric_sim.c test_fabric_sim_bugs.c te
 midge_test(test_fabric_times test_fabric_times.c)
 midge_warnings_for(test_leaf_isolation.c)
 midge_test(test_leaf_isolation test_leaf_isolation.c)
+midge_warnings_for(test_leaf_limits.c)
+midge_test(test_leaf_limits test_leaf_limits.c)
 midge_warnings_for(test_prefixes.c)
 midge_test(test_prefixes test_prefixes.c)
 midge_warnings_for(test_shared_pulls.c)

@@ -90,10 +90,11 @@ static void end(struct link *l)
     leaf_drop_interest(f);
     principal_end_rate(&f->principal);
     if (f->principal.account != NULL) {
-        if (was_in)
-            leaf_report(f, CLIENT_LEFT);
         ledger_release(&f->principal.account->leafnodes, 1);
         account_unbind(f->principal.account, r);
+        /* The report tells the other servers the new counts. The epoch keeps the account for this turn. */
+        if (was_in)
+            leaf_report(f, CLIENT_LEFT);
     }
     f->principal.account = NULL;
     principal_end_login(&f->principal, l->conn.loop);

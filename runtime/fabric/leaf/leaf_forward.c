@@ -110,6 +110,18 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, str
         delivery_publish(d, from, f->principal.account, m);
 }
 
+/* The peer does not know the account's or user's limit, so a larger message is dropped and the connection
+ * stays. */
+static bool is_within_limit(const struct leaf *f, uint32_t size)
+{
+    if (size <= f->principal.max_payload)
+        return true;
+    log_limited_key(f->link.params->log, LOG_WRN, slice_str(f->link.label),
+                    "%s - Dropped a message of %u bytes: the account's or user's max_payload is %u",
+                    f->link.label, size, f->principal.max_payload);
+    return false;
+}
+
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -120,7 +132,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                           .client = &f->who};
     struct frame_message m;
     struct traced t;
-    if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
+    if (f->at == NULL || !is_within_limit(f, in->size) || !frame_read(&m, &from, in, payload, body))
         return;
     if (!leaf_may_send(f, &m.message)) {
         frame_read_free(&m, &from);

@@ -45,6 +45,7 @@ static void take_limit(struct leaf *f, slice json)
         limit = limit < INT32_MAX / 10 ? limit * 10 + (*at - '0') : INT32_MAX;
     f->peer_max_payload = limit;
     f->link.header_allowance = LEAF_HEADER_ALLOWANCE;
+    f->link.max_payload = UINT32_MAX; /* A dialling side has called leaf_apply_limits already. */
 }
 
 static void make_nonce(struct leaf *f)

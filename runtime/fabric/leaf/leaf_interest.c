@@ -366,7 +366,8 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
     if (local == 0 || queue.len > 0)
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
     if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
-        (f->link.peer.spoke || !is_api(a, subject, queue, local)))
+        (f->link.peer.spoke || !is_api(a, subject, queue, local) ||
+         leaf_rules_peer_refuses(leaf_rules_of(f), subject, queue)))
         now = 0;
     if (queue.len == 0 && now > 1)
         now = 1;

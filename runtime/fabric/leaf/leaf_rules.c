@@ -301,13 +301,17 @@ bool leaf_rules_same_domain(const struct leaf_rules *r)
     return r->same_domain;
 }
 
+bool leaf_rules_peer_refuses(const struct leaf_rules *r, slice subject, slice queue)
+{
+    return r->asks != NULL && !codec_subject_has_wildcard(subject) && !may_get(r->asks, subject, queue);
+}
+
 bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue)
 {
     if (is_server_interest(subject))
         return true;
-    if (r->asks != NULL && !codec_subject_has_wildcard(subject) && !may_get(r->asks, subject, queue))
-        return false; /* the hub would take it for a breach */
-    return leaves_some(&r->rights.publish, subject) && leaves_some(&r->sends, subject);
+    return !leaf_rules_peer_refuses(r, subject, queue) && leaves_some(&r->rights.publish, subject) &&
+           leaves_some(&r->sends, subject);
 }
 
 const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r)

@@ -70,6 +70,8 @@ bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice top
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
 /* Returns `same_domain` of the configuration. */
 bool leaf_rules_same_domain(const struct leaf_rules *r);
+/* Returns whether the server that we have dialled would treat this interest as a permissions violation. */
+bool leaf_rules_peer_refuses(const struct leaf_rules *r, slice subject, slice queue);
 /* Returns whether the peer could send anything for this interest of ours. If not, it is not advertised. */
 bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue);
 

@@ -54,7 +54,7 @@ void leaf_report(struct leaf *f, enum client_event_kind news)
                               .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
                               .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
                               .reason = l->reason != NULL ? l->reason : "Client Closed",
-                              .joined = news != CLIENT_LEAF};
+                              .joined = true};
     outbox_lock(&l->conn.out);
     r.out_msgs = l->conn.out.msgs;
     r.out_bytes = l->conn.out.bytes;
