@@ -1,6 +1,7 @@
 #include "client/client_private.h"
 
 #include "delivery/peers.h"
+#include "interest/shared_queue.h"
 
 #include <errno.h>
 #include <midge/subject.h>
@@ -62,7 +63,7 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 {
     const struct client_settings *s = client_settings(c->host);
     if (slice_eq(ev->queue, SLICE_LIT("_sys_")) || peers_is_tried_mark(ev->queue) ||
-        slice_starts(ev->queue, SLICE_LIT(PEERS_ONCE)))
+        slice_starts(ev->queue, SLICE_LIT(PEERS_ONCE)) || shared_queue_is(ev->queue))
         return refuse(c, ev);
     if (!is_admitted(c, ev->subject, ev->queue))
         return refuse(c, ev);
@@ -105,11 +106,18 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
 struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice sid, enum delivery_kind kind,
                            uint8_t flags, uint32_t max)
 {
-    const struct codec_client_sub ev = {.subject = subject, .queue = queue, .sid = sid};
+    struct codec_client_sub ev = {.subject = subject, .queue = queue, .sid = sid};
     struct sub *sub;
     if (!codec_subject_is_subscription(subject) || !may_subscribe(c, &ev))
         return NULL;
-    if (add_sub(c, &ev, kind, flags, max, &sub) == 0)
+    struct codec_out shared = {.grow = delivery_text_grow};
+    if (kind == DELIVERY_MQTT && queue.len > 0) {
+        shared_queue_put(&shared, queue, sid); /* the sid holds the filter */
+        ev.queue = codec_out_slice(&shared);
+    }
+    bool added = codec_out_ok(&shared) && add_sub(c, &ev, kind, flags, max, &sub) == 0;
+    free(shared.ptr);
+    if (added)
         return sub;
     client_log(c, LOG_ERR, "out of memory for a subscription");
     return NULL;
@@ -281,7 +289,7 @@ static void tell_removed(struct client *c, const struct sub *sub)
     client_quote(sub_subject(sub), subject);
     client_quote(sub_sid(sub), sid);
     if (sub_has_queue(sub)) {
-        client_quote(sub_queue(sub), queue);
+        client_quote(shared_queue_name(sub_queue(sub)), queue);
         client_err(c, "Permissions Violation for Subscription to %s using queue %s (sid %s)", subject, queue,
                    sid);
         log_inf(c->host->log, "Removed sub %s using queue %s (sid %s) for %s - not authorized", subject,

@@ -1,6 +1,7 @@
 #include "client/client_view.h"
 
 #include "client/client_private.h"
+#include "interest/shared_queue.h"
 #include "net/tls.h"
 #include <midge/memory.h>
 #include <midge/subject.h>
@@ -151,7 +152,7 @@ static struct client_sub_block *new_block(struct sub *const *subs, size_t count)
     for (size_t i = 0; i < count; i++) {
         b->subs[i] = (struct client_sub_view){
             .subject = keep(&arena, sub_subject(subs[i])),
-            .queue = keep(&arena, sub_queue(subs[i])),
+            .queue = keep(&arena, shared_queue_name(sub_queue(subs[i]))),
             .sid = keep(&arena, sub_sid(subs[i])),
         };
     }
@@ -198,7 +199,8 @@ bool client_overlaps(const struct client *c, slice pattern)
 
 uint64_t client_sub_look(const struct sub *sub, struct client_sub_view *v)
 {
-    *v = (struct client_sub_view){.subject = sub_subject(sub), .queue = sub_queue(sub), .sid = sub_sid(sub)};
+    *v = (struct client_sub_view){
+        .subject = sub_subject(sub), .queue = shared_queue_name(sub_queue(sub)), .sid = sub_sid(sub)};
     if (delivery_kind(sub) != DELIVERY_CLIENT && delivery_kind(sub) != DELIVERY_MQTT)
         return 0;
     struct client *c = (struct client *)sub->target;

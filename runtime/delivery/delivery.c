@@ -4,6 +4,7 @@
 #include "delivery/peers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/mapped_reply.h"
+#include "interest/shared_queue.h"
 
 #include <stdlib.h>
 
@@ -179,66 +180,13 @@ static bool accepts(struct delivery *d, const struct sub *s, const struct messag
 }
 
 /* Nobody here has got it: 0. */
-static uint32_t choose_remote(struct delivery *d, const struct sublist_group *g, const struct sub *s)
+static uint32_t choose_remote(struct delivery *d, const struct sub *s)
 {
-    if (s != NULL)
-        collect(d, peer_of(s), &g->queue);
+    if (s != NULL) {
+        slice queue = sub_queue(s);
+        collect(d, peer_of(s), &queue);
+    }
     return 0;
-}
-
-static bool has_other_filter(const struct sub *s, const struct sub *served)
-{
-    return delivery_kind(s) == DELIVERY_MQTT && !slice_eq(sub_sid(s), sub_sid(served));
-}
-
-static int by_sid(const void *a, const void *b)
-{
-    return slice_cmp(sub_sid(*(struct sub *const *)a), sub_sid(*(struct sub *const *)b));
-}
-
-static bool hand_to_one(struct delivery *d, struct origin *from, struct sub *const *members, uint32_t count,
-                        struct message *m)
-{
-    uint32_t at = sublist_queue_start(count, delivery_random(d));
-    for (uint32_t tried = 0; tried < count; tried++, at = sublist_queue_next(at, count)) {
-        if (hand_over(d, from, members[at], m) == DELIVERY_YES)
-            return true;
-    }
-    return false;
-}
-
-/* MQTT identifies a shared subscription by its name and its filter, which the sid holds. So when an MQTT
- * member has taken a message, one member here of each other filter gets it too. Returns their number. */
-static __attribute__((noinline)) uint32_t serve_other_filters(struct delivery *d, struct origin *from,
-                                                              const struct sublist_group *g,
-                                                              const struct sub *served, struct message *m)
-{
-    uint32_t at = 0, count = 0, n = 0;
-    while (at < g->count && !has_other_filter(g->members[at], served))
-        at++;
-    struct sub **others = at == g->count ? NULL : malloc((g->count - at) * sizeof(struct sub *));
-    if (others == NULL)
-        return 0;
-    for (; at < g->count; at++) {
-        if (has_other_filter(g->members[at], served))
-            others[count++] = g->members[at];
-    }
-    qsort(others, count, sizeof(struct sub *), by_sid);
-    for (uint32_t first = 0, end = 1; end <= count; end++) {
-        if (end == count || has_other_filter(others[end], others[first])) {
-            n += hand_to_one(d, from, others + first, end - first, m);
-            first = end;
-        }
-    }
-    free(others);
-    return n;
-}
-
-/* Returns the number of members here that have the message, now that `served` has taken it. */
-static inline uint32_t finish_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
-                                    const struct sub *served, struct message *m)
-{
-    return delivery_kind(served) == DELIVERY_MQTT ? 1 + serve_other_filters(d, from, g, served, m) : 1;
 }
 
 /* Whoever stands behind a row of others must not get their share, too: the walk begins at a member here. */
@@ -292,12 +240,12 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
         if (!is_remote(s) && hand_over(d, from, s, m) == DELIVERY_YES)
-            return finish_group(d, from, g, s, m);
+            return 1;
         if (is_remote(s) && leaf == NULL && peers_may(from, peer_of(s), m->subject) && accepts(d, s, m))
             leaf = s;
         members_here = members_here || !sub_closed(s);
     }
-    return choose_remote(d, g, leaf != NULL ? leaf : requeue_to(d, from, g, m, members_here));
+    return choose_remote(d, leaf != NULL ? leaf : requeue_to(d, from, g, m, members_here));
 }
 
 static struct sub *nearer(struct sub *a, struct sub *b)
@@ -313,8 +261,6 @@ static struct sub *nearer(struct sub *a, struct sub *b)
 static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
-    if (!serves(from, g->queue))
-        return 0;
     if (from->from == FROM_ROUTE)
         return group_from_route(d, from, g, m);
     struct sub *last_resort = NULL, *gateway = NULL;
@@ -323,7 +269,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         struct sub *s = g->members[at];
         if (!is_remote(s)) {
             if (hand_over(d, from, s, m) == DELIVERY_YES)
-                return finish_group(d, from, g, s, m);
+                return 1;
             continue;
         }
         if (!peers_may(from, peer_of(s), m->subject) || is_of_origin(from, s) || !accepts(d, s, m))
@@ -331,7 +277,7 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         if (is_gateway(s))
             gateway = nearer(gateway, s);
         else if (!is_last_resort(from, s))
-            return choose_remote(d, g, s);
+            return choose_remote(d, s);
         else
             last_resort = last_resort == NULL ? s : last_resort;
     }
@@ -340,7 +286,66 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
         if (route != NULL && atomic_load_explicit(&peer_of(route)->requeues, memory_order_relaxed))
             last_resort = route; /* A Go server gets the message from the hub, and serves its own members. */
     }
-    return choose_remote(d, g, last_resort != NULL ? last_resort : gateway);
+    return choose_remote(d, last_resort != NULL ? last_resort : gateway);
+}
+
+/* ---- NATS queue groups that join an MQTT shared subscription (shared_queue.h) ---- */
+
+static bool has_both_kinds(const struct sublist_result *r)
+{
+    for (uint32_t i = 1; i < r->group_count; i++) {
+        if (shared_queue_is(r->groups[i].queue) != shared_queue_is(r->groups[0].queue))
+            return true;
+    }
+    return false;
+}
+
+static bool has_subject(const struct sublist_group *g, slice subject)
+{
+    for (uint32_t i = 0; i < g->count; i++) {
+        if (slice_eq(sub_subject(g->members[i]), subject))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the shared subscription with the name and a subject of the NATS group `g`, or NULL. Of several,
+ * every server chooses the same. */
+static const struct sublist_group *shared_partner(const struct sublist_result *r,
+                                                  const struct sublist_group *g)
+{
+    const struct sublist_group *found = NULL;
+    for (uint32_t i = 0; i < r->group_count; i++) {
+        const struct sublist_group *other = &r->groups[i];
+        if (other != g && slice_eq(shared_queue_name(other->queue), g->queue) &&
+            (found == NULL || slice_cmp(other->queue, found->queue) < 0) &&
+            has_subject(g, sub_subject(other->members[0])))
+            found = other;
+    }
+    return found;
+}
+
+/* Serves each such pair as one group, and marks both in `joined`. Without memory they stay separate. */
+static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const struct sublist_result *r,
+                                 bool *joined, struct message *m)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->group_count; i++) {
+        const struct sublist_group *g = &r->groups[i];
+        const struct sublist_group *shared = shared_queue_is(g->queue) ? NULL : shared_partner(r, g);
+        if (shared == NULL || (!serves(from, g->queue) && !serves(from, shared->queue)))
+            continue;
+        uint32_t count = g->count + shared->count;
+        struct sub **members = malloc(count * sizeof(struct sub *));
+        if (members == NULL)
+            continue;
+        memcpy(members, g->members, g->count * sizeof(struct sub *));
+        memcpy(members + g->count, shared->members, shared->count * sizeof(struct sub *));
+        n += deliver_to_group(d, from, &(struct sublist_group){g->queue, members, count}, m);
+        joined[i] = joined[shared - r->groups] = true;
+        free(members);
+    }
+    return n;
 }
 
 /* ---- publish ---- */
@@ -364,8 +369,14 @@ static __attribute__((noinline)) uint32_t deliver_groups(struct delivery *d, str
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     uint32_t n = 0;
-    for (uint32_t i = 0; i < r->group_count; i++)
-        n += deliver_to_group(d, from, &r->groups[i], m);
+    bool *joined = has_both_kinds(r) ? calloc(r->group_count, sizeof *joined) : NULL;
+    if (joined != NULL)
+        n = deliver_to_pairs(d, from, r, joined, m);
+    for (uint32_t i = 0; i < r->group_count; i++) {
+        if ((joined == NULL || !joined[i]) && serves(from, r->groups[i].queue))
+            n += deliver_to_group(d, from, &r->groups[i], m);
+    }
+    free(joined);
     return n;
 }
 

@@ -1,6 +1,7 @@
 /* A tree of tokens that is only ever added to. */
 #include "interest/subject_set.h"
 
+#include "interest/shared_queue.h"
 #include "interest/token.h"
 #include <assert.h>
 #include <errno.h>
@@ -204,8 +205,9 @@ int subject_set_add(struct subject_set *set, slice pattern, slice queue)
     return 0;
 }
 
-static bool queue_matches(slice asked, slice pattern)
+static bool queue_matches(slice queue, slice pattern)
 {
+    slice asked = shared_queue_name(queue);
     return slice_eq(asked, pattern) ||
            (codec_subject_has_wildcard(pattern) && codec_subject_subset(asked, pattern));
 }

@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "client/client.h"
 #include "delivery/client_info.h"
+#include "interest/shared_queue.h"
 
 #include <midge/subject.h>
 #include <midge/headers.h>
@@ -175,7 +176,7 @@ static void count_sub(void *ctx, struct sub *sub)
 {
     struct count *c = ctx;
     if (delivery_kind(sub) == DELIVERY_CLIENT && !sub_closed(sub))
-        c->n += c->queue.len == 0 || slice_eq(c->queue, sub_queue(sub));
+        c->n += c->queue.len == 0 || slice_eq(c->queue, shared_queue_name(sub_queue(sub)));
 }
 
 static uint64_t count_matches(struct delivery *d, struct account *a, slice subject, slice queue)
