@@ -89,6 +89,10 @@ struct origin_client {
  * of them to serve the queue groups behind the import or mapping (leaf_choice.c). */
 enum hub_choice { HUB_CHOICE_NONE, HUB_CHOSE_THIS, HUB_CHOSE_OTHER };
 
+/* Whether MQTT sessions also get a message from their store (mqtt_copy.h). By default, that holds for what
+ * another server sends with MQTT's header. */
+enum mqtt_copy { MQTT_COPY_DEFAULT, MQTT_COPY_STORED, MQTT_COPY_NONE };
+
 /* The publisher of a message. It must be valid during the call, and the publisher may reuse it. */
 struct origin {
     enum delivery_from from;
@@ -102,6 +106,7 @@ struct origin {
     size_t group_count;
     bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
     enum hub_choice choice;
+    enum mqtt_copy mqtt_copy;
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
     bool

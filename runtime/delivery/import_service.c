@@ -1,5 +1,6 @@
 /* Requests on their way through service imports. */
 #include "delivery/import_private.h"
+#include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
 
 #include "base/pull_cancel.h"
@@ -54,10 +55,18 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
 
 uint32_t import_cross(struct delivery *d, struct origin *from, const struct crossing *way, struct message *m)
 {
+    slice unmapped = m->subject;
     m->subject = delivery_mapped(d, way->share, m->subject, d->depth + 1);
     if (m->subject.len == 0)
         return 0;
-    return d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
+    enum mqtt_copy copy = from->mqtt_copy;
+    bool follows = way->import != NULL && mqtt_copy_exists(from, m) &&
+                   mqtt_copy_follows_service(way->import->importer, way->share, way->before, unmapped) &&
+                   mqtt_copy_follows_mapping(way->share, unmapped, m->subject);
+    from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
+    uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
+    from->mqtt_copy = copy;
+    return n;
 }
 
 /* Returns the exporter's subject for a pull request, and an empty slice for any other message. */

@@ -2,6 +2,7 @@
 
 #include "account/share.h"
 #include "base/container_of.h"
+#include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
 #include "interest/transform.h"
 #include <midge/subject.h>
@@ -40,6 +41,14 @@ static slice local_subject(struct delivery *d, const struct stream_import *im, s
     return codec_out_ok(text) ? codec_out_slice(text) : SLICE_EMPTY;
 }
 
+static enum mqtt_copy copy_behind(const struct origin *from, const struct account *importer,
+                                  const struct stream_import *im, const struct message *m, slice local)
+{
+    bool follows = mqtt_copy_exists(from, m) &&
+                   mqtt_copy_follows_stream(account_share(importer), im->exporter, m->subject, local);
+    return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
+}
+
 static enum delivery_verdict take_traced(struct delivery *d, struct origin *from, const struct shadow *shadow,
                                          struct message *there)
 {
@@ -67,8 +76,12 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
+    enum mqtt_copy copy = from->mqtt_copy;
+    if (delivery_kind(shadow->original) == DELIVERY_MQTT)
+        from->mqtt_copy = copy_behind(from, shadow->importer, shadow->import, m, there.subject);
     enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, &there)
                                                      : take_traced(d, from, shadow, &there);
+    from->mqtt_copy = copy;
     m->body = there.body; /* it may have been made on the way: for all */
     m->hdr = there.hdr;
     m->data = there.data;
@@ -85,7 +98,7 @@ static bool send_on_traced(struct delivery *d, struct origin *from, const struct
         return true;
     if (!follow)
         msg_trace_pause(d);
-    bool sent = d->ops[to->peer->kind]->send(d, from, p->importer, to, there);
+    bool sent = mqtt_copy_send(d, from, p->importer, to, there);
     msg_trace_resume(d, t);
     return sent;
 }
@@ -104,7 +117,8 @@ static bool send_on(struct delivery *d, struct origin *from, struct account *a,
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;
     crossed.imported = true;
-    bool sent = d->trace == NULL ? d->ops[frame.peer->kind]->send(d, &crossed, p->importer, &frame, &there)
+    crossed.mqtt_copy = copy_behind(from, p->importer, p->import, m, there.subject);
+    bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, &there)
                                  : send_on_traced(d, &crossed, p, &frame, &there);
     from->stall = crossed.stall;
     m->body = there.body;

@@ -1,5 +1,6 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
+#include "delivery/mqtt_copy.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sparkplug.h"
 
@@ -226,13 +227,13 @@ static bool is_for(const struct sub *sub, const struct origin *from, const struc
         return false;
     if ((sub->flags & MQTT_SUB_RESERVED) && subject.ptr[0] == '$')
         return false;
-    return !(sub->flags & MQTT_SUB_STORED) || mqtt_published_qos(m->hdr) == 0;
+    return !(sub->flags & MQTT_SUB_STORED) || !mqtt_copy_exists(from, m);
 }
 
 /* Returns whether this subscription sends the one copy for all matching filters, and adds their options to
  * `p`. The outbox's lock is held. */
-static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool own, struct mqtt_out *p,
-                           struct codec_out *ids)
+static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
+                           struct mqtt_out *p, struct codec_out *ids)
 {
     struct mqtt_match all = {.count = 0};
     if (s->matcher.count > 1)
@@ -244,7 +245,7 @@ static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool o
     p->flags = mqtt_retain_flag(all.options, p->hdr);
     p->ids = codec_out_ok(ids) ? codec_out_slice(ids) : SLICE_EMPTY;
     return slice_starts(sid, key) && slice_eq_str(slice_from(sid, key.len), all.parent ? " fwc" : "") &&
-           (!all.stored || mqtt_published_qos(p->hdr) == 0);
+           (!all.stored || !has_copy);
 }
 
 static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
@@ -269,7 +270,8 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;
     }
-    open = open && (s == NULL || speaks_for_all(s, sub, from->self == (const void *)sub->target, &p, &ids));
+    open = open && (s == NULL || speaks_for_all(s, sub, from->self == (const void *)sub->target,
+                                                mqtt_copy_exists(from, m), &p, &ids));
     bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
     bool sent = waits || (open && mqtt_put_publish(to, &p, shared, &d->loop->touched));
     if (sent) {

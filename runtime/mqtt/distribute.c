@@ -210,6 +210,7 @@ static void tell_all(const struct mqtt_publisher *s, struct message *m)
 {
     struct message_sizes sizes;
     message_sizes(m, &sizes);
+    s->from->mqtt_copy = MQTT_COPY_STORED; /* if the header has a QoS above 0 */
     delivery_publish(delivery_on(s->account->host->clients->delivery, s->loop), s->from, s->account->account,
                      m);
 }

@@ -553,6 +553,37 @@ static void check_will_precedes_clean_start(struct simulation *g)
     hang_up(&device);
 }
 
+/* Two overlapping filters of one share name have two members each, on any servers. A NATS service publishes
+ * a plain message, and one with the headers of a QoS 1 request. */
+static void check_each_shared_filter_gets_a_copy(struct simulation *g)
+{
+    enum { MEMBERS = 4, PUBLISH_BYTES = 10 };
+    struct sim_client *service = sim_client_new(g->servers[any_server(g)], false);
+    struct peer members[MEMBERS];
+    size_t bytes[2] = {0, 0};
+    sim_client_send(service, "CONNECT {\"verbose\":false,\"headers\":true}\r\n");
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        members[i] = (struct peer){.version = 4, .clean = true};
+        snprintf(members[i].id, sizeof members[i].id, "member.%u", i);
+        connect_to(g, &members[i], any_server(g));
+        sim_client_put(members[i].conn, i % 2 == 0 ? SLICE_LIT("\x82\x13\0\1\0\x0e$share/g/x/y/+\1")
+                                                   : SLICE_LIT("\x82\x13\0\1\0\x0e$share/g/x/+/z\1"));
+    }
+    run_with(g, service);
+    for (unsigned i = 0; i < MEMBERS; i++)
+        sim_client_consume(members[i].conn, sim_client_received(members[i].conn).len);
+    sim_client_send(service, "PUB x.y.z 1\r\nm\r\nHPUB x.y.z 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\nm\r\n");
+    run(g, SECOND);
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        bytes[i % 2] += sim_client_received(members[i].conn).len;
+        hang_up(&members[i]);
+        run(g, SECOND);
+    }
+    if (bytes[0] != (size_t)2 * PUBLISH_BYTES || bytes[1] != bytes[0])
+        violate(NULL, "the shared filters got %zu and %zu of 2 messages", bytes[0] / PUBLISH_BYTES,
+                bytes[1] / PUBLISH_BYTES);
+}
+
 /* Clean sessions replace the others, and end: by a crash of their server if `crash` is set. */
 static void check_nothing_is_left(struct simulation *g, bool crash)
 {
@@ -566,6 +597,7 @@ static void check_nothing_is_left(struct simulation *g, bool crash)
     }
     settle(g, all_are_subscribed, "clean sessions cannot subscribe");
     check_will_precedes_clean_start(g);
+    check_each_shared_filter_gets_a_copy(g);
     if (crash)
         restart(g, any_server(g), SIM_END_KILL);
     for (unsigned i = 0; i < PEERS; i++)

@@ -13,6 +13,7 @@
  * - With queues, overlapping filters bring one copy, and the order holds across topics and QoS.
  * - The window is never exceeded, and the session is always present.
  * - A delayed will arrives once, before the first message of a clean start with its client id.
+ * - Each filter of a share name gets one copy of a NATS message, also of one with the headers of QoS 1.
  *
  * At the end everything has arrived, a shared subscription's messages at one of its members at least, and
  * nothing is left in the streams once the sessions have ended. Single-threaded; the seed determines the run.

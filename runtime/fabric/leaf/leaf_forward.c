@@ -1,5 +1,6 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
+#include "delivery/mqtt_copy.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
 
@@ -145,6 +146,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
+        if (mqtt_copy_exists(&from, &m.message) &&
+            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject))
+            from.mqtt_copy = MQTT_COPY_NONE;
         from.choice = leaf_choice_of(f, &from, before);
         from.mapped = !leaf_names_real_group(&from) && !from.requeued && !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
