@@ -318,6 +318,11 @@ bool tier_is_recovering(const struct tier *t)
     return t->manifest.version == 0 && t->settings.origin.checkpoint.version != 0;
 }
 
+bool tier_store_is_recovering(struct store *s)
+{
+    return s->ops == &tier_store_ops && tier_is_recovering(tier_of(s));
+}
+
 bool tier_is_stalled(const struct tier *t)
 {
     return t->stalled;
@@ -334,6 +339,14 @@ void tier_hold_reads(struct tier *t, bool hold)
 uint64_t tier_first_local(const struct tier *t)
 {
     return t->manifest.evicted + 1;
+}
+
+/* Only the leader knows whether the checkpoint has the latest removals and configuration. */
+static bool is_checkpointed(const struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    return m->checkpoint.version != 0 && m->checkpoint_of >= m->reshaped &&
+           (!t->view.leads || (t->leading.checkpointed == t->changes && t->leading.upload == NULL));
 }
 
 void tier_status(struct tier *t, struct tier_status *out)
@@ -353,7 +366,7 @@ void tier_status(struct tier *t, struct tier_status *out)
                                 .remote_bytes = m->remote_bytes,
                                 .remote_msgs = m->remote_msgs,
                                 .uploaded = m->uploaded,
-                                .checkpointed = m->checkpoint.version != 0 && m->checkpoint_of >= m->reshaped,
+                                .checkpointed = is_checkpointed(t),
                                 .pending_bytes = t->settings.on ? tier_pending_bytes(t) : 0,
                                 .lag = waits ? env_mono_ns(t->service->env) - t->leading.waiting_since : 0,
                                 .cache_hits = t->cache_hits,

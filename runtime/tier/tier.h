@@ -92,6 +92,8 @@ void tier_step_down(struct tier *);
 bool tier_limits_are_local(const struct tier *);
 /* Returns whether the stream still waits for the checkpoint of its origin. Reads wait meanwhile. */
 bool tier_is_recovering(const struct tier *);
+/* The same for any store. Its state and its subjects lack the recovered messages meanwhile. */
+bool tier_store_is_recovering(struct store *);
 
 /* ---- requests ---- */
 
@@ -125,7 +127,7 @@ struct tier_status {
     uint64_t segments, object_bytes, manifest_bytes, garbage;
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
-    bool checkpointed;      /* a recovery would find all segments */
+    bool checkpointed;      /* a recovery would find all segments, removals and updates */
     bool borrowed;          /* it was recovered, and has not taken the objects over */
     uint64_t pending_bytes; /* not uploaded yet */
     int64_t lag;            /* on the leader: the age of the oldest message that is not uploaded, in ns */

@@ -101,6 +101,23 @@ await runAll({
         return next;
     },
 
+    async 'a recovering stream refuses publishes that depend on its old messages'() {
+        const { peer, block } = await start('key: old');
+        await command(peer, 'stream', 'edit', 'S', '--force', '--allow-rollup');
+        await settled(peer, 'S', 0);
+        await peer.stop();
+        const next = await Peer.start(`jetstream { ${block}\nkey: other }`);
+        assert.match((await midge(next, 'tier', 'recover', 'S', '-c', peer.config, '--force')).text, /another key/);
+        const nc = await next.connect();
+        for (const header of [['Nats-Rollup', 'sub'], ['Nats-Expected-Last-Subject-Sequence', '0']]) {
+            const headers = load('@nats-io/nats-core').headers();
+            headers.set(...header);
+            assert.match((await nc.request('S.1', '', { headers, timeout: 10000 })).string(), /tier is unavailable/);
+        }
+        await nc.close();
+        return next;
+    },
+
     async 'servers without a tier restore a backup'() {
         const { peer } = await start();
         const backup = join(scratch, 'backup');

@@ -380,6 +380,96 @@ static void the_last_of_each_subject_is_found(void)
     rig_close(r);
 }
 
+/* Returns a request to create the consumer with this name and these fields. */
+static const char *consumer_with(const char *name, const char *fields)
+{
+    static char body[512];
+    snprintf(body, sizeof body,
+             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"%s\",\"ack_policy\":\"explicit\",%s}}",
+             name, fields);
+    return body;
+}
+
+/* Mirrors and sources take an earlier position in this reply for a sign of a recreated origin. */
+static void a_start_by_time_is_reported_after_a_download(void)
+{
+    char fields[128];
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? "\"num_replicas\":1" : "\"num_replicas\":3");
+        NEED(rig_publish(r, 0, 1, 10, 2, 100) && rig_publish(r, 0, 11, 15, 2, 100));
+        NEED(rig_await(r, 0, UPDATE, servers == 1 ? STREAM TIERED "}" : STREAM TIERED ",\"num_replicas\":3}",
+                       "\"config\""));
+        evict(16, 20, 2);
+        NEED(rig_await(r, 0, GET, "{\"seq\":11}", "\"time\":"));
+        const char *time = strstr(r->reply, "\"time\":") + strlen("\"time\":");
+        snprintf(fields, sizeof fields, "\"deliver_policy\":\"by_start_time\",\"opt_start_time\":%.*s",
+                 (int)strcspn(time, ",}"), time);
+        for (unsigned i = 0; i < servers; i++)
+            restart(i, SIM_END_STOP);
+        NEED(
+            rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", consumer_with("c", fields), "\"num_pending\":10"));
+        CU_ASSERT_PTR_NOT_NULL(strstr(r->reply, "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":10}"));
+        rig_close(r);
+    }
+}
+
+/* Replaces S by a stream that waits for its checkpoint, because the bucket is down. */
+static void open_recovering(unsigned servers)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 20, 4);
+    struct sim_object *kept = bucket->objects;
+    bucket->objects = NULL;
+    rig_close(r);
+    rig_open(r, 2, servers, TIER);
+    bucket = sim_server_bucket(r->servers[0]);
+    struct sim_object **end = &bucket->objects;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = kept;
+    bucket->faults.down = true;
+    NEED(rig_await(r, 0, CREATE, recovering(servers == 1 ? STREAM : STREAM "\"num_replicas\":3,", "A/S/", 20),
+                   "\"config\""));
+}
+
+static void consumers_from_during_a_recovery_skip_nothing(void)
+{
+    static const char *const cases[][2] = {
+        {"\"deliver_policy\":\"all\"", "message-1-"},
+        {"\"deliver_policy\":\"last\"", "message-20-"},
+        {"\"deliver_policy\":\"last\",\"filter_subject\":\"s.2\"", "message-18-"},
+        {"\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\"", "message-17-"},
+        {"\"deliver_policy\":\"by_start_sequence\",\"opt_start_seq\":5", "message-5-"},
+        {"\"deliver_policy\":\"by_start_time\",\"opt_start_time\":\"1990-01-01T00:00:00Z\"", "message-1-"},
+    };
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        open_recovering(i % 2 == 0 ? 1 : 3);
+        const char *body = consumer_with("c", cases[i / 2][0]);
+        NEED(rig_await(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}]}",
+                       "\"config\""));
+        CU_ASSERT_FALSE(rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.c", body, "num_pending"));
+        bucket->faults.down = false;
+        NEED(rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", body, "num_pending"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", cases[i / 2][1]));
+        CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":20,"));
+        rig_close(r);
+    }
+}
+
+static void checkpointed_covers_the_configuration(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    bucket->faults.down = true;
+    NEED(rig_expect(r, 0, UPDATE, STREAM TIERED ",\"sealed\":true}", "\"config\""));
+    rig_run(r, RIG_SECOND);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"checkpointed\":false"));
+    bucket->faults.down = false;
+    NEED(rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+    CU_ASSERT_TRUE(sim_bucket_contains(bucket, "\"sealed\":true"));
+    rig_close(r);
+}
+
 static void replicas_recall_large_records(void)
 {
     open_with(3, TIER, TIERED ",\"num_replicas\":3");
@@ -666,6 +756,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_lost_server_spares_its_successor),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
     UNIT_TEST(the_last_of_each_subject_is_found),
+    UNIT_TEST(a_start_by_time_is_reported_after_a_download),
+    UNIT_TEST(consumers_from_during_a_recovery_skip_nothing),
+    UNIT_TEST(checkpointed_covers_the_configuration),
     UNIT_TEST(replicas_recall_large_records),
     UNIT_TEST(replicas_adopt_a_large_manifest),
     UNIT_TEST(a_recall_keeps_the_checkpoint_until_it_ends),

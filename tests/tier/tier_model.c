@@ -226,6 +226,7 @@ static unsigned consume(struct tier_run *r, const char *filter, unsigned from)
         name, filter, start);
     if (!send_once(r, text(API "CONSUMER.CREATE.S.c%u", name), "", config) || !replied(r, "num_pending"))
         return from;
+    check_none_between(r, filter, (unsigned)number_after(r->reply, "\"stream_seq\":") + 1, from);
     bool goes_on = send_once(r, text(API "CONSUMER.MSG.NEXT.S.c%u", name), "",
                              "{\"batch\":2000,\"expires\":4000000000}");
     for (unsigned delivery = 1; goes_on && r->ack[0] != '\0' && ack_token(r->ack, 6) == delivery;

@@ -351,7 +351,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
         consumer_free(c);
         return NULL;
     }
-    c->seeking = start_may_be_early(c);
+    c->seeking |= start_may_be_early(c);
     apply_settings(c);
     c->original = js_out();
     warn_of_settings(c, !c->is_new);

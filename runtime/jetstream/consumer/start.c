@@ -2,6 +2,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "store/repair.h"
+#include "tier/tier.h"
 
 /* With one message for each subject the stream itself is the list. */
 static bool needs_lasts(const struct consumer *c)
@@ -45,7 +46,8 @@ static enum store_rc match_at(struct consumer *c, const struct store_state *st, 
 static enum store_rc start_at_time(struct consumer *c, const struct store_state *st, uint64_t *start)
 {
     enum store_rc rc = store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), start);
-    if (rc == STORE_AGAIN) /* A tier has given a lower bound, from which seek_start continues. */
+    c->seeking = rc == STORE_AGAIN;
+    if (c->seeking) /* A tier has given a lower bound, from which seek_start continues. */
         return STORE_OK;
     return rc == STORE_OK && has_filter(c) ? match_at(c, st, false, start) : rc;
 }
@@ -69,21 +71,23 @@ bool seek_start(struct consumer *c, int64_t now)
     if (start > c->next) {
         c->next = start;
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = start}, now);
+        c->begun = state_of(c)->delivered;
     }
     return true;
 }
 
 static enum store_rc start_of(struct consumer *c, const struct store_state *st, uint64_t *start)
 {
+    bool recovering = tier_store_is_recovering(c->stream->store);
     switch (c->config.deliver_policy) {
     case DELIVER_ALL:
-        *start = st->first;
+        *start = recovering ? 1 : st->first;
         return STORE_OK;
     case DELIVER_LAST:
         *start = st->last;
-        return has_filter(c) ? match_at(c, st, true, start) : STORE_OK;
+        return recovering ? STORE_UNAVAILABLE : has_filter(c) ? match_at(c, st, true, start) : STORE_OK;
     case DELIVER_LAST_PER_SUBJECT:
-        return last_of_each(c, st, start);
+        return recovering ? STORE_UNAVAILABLE : last_of_each(c, st, start);
     case DELIVER_BY_START_TIME:
         return start_at_time(c, st, start);
     case DELIVER_BY_START_SEQUENCE:

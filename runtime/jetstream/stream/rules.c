@@ -4,6 +4,7 @@
 #include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
 #include "store/room.h"
+#include "tier/tier.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -102,6 +103,8 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     if (!header_number(&d->headers, HEADER_EXPECTED_SUBJECT_SEQ, &want))
         return subject.len > 0 ? refuse(d, JS_ERR_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID)
                                : VERDICT_PASS;
+    if (tier_store_is_recovering(d->s->store))
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     enum store_rc rc = stream_last_of(d->s, subject.len > 0 ? subject : d->subject, &last);
     return rc == STORE_OK && last == want ? VERDICT_PASS
                                           : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);
@@ -199,6 +202,8 @@ enum verdict rule_rollup(struct incoming *d)
     enum rollup rollup = rollup_requested(d);
     if (!d->admitted && rollup == ROLLUP_NONE)
         return bad_rollup(d, value);
+    if (!d->admitted && !d->entry->sourced && tier_store_is_recovering(d->s->store))
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     d->rollup = allowed ? rollup : ROLLUP_NONE;
     return VERDICT_PASS;
 }
