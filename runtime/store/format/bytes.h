@@ -93,7 +93,8 @@ static inline slice take_bytes(struct byte_reader *r, uint64_t n)
         return SLICE_EMPTY;
     }
     slice s = slice_make(r->p, (size_t)n);
-    r->p += n;
+    if (n > 0) /* An empty reader may have a null pointer. */
+        r->p += n;
     return s;
 }
 static inline uint8_t take_u8(struct byte_reader *r)
