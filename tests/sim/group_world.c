@@ -509,9 +509,9 @@ void group_server_end(struct group_server *s, enum group_end how)
     s->lives++;
     group_consumers_end(s, how == GROUP_STOP);
     stream_group_free(s->group);
+    raft_node_close(s->node); /* Closing the store polls the port, which would complete the node's jobs. */
     store_close(stream_end(s->stream), group_now(s->w));
     stream_free(s->stream);
-    raft_node_close(s->node);
     storage_port_free(s->host.port);
     storage_close(s->storage);
     store_cache_free(s->host.cache);
