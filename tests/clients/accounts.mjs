@@ -106,7 +106,7 @@ async function resolverTlsIsAnOrdinaryTlsBlock() {
         assert.rejects(Peer.start(config), (e) => /does not start/.test(e.message) && pattern.test(e.message) && !/secret/.test(e.message));
     await fails(server.config(`${login}, ca_file: "${certs}/other-ca.pem"`), /signed by unknown authority/);
     await fails(server.config(`${trusted}, min_version: "1.3"`), /protocol version/);
-    await fails(server.config(trusted, 'plain'), /from https to http/);
+    await fails(server.config(trusted, 'plain'), onMidge ? /from https to http/ : /EOF/); // The Go server follows it.
     const peer = await Peer.start(server.config(trusted));
     await (await peer.connect(operator.creds('red'))).close();
     await peer.close();
