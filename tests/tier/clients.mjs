@@ -64,6 +64,7 @@ async function namesWrongSettings({ tier, peer, page }) {
         writeFileSync(peer.config, good.replace(tier.block(), tier.block(change)));
         peer.child.kill('SIGHUP');
         await peer.logs(reason);
+        await peer.logs(/JetStream tier (is ready|cannot be used)/); // A deletion can log the reason before the check ends.
         assert.match(await page('healthz'), Object.keys(change).length > 0 ? /"ok".*midge_warning/ : /"ok"/);
     }
     for (const path of ['varz', 'jsz?streams=1&config=1', 'metrics'])
