@@ -124,7 +124,11 @@ const tests = {
             const z = await peers[0].get('/clusterz', { list: 'streams' });
             assert.deepEqual(z.meta, { size: 3, quorum: 2, online: 1 });
             assert.equal(z.problems[0].kind, 'no_quorum');
-            assert.deepEqual(states(z.rows), { ORDERS: 'no_leader', SOLO: 'offline', COPY: 'ok', [HOSTILE]: 'ok' });
+            const { COPY: mirror, [HOSTILE]: source, ...others } = states(z.rows);
+            assert.deepEqual(others, { ORDERS: 'no_leader', SOLO: 'offline' });
+            // A copy keeps getting heartbeats only if its consumer happens to be on the surviving server.
+            for (const state of [mirror, source])
+                assert.match(state, /^(ok|not_copying)$/);
             assert.match(await peers[0].get('/metrics'), /^jetstream_server_leaderless_streams\{.*\} 1$/m);
         });
         await eventually('its alerts', () => assertResults(peers, ['MidgeQuorumLost', 'MidgeStreamsWithoutLeader', 'MidgeServerUnhealthy'].map((a) => firing(a))));
