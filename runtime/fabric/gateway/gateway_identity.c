@@ -17,7 +17,7 @@ static slice write_statement(const struct gateways *gs, uint64_t id, uint8_t roo
 {
     memcpy(room, &id, sizeof id);
     memcpy(room + sizeof id, gs->system.text, MAPPED_REPLY_HASH);
-    return id == 0 ? (slice){0} : slice_make(room, GATEWAY_STATEMENT);
+    return id == 0 ? SLICE_EMPTY : slice_make(room, GATEWAY_STATEMENT);
 }
 
 /* Returns the stated ID, or 0. Later releases may append fields. */
