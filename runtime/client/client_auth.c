@@ -300,9 +300,11 @@ static void auth_job_done(void *ctx)
     net_conn_resume(&c->conn);
 }
 
+static void recheck(struct client *c);
+
 static void reload_again(void *ctx)
 {
-    client_reloaded(ctx);
+    recheck(ctx);
 }
 
 /* Too many checks of a reload are under way. The client goes on until it is checked a moment later. */
@@ -421,7 +423,7 @@ void client_identity(struct client *c, char text[AUTH_NOTE_MAX])
 
 /* docs/spec/accounts-auth.md, section 29. Who has not said CONNECT yet is asked, too: what it did without one
  * it did as somebody who may not be welcome any more. */
-void client_reloaded(struct client *c)
+static void recheck(struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
     c->auth_required = client_auth_required(c, t);
@@ -450,6 +452,15 @@ void client_reloaded(struct client *c)
     again->request.login = accounts_trust(t) == NULL ? NULL : client_login_of(c);
     client_fill_request(c, &again->request);
     attempt(c, again);
+}
+
+void client_reloaded(struct client *c)
+{
+    bool awaits_login = c->auth_required && !c->connected && !c->authenticated;
+    if (awaits_login && client_auth_required(c, accounts_now(&c->host->accounts)))
+        client_settings_changed(c); /* It has no credentials yet; its CONNECT will meet the new users. */
+    else
+        recheck(c);
 }
 
 /* ---- before CONNECT ---- */
