@@ -285,7 +285,40 @@ static void an_account_purge_sends_each_advisory_once(void)
     }
 }
 
+static void update_first_seq(const char *storage, unsigned before, unsigned after, unsigned replicas)
+{
+#define STARTING_AT STREAM(",\"storage\":\"%s\",\"first_seq\":%u,\"num_replicas\":%u")
+    char config[256];
+    snprintf(config, sizeof config, STARTING_AT, storage, before, replicas);
+    open_with_stream(3, config);
+    publish("s.a", "before");
+    snprintf(config, sizeof config, STARTING_AT, storage, after, 3u);
+    expect("$JS.API.STREAM.UPDATE.S", config, "\"created\"");
+    rig_run(&rig, 5 * RIG_SECOND);
+    publish("s.a", "after");
+    for (unsigned i = 0; i < 3; i++) {
+        CU_ASSERT(rig_await_copy(&rig, i, 2));
+        rig_kill(&rig, i);
+        rig_start(&rig, i);
+        CU_ASSERT(rig_await_copy(&rig, i, 2));
+    }
+    rig_close(&rig);
+}
+
+static void an_update_of_first_seq_removes_nothing(void)
+{
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        update_first_seq("file", 0, 100, replicas);
+        update_first_seq("file", 100, 0, replicas);
+        update_first_seq("memory", 0, 100, replicas);
+        update_first_seq("memory", 100, 0, replicas);
+        update_first_seq("file", 100, 50, replicas);
+        update_first_seq("memory", 100, 50, replicas);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_update_of_first_seq_removes_nothing),
     UNIT_TEST(a_stream_is_created_while_its_predecessor_is_deleted),
     UNIT_TEST(an_account_purge_sends_each_advisory_once),
     UNIT_TEST(a_repeated_consumer_delete_waits_for_the_commit),

@@ -276,6 +276,23 @@ static void test_previous_key(void)
     fixture_stop(&f);
 }
 
+/* The Go server and midge 0.2.0 store a first_seq that an update has raised. */
+static void test_first_seq_spares_a_used_store(void)
+{
+    struct fixture f;
+    fixture_start(&f, NULL);
+    struct file_store_options o = options(&f);
+    struct store *s = fixture_open(&o);
+    CU_ASSERT_EQUAL(put(s, "a"), STORE_OK);
+    fixture_close(s);
+    o.first_seq = 100;
+    s = fixture_open(&o);
+    CU_ASSERT_EQUAL(fixture_state(s).msgs, 1);
+    CU_ASSERT_EQUAL(fixture_state(s).last, 1);
+    fixture_close(s);
+    fixture_stop(&f);
+}
+
 /* ---- what is beyond ---- */
 
 /* No sequence is beyond what a record can hold, and a refused call changes nothing. */
@@ -496,10 +513,18 @@ static void test_failed_update(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_large_state),      UNIT_TEST(test_wrong_totals),  UNIT_TEST(test_skew),
-    UNIT_TEST(test_idle_files),       UNIT_TEST(test_orphan_keys),   UNIT_TEST(test_previous_key),
-    UNIT_TEST(test_highest_sequence), UNIT_TEST(test_endless_ttl),   UNIT_TEST(test_handed_up_is_forgotten),
-    UNIT_TEST(test_failed_writes),    UNIT_TEST(test_failed_update),
+    UNIT_TEST(test_large_state),
+    UNIT_TEST(test_wrong_totals),
+    UNIT_TEST(test_skew),
+    UNIT_TEST(test_idle_files),
+    UNIT_TEST(test_orphan_keys),
+    UNIT_TEST(test_previous_key),
+    UNIT_TEST(test_first_seq_spares_a_used_store),
+    UNIT_TEST(test_highest_sequence),
+    UNIT_TEST(test_endless_ttl),
+    UNIT_TEST(test_handed_up_is_forgotten),
+    UNIT_TEST(test_failed_writes),
+    UNIT_TEST(test_failed_update),
 };
 
 UNIT_MAIN("store guards", tests)

@@ -67,6 +67,9 @@ bool stream_config_check_update(const struct stream_config *old, struct stream_c
         why = forbidden_feature(old, next);
     if (why != NULL)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s", why);
+    /* A new replica starts at first_seq, so it would skip the messages below a raised one. */
+    if (next->first_seq > old->first_seq)
+        next->first_seq = old->first_seq;
     if (next->sealed) {
         next->max_age = 0;
         next->discard = STORE_DISCARD_NEW;

@@ -287,11 +287,11 @@ static enum store_rc convert_blocks(struct file_store *fs)
     return rc;
 }
 
-/* A new stream that starts at a sequence, or one whose configuration has moved it on. */
+/* Starts a new store at first_seq. One that has used a sequence stays as it is. */
 static enum store_rc start_at(struct file_store *fs, uint64_t first_seq)
 {
     uint64_t purged;
-    if (first_seq <= 1 || (fs->msg_count > 0 && first_seq <= fs->first) || first_seq <= fs->last)
+    if (first_seq <= 1 || fs->last > 0)
         return STORE_OK;
     return fs_purge_all(fs, first_seq, &purged);
 }

@@ -37,6 +37,8 @@ static void write_config(const struct play *p, const struct model_stream_config 
         retentions[c->retention], c->discard_new ? "new" : "old");
     add(body, ",\"max_msgs\":%d,\"max_bytes\":%d,\"max_msgs_per_subject\":%d,\"max_age\":%lld",
         limit(c->max_msgs), limit(c->max_bytes), limit(c->max_per_subject), ticks(p, c->max_age));
+    if (p->stream.last > 0 && !p->target->reference) /* The Go server would purge at its next start. */
+        add(body, ",\"first_seq\":100000");
     add(body, ",\"duplicate_window\":%lld%s}",
         c->duplicate_window > 0 ? ticks(p, c->duplicate_window) : 3600000 * MS,
         c->discard_new_per_subject ? ",\"discard_new_per_subject\":true" : "");

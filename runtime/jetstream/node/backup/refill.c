@@ -121,9 +121,13 @@ bool js_refill_begin(struct hosted_stream *h, const struct stream_config *c, voi
         .limits = stream_store_limits(c), .first_seq = c->first_seq, .track_subjects = true};
     struct js_refill *f = h->refill = calloc(1, sizeof *f);
     env_random(h->shard->loop->env, m.hash_seed, sizeof m.hash_seed);
-    enum store_rc rc = f == NULL ? STORE_NO_MEMORY : mem_store_new(&m, &f->to);
-    if (rc == STORE_OK)
-        rc = open_source(h, c, &f->from);
+    enum store_rc rc = f == NULL ? STORE_NO_MEMORY : open_source(h, c, &f->from);
+    if (rc == STORE_OK) {
+        store_state(f->from, &st);
+        if (st.last > 0 && st.first < m.first_seq)
+            m.first_seq = st.first;
+        rc = mem_store_new(&m, &f->to);
+    }
     if (rc != STORE_OK) {
         js_refill_end(h);
         return js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
