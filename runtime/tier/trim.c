@@ -29,6 +29,8 @@ static struct excess excess_of(struct tier *t)
         x.msgs -= s->stale ? (int64_t)s->msgs : 0;
         x.bytes -= s->stale ? (int64_t)s->bytes : 0;
     }
+    if (l->allow_ttl) /* A recall is running, and an index does not show which messages outlive max_age. */
+        return x;
     if (l->max_age_ns > 0 && !t->view.may_expire)
         tier_turn_in(t, TIER_SECOND);
     else if (l->max_age_ns > 0 && tier_is_time(t, t->leading.aged_at))

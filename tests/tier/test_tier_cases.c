@@ -529,6 +529,34 @@ static void a_recall_keeps_the_checkpoint_until_it_ends(void)
     rig_close(r);
 }
 
+static void a_recall_keeps_messages_that_never_expire(void)
+{
+    char update[256];
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
+        /* Only a copy can bring a TTL into a stream that does not allow them. */
+        NEED(rig_await(r, 0, "$JS.API.STREAM.CREATE.O",
+                       "{\"name\":\"O\",\"subjects\":[\"o\"],\"allow_msg_ttl\":true}", "\"config\""));
+        evict(1, 5, 1);
+        snprintf(update, sizeof update, STREAM TIERED ",\"num_replicas\":%u,\"sources\":[{\"name\":\"O\"}]}",
+                 servers);
+        NEED(rig_await(r, 0, UPDATE, update, "\"config\""));
+        sim_client_send(rig_client(r, 0, false), "HPUB o 29 29\r\nNATS/1.0\r\nNats-TTL: never\r\n\r\n\r\n");
+        NEED(rig_await(r, 0, INFO, "", "\"last_seq\":6,"));
+        evict(7, 10, 1);
+        snprintf(update, sizeof update,
+                 STREAM "\"num_replicas\":%u,\"allow_msg_ttl\":true,\"max_age\":1000000000}", servers);
+        NEED(rig_await(r, 0, UPDATE, update, "\"config\""));
+        rig_run(r, 20 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":6}", "\"subject\":\"o\""));
+        for (unsigned i = 0; i < servers; i++) {
+            NEED(servers == 1 || rig_lead(r, i));
+            CU_ASSERT_TRUE(rig_await(r, i, INFO, "", "\"state\":{\"messages\":1,"));
+        }
+        rig_close(r);
+    }
+}
+
 /* Returns true as soon as the bucket has two segments and the manifest none. That depends on the delays. */
 static bool uploads_overtake(void)
 {
@@ -760,6 +788,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(consumers_from_during_a_recovery_skip_nothing),
     UNIT_TEST(checkpointed_covers_the_configuration),
     UNIT_TEST(replicas_recall_large_records),
+    UNIT_TEST(a_recall_keeps_messages_that_never_expire),
     UNIT_TEST(replicas_adopt_a_large_manifest),
     UNIT_TEST(a_recall_keeps_the_checkpoint_until_it_ends),
     UNIT_TEST(parallel_uploads_leave_no_orphans),
