@@ -108,6 +108,51 @@ static void test_rollup(void)
     PLAY(ANY, {"s.a", "Nats-Rollup: sub\n", NULL, ERROR(500, 10111, "rollup not permitted")});
 }
 
+#define NOT_LITERAL ERROR(500, 10111, "rollup sub requires a subject without wildcards")
+#define BATCH(seq)  "Nats-Batch-Id: b\nNats-Batch-Sequence: " #seq "\n"
+
+static void test_rollup_of_a_wildcard_is_refused(void)
+{
+    static const struct step steps[] = {
+        PUT("s.a"),
+        PUT("s.b"),
+        {"s.*", "Nats-Rollup: sub\n", NULL, NOT_LITERAL},
+        {"s.>", "Nats-Rollup: SUB\n", NULL, NOT_LITERAL},
+        {"s.*", "Nats-Schedule: @every 1h\nNats-Schedule-Target: s.t\n", NULL, NOT_LITERAL},
+        {"s.c", "Nats-Schedule: @every 1h\nNats-Schedule-Target: s.*\nNats-Schedule-Rollup: sub\n", NULL,
+         ERROR(400, 10190, "message schedules target is invalid")},
+        {"s.*", BATCH(1) "Nats-Batch-Commit: 1\nNats-Rollup: sub\n", NULL, NOT_LITERAL},
+        {"s.a*", "Nats-Rollup: sub\n", NULL, ACK(3)},
+        STATE("3 1 3")};
+    rig_play(ANY ",\"allow_msg_schedules\":true,\"allow_atomic\":true", "file", steps,
+             sizeof steps / sizeof steps[0]);
+}
+
+static void test_rollup_of_a_wildcard_from_another_server(void)
+{
+    struct stream_rig r;
+    struct store_state st;
+    struct store_msg m;
+    struct stream_entry e = {
+        .kind = STREAM_STORE,
+        .sourced = true,
+        .ts = STORE_TIME_NONE,
+        .message = {.subject = SLICE_LIT("s.*"),
+                    .hdr = SLICE_LIT("NATS/1.0\r\nNats-Rollup: sub\r\nA: b\r\nNats-Rollup: sub\r\n\r\n")}};
+    rig_start(&r, ANY ",\"allow_rollup_hdrs\":true", "memory");
+    rig_publish(&r, "s.a", NULL, "x");
+    CU_ASSERT_EQUAL(stream_ingest(r.stream, &e, r.now), STREAM_APPLIED);
+    store_state(stream_store(r.stream), &st);
+    CU_ASSERT_EQUAL(st.msgs, 2);
+    CU_ASSERT_EQUAL_FATAL(store_load(stream_store(r.stream), 2, &m), STORE_OK);
+    CU_ASSERT(slice_eq_str(m.hdr, "NATS/1.0\r\nA: b\r\n\r\n"));
+    e.admitted = true; /* What a Go leader has admitted must have the same effect on every replica. */
+    CU_ASSERT_EQUAL(stream_apply(r.stream, &e, r.now, NULL), STREAM_APPLIED);
+    store_state(stream_store(r.stream), &st);
+    CU_ASSERT_EQUAL(st.msgs, 1);
+    rig_stop(&r);
+}
+
 /* covers: JS-12 JS-13 */
 static void test_sizes(void)
 {
@@ -226,6 +271,8 @@ int main(int argc, char **argv)
         UNIT_TEST(test_discard_old),
         UNIT_TEST(test_discard_new),
         UNIT_TEST(test_rollup),
+        UNIT_TEST(test_rollup_of_a_wildcard_is_refused),
+        UNIT_TEST(test_rollup_of_a_wildcard_from_another_server),
         UNIT_TEST(test_sizes),
         UNIT_TEST(test_ttl),
         UNIT_TEST(test_stored_headers),

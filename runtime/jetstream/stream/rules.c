@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <midge/quote.h>
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -191,6 +192,15 @@ enum rollup rollup_requested(const struct incoming *d)
     return is_word(value, "sub") ? ROLLUP_SUBJECT : is_word(value, "all") ? ROLLUP_ALL : ROLLUP_NONE;
 }
 
+/* Every server applies such a rollup to all matching subjects, so it must not get into the log. A copy loses
+ * only its header, because it has no publisher who could send it again. */
+static enum verdict wildcard_rollup(struct incoming *d)
+{
+    if (!d->entry->sourced)
+        return refuse_text(d, JS_ERR_STREAM_ROLLUP_FAILED, "rollup sub requires a subject without wildcards");
+    return incoming_remove_header(d, HEADER_ROLLUP) ? VERDICT_PASS : refuse_no_memory(d);
+}
+
 enum verdict rule_rollup(struct incoming *d)
 {
     slice value = header_value(&d->headers, HEADER_ROLLUP);
@@ -202,6 +212,8 @@ enum verdict rule_rollup(struct incoming *d)
     enum rollup rollup = rollup_requested(d);
     if (!d->admitted && rollup == ROLLUP_NONE)
         return bad_rollup(d, value);
+    if (!d->admitted && rollup == ROLLUP_SUBJECT && codec_subject_has_wildcard(d->subject))
+        return wildcard_rollup(d);
     if (!d->admitted && !d->entry->sourced && tier_store_is_recovering(d->s->store))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     d->rollup = allowed ? rollup : ROLLUP_NONE;
