@@ -23,7 +23,7 @@ enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
 const struct flag backup_flags[] = {
     {"consumers", FLAG_DENIAL, NULL, "no_consumers",
      "include the consumers (on; --no-consumers turns it off)"},
-    {"check", FLAG_SWITCH, NULL, "jsck", "verify the stream's checksums first"},
+    {"check", FLAG_SWITCH, NULL, "jsck", "fail if a message is damaged"},
     {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
     {"force f", FLAG_SWITCH, NULL, NULL, "replace a backup in that directory without asking"},
     FLAGS_END,

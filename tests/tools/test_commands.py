@@ -373,6 +373,27 @@ def test_backups(p):
     p.run("stream", "restore", "in/here", code=REFUSED)
 
 
+def test_checked_backup_of_a_damaged_stream(p):
+    p.program = MIDGE  # The Go server leaves the messages out.
+    server, _ = p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "--count", "40", stdin=b"x" * 300000)
+    p.run("stream", "backup", "S", "copy", "--check")
+    intact = (p.dir / "copy/stream.tar.s2").read_bytes()
+    server.terminate()
+    server.wait()
+    with open(p.dir / "js/jetstream/$G/streams/S/msgs/1.blk", "r+b") as block:
+        block.seek(400000)
+        block.write(b"damage")
+    p.serve("jetstream { store_dir: js }")
+    for _ in range(2):  # The first backup finds the damage, and the second knows of it.
+        assert "message 2 is damaged" in p.run("stream", "backup", "S", "copy", "-f", "--check", code=REFUSED)
+    assert (p.dir / "copy/stream.tar.s2").read_bytes() == intact
+    p.run("stream", "backup", "S", "rest")
+    p.run("stream", "purge", "S", "--seq", "5", "-f")
+    p.run("stream", "backup", "S", "purged", "--check")
+
+
 def test_restore_with_fewer_replicas(p):
     p.program = MIDGE  # The Go server refuses the consumer.
     routes = [p.port() for _ in range(2)]

@@ -32,6 +32,7 @@ struct js_snapshot {
     uint64_t slots; /* chunks that may still leave */
     uint64_t index;
     uint64_t messages;
+    uint64_t check_first, check_last; /* Damage to these sequences fails the backup; 0 without jsck. */
     int64_t start, heard;
     struct codec_out client, deliver;
     char id[JS_ID_LEN];
@@ -124,6 +125,36 @@ static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
         queue_run(s);
 }
 
+/* A read skips a damaged record, and the store lists it as lost. Fails the backup and returns false if a
+ * checked message is on that list. */
+static bool passes_check(struct js_snapshot *s)
+{
+    struct store *store = stream_store(s->stream->engine);
+    struct store_lost *lost = NULL;
+    size_t count = 0;
+    uint64_t bytes, damaged = 0;
+    enum store_rc rc = store_lost_data(store, NULL, 0, &count, &bytes);
+    if (rc == STORE_OK && count == 0)
+        return true;
+    if (rc == STORE_OK) {
+        lost = calloc(count, sizeof *lost);
+        rc = lost != NULL ? store_lost_data(store, lost, count, &count, &bytes) : STORE_NO_MEMORY;
+    }
+    for (size_t i = 0; rc == STORE_OK && i < count && damaged == 0; i++) {
+        if (lost[i].first <= s->check_last && lost[i].last >= s->check_first)
+            damaged = lost[i].first > s->check_first ? lost[i].first : s->check_first;
+    }
+    free(lost);
+    if (rc == STORE_OK && damaged == 0)
+        return true;
+    char why[WHY_MAX];
+    snprintf(why, sizeof why,
+             "message %" PRIu64 " is damaged; a backup without the check leaves out damaged messages",
+             damaged);
+    fail(s, rc == STORE_OK ? why : store_rc_text(rc));
+    return false;
+}
+
 /* Encodes the next step of the backup. Returns false if it has to wait or has failed. */
 static bool write_more(struct js_snapshot *s)
 {
@@ -134,8 +165,9 @@ static bool write_more(struct js_snapshot *s)
     }
     backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
-    if (rc == STORE_OK)
-        return true;
+    if (rc ==
+        STORE_OK) /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
+        return s->check_last == 0 || passes_check(s);
     if (rc == STORE_AGAIN) {
         s->fetching = true;
         stream_when_ready(s->stream->engine, fetched, s);
@@ -376,6 +408,10 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->slots = (uint64_t)(r->window_size / r->chunk_size);
     s->start = js_shard_wall(h->shard);
     s->messages = state.msgs;
+    if (r->check && state.msgs > 0) {
+        s->check_first = state.first;
+        s->check_last = state.last;
+    }
     s->client = js_out();
     s->deliver = js_out();
     codec_out_put(&s->client, t->client);
