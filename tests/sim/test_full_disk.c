@@ -336,6 +336,55 @@ static void purge_that_was_rolled_back_reports_it(void)
     rig_close(&rig);
 }
 
+/* Publishes the first message while the server can open only so many more files. */
+static void publish_without_descriptors(unsigned opens, bool cut)
+{
+    rig_open(&rig, 1 + opens, 1, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":1"));
+    sim_disk_fail(disk(0),
+                  (struct sim_disk_rule){
+                      .ops = SIM_OP(SIM_OPEN), .path = "*/streams/S/*", .after = opens, .error = -EMFILE});
+    const char *reply = rig_request(&rig, 0, false, "s.a", "x", 2 * RIG_SECOND);
+    bool refused = strstr(reply, "10077") != NULL;
+    CU_ASSERT(refused || strstr(reply, "\"seq\":1") != NULL);
+    if (cut)
+        crash(SIM_END_POWER);
+    sim_disk_heal(disk(0));
+    if (cut)
+        rig_start(&rig, 0);
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(stream_has(refused ? "\"messages\":0," : "\"messages\":1,"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.a", "y", refused ? "\"seq\":1" : "\"seq\":2"));
+    rig_stop(&rig, 0);
+    rig_start(&rig, 0);
+    CU_ASSERT(rig_await(&rig, 0, API "STREAM.MSG.GET.S", "{\"seq\":1}", refused ? "eQ==" : "eA=="));
+    rig_close(&rig);
+}
+
+static void publish_refused_for_descriptors_is_not_stored(void)
+{
+    for (unsigned opens = 0; opens < 5; opens++) {
+        publish_without_descriptors(opens, false);
+        publish_without_descriptors(opens, true);
+    }
+}
+
+static void committed_publish_is_not_refused(void)
+{
+    enum { SIZE = 100000, IN_A_BLOCK = 83 };
+    static char body[SIZE + 1];
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":3") && rig_lead(&rig, 0) &&
+                    rig_publish(&rig, 0, 1, IN_A_BLOCK, 1, SIZE));
+    sim_disk_fail(disk(0),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/streams/S/*", .error = -EMFILE});
+    memset(body, 'x', SIZE);
+    CU_ASSERT_STRING_EQUAL(rig_request(&rig, 0, false, "s.a", body, 2 * RIG_SECOND), "");
+    sim_disk_heal(disk(0));
+    CU_ASSERT(rig_await_copy(&rig, 0, IN_A_BLOCK + 1));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(journal_is_replayed_without_the_owners_record),
     UNIT_TEST(another_servers_files_are_kept),
@@ -345,6 +394,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(full_server_purges_and_deletes),
     UNIT_TEST(full_cluster_purges_and_deletes),
     UNIT_TEST(cluster_that_others_filled_purges),
+    UNIT_TEST(publish_refused_for_descriptors_is_not_stored),
+    UNIT_TEST(committed_publish_is_not_refused),
     UNIT_TEST(leader_without_room_steps_down),
     UNIT_TEST(removal_of_an_acknowledged_job_is_repeated),
     UNIT_TEST(purge_that_was_rolled_back_reports_it),

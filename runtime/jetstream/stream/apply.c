@@ -211,7 +211,9 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
     if (!is_limit(rc))
         stream_log(s, 3, "JetStream failed to store a msg on stream '%.*s': %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));
-    refused(s, d);
+    /* The other replicas store a committed message, so an error would be false. The publisher times out. */
+    if (is_limit(rc) || !is_replicated(s))
+        refused(s, d);
     return is_limit(rc) ? STREAM_REFUSED : STREAM_BROKEN;
 }
 

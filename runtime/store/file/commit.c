@@ -188,13 +188,18 @@ static bool take_result(struct file_store *fs, int rc)
     bool grew = job->write_count > 0 && c->write.len > 0;
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
-    bool has_edits = job->edits.count > 0, voided = job->voids != 0;
+    bool has_edits = job->edits.count > 0, voided = job->voids != 0, unlinks = c->unlink_count > 0;
     release_job(fs);
     if (safe) {
         fs->backlog -= end - b->durable;
         b->durable = end;
     }
     if (rc < 0) {
+        /* The journal has the records and the name of their block, and only reopening that file has failed.
+         * The reload keeps the records, so they must not be refused. A key file that could not be replaced
+         * may not be durable, so its records get no such promise. */
+        if (safe && journaled && mark > 0 && !unlinks && !fs->encrypted && (rc == -EMFILE || rc == -ENFILE))
+            advance_watermark(fs, mark, last_seq);
         fs_start_again(fs, files_rc(rc));
         return false;
     }
