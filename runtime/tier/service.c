@@ -182,11 +182,13 @@ static int64_t check_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};
     bool ok = try_bucket(s, &e) && members_announce(s, &e);
+    if (ok)
+        e = (struct bucket_error){0};
     pthread_mutex_lock(&s->lock);
     bool current = s->check_at == TIER_NEVER && !atomic_load(&s->stopped),
          known = s->stats.check.text[0] != '\0';
     if (current)
-        s->stats.check = ok ? (struct bucket_error){0} : e;
+        s->stats.check = e;
     pthread_mutex_unlock(&s->lock);
     if (current && ok)
         log_inf(s->log, "JetStream tier is ready");

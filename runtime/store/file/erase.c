@@ -160,8 +160,9 @@ static enum store_rc rewrite_without(struct block *b, uint64_t seq)
     struct byte_buf bytes = {0};
     size_t at, size;
     enum store_rc rc = fs_settle(b->fs); /* A failure reloads the store, which frees the block. */
-    if (rc == STORE_OK)
-        rc = block_load(b, &m);
+    if (rc != STORE_OK)
+        return rc;
+    rc = block_load(b, &m);
     if (rc != STORE_OK || (size = find_record(m, seq, &at)) == 0)
         return rc;
     buf_bytes(&bytes, m->buf->bytes, m->len);

@@ -165,8 +165,8 @@ static bool write_more(struct js_snapshot *s)
     }
     backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
-    if (rc ==
-        STORE_OK) /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
+    /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
+    if (rc == STORE_OK)
         return s->check_last == 0 || passes_check(s);
     if (rc == STORE_AGAIN) {
         s->fetching = true;
