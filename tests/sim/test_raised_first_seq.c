@@ -1,5 +1,5 @@
 /* The Go server and midge 0.2.0 let an update raise first_seq above stored messages. A new replica of such a
- * stream must still get all of them. All times are virtual. */
+ * stream must still get all of them, and its consumers must skip none. All times are virtual. */
 #include "jetstream/config/stream_config.h"
 #include "sim/cluster_rig.h"
 #include "unit.h"
@@ -58,6 +58,9 @@ static void scale_up(const char *storage, unsigned first_seq, unsigned replicas,
         rig_start(&rig, 2);
         CU_ASSERT(rig_await_copy(&rig, 2, stored));
     }
+    CU_ASSERT(rig_lead_consumer(&rig, 2, "C"));
+    if (stored == 0) /* This pull must not move the consumer to first_seq. */
+        CU_ASSERT(rig_expect(&rig, 2, NEXT, "{\"batch\":1,\"no_wait\":true}", "404"));
     /* An unused stream may begin at either sequence, depending on its leader. */
     for (unsigned n = stored + 1; n <= 12; n++) {
         snprintf(wanted, sizeof wanted, "message-%u-", n);

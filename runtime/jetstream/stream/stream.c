@@ -404,19 +404,14 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
     return !s->rewound && p.durable >= mark;
 }
 
-enum store_rc stream_truncate_store(struct stream *s, uint64_t last, int64_t now)
+enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
     enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
     s->rewound = s->schedules_void = true;
-    return rc != STORE_OK || stream_roll_back(s, now) ? rc : STORE_NO_MEMORY;
-}
-
-enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
-{
-    enum store_rc rc = stream_truncate_store(s, last, now);
-    if (rc == STORE_OK)
-        registry_rewound(s, last, now);
-    return rc;
+    if (rc != STORE_OK || !stream_roll_back(s, now))
+        return rc != STORE_OK ? rc : STORE_NO_MEMORY;
+    registry_rewound(s, last, now);
+    return STORE_OK;
 }
 
 enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)

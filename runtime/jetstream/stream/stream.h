@@ -407,8 +407,6 @@ void stream_proposal_dropped(struct stream *, const struct stream_entry *);
 /* Truncates a store that contradicts the log after `last`. Consumers are rewound. The stream must be ready.
  */
 enum store_rc stream_truncate(struct stream *, uint64_t last, int64_t now);
-/* Does the same, but the consumers of a replicated stream keep their positions. */
-enum store_rc stream_truncate_store(struct stream *, uint64_t last, int64_t now);
 /* Removes what another replica no longer has: all messages below `first`, and those that `blocks` lists
  * (store_sync_deletes). Returns the store's result. */
 enum store_rc stream_trim(struct stream *, uint64_t first, slice blocks);

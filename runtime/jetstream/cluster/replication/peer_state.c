@@ -10,10 +10,11 @@ struct told {
     void *memory;
     slice peer;
     struct told_state {
-        uint64_t last_seq;
+        uint64_t messages, last_seq;
     } state;
 };
 static const struct codec_json_field state_rows[] = {
+    FIELD(struct told_state, messages, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct told_state, last_seq, CODEC_JSON_T_UINT, KEEP),
 };
 static const struct codec_json_table state_table = CODEC_JSON_TABLE("state", struct told_state, state_rows);
@@ -30,7 +31,8 @@ bool peer_state_read(slice body, struct peer_state *out)
     struct js_failure unread = {0};
     if (!js_document_read(&told_table, &t, body, false, &unread))
         return false;
-    *out = (struct peer_state){.named = t.peer.len == sizeof out->peer, .last = t.state.last_seq};
+    *out = (struct peer_state){
+        .named = t.peer.len == sizeof out->peer, .empty = t.state.messages == 0, .last = t.state.last_seq};
     if (out->named)
         memcpy(out->peer, t.peer.ptr, sizeof out->peer);
     js_document_free(&told_table, &t);

@@ -14,6 +14,7 @@
 
 struct peer_state {
     bool named;    /* the reply has a peer ID */
+    bool empty;    /* the store has no message */
     char peer[8];  /* not NUL-terminated */
     uint64_t last; /* the last sequence in the replica's store */
 };

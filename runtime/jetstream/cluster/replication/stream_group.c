@@ -48,6 +48,18 @@ void stream_group_adopt(struct stream_group *g, struct stream *s)
     g->alone = g->adopted = true;
 }
 
+/* After the creation, only the server that assigns sequences applies first_seq, because an update may have
+ * changed it since the stream began. A failure stops the group. */
+static void apply_first_seq(struct stream_group *g)
+{
+    uint64_t first_seq = stream_config(g->stream)->first_seq;
+    if (g->stopped || first_seq <= 1 || group_state(g).last > 0)
+        return;
+    enum store_rc rc = stream_trim(g->stream, first_seq, SLICE_EMPTY);
+    if (rc != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+}
+
 /* The log goes: what it has given must be safe in the store. */
 bool stream_group_release(struct stream_group *g, int64_t now)
 {
@@ -55,6 +67,8 @@ bool stream_group_release(struct stream_group *g, int64_t now)
     g->leaving = true;
     bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
                                (!g->leads || g->sink.has_settled(g->sink.ctx)));
+    if (idle)
+        apply_first_seq(g);
     return idle && store_sync_now(stream_store(g->stream)) == STORE_OK &&
            stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
 }
@@ -331,6 +345,8 @@ static void take_lead(struct stream_group *g, int64_t now)
         g->alone = false;
         g->losses = stream_losses(g->stream);
     }
+    if (g->will_lead)
+        apply_first_seq(g);
     g->changed = false;
     g->out_count = 0;
     g->out.len = 0;

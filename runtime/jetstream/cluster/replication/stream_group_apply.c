@@ -37,40 +37,25 @@ static bool is_gap(const struct entry_message *m)
     return m->subject.len == 0 && m->ts == 0 && m->hdr.len == 0 && m->data.len == 0;
 }
 
-/* A mirror begins with whatever its origin has. */
-static bool begins(struct stream_group *g, uint64_t lseq, const struct store_state *st)
+/* A mirror begins with whatever its origin has. A Go leader begins at first_seq without a snapshot. */
+static bool may_begin_after(const struct stream_group *g, uint64_t seq)
 {
-    return st->msgs == 0 && stream_config(g->stream)->has_mirror && lseq >= g->failed &&
-           lseq - g->failed < STORE_SEQUENCE_MAX &&
-           stream_trim(g->stream, lseq - g->failed + 1, SLICE_EMPTY) == STORE_OK;
+    const struct stream_config *c = stream_config(g->stream);
+    return c->has_mirror || (seq + 1 == c->first_seq && group_state(g).last == 0);
 }
 
-/* A new store begins at first_seq, which an older server may have raised above the stream's messages. Resets
- * such a store if the group still has `seq`. Returns false if that has failed and stopped the group. */
-static bool make_room_for(struct stream_group *g, uint64_t seq, int64_t now)
+static bool begins(struct stream_group *g, uint64_t lseq, const struct store_state *st)
 {
-    uint64_t first_seq = stream_config(g->stream)->first_seq;
-    if (seq == 0 || seq >= first_seq)
-        return true;
-    const struct store_state st = group_state(g);
-    /* After a crash before the next snapshot, the old one has emptied the store again. */
-    bool restarts = seq == 1 && g->cursor == st.last;
-    if (st.msgs > 0 || st.last + 1 != first_seq || (st.last_ts != STORE_TIME_NONE && !restarts))
-        return true;
-    enum store_rc rc = stream_truncate_store(g->stream, 0, now);
-    g->cursor = 0;
-    g->save_soon = true; /* This replica's own snapshot may begin at first_seq too. */
-    g->losses = stream_losses(g->stream);
-    if (rc != STORE_OK)
-        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
-    return rc == STORE_OK;
+    return st->msgs == 0 && lseq >= g->failed && may_begin_after(g, lseq - g->failed) &&
+           lseq - g->failed < STORE_SEQUENCE_MAX &&
+           stream_trim(g->stream, lseq - g->failed + 1, SLICE_EMPTY) == STORE_OK;
 }
 
 /* The stream had messages before it had this log, and here are none of them: they come first. */
 static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
 {
     if (g->leads || group_state(g).last > 0 || m->lseq <= g->failed ||
-        m->lseq - g->failed >= STORE_SEQUENCE_MAX || stream_config(g->stream)->has_mirror)
+        m->lseq - g->failed >= STORE_SEQUENCE_MAX || may_begin_after(g, m->lseq - g->failed) || is_flow(m))
         return false;
     if (stream_suspend_policy(g->stream) == STORE_OK)
         group_fetch(g, m->lseq - g->failed, index - 1, now);
@@ -293,8 +278,7 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
         return true;
     }
     bool batched = e.op == ENTRY_BATCH || e.op == ENTRY_BATCH_END;
-    if ((e.op == ENTRY_MESSAGE || (batched && e.batch.seq == 1)) && !is_flow(&e.message) &&
-        (!make_room_for(g, e.message.lseq - g->failed + 1, now) || lacks_all(g, &e.message, index, now)))
+    if ((e.op == ENTRY_MESSAGE || (batched && e.batch.seq == 1)) && lacks_all(g, &e.message, index, now))
         return false;
     if (!batched)
         drop_batch(g);
@@ -340,8 +324,6 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     }
     if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
         return true;
-    if (!make_room_for(g, h.first, now))
-        return false;
     enum store_rc rc = group_state(g).last != h.last ? stream_suspend_policy(g->stream) : STORE_OK;
     if (rc == STORE_OK)
         rc = stream_tier_install(g->stream, group_manifest_of(state), h.first);

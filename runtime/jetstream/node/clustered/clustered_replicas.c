@@ -208,6 +208,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
             : meta_engine_stream(n->clustered->table, a->account->name, s->config.name);
     o->replica.consumers = known == NULL ? 0 : known->consumers.count;
     o->replica.migrating = s->group.has_desired;
+    o->replica.creates = o->replica.group.fresh && old == NULL && o->replica.waiter != NULL;
     give(o, a);
 }
 

@@ -453,6 +453,12 @@ static enum store_sync sync_of(const struct hosted_stream *h, const struct strea
     return c->persist_mode == PERSIST_ASYNC ? STORE_SYNC_INTERVAL : h->shard->node->options.sync;
 }
 
+/* A replica that opens after the creation learns from its leader where the stream begins. */
+static uint64_t first_seq_of(const struct hosted_stream *h, const struct stream_config *c)
+{
+    return h->replica == NULL || replica_member(h)->creates ? c->first_seq : 0;
+}
+
 struct file_store_options hosted_store_options(const struct hosted_stream *h, const struct stream_config *c,
                                                int64_t created, struct codec_out *meta)
 {
@@ -465,7 +471,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
                                                                 : stream_store_limits(c),
                                    .keys = node->keys,
                                    .block_size = hosted_block_size(node, c),
-                                   .first_seq = c->first_seq,
+                                   .first_seq = first_seq_of(h, c),
                                    .sync = sync_of(h, c),
                                    .sync_interval_ns = node->sync_interval_ns,
                                    .compress = c->compression == COMPRESSION_S2,
@@ -501,8 +507,10 @@ static enum store_rc open_memory(struct hosted_stream *h, const struct stream_co
     *store = js_refill_take(h, &hooks, &rc);
     if (*store != NULL || rc != STORE_OK)
         return rc;
-    struct mem_store_options o = {
-        .limits = stream_store_limits(c), .hooks = hooks, .first_seq = c->first_seq, .track_subjects = true};
+    struct mem_store_options o = {.limits = stream_store_limits(c),
+                                  .hooks = hooks,
+                                  .first_seq = first_seq_of(h, c),
+                                  .track_subjects = true};
     env_random(h->shard->loop->env, o.hash_seed, sizeof o.hash_seed);
     return mem_store_new(&o, store);
 }

@@ -542,6 +542,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
     js_waiters_add(&r->member.waiters, c->waiter);
+    r->member.creates = c->creates;
     r->regrouped = true;
     r->awaited = c->consumers;
     r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;

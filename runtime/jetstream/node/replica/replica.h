@@ -35,6 +35,7 @@ struct replica_config {
      * interest and work queue retention depend on them. */
     size_t consumers;
     bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
+    bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
     /* The client that gets a reply when this server leads, or NULL. A successful call takes ownership. */
@@ -49,6 +50,7 @@ struct group_member {
     struct js_node *node;
     struct raft_group *group;      /* NULL: not joined yet, or closed */
     struct js_group_config config; /* its name and peers lie in the replica's allocation */
+    bool creates;                  /* as in replica_config */
     bool gave_up;                  /* a write has failed, so it must not be elected again */
     int64_t since;                 /* when it began to lead */
     struct js_waiters waiters;     /* clients that wait for a creation or an update */

@@ -159,7 +159,10 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
         read_index_on_leader_reply(&r->point, number, from, get_u64(body.ptr + 8), get_u64(body.ptr + 16));
     } else if (peer_state_read(body, &told) && told.named) {
         const struct read_view now = look(r, &s);
-        read_index_on_sequence(&r->point, number, raft_id_of(told.peer), told.last, &now);
+        /* No entry moves an unused replica to a Go leader's first_seq, so a read must not wait for it. */
+        bool unused =
+            now.last == 0 && told.empty && told.last + 1 == stream_config(r->stream->engine)->first_seq;
+        read_index_on_sequence(&r->point, number, raft_id_of(told.peer), unused ? 0 : told.last, &now);
     }
 }
 
