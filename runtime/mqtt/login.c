@@ -8,7 +8,7 @@
 
 #define RETAINED_POLL (MQTT_SECOND / 200)
 
-enum { LOGIN_TRIES = 8 }; /* when another server writes the record at the same time */
+enum { LOGIN_TRIES = 8 }; /* when another login takes the record at the same time */
 
 /* ---- the packet ---- */
 
@@ -184,13 +184,18 @@ static void check_consumers(struct mqtt_session *s)
     mqtt_session_then(s, greet);
 }
 
+static void retry_login(struct mqtt_session *s, mqtt_step *from)
+{
+    s->tries--;
+    mqtt_session_after(s, MQTT_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
+}
+
 static void convert(struct mqtt_session *s)
 {
     if (!s->bound) { /* another server was faster */
         mqtt_session_unload(s);
-        s->tries--;
         s->requested_handover = false;
-        mqtt_session_after(s, MQTT_SECOND / 100 * (LOGIN_TRIES - s->tries), load_record);
+        retry_login(s, load_record);
         return;
     }
     mqtt_reaper_note_record(s->account->reaper, slice_str(s->hash), false);
@@ -289,12 +294,30 @@ static void load_record(struct mqtt_session *s)
     mqtt_session_then(s, take_record);
 }
 
+static void claim(struct mqtt_session *s);
+
+/* Another client ID with the same hash holds the claim. If the record names this client, the other login
+ * will be refused and release the claim, so this one tries again. */
+static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_lifecycle lifecycle;
+    char *owner = answer->has_message ? mqtt_record_lifecycle(answer->message.data, &lifecycle) : NULL;
+    (void)ctx;
+    if (owner != NULL ? strcmp(owner, s->id) != 0 : answer->error.err_code == MQTT_JS_NO_MESSAGE)
+        refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);
+    else if (owner == NULL || s->tries == 0)
+        refuse_record(s, MQTT_UNAVAILABLE, "another client ID with the same hash is connecting");
+    else
+        retry_login(s, claim);
+    free(owner);
+}
+
 static void claim(struct mqtt_session *s)
 {
     enum mqtt_claim result = mqtt_session_claim(s, true);
     s->took_over |= result == MQTT_CLAIM_BUSY;
     if (result == MQTT_CLAIM_OTHER_ID)
-        refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);
+        mqtt_session_load(s, on_contested_record, NULL);
     else if (atomic_load(&s->account->host->ending))
         client_close(s->client, CLOSE_SHUTDOWN);
     else

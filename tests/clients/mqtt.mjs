@@ -298,4 +298,18 @@ tests['who came by key proves it again, and stays who it is'] = only5(async (pee
     await mover.end(true);
 }, { more: byKey });
 
+tests['a refused client ID with the same hash does not keep the owner out of its session'] = only5(async (peer) => {
+    const connect = (clientId) => Device.connect(`mqtt://${peer.mqtt}`, { clientId, clean: false });
+    const owner = () => connect('cid-03579431');
+    const other = () => assert.rejects(connect('cid-09191235'), { code: 2 });
+    await (await owner()).end();
+    for (let i = 0; i < 50; i++) {
+        const [, device] = await Promise.all([other(), owner()]);
+        assert.equal(device.connack.sessionPresent, true);
+        await other();
+        await device.subscribe('still/connected');
+        await device.end();
+    }
+});
+
 await runAll(tests);
