@@ -59,7 +59,7 @@ static void end(struct account_search *q)
 static void run_load(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct account_search *q = CONTAINER_OF(task, struct account_search, task);
-    slice account = slice_str(q->account);
+    slice account = q->item.key;
     char why[RESOLVER_ERROR_MAX];
     q->found = jwt_account_set_is_usable(w->set, account, w->now);
     if (q->found)
