@@ -1,13 +1,17 @@
 /* The Go server and midge 0.2.0 let an update raise first_seq above stored messages. A new replica of such a
  * stream must still get all of them, and its consumers must skip none. All times are virtual. */
+#include "jetstream/cluster/replication/repair_private.h"
 #include "jetstream/config/stream_config.h"
 #include "sim/cluster_rig.h"
+#include "store/file_store.h"
 #include "unit.h"
 
 #define NEXT "$JS.API.CONSUMER.MSG.NEXT.S.C"
 
 static struct cluster_rig rig;
 static uint64_t seed = 1;
+static bool purges_next_open, peers_are_old;
+static uint64_t lowest_requested; /* in any catch-up request */
 
 bool __real_stream_config_check_update(const struct stream_config *, struct stream_config *,
                                        struct js_failure *);
@@ -22,6 +26,40 @@ bool __wrap_stream_config_check_update(const struct stream_config *old, struct s
     bool ok = __real_stream_config_check_update(old, next, f);
     next->first_seq = requested;
     return ok;
+}
+
+enum store_rc __real_file_store_open(const struct file_store_options *, struct store **);
+enum store_rc __wrap_file_store_open(const struct file_store_options *, struct store **);
+
+/* Purges the stream up to sequence 100 outside the log, as those servers do when they open it. */
+enum store_rc __wrap_file_store_open(const struct file_store_options *o, struct store **out)
+{
+    uint64_t purged;
+    enum store_rc rc = __real_file_store_open(o, out);
+    if (rc != STORE_OK || !purges_next_open || !slice_eq_str(o->name, "S"))
+        return rc;
+    purges_next_open = false;
+    return store_compact(*out, 100, &purged);
+}
+
+void __real_repair_subject(const struct repair *, raft_id, char *);
+void __wrap_repair_subject(const struct repair *, raft_id, char *);
+
+/* Sends repair requests to a subject without subscribers, because a Go server does not serve them. */
+void __wrap_repair_subject(const struct repair *r, raft_id member, char *out)
+{
+    __real_repair_subject(r, member, out);
+    if (peers_are_old)
+        out[0] = 'X';
+}
+
+void __real_catchup_put_request(struct byte_buf *, const struct catchup_request *);
+void __wrap_catchup_put_request(struct byte_buf *, const struct catchup_request *);
+
+void __wrap_catchup_put_request(struct byte_buf *out, const struct catchup_request *r)
+{
+    lowest_requested = r->first < lowest_requested ? r->first : lowest_requested;
+    __real_catchup_put_request(out, r);
 }
 
 static void configure(const char *subject, const char *storage, unsigned first_seq, unsigned replicas)
@@ -106,10 +144,86 @@ static void before_the_first_publish(void)
         scale_up_each_kind(100, 0);
 }
 
+static void purge_followers(unsigned followers, unsigned stored)
+{
+    rig_open(&rig, seed, 3, "");
+    configure("$JS.API.STREAM.CREATE.S", "file", 0, 3);
+    CU_ASSERT(rig_lead(&rig, 0));
+    CU_ASSERT(stored == 0 || rig_publish(&rig, 0, 1, stored, 1, 32));
+    for (unsigned i = 1; i <= followers; i++) {
+        (i == 1 ? rig_stop : rig_kill)(&rig, i);
+        purges_next_open = true;
+        rig_start(&rig, i);
+        rig_run(&rig, 5 * RIG_SECOND);
+        CU_ASSERT_FALSE(purges_next_open);
+    }
+    CU_ASSERT(rig_publish(&rig, 0, stored + 1, 8, 1, 32));
+    CU_ASSERT(rig_lead(&rig, 1));
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", "last", "\"seq\":9}"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, 9));
+    rig_close(&rig);
+}
+
+static void a_purged_follower_is_fetched_again(void)
+{
+    for (unsigned followers = 1; followers <= 2; followers++) {
+        purge_followers(followers, 0);
+        purge_followers(followers, 5);
+    }
+}
+
+static void the_first_new_leader_finds_a_purged_follower(void)
+{
+    rig_open(&rig, seed, 3, "");
+    configure("$JS.API.STREAM.CREATE.S", "file", 0, 3);
+    CU_ASSERT(rig_lead(&rig, 0));
+    CU_ASSERT(rig_publish(&rig, 0, 1, 5, 1, 32));
+    rig_stop(&rig, 1);
+    purges_next_open = peers_are_old = true;
+    rig_start(&rig, 1);
+    rig_run(&rig, 200 * RIG_SECOND);
+    CU_ASSERT(rig_await_copy(&rig, 1, 0));
+    peers_are_old = false;
+    CU_ASSERT(rig_lead(&rig, 2));
+    CU_ASSERT(rig_await_copy(&rig, 1, 5));
+    rig_close(&rig);
+}
+
+static void a_go_leader_is_not_asked_below_first_seq(void)
+{
+    peers_are_old = true;
+    lowest_requested = UINT64_MAX;
+    rig_open(&rig, seed, 3, "");
+    configure("$JS.API.STREAM.CREATE.S", "file", 1000, 3);
+    CU_ASSERT(rig_lead(&rig, 0));
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", "first", "\"seq\":1000"));
+    rig_kill(&rig, 1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await_copy(&rig, 1, 1));
+    CU_ASSERT(lowest_requested >= 1000);
+    rig_close(&rig);
+    peers_are_old = false;
+}
+
+static void out_of_range(void)
+{
+    rig_open(&rig, seed, 3, "");
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                         "{\"name\":\"S\",\"num_replicas\":3,\"first_seq\":4611686018427387905}",
+                         "first sequence is too large"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.NAMES", "", "\"total\":0"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(above_the_last_message),
     UNIT_TEST(among_the_messages),
     UNIT_TEST(before_the_first_publish),
+    UNIT_TEST(a_purged_follower_is_fetched_again),
+    UNIT_TEST(the_first_new_leader_finds_a_purged_follower),
+    UNIT_TEST(a_go_leader_is_not_asked_below_first_seq),
+    UNIT_TEST(out_of_range),
 };
 
 UNIT_MAIN("raised first_seq", tests)

@@ -55,6 +55,8 @@ static bool check_limits(struct stream_check *k)
 {
     struct stream_config *c = &k->c;
     int64_t size = c->max_msg_size;
+    if (c->first_seq > STORE_SEQUENCE_MAX + 1)
+        return refuse(k, "first sequence is too large");
     bool ok = settle_limit(k, &c->max_msgs, "max_msgs must be set to -1") &&
               settle_limit(k, &c->max_msgs_per_subject, "max_msgs_per_subject must be set to -1") &&
               settle_limit(k, &c->max_bytes, "max_bytes must be set to -1") &&

@@ -293,6 +293,8 @@ static enum store_rc start_at(struct file_store *fs, uint64_t first_seq)
     uint64_t purged;
     if (first_seq <= 1 || fs->last > 0)
         return STORE_OK;
+    if (fs->repair.has_peers) /* No peer has to confirm this gap. */
+        fs->repair.unverified = false;
     return fs_purge_all(fs, first_seq, &purged);
 }
 

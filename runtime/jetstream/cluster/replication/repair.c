@@ -86,6 +86,13 @@ bool repair_is_blocked(const struct repair *r)
     return d.damaged || d.unverified;
 }
 
+bool repair_store_is_emptied(const struct repair *r)
+{
+    struct store_state st;
+    store_state(r->store, &st);
+    return st.msgs == 0 && st.last > 0;
+}
+
 bool repair_holds_log(const struct repair *r)
 {
     return r->round.runs && r->round.stores;
@@ -233,6 +240,29 @@ static void give_up_storing(struct repair *r, const struct repair_view *v)
     r->next_round = v->now + ROUND_PAUSE;
 }
 
+/* The store would skip the leader's next messages as removed. The Go server and midge 0.2.0 leave such a
+ * store when they purge it up to a raised first_seq, outside the log. */
+static void replace_diverged(struct repair *r, const struct repair_view *v)
+{
+    repair_log(r, 2, "is empty and ends after the leader's last sequence: fetching it again");
+    r->sink.reset(r->sink.ctx);
+    stop_round(r);
+    r->next_round = v->now + ROUND_PAUSE;
+}
+
+/* Only a leader can tell that the store has diverged, and the previous one may have been an older server. */
+static void follow_leader(struct repair *r, const struct repair_view *v)
+{
+    if (v->leader == r->leader)
+        return;
+    r->leader = v->leader;
+    if (v->leader != 0 && v->leader != r->self && repair_store_is_emptied(r)) {
+        stop_round(r);
+        repair_recheck(r);
+        r->next_round = 0;
+    }
+}
+
 /* Goes on until the round waits for something, or is over. */
 static void advance(struct repair *r, const struct repair_view *v)
 {
@@ -241,8 +271,8 @@ static void advance(struct repair *r, const struct repair_view *v)
         repair_pass_turn(r, v);
         if (p->state == PASS_WAITING || p->state == PASS_PAUSED)
             return;
-        if (p->state == PASS_UNSTORED) {
-            give_up_storing(r, v);
+        if (p->state == PASS_UNSTORED || p->state == PASS_DIVERGED) {
+            (p->state == PASS_UNSTORED ? give_up_storing : replace_diverged)(r, v);
             return;
         }
         bool done = p->state == PASS_DONE;
@@ -279,6 +309,7 @@ int64_t repair_turn(struct repair *r, const struct repair_view *v)
         announce(r);
     if (r->round.runs && !v->current)
         stop_round(r);
+    follow_leader(r, v);
     if (!r->round.runs && (d.damaged || d.unverified || r->rechecks > 0)) {
         bool due = v->now >= r->next_round;
         if (due && !r->wants_deletions &&

@@ -36,7 +36,7 @@ struct repair_sink {
     void (*step_down)(void *ctx);                        /* if this replica leads the Raft group */
     void (*restored)(void *ctx);                         /* messages are back in the store */
     /* Requests a restart with an empty store, because this one cannot take the messages and a verified
-     * peer has them all. */
+     * peer has them all, or because it has no message and ends after the leader's. */
     void (*reset)(void *ctx);
 };
 
@@ -50,6 +50,7 @@ struct repair_view {
     uint64_t begun;     /* if `current` is set, it reflects no entry above this index */
     bool complete;      /* no catch-up is running, and the log is being applied */
     bool current;
+    bool leads; /* this replica assigns the sequences */
 };
 
 struct repair_status {

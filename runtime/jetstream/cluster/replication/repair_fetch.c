@@ -174,12 +174,15 @@ static void send_request(struct repair *r, const struct repair_view *v)
     /* Without known damage only whole blocks can be missing, and a catch-up request for each gap would be
      * slow. */
     bool whole_blocks = p->by_catchup && !r->round.stores;
-    uint64_t least = stream_tier_first_local(r->stream);
+    uint64_t least = stream_tier_first_local(r->stream), first_seq = stream_config(r->stream)->first_seq;
+    struct store_state st;
+    store_state(r->store, &st);
+    /* A Go leader would visit each sequence below first_seq, which can take hours. */
+    if (whole_blocks && least < first_seq && first_seq <= st.first)
+        least = first_seq;
     size_t count = store_repair_wanted(r->store, p->from > least ? p->from : least, whole_blocks, ranges,
                                        REPAIR_RANGES_MAX);
     if (p->for_deletions) {
-        struct store_state st;
-        store_state(r->store, &st);
         ranges[0] = (struct store_range){1, st.last};
         count = st.last > 0;
     }
@@ -281,6 +284,10 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
     uint64_t through = take_u64(&in);
     if (in.bad || version != REPAIR_VERSION) {
         p->state = PASS_FAILED;
+        return;
+    }
+    if ((flags & REPLY_UNASSIGNED) != 0 && p->peer == v->leader && repair_store_is_emptied(r)) {
+        p->state = PASS_DIVERGED;
         return;
     }
     p->heard = true;

@@ -28,8 +28,9 @@ enum {
     REQUEST_DELETIONS = 2,
 };
 enum {
-    REPLY_VERIFIED = 1, /* the peer has no reason to doubt its store */
-    REPLY_INTACT = 2,   /* none of its known damage overlaps the ranges */
+    REPLY_VERIFIED = 1,   /* the peer has no reason to doubt its store */
+    REPLY_INTACT = 2,     /* none of its known damage overlaps the ranges */
+    REPLY_UNASSIGNED = 4, /* it leads, has applied the index, and its last sequence is below their end */
 };
 
 enum pass_state {
@@ -38,6 +39,7 @@ enum pass_state {
     PASS_DONE,     /* the peer has answered for all ranges */
     PASS_FAILED,   /* the peer timed out, stayed behind or sent a malformed reply */
     PASS_UNSTORED, /* the store has refused the messages with `rc` */
+    PASS_DIVERGED, /* the store has no message, and ends after the leader's */
 };
 
 struct repair_pass {
@@ -89,6 +91,7 @@ struct repair {
     struct repair_round round;
     struct repair_pass pass;
     int64_t next_round;
+    raft_id leader;       /* as of the last turn */
     bool announced;       /* the current damage has been logged */
     int64_t asking_since; /* the first round for the present damage; 0: none yet */
     unsigned rechecks;    /* background rounds that are still to be made */
@@ -104,6 +107,8 @@ struct repair {
     } damaged_peers[REPAIR_PEERS_MAX];
 };
 
+/* Returns whether the store has used sequences and holds no message. */
+bool repair_store_is_emptied(const struct repair *);
 void repair_log(const struct repair *, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Writes the subject on which a member receives repair requests. */

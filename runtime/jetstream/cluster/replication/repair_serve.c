@@ -109,7 +109,8 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
     if ((q.flags & REQUEST_DAMAGED) != 0)
         note_damaged_peer(r, q.peer, v->now);
     store_state(r->store, &st);
-    bool able = v->complete && v->processed >= q.min_processed && st.last >= q.ranges[q.count - 1].last;
+    bool applied = v->complete && v->processed >= q.min_processed;
+    bool able = applied && st.last >= q.ranges[q.count - 1].last;
     out.len = REPLY_HEAD;
     uint64_t through = 0;
     if (able && (q.flags & REQUEST_DELETIONS) != 0)
@@ -119,6 +120,7 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
     if (!out.failed) { /* after the reads, which may have found damage */
         out.ptr[0] = REPAIR_VERSION;
         out.ptr[1] = (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) |
+                               (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) |
                                (store_repair_overlaps(r->store, q.ranges, q.count) ? 0 : REPLY_INTACT));
         put_u64(out.ptr + 2, through);
         (void)r->sink.send(r->sink.ctx, reply, SLICE_EMPTY, buf_view(&out));

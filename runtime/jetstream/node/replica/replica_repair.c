@@ -134,6 +134,7 @@ static struct repair_view look(struct replica_repair *r)
                                 .processed = g.processed,
                                 .begun = g.begun,
                                 .complete = complete,
+                                .leads = g.leads,
                                 .current = r->current_at != 0 && g.processed >= r->current_at};
 }
 
