@@ -130,21 +130,28 @@ static void look_at_early(struct stream *s)
     m->early_from = m->early_to > st.last ? st.last + 1 : 0;
 }
 
-/* What consumers are done with, in the order in which they were. true: there is more. */
+/* Removes the messages that consumers have settled, in that order. Returns true if more can be done at once.
+ * A job whose block must be read first stays in the list, because a sweep may not know that it was
+ * acknowledged (position_counts). */
 static bool settle(struct stream *s)
 {
     struct byte_buf todo = s->consumer_registry.settled;
     struct byte_reader r = byte_reader_of(buf_view(&todo));
     s->consumer_registry.settled = (struct byte_buf){0};
-    for (size_t i = 0; i < SETTLE_STEP && reader_left(&r) > 0; i++) {
+    bool reading = false;
+    for (size_t i = 0; i < SETTLE_STEP && !reading && reader_left(&r) > 0; i++) {
         uint64_t seq = take_u64(&r);
-        if (!is_early(s, seq) && remove_settled(s, seq) != STORE_OK)
+        enum store_rc rc = is_early(s, seq) ? STORE_OK : remove_settled(s, seq);
+        reading = rc == STORE_AGAIN && s->config.retention == RETENTION_WORKQUEUE;
+        if (reading)
+            buf_u64(&s->consumer_registry.settled, seq);
+        else if (rc != STORE_OK)
             retention_sweep(s, seq);
     }
     while (reader_left(&r) > 0)
         buf_u64(&s->consumer_registry.settled, take_u64(&r));
     buf_free(&todo);
-    return s->consumer_registry.settled.len > 0;
+    return !reading && s->consumer_registry.settled.len > 0;
 }
 
 void retention_sweep(struct stream *s, uint64_t from)
