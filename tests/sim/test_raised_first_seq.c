@@ -190,6 +190,46 @@ static void the_first_new_leader_finds_a_purged_follower(void)
     rig_close(&rig);
 }
 
+/* The only replica of consumer C is on the purged server. It has delivered two of five messages. */
+static void fetch_again_under_consumer(bool follows_purge)
+{
+    unsigned at = 0;
+    rig_open(&rig, seed, 3, "");
+    configure("$JS.API.STREAM.CREATE.S", "file", 0, 3);
+    CU_ASSERT(rig_publish(&rig, 0, 1, 5, 1, 32));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"none\","
+                         "\"num_replicas\":1}}",
+                         "\"num_pending\""));
+    while (at < 3 && strstr(rig_monitor(&rig, at, "JSZ"), "\"consumers\":1") == NULL)
+        at++;
+    CU_ASSERT_FATAL(at < 3);
+    CU_ASSERT(rig_expect(&rig, at, NEXT, "1", "message-1-"));
+    CU_ASSERT(rig_expect(&rig, at, NEXT, "1", "message-2-"));
+    CU_ASSERT(rig_lead(&rig, (at + 1) % 3));
+    rig_stop(&rig, at);
+    purges_next_open = true;
+    peers_are_old = follows_purge;
+    rig_start(&rig, at);
+    if (follows_purge) /* The Go server moves the consumer there at the next pull. */
+        CU_ASSERT(rig_await(&rig, at, "$JS.API.CONSUMER.RESET.S.C", "{\"seq\":100}", "\"reset_seq\":100"));
+    peers_are_old = false;
+    CU_ASSERT(rig_await_copy(&rig, at, 5));
+    CU_ASSERT(rig_expect(&rig, at, NEXT, "1", follows_purge ? "message-1-" : "message-3-"));
+    rig_run(&rig, RIG_SECOND);
+    rig_kill(&rig, at);
+    rig_start(&rig, at);
+    CU_ASSERT(rig_await_copy(&rig, at, 5));
+    CU_ASSERT(rig_expect(&rig, at, NEXT, "1", follows_purge ? "message-2-" : "message-4-"));
+    rig_close(&rig);
+}
+
+static void a_consumer_outlasts_the_fetch(void)
+{
+    fetch_again_under_consumer(false);
+    fetch_again_under_consumer(true);
+}
+
 static void a_go_leader_is_not_asked_below_first_seq(void)
 {
     peers_are_old = true;
@@ -223,6 +263,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_purged_follower_is_fetched_again),
     UNIT_TEST(the_first_new_leader_finds_a_purged_follower),
     UNIT_TEST(a_go_leader_is_not_asked_below_first_seq),
+    UNIT_TEST(a_consumer_outlasts_the_fetch),
     UNIT_TEST(out_of_range),
 };
 

@@ -280,17 +280,15 @@ void js_replicas_consumer(struct js_clustered *c, const struct meta_change *m)
 
 enum { KEEP_FILES = -1 };
 
-/* Orders the stream and its consumers again, after an order that closes them. If that has removed the files,
- * a consumer without other replicas has lost its state, and is only back when the server starts. */
-static void again(struct js_clustered *c, struct js_account *a, const struct asset_stream *s, bool files_kept)
+/* Orders the stream and its consumers again, after an order that closes them. */
+static void again(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
 {
     order_stream(a->node, a, s->now, NULL, false, true);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *k = s->consumers.items[i].value;
         const struct meta_change m = {
             .effect = META_RUN, .account = s->account, .stream = s->now, .consumer = k->now};
-        if (k->stopped == NULL && (files_kept || k->now->group.peers.count > 1) &&
-            js_clustered_runs_here(c, &k->now->group))
+        if (k->stopped == NULL && js_clustered_runs_here(c, &k->now->group))
             order_consumer(c, &m, true);
     }
 }
@@ -319,7 +317,7 @@ static void probed(struct js_account *a, slice name, const struct js_args *writa
     log_inf(a->node->options.log, "JetStream cluster stream '%.*s > %.*s' is opened again",
             LOG_SLICE(s->account), ROOT_TEXT(name));
     give(new_order(a->node, JS_WANT_CLOSED, name, SLICE_EMPTY), a); /* The log has what was not saved. */
-    again(a->node->clustered, a, s, true);
+    again(a->node->clustered, a, s);
 }
 
 /* [stream's loop] A store whose write has failed retries in store_maintain. It is only closed when all that
@@ -354,7 +352,7 @@ static void run_again(struct js_account *a, slice stream, const struct js_args *
         js_reopen_schedule(c, a, s->name, true);
     } else if (s != NULL && s->now != NULL) {
         order_end(a, s->name, (enum js_removal_reason)why->number, NULL);
-        again(c, a, s, false);
+        again(c, a, s);
     }
 }
 

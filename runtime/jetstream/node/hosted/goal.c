@@ -247,6 +247,8 @@ static void end_stream(struct js_goal *g)
     g->led = atomic_load(&h->leads) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
+    if (g->want == JS_WANT_REMOVED && g->why == JS_REMOVAL_DIVERGED)
+        hosted_states_keep(h);
     g->rc = g->want == JS_WANT_REMOVED ? remove_asset(g, g->why) : hosted_stream_close(h, false);
     if (g->want == JS_WANT_REMOVED)
         confirm_removal(g);
@@ -379,13 +381,15 @@ static void update_alone(struct js_goal *g, struct hosted_consumer *c)
 static void open_alone(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    struct hosted_consumer *c =
-        hosted_consumer_start(h, g->consumer, g->consumer_config, g->created,
-                              &(struct consumer_origin){.initial = g->state}, &g->failure);
+    slice kept = hosted_states_find(h, g->consumer, g->created);
+    struct hosted_consumer *c = hosted_consumer_start(
+        h, g->consumer, g->consumer_config, g->created,
+        &(struct consumer_origin){.initial = kept.len > 0 ? kept : g->state}, &g->failure);
     if (c == NULL) {
         reach(g, JS_GOAL_NOT_OPENED);
         return;
     }
+    hosted_states_forget(h, g->consumer);
     hosted_group_set(&c->group, g->group);
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
