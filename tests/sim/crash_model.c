@@ -40,11 +40,16 @@ bool crash_model_run(const struct crash_model_options *o, struct crash_model_cou
     char what[REPORT_MAX] = "";
     struct crash_world m = {
         .o = o, .counts = counts, .sched = sched_new_shared(o->seed), .now = SIM_EPOCH_NS, .report = what};
+    uint64_t judged = counts->judged;
     crash_make_world(&m);
     if (!crash_up(&m))
         abort();
     for (m.step = 1; m.step <= o->ops && what[0] == 0; m.step++)
         step(&m);
+    if (what[0] == 0 && counts->judged == judged) { /* The seed drew no crash. */
+        crash_go_off(&m, true);
+        crash_after_loss(&m);
+    }
     TRACE(&m, "finish: %s\n", what);
     m.kill_in = 0;
     sim_disk_cut_at(m.disk, 0);
