@@ -186,11 +186,12 @@ static void end_round(struct repair *r, const struct repair_view *v, bool by_ver
     bool settled = by_verified_peer || !round->silent;
     stop_round(r);
     uint64_t first = stream_tier_first_local(r->stream);
-    bool whole = round->confirmed ||
+    /* A peer that has lost the same file confirms a gap too. */
+    bool whole = (round->confirmed && (settled || !round->unread)) ||
                  (round->stores && round->answered && store_repair_missing(r->store) == 0) ||
                  store_repair_wanted(r->store, first, false, &range, 1) == 0;
     /* A lost block file leaves no trace, so an unverified replica also waits for an absent peer. */
-    bool waits = round->stores || (round->absent && repair_is_blocked(r) &&
+    bool waits = round->stores || ((round->absent || round->unread) && repair_is_blocked(r) &&
                                    store_repair_wanted(r->store, first, true, &range, 1) > 0);
     if (!waits || whole || settled || v->now - r->asking_since >= REPAIR_WAIT) {
         finish(r, v, whole, settled);
@@ -277,6 +278,7 @@ static void advance(struct repair *r, const struct repair_view *v)
         }
         bool done = p->state == PASS_DONE;
         r->round.silent |= !done;
+        r->round.unread |= !done && p->reading;
         r->round.answered |= done;
         r->round.confirmed |= done && p->intact;
         if (done && p->intact && p->verified)

@@ -291,6 +291,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
         return;
     }
     p->heard = true;
+    p->reading = (flags & REPLY_READING) != 0;
     ack_window_add(&r->window, (int64_t)body.len, v->now);
     if (p->for_deletions && through > 0) {
         take_deletions(r, v, take_bytes(&in, reader_left(&in)));

@@ -31,6 +31,7 @@ enum {
     REPLY_VERIFIED = 1,   /* the peer has no reason to doubt its store */
     REPLY_INTACT = 2,     /* none of its known damage overlaps the ranges */
     REPLY_UNASSIGNED = 4, /* it leads, has applied the index, and its last sequence is below their end */
+    REPLY_READING = 8,    /* it has a message in the ranges, and could not read it yet */
 };
 
 enum pass_state {
@@ -47,6 +48,7 @@ struct repair_pass {
     raft_id peer;
     bool by_catchup; /* the peer is a leader that only knows the catch-up protocol */
     bool heard, verified, intact;
+    bool reading;             /* the last reply had REPLY_READING */
     bool for_deletions;       /* REQUEST_DELETIONS comes before the ranges */
     uint64_t from;            /* the peer has replied for all sequences below this */
     struct store_range asked; /* from the first to the last sequence of the open request */
@@ -65,6 +67,7 @@ struct repair_round {
     size_t count, next;
     bool answered;  /* at least one peer has completed its pass */
     bool confirmed; /* such a peer has no known damage that overlaps this replica's */
+    bool unread;    /* some peer has a wanted message, and did not read it in time */
     bool absent;    /* some peer did not reply at all, or not in time */
     bool silent;    /* some peer has not completed its pass */
 };

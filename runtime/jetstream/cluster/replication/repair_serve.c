@@ -117,9 +117,11 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
         through = put_deletions(r, &out) ? q.ranges[0].last : 0;
     else if (able)
         through = put_messages(r, &q, &out);
+    bool reading = able && (q.flags & REQUEST_DELETIONS) == 0 && out.len == REPLY_HEAD &&
+                   through < q.ranges[q.count - 1].last;
     if (!out.failed) { /* after the reads, which may have found damage */
         out.ptr[0] = REPAIR_VERSION;
-        out.ptr[1] = (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) |
+        out.ptr[1] = (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) | (reading ? REPLY_READING : 0) |
                                (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) |
                                (store_repair_overlaps(r->store, q.ranges, q.count) ? 0 : REPLY_INTACT));
         put_u64(out.ptr + 2, through);
