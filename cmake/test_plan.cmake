@@ -13,11 +13,12 @@ set(MIDGE_SOAK_TESTS
     "deb" "dist" "image" "install_from_git" "portable" "codec_alone")
 
 # Tests of the gate that get the pinned Go server.
-set(MIDGE_TESTS_WITH_GO "mixed_(midge|go)_first" "test_store_(interop|interop_backup|kill|directory|tool)" "commands")
+set(MIDGE_TESTS_WITH_GO
+    "mixed_(midge|go)_first" "test_store_(interop|interop_backup|kill|directory|tool|upgrade)" "test_js_api" "commands")
 
 # Tests that also compare with the Go server when they get one. The soak run plays each of them as with_go_NAME.
 set(MIDGE_TESTS_ALSO_WITH_GO
-    "test_stream_.*" "test_(catchup|source_engine|js_api|program|read_index|store_upgrade)"
+    "test_stream_.*" "test_(catchup|source_engine|program|read_index)"
     "client_js_(backup|keys_guards)" "capture")
 
 # The gate under AddressSanitizer and UndefinedBehaviorSanitizer: unit tests, simulations and the fuzzers' seeds.

@@ -486,8 +486,7 @@ static void test_damage(void)
 /* Salvaging what is whole loses nothing: the Go server reads of the copy what it reads of the original. */
 static void test_repair_golden(void)
 {
-    if (go_server_program() == NULL)
-        return;
+    UNIT_REQUIRE(go_server_program() != NULL, "NATS_SERVER names no Go server");
     for (size_t i = 0; i < CASES; i++) {
         const struct golden_case *c = &cases[i];
         char dir[64] = "/tmp/midge-store-tool-XXXXXX", path[256];

@@ -172,10 +172,7 @@ static void test_the_go_server_says_the_same(void)
     char folder[] = "/tmp/midge-js-api.XXXXXX", command[64];
     struct go_server g;
     unsigned n = 0;
-    if (go_server_program() == NULL) {
-        printf("skipped: no NATS_SERVER ");
-        return;
-    }
+    UNIT_REQUIRE(go_server_program() != NULL, "NATS_SERVER names no Go server");
     CU_ASSERT_FATAL(mkdtemp(folder) != NULL);
     FILE *f = fopen("tests/unit/js_api.txt", "r");
     CU_ASSERT_PTR_NOT_NULL_FATAL(f);

@@ -64,11 +64,10 @@ static void test_full(void)
 {
     char dir[] = "/tmp/midge-full-XXXXXX", ballast[64];
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
-    if (!mount_small(dir)) {
-        printf("SKIP a full disk: no file system can be mounted here (%s)\n", strerror(errno));
+    bool mounted = mount_small(dir);
+    if (!mounted)
         rmdir(dir);
-        return;
-    }
+    UNIT_REQUIRE(mounted, "mounting a small file system needs root");
     snprintf(ballast, sizeof ballast, "%s/ballast", dir);
     int fd = open(ballast, O_CREAT | O_WRONLY, 0600);
     CU_ASSERT_EQUAL_FATAL(posix_fallocate(fd, 0, 300000), 0);

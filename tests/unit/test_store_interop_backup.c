@@ -233,8 +233,7 @@ static void write_backup(struct store *s, slice config, const struct consumer_st
 /* covers: ST-233 ST-238 */
 static void test_restored_by_go(void)
 {
-    if (go_server_program() == NULL)
-        return;
+    UNIT_REQUIRE(go_server_program() != NULL, "NATS_SERVER names no Go server");
     struct fixture f, there;
     struct go_server g;
     char dir[256];
@@ -358,8 +357,7 @@ static void check_circle(const char *retention, const char *storage)
 /* covers: ST-233 */
 static void test_backed_up_by_go(void)
 {
-    if (go_server_program() == NULL)
-        return;
+    UNIT_REQUIRE(go_server_program() != NULL, "NATS_SERVER names no Go server");
     check_circle("limits", "file");
     check_circle("workqueue", "file");
     check_circle("interest", "file");

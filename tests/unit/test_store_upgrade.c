@@ -196,10 +196,7 @@ static void test_go_server_reads_recorded_removals(void)
     static const char *const subjects[] = {"k.a", "k.b", "k.a", "k.c", "k.a", "f", "f", "f", "f", "f"};
     char dir[] = "/tmp/midge-upgrade-XXXXXX", go[PATH_MAX];
     struct go_server g;
-    if (go_server_program() == NULL) {
-        printf("  skipped: NATS_SERVER names no Go server\n");
-        return;
-    }
+    UNIT_REQUIRE(go_server_program() != NULL, "NATS_SERVER names no Go server");
     snprintf(go, sizeof go, "%s", go_server_program());
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
     use_midge();

@@ -1,8 +1,8 @@
 /* unit.h: the frame of a unit test program.
  *
  * A program lists its tests and calls UNIT_MAIN; CUnit runs them. The last line printed is
- * "N passed, N failed", counted in tests (not assertions), and the exit code is non-zero when one failed or
- * none ran. A single test is run with its name as argument. */
+ * "N passed, N failed[, N skipped]", counted in tests (not assertions), and the exit code is non-zero when
+ * one failed or none ran. A single test is run with its name as argument. */
 #ifndef TESTS_UNIT_H
 #define TESTS_UNIT_H
 
@@ -27,6 +27,23 @@ static inline void unit_announce(void)
     fflush(stdout);
 }
 
+static inline unsigned *unit_skipped(void)
+{
+    static unsigned count;
+    return &count;
+}
+
+/* Ends the test and counts it as skipped unless `present` holds. `missing` names the absent peer or tool. Use
+ * it in the test's own function, before its first assertion can fail. */
+#define UNIT_REQUIRE(present, missing)                                      \
+    do {                                                                    \
+        if (!(present)) {                                                   \
+            printf("SKIP %s: %s\n", CU_get_current_test()->pName, missing); \
+            ++*unit_skipped();                                              \
+            return;                                                         \
+        }                                                                   \
+    } while (0)
+
 static inline int unit_run(const char *suite, const struct unit_test *tests, size_t count, int argc,
                            char **argv)
 {
@@ -42,7 +59,10 @@ static inline int unit_run(const char *suite, const struct unit_test *tests, siz
     unsigned ran = CU_get_number_of_tests_run();
     unsigned failed = CU_get_number_of_tests_failed();
     CU_cleanup_registry();
-    printf("\n%u passed, %u failed\n", ran - failed, failed);
+    printf("\n%u passed, %u failed", ran - failed - *unit_skipped(), failed);
+    if (*unit_skipped() > 0)
+        printf(", %u skipped", *unit_skipped());
+    putchar('\n');
     return ran == 0 || failed != 0;
 }
 
