@@ -7,6 +7,16 @@ target_include_directories(midge-sim PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(midge-sim PUBLIC midge-server)
 target_link_libraries(midge-unit INTERFACE midge-sim)
 
+# Programs that use sim_alloc.h link this target.
+add_library(midge-sim-alloc INTERFACE)
+target_link_libraries(midge-sim-alloc INTERFACE midge-sim ${CMAKE_DL_LIBS})
+foreach(function malloc calloc aligned_alloc realloc reallocarray strdup strndup asprintf vasprintf free)
+    target_link_options(midge-sim-alloc INTERFACE -Wl,--wrap=${function})
+endforeach()
+midge_warnings_for(test_failed_allocations.c)
+midge_test(test_failed_allocations test_failed_allocations.c)
+target_link_libraries(test_failed_allocations PRIVATE midge-sim-alloc)
+
 # raft-sim: the raft cluster that everything goes wrong with; raft-sim-bugs: the same with deliberate mistakes
 # in the engine, to see that they would be found.
 set(raft_sim_sources raft_world.c raft_net.c raft_nemesis.c raft_strange.c raft_load.c raft_check.c raft_plan.c)

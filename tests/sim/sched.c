@@ -1,5 +1,7 @@
 #include "sim/sched.h"
 
+#include "sim/sim_heap.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -143,9 +145,7 @@ uint64_t sched_after(struct sched *s, int64_t delay, sched_fn fn, void *ctx)
 {
     if (s->count == s->cap) {
         s->cap = s->cap == 0 ? 64 : 2 * s->cap;
-        s->heap = realloc(s->heap, s->cap * sizeof *s->heap);
-        if (s->heap == NULL)
-            abort();
+        s->heap = sim_realloc(s->heap, s->cap * sizeof *s->heap);
     }
     uint64_t id = s->next_id++, tie = rng_next(sched_rng(s, RNG_SCHEDULING));
     s->heap[s->count] = (struct sched_event){

@@ -1,5 +1,7 @@
 #include "sim/sim_content.h"
 
+#include "sim/sim_heap.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,9 +31,7 @@ static void *grow(void *p, size_t *cap, size_t need, size_t unit, size_t least)
     size_t n = *cap == 0 ? least : *cap;
     while (n < need)
         n *= 2;
-    p = realloc(p, n * unit);
-    if (p == NULL)
-        abort();
+    p = sim_realloc(p, n * unit);
     *cap = n;
     return p;
 }

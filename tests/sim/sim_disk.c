@@ -1,6 +1,7 @@
 #include "sim/sim_disk.h"
 
 #include "base/blocking.h"
+#include "sim/sim_heap.h"
 #include "sim/sim_tree.h"
 
 #include <errno.h>
@@ -161,9 +162,7 @@ static int do_open(struct sim_disk *d, const char *path, int flags, struct disk_
         sim_node_charge(&d->tree, n);
     }
     size_t len = strlen(path) + 1;
-    struct sim_file *f = malloc(sizeof *f + len);
-    if (f == NULL)
-        abort();
+    struct sim_file *f = sim_alloc(sizeof *f + len);
     *f = (struct sim_file){.base.ops = &sim_ops,
                            .disk = d,
                            .node = n,
@@ -487,15 +486,11 @@ static int sim_list(struct disk *base, const char *path, disk_list_fn fn, void *
     if (rc < 0 || dir->count == 0)
         return rc;
     size_t count = dir->count;
-    struct sim_entry *copy = malloc(count * sizeof *copy);
-    if (copy == NULL)
-        abort();
+    struct sim_entry *copy = sim_alloc(count * sizeof *copy);
     for (size_t i = 0; i < count; i++) {
         size_t k = (size_t)rng_below(d->rng, i + 1);
         copy[i] = copy[k];
-        copy[k] = (struct sim_entry){strdup(dir->entries[i].name), dir->entries[i].node};
-        if (copy[k].name == NULL)
-            abort();
+        copy[k] = (struct sim_entry){sim_strndup(dir->entries[i].name, SIZE_MAX), dir->entries[i].node};
         sim_node_use(&d->tree, copy[k].node);
     }
     bool stop = false;

@@ -18,13 +18,6 @@ void sim_must(bool holds, const char *rule)
     abort();
 }
 
-void *sim_alloc(size_t size)
-{
-    void *p = calloc(1, size);
-    sim_must(p != NULL, "out of memory");
-    return p;
-}
-
 void sim_note(struct sim_world *w, uint64_t what, uint64_t value)
 {
     w->digest = (w->digest ^ what) * UINT64_C(0x100000001b3);
@@ -282,8 +275,7 @@ static void add_item(struct items *t, enum item_kind kind, void *what)
 {
     if (t->count == t->cap) {
         t->cap = t->cap == 0 ? 16 : 2 * t->cap;
-        t->item = realloc(t->item, t->cap * sizeof *t->item);
-        sim_must(t->item != NULL, "out of memory");
+        t->item = sim_realloc(t->item, t->cap * sizeof *t->item);
     }
     t->item[t->count++] = (struct item){kind, what};
 }
@@ -422,6 +414,12 @@ static void run_turn(struct sim_loop *l)
     }
 }
 
+/* Attributes the following allocations to the process. Returns the previous user of the heap. */
+static const struct sim_host *enter_process(const struct sim_env *e)
+{
+    return sim_heap_set_user(e->is_server ? e->host : NULL);
+}
+
 static void on_turn(void *ctx)
 {
     struct sim_loop *l = ctx;
@@ -436,7 +434,9 @@ static void on_turn(void *ctx)
     struct sim_loop *outer = w->running;
     w->running = l;
     l->in_turn = true;
+    const struct sim_host *user = enter_process(l->env);
     run_turn(l);
+    sim_heap_set_user(user);
     l->in_turn = false;
     w->running = outer;
     bury(l);
@@ -589,7 +589,9 @@ static void on_work(void *ctx)
         return;
     }
     l->world->running = NULL;
+    const struct sim_host *user = enter_process(l->env);
     d->job.work(d->job.ctx);
+    sim_heap_set_user(user);
     l->world->running = outer;
     if (l->done_last != NULL)
         l->done_last->next = d;

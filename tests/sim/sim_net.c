@@ -417,8 +417,7 @@ static void send_segment(struct sim_conn *c, int from, size_t bytes, bool fin)
         f->seg_head = 0;
         if (f->seg_count * 2 > f->seg_cap || f->seg_cap == 0) {
             f->seg_cap = f->seg_cap == 0 ? 8 : 2 * f->seg_cap;
-            f->seg = realloc(f->seg, f->seg_cap * sizeof *f->seg);
-            sim_must(f->seg != NULL, "out of memory");
+            f->seg = sim_realloc(f->seg, f->seg_cap * sizeof *f->seg);
         }
     }
     int64_t delay = enqueue(c, from, bytes) + latency(c, from);
@@ -792,8 +791,7 @@ void sim_pipe_poke(struct sim_pipe *p)
         return;
     if (l->ready_count == l->ready_cap) {
         l->ready_cap = l->ready_cap == 0 ? 16 : 2 * l->ready_cap;
-        l->ready = realloc(l->ready, l->ready_cap * sizeof(struct sim_pipe *));
-        sim_must(l->ready != NULL, "out of memory");
+        l->ready = sim_realloc(l->ready, l->ready_cap * sizeof(struct sim_pipe *));
     }
     l->ready[l->ready_count++] = p;
     p->queued = true;
@@ -876,8 +874,7 @@ static uint8_t *append(struct flow *f, size_t n)
         f->head = 0;
         if (used + n > f->cap) {
             f->cap = 2 * (used + n) + 256;
-            f->buf = realloc(f->buf, f->cap);
-            sim_must(f->buf != NULL, "out of memory");
+            f->buf = sim_realloc(f->buf, f->cap);
         }
     }
     return f->buf + f->head + used;

@@ -115,6 +115,7 @@ static void start(struct sim_server *s, const char *config)
     char err[512];
     s->env = sim_env_new(s->host, s->disk == NULL ? NULL : sim_disk_base(s->disk));
     sim_bucket_connect(s->deployment->bucket, s->env);
+    s->env->is_server = true;
     sim_env_skew(s->env, s->skew);
     struct options *options = sim_options_of(config);
     s->log = log_new(sim_env_base(s->env));
@@ -129,11 +130,13 @@ static void start(struct sim_server *s, const char *config)
                                .done = on_done,
                                .open_log = on_log_options,
                                .ctx = s};
+    const struct sim_host *user = sim_heap_set_user(s->refusal != NULL ? s->host : NULL);
     s->server = server_new(&sc, err);
     if (s->server != NULL)
         server_start(s->server);
     else if (s->refusal == NULL)
         sim_die("server: %s", err);
+    sim_heap_set_user(user);
 }
 
 static void end(struct sim_server *s)

@@ -1,5 +1,7 @@
 #include "sim/sim_tree.h"
 
+#include "sim/sim_heap.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -16,18 +18,11 @@ struct sim_name_op {
     bool chosen; /* to become safe, or to survive the cut */
 };
 
-static void *must(void *p)
-{
-    if (p == NULL)
-        abort();
-    return p;
-}
-
 /* ---- nodes ---- */
 
 struct sim_node *sim_node_new(struct sim_tree *t, bool is_dir, int64_t mtime_ns)
 {
-    struct sim_node *n = must(calloc(1, sizeof *n));
+    struct sim_node *n = sim_alloc(sizeof *n);
     n->refs = 1;
     n->is_dir = is_dir;
     n->mtime_ns = mtime_ns;
@@ -140,10 +135,10 @@ static void assign(struct sim_tree *t, struct sim_node *dir, const char *name, s
     } else if (n != NULL) {
         if (dir->count == dir->cap) {
             dir->cap = dir->cap == 0 ? 8 : 2 * dir->cap;
-            dir->entries = must(realloc(dir->entries, dir->cap * sizeof *dir->entries));
+            dir->entries = sim_realloc(dir->entries, dir->cap * sizeof *dir->entries);
         }
         memmove(&dir->entries[i + 1], &dir->entries[i], (dir->count - i) * sizeof *dir->entries);
-        dir->entries[i] = (struct sim_entry){must(strdup(name)), n};
+        dir->entries[i] = (struct sim_entry){sim_strndup(name, SIZE_MAX), n};
         dir->count++;
     }
 }
@@ -251,7 +246,7 @@ static void settle_oldest(struct sim_tree *t, size_t n)
 static struct slot_change slot_change(const struct sim_place *at, struct sim_node *after)
 {
     struct slot_change c = {.dir = at->parent, .before = at->node, .after = after};
-    c.name = must(strndup((const char *)at->name.ptr, at->name.len));
+    c.name = sim_strndup((const char *)at->name.ptr, at->name.len);
     hold(c.dir);
     hold(c.before);
     hold(c.after);
@@ -264,7 +259,7 @@ static void perform(struct sim_tree *t, struct sim_name_op op)
         settle_oldest(t, SIM_PENDING_MAX / 2);
     if (t->pending_count == t->pending_cap) {
         t->pending_cap = t->pending_cap == 0 ? 16 : 2 * t->pending_cap;
-        t->pending = must(realloc(t->pending, t->pending_cap * sizeof *t->pending));
+        t->pending = sim_realloc(t->pending, t->pending_cap * sizeof *t->pending);
     }
     t->pending[t->pending_count++] = op;
     for (int i = 0; i < op.count; i++)

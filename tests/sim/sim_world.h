@@ -7,6 +7,7 @@
 #define SIM_WORLD_H
 
 #include "sim/sim_env.h"
+#include "sim/sim_heap.h"
 
 struct sim_loop;
 struct sim_conn;
@@ -59,6 +60,7 @@ struct sim_env {
     struct env base;
     struct sim_world *world;
     struct sim_host *host;
+    bool is_server; /* its allocations may fail (sim_alloc.h) */
     unsigned loops, jobs;
     int64_t skew;
     int64_t clock_base, clock_at; /* monotonic time was clock_base at schedule time clock_at */
@@ -135,7 +137,6 @@ extern const struct env_ops sim_env_ops;
 void sim_note(struct sim_world *w, uint64_t what, uint64_t value);
 /* Abort with a message when the condition does not hold. */
 void sim_must(bool holds, const char *rule);
-void *sim_alloc(size_t size);
 
 /* The loop has something to do: let it have a turn. */
 void sim_loop_due(struct sim_loop *l);
