@@ -33,6 +33,7 @@ pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack-c msgpack) # for the 
 list(FILTER MSGPACK_INCLUDE_DIRS INCLUDE REGEX "^/")
 set_property(TARGET PkgConfig::MSGPACK PROPERTY INTERFACE_INCLUDE_DIRECTORIES ${MSGPACK_INCLUDE_DIRS})
 find_package(Threads REQUIRED)
+include(cmake/highwayhash.cmake)
 
 # The floors, lowest first: a module may link only what stands above it in this list.
 midge_codec_library()
@@ -40,7 +41,7 @@ midge_module(net     DEPENDS midge-codec LINK PkgConfig::UV PkgConfig::OPENSSL T
 midge_module(interest DEPENDS midge-codec LINK Threads::Threads)
 midge_module(identity DEPENDS midge-codec LINK PkgConfig::OPENSSL PkgConfig::SODIUM)
 midge_module(account DEPENDS midge-identity midge-interest midge-codec LINK crypt PkgConfig::OPENSSL PkgConfig::SODIUM)
-midge_module(store   DEPENDS midge-codec LINK -l:libhighwayhash.a -l:libstdc++.a m PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
+midge_module(store   DEPENDS midge-codec LINK ${HIGHWAYHASH_LIBRARIES} PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
 midge_module(tier    DEPENDS midge-store midge-codec)
 midge_module(raft    DEPENDS midge-store midge-net midge-codec)
 midge_module(delivery DEPENDS midge-account midge-interest midge-net midge-codec LINK PkgConfig::ZLIB)

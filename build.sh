@@ -10,6 +10,7 @@ usage() {
 usage: ./build.sh COMMAND [arguments]
 
 Each command installs the packages that it needs (with apt-get, as root or by sudo) and builds its own targets.
+Without apt-get or root, it names what is missing, and goes on if that is optional.
 
   run [midge flags]       build the server and its tools, and start the server in the foreground
   check [TYPE]            run the quick unit tests and a few scenarios; needs no network
@@ -46,6 +47,7 @@ Each command installs the packages that it needs (with apt-get, as root or by su
 
 TYPE is release (the default), optimized, debug, asan or tsan. An optimized build compiles twice, and measures the
 server in between. The packages and this machine's static binary are built that way, unless MIDGE_OPTIMIZE=OFF.
+CC chooses the compiler of a new build directory, and CLANG the one for sanitizers, fuzzers and coverage.
 MIDGE_DECODE=OFF leaves out `midge decode` and `midge capture`, and so needs no libpcap.
 MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing peer or tool an error instead
 of a reason to skip tests. CI sets both.
@@ -68,14 +70,14 @@ fi
 # configure TYPE ON|OFF: configures build/TYPE, with the tests if the second word is ON. A directory that has the tests
 # keeps them, so that `run` and `test` can alternate without a new configuration.
 configure() {
-    local type=$1 tests=$2 dir=build/$1 flags parts=(build generate) changes=()
+    local type=$1 tests=$2 dir=build/$1 flags parts=(build memory generate) changes=()
     case $type in
     release | optimized) flags=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_C_FLAGS_RELEASE=-O2") ;;
     debug) flags=(-DCMAKE_BUILD_TYPE=Debug) ;;
-    asan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address -DCMAKE_C_COMPILER=clang-14) ;;
-    tsan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=thread -DCMAKE_C_COMPILER=clang-14) ;;
-    fuzz) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address -DMIDGE_FUZZ=ON -DCMAKE_C_COMPILER=clang-14) ;;
-    coverage) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=coverage -DCMAKE_C_COMPILER=clang-14) ;;
+    asan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address) ;;
+    tsan) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=thread) ;;
+    fuzz) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=address -DMIDGE_FUZZ=ON) ;;
+    coverage) flags=(-DCMAKE_BUILD_TYPE=Debug -DMIDGE_SANITIZE=coverage) ;;
     deb) # for tools/deb.sh: hardened like the packages of Debian's archive
         tests=OFF
         flags=(-DCMAKE_BUILD_TYPE=Release -DCMAKE_INSTALL_PREFIX=/usr
@@ -85,11 +87,12 @@ configure() {
         ;;
     *) die "unknown build type '$type' (release, optimized, debug, asan, tsan, fuzz, coverage, deb)" ;;
     esac
-    [ "$tests" = OFF ] || parts+=(check)
+    [ "$tests" = OFF ] || parts+=(check clients)
     [ "$tests/${MIDGE_DECODE:-}" = OFF/OFF ] || parts+=(decode)
     [ -z "${MIDGE_DECODE:-}" ] || flags+=("-DMIDGE_DECODE=$MIDGE_DECODE")
-    [[ ${flags[*]} != *clang* ]] || parts+=(sanitize)
+    [[ ${flags[*]} != *MIDGE_SANITIZE* ]] || parts+=(sanitize)
     tools/deps.sh "${parts[@]}"
+    [[ ${flags[*]} != *MIDGE_SANITIZE* ]] || flags+=("-DCMAKE_C_COMPILER=$(tools/llvm.sh clang)")
     if [ ! -f "$dir/build.ninja" ]; then
         cmake -S . -B "$dir" -G Ninja "${flags[@]}" "-DMIDGE_TESTS=$tests" "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >&2
     else
@@ -141,8 +144,8 @@ cmd_check() {
 cmd_test() {
     local type=release
     ! is_test_type "${1:-}" || { type=$1 && shift; }
-    tools/deps.sh build generate check test abi package
-    if ! tests/prepare.sh; then
+    tools/deps.sh build generate check test
+    if ! tests/prepare.sh gate; then
         [ -z "${MIDGE_REQUIRE_PEERS:-}" ] || die "a peer is missing, and MIDGE_REQUIRE_PEERS is set"
         [ -z "${NATS_SERVER:-}" ] || tests/prepare.sh go || die "NATS_SERVER names no usable Go server: $NATS_SERVER"
         say "a peer is missing: the tests that need it are skipped"

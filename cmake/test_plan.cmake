@@ -54,7 +54,11 @@ endfunction()
 # the command names a target, the target `gate-tests` builds it. The caller may set further properties, and appends to
 # ENVIRONMENT_MODIFICATION and LABELS instead of replacing them.
 function(midge_add_test name program)
-    add_test(NAME ${name} COMMAND ${program} ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set(command ${program})
+    if(program STREQUAL "node")
+        set(command tests/needs.sh node)
+    endif()
+    add_test(NAME ${name} COMMAND ${command} ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     midge_is_listed(${name} MIDGE_SOAK_TESTS in_soak)
     midge_is_listed(${name} MIDGE_TESTS_WITH_GO with_go)
     midge_is_listed(${name} MIDGE_WAITING_TESTS waits)
@@ -82,6 +86,11 @@ function(midge_add_test name program)
     if(also_with_go)
         midge_add_test(with_go_${name} ${program} ${ARGN})
     endif()
+endfunction()
+
+# midge_skipped_test(NAME LIBRARY): stands for a test that cannot be built without a library, and counts as skipped.
+function(midge_skipped_test name library)
+    midge_add_test(${name} sh -c "echo 'SKIP ${library} is missing: install it, and run cmake ${CMAKE_BINARY_DIR}' && exit 77")
 endfunction()
 
 # midge_test_properties(NAME PROPERTY VALUE...): sets properties of a test, and of its twin with the Go server.

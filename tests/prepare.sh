@@ -4,6 +4,7 @@
 #
 #   build/peer/nats-server   the Go server, unpacked from Debian's package and never installed. The package comes from
 #                            the Debian archive that this machine is configured for, and stays in the user's cache.
+#                            If Debian no longer has the pinned version, the nearest later one is taken.
 #                            NATS_SERVER names another program, of version 2.15 or later.
 #   build/peer/promtool      the checker of metrics, unpacked from the package prometheus, which would start a server
 #   build/peer/s3            MinIO and Garage from conda-forge, for the tests of tiered storage; they need micromamba
@@ -11,12 +12,13 @@
 #
 # `./build.sh test` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
 # says how to get it, prepares the others and exits with 1. With the argument "go", it prepares only the Go server.
+# With "gate", it leaves out promtool and Garage, which only the soak run uses.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
 top=$PWD
 go_version=2.15.1
-s3_servers=(minio-server=2025.01.20.14.49.07 garage=2.2.0)
+minio=minio-server=2025.01.20.14.49.07 garage=garage=2.2.0
 oldest=2.15
 suites=(sid testing)
 peer=build/peer
@@ -62,13 +64,15 @@ swap_deb822() {
 }
 
 write_sources() {
-    local release parts=$peer/sources.list.d
+    local release suite parts=$peer/sources.list.d
     release=$(codename)
     [ -n "$release" ] || { say "/etc/os-release names no release"; return 1; }
     rm -rf "$parts"
     mkdir -p "$parts"
-    swap_one_line "$release" >"$parts/peer.list"
-    swap_deb822 "$release" >"$parts/peer.sources"
+    for suite in "${suites[@]}"; do
+        swap_one_line "$release" >>"$parts/peer.list"
+        swap_deb822 "$release" >>"$parts/peer.sources"
+    done
     [ -s "$parts/peer.list" ] || rm "$parts/peer.list"
     [ -s "$parts/peer.sources" ] || rm "$parts/peer.sources"
     [ -n "$(ls "$parts")" ] || { say "no apt source of this machine carries the suite '$release'"; return 1; }
@@ -81,22 +85,37 @@ private_apt() {
         -o "Dir::State::lists=$dir/lists" -o "Dir::Cache=$dir/cache" "$@"
 }
 
-# download_peer: looks for the pinned version in $suite, and puts its package into the cache.
+# Reads Debian versions, one a line. Prints the lowest that is not below the pinned version, or fails.
+nearest_version() {
+    local version best=
+    while read -r version; do
+        dpkg --compare-versions "${version#*:}" ge "$go_version" || continue
+        [ -n "$best" ] && dpkg --compare-versions "${best#*:}" le "${version#*:}" || best=$version
+    done
+    [ -n "$best" ] && echo "$best"
+}
+
+# Puts the package of the nearest version that one of the suites has into the cache.
 download_peer() {
     local version
     write_sources || return 1
     mkdir -p "$peer/lists/partial" "$peer/cache/archives/partial" "$packages"
     : >"$peer/none.list"
-    private_apt apt-get update >&2 || { say "cannot read the package list of '$suite'"; return 1; }
-    version=$(private_apt apt-cache madison nats-server | awk -v pin="$go_version-" 'index($3, pin) == 1 { print $3; exit }')
-    [ -n "$version" ] || { say "'$suite' has no nats-server $go_version"; return 1; }
-    (cd "$peer" && private_apt apt-get download "nats-server=$version" >&2 && mv nats-server_*.deb "$packages/")
+    private_apt apt-get update >&2 || say "cannot read all package lists of: ${suites[*]}"
+    version=$(private_apt apt-cache madison nats-server | awk '{ print $3 }' | nearest_version) ||
+        { say "Debian has no nats-server $go_version or later"; return 1; }
+    (cd "$peer" && private_apt apt-get download "nats-server=$version" >&2 &&
+        mv nats-server_*.deb "$packages/nats-server_${version#*:}_$(dpkg --print-architecture).deb")
 }
 
 is_recent() { [ "$(printf '%s\n' "$oldest" "$1" | sort -V | head -n 1)" = "$oldest" ]; }
 
-# Prints the cached package of the pinned version.
-kept_package() { find "$packages/" -name "nats-server_$go_version-*.deb" 2>/dev/null | sort -V | tail -n 1 | grep .; }
+# Prints the cached package of the nearest version.
+kept_package() {
+    local version
+    version=$(find "$packages/" -name 'nats-server_*.deb' -printf '%f\n' 2>/dev/null | cut -d_ -f2 | nearest_version) &&
+        find "$packages/" -name "nats-server_${version}_*.deb" -print -quit
+}
 
 # peer_works PROGRAM: it is a Go server that is recent enough. midge prints a second line and does not count.
 peer_works() {
@@ -118,14 +137,14 @@ prepare_peer() {
     [ "$("$peer/nats-server" --version 2>/dev/null)" != "nats-server: v$go_version" ] || return 0
     command -v apt-get >/dev/null || return 1
     mkdir -p "$peer"
-    local package suite
-    for suite in "${suites[@]}"; do
-        kept_package >/dev/null || { say "downloading the Go server from '$suite'" && download_peer; }
-    done
+    local package
+    kept_package >/dev/null || { say "downloading the Go server" && download_peer; }
     package=$(kept_package) || return 1
+    [[ ${package##*/} == nats-server_${go_version}[-+]* ]] ||
+        say "Debian no longer has the pinned Go server $go_version, so the tests use the nearest later one: ${package##*/}"
     rm -rf "$peer/root" "$peer/nats-server"
     dpkg-deb -x "$package" "$peer/root" || return 1
-    ln -s root/usr/sbin/nats-server "$peer/nats-server"
+    (cd "$peer" && ln -s root/usr/*bin/nats-server nats-server)
     peer_works "$peer/nats-server"
 }
 
@@ -139,11 +158,14 @@ prepare_promtool() {
     rm "$peer"/prometheus_*.deb
 }
 
+# prepare_s3 PACKAGE...: the program of a package has the first word of its name.
 prepare_s3() {
-    [ ! -x "$peer/s3/bin/minio" ] || [ ! -x "$peer/s3/bin/garage" ] || return 0
+    local package complete=true
+    for package in "$@"; do [ -x "$peer/s3/bin/${package%%[-=]*}" ] || complete=false; done
+    ! $complete || return 0
     command -v micromamba >/dev/null || return 1
-    say "downloading MinIO and Garage"
-    micromamba create -q -y -p "$top/$peer/s3" --override-channels -c conda-forge "${s3_servers[@]}" >&2
+    say "downloading $*"
+    micromamba create -q -y -p "$top/$peer/s3" --override-channels -c conda-forge "$@" >&2
 }
 
 prepare_npm() {
@@ -163,7 +185,11 @@ missing() {
 prepare_peer || missing "the Go server $go_version is missing: get it from https://github.com/nats-io/nats-server/releases" \
     "and set NATS_SERVER to its path"
 [ "${1:-}" != go ] || exit $rc
-prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
-prepare_s3 || missing "MinIO and Garage are missing: install micromamba, or put both programs into $peer/s3/bin"
+if [ "${1:-}" = gate ]; then
+    prepare_s3 "$minio" || missing "MinIO is missing: install micromamba, or put the program into $peer/s3/bin"
+else
+    prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
+    prepare_s3 "$minio" "$garage" || missing "MinIO and Garage are missing: install micromamba, or put both programs into $peer/s3/bin"
+fi
 prepare_npm || missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
 exit $rc

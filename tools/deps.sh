@@ -1,56 +1,101 @@
 #!/usr/bin/env bash
 # deps.sh [PART...]: makes sure that the packages of these parts of cmake/packages.txt are present (default: all parts).
 #
-# With apt-get it installs the missing ones, which needs root or sudo. Without apt-get it names them, and exits with 1 if
-# the server cannot be built without them. It uses no network when nothing is missing.
+# With apt-get, and root or sudo, it installs the missing ones. It names what is still missing, with the command that
+# installs it on this system. It exits with 1 unless all of that is optional; with MIDGE_REQUIRE_PEERS nothing is optional.
+# It uses no network when nothing is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 list=cmake/packages.txt
+# These are in the order of the list's columns.
+installers=('apt-get install' 'dnf install' 'apk add' 'pacman -S')
+declare -A rows
 
-die() {
-    printf 'deps: %s\n' "$*" >&2
-    exit 1
-}
+say() { printf 'deps: %s\n' "$*" >&2; }
 
-# Prints "PACKAGE PROBE" for each package of a part.
 rows_of() { awk -v part="[$1]" '/^\[/ { inside = $1 == part; next } inside && NF && !/^#/' "$list"; }
 
 is_present() {
     local package=$1 name=${2#*:}
     [ "$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null)" != installed ] || return 0
     case $2 in
+    run:cc) command -v "${CC:-cc}" >/dev/null ;;
     run:*) PATH=$PATH:/usr/sbin:/sbin command -v "$name" >/dev/null ;;
+    llvm:*) tools/llvm.sh "$name" >/dev/null ;;
     pc:*) pkg-config --exists "$name" 2>/dev/null ;;
     h:*) "${CC:-cc}" -E -include "$name" -x c /dev/null >/dev/null 2>&1 ;;
     lib:*) [ -f "$("${CC:-cc}" -print-file-name="$name" 2>/dev/null)" ] ;;
+    file:*) [ -e "$name" ] ;;
     *) return 1 ;;
     esac
 }
 
-parts=("$@")
-[ $# -gt 0 ] || mapfile -t parts < <(sed -n 's/^\[\(.*\)\]$/\1/p' "$list")
-missing=() essential=
-for part in "${parts[@]}"; do
-    grep -qxF "[$part]" "$list" || die "$list has no part '$part'"
-    [ "$part" != generate ] || [ -e .git ] || [ ! -s gen/client.c ] || continue
-    while read -r package probe; do
-        is_present "$package" "$probe" && continue
-        [[ " ${missing[*]} " == *" $package "* ]] || missing+=("$package")
-        case $part in build | codec | generate) essential=1 ;; esac
-    done < <(rows_of "$part")
-done
-[ ${#missing[@]} -gt 0 ] || exit 0
+# Sets `required` and `optional` to the Debian names of the missing packages, and `rows` to the rest of their rows.
+find_missing() {
+    local part package probe names
+    required=() optional=()
+    for part in "${parts[@]}"; do
+        grep -q "^\[$part\]" "$list" || { say "$list has no part '$part'" && exit 1; }
+        [ "$part" != generate ] || [ -e .git ] || [ ! -s gen/client.c ] || continue
+        while read -r package probe names; do
+            ! is_present "$package" "$probe" || continue
+            rows[$package]=${names:-$package $package $package}
+            if [ -z "${MIDGE_REQUIRE_PEERS:-}" ] && grep -qxF "[$part] optional" "$list"; then
+                [[ " ${required[*]} ${optional[*]} " == *" $package "* ]] || optional+=("$package")
+            else
+                [[ " ${required[*]} " == *" $package "* ]] || required+=("$package")
+            fi
+        done < <(rows_of "$part")
+    done
+}
 
-if ! command -v apt-get >/dev/null; then
-    printf "deps: these packages are missing, by their Debian names; install your system's equivalents: %s\n" "${missing[*]}" >&2
-    [ -z "$essential" ]
-    exit
-fi
-as_root=()
-if [ "$(id -u)" != 0 ]; then
-    command -v sudo >/dev/null || die "sudo is not installed; as root, run: apt-get install ${missing[*]}"
-    as_root=(sudo)
-fi
-printf 'deps: installing %s\n' "${missing[*]}" >&2
-"${as_root[@]}" apt-get update -q >&2
-"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}" >&2
+apt_install() { "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "$@" >&2; }
+
+# Installs what it can. An optional package that this release lacks does not keep out the others.
+install_missing() {
+    local package as_root=()
+    command -v apt-get >/dev/null || return 0
+    if [ "$(id -u)" != 0 ]; then
+        as_root=(sudo)
+        [ -t 0 ] || as_root+=(-n)
+        "${as_root[@]}" true 2>/dev/null || return 0
+    fi
+    say installing "${required[@]}" "${optional[@]}"
+    "${as_root[@]}" apt-get update -q >&2 || say "cannot update all package lists"
+    ! apt_install "${required[@]}" "${optional[@]}" || return 0
+    [ ${#required[@]} -eq 0 ] || apt_install "${required[@]}" || return 0
+    for package in "${optional[@]}"; do apt_install "$package" || continue; done
+}
+
+# advice COLUMN PACKAGE...: prints how to get the packages with one of the installers.
+advice() {
+    local column=$1 package names packaged='' sources=''
+    for package in "${@:2}"; do
+        read -r -a names <<<"$package ${rows[$package]}"
+        if [ "${names[column]}" = - ]; then
+            sources+="; get ${package%-dev} from ${names[4]}"
+        elif [[ "$packaged " != *" ${names[column]} "* ]]; then
+            packaged+=" ${names[column]}"
+        fi
+    done
+    if [ -n "$packaged" ]; then echo "as root, run: ${installers[column]}$packaged$sources"; else echo "${sources#; }"; fi
+}
+
+# report TEXT PACKAGE...: prints one line for this system's installer. On an unknown system it prints one for each.
+report() {
+    local column
+    for column in "${!installers[@]}"; do
+        ! command -v "${installers[column]%% *}" >/dev/null || { say "$1; $(advice "$column" "${@:2}")" && return; }
+    done
+    say "$1; use your system's equivalent of one of these lines"
+    for column in "${!installers[@]}"; do say "  $(advice "$column" "${@:2}")"; done
+}
+
+parts=("$@")
+[ $# -gt 0 ] || mapfile -t parts < <(sed -n 's/^\[\(.*\)\].*/\1/p' "$list")
+find_missing
+[ $((${#required[@]} + ${#optional[@]})) -gt 0 ] || exit 0
+install_missing
+find_missing
+[ ${#optional[@]} -eq 0 ] || report "optional packages are missing" "${optional[@]}"
+[ ${#required[@]} -eq 0 ] || { report "required packages are missing" "${required[@]}" && exit 1; }

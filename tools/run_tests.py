@@ -118,7 +118,7 @@ def count(results: list[Result]) -> tuple[int, int, int]:
         lines = [[int(number or 0) for number in line] for line in COUNTS.findall(result.output)]
         passed += sum(line[0] for line in lines) if lines else not (result.failure or result.was_skipped)
         failed += max(sum(line[1] for line in lines), bool(result.failure))
-        skipped += max(sum(line[2] for line in lines), result.was_skipped)
+        skipped += max(sum(line[2] for line in lines), len(MISSING.findall(result.output)), result.was_skipped)
     return passed, failed, skipped
 
 

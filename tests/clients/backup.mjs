@@ -162,6 +162,7 @@ const there = (storage) =>
         return peer;
     };
 
+const WITH_GO = 'backups move between this server and the Go server';
 const tests = {
     'a stream in files comes back whole': there('file'),
     'a stream in memory comes back whole': there('memory'),
@@ -242,9 +243,7 @@ const tests = {
         return peer;
     },
 
-    async 'backups move between this server and the Go server'() {
-        if (!process.env.NATS_SERVER)
-            return undefined;
+    async [WITH_GO]() {
         const here = await Peer.start(JETSTREAM);
         const there = await Peer.start(JETSTREAM, process.env.NATS_SERVER);
         const [a, b] = [await here.connect(), await there.connect()];
@@ -444,4 +443,7 @@ const tests = {
     },
 };
 
+// The test plan gives the Go server only to with_go_client_js_backup.
+if (!process.env.NATS_SERVER)
+    delete tests[WITH_GO];
 await runAll(tests);

@@ -3,6 +3,7 @@
 # and builds and runs the C and C++ examples against it, with pkg-config and with CMake.
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
+needs make c++
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 prefix=$work/prefix

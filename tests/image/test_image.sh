@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 [ "$(uname -m)" = x86_64 ] || skip 'the test runs the image for amd64'
 [ "$(id -u)" = 0 ] || skip 'pods need root'
-for tool in buildah libdeflate-gzip bwrap ip nsenter setpriv node; do command -v "$tool" >/dev/null || skip "$tool is not installed"; done
+needs buildah libdeflate-gzip bwrap ip nsenter setpriv node
 isolated() { unshare --net --mount --pid --fork --kill-child --mount-proc "$@"; }
 isolated setpriv --reuid 1000 bwrap --unshare-user --unshare-pid --ro-bind / / --proc /proc true ||
     skip 'this machine allows no namespaces'

@@ -16,12 +16,19 @@ foreach(function segment_finish segment_part_is_intact tier_want_index tier_save
     target_link_options(test_tier_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
-pkg_check_modules(LIBNATS REQUIRED IMPORTED_TARGET libnats)
+midge_client_test(tier_mock node tests/tier/mock.mjs)
+
+# The other tests of real servers publish with libnats.
+if(NOT LIBNATS_FOUND)
+    foreach(test operations directory minio garage cluster_minio cluster_garage)
+        midge_skipped_test(client_tier_${test} libnats)
+    endforeach()
+    return()
+endif()
 add_executable(tier-libnats libnats_load.c)
 target_link_libraries(tier-libnats PRIVATE PkgConfig::LIBNATS)
 set_target_properties(tier-libnats PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 add_dependencies(gate-tests tier-libnats)
-midge_client_test(tier_mock node tests/tier/mock.mjs)
 midge_client_test(tier_operations node tests/tier/operations.mjs)
 foreach(kind directory minio garage)
     midge_client_test(tier_${kind} node tests/tier/clients.mjs ${kind})

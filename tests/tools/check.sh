@@ -22,6 +22,12 @@ skip() { # nothing to test with
     exit 77
 }
 
+# needs TOOL...: skips the whole test unless these programs are installed.
+needs() {
+    local tool
+    for tool in "$@"; do command -v "$tool" >/dev/null || skip "$tool is not installed"; done
+}
+
 # stops and waits for everything in pids
 stop_all() {
     [ ${#pids[@]} -eq 0 ] || { kill "${pids[@]}" && wait "${pids[@]}"; } 2>/dev/null

@@ -4,7 +4,8 @@
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 . tests/tools/consumer.sh
-for tool in git ragel re2c; do command -v $tool >/dev/null || skip "needs $tool"; done
+needs git ragel re2c gcc g++ abidiff
+clang=$(tools/llvm.sh clang) || skip 'clang is not installed'
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -51,7 +52,7 @@ fi
 
 for_cortex_m() {
     cmake -S "$repository" -B "$work/m0" -G Ninja --toolchain cmake/cortex-m.cmake -DMIDGE_CODEC_ONLY=ON -DMIDGE_CPU=cortex-m0 \
-        -DCMAKE_C_COMPILER=clang-14 -DCMAKE_C_FLAGS=-nostdlibinc -DCMAKE_BUILD_TYPE=None -DMIDGE_WERROR=ON "${no_packages[@]}" &&
+        -DCMAKE_C_COMPILER="$clang" -DCMAKE_C_FLAGS=-nostdlibinc -DCMAKE_BUILD_TYPE=None -DMIDGE_WERROR=ON "${no_packages[@]}" &&
         cmake --build "$work/m0" -j 2 && cmake --install "$work/m0" --prefix "$work/m0-usr"
 }
 # needs_little FILE: the object or archive needs only the string functions of slice.h and the compiler's own helpers.
@@ -81,7 +82,7 @@ check 'one file: C++ links it' c++ -std=c++17 -pedantic-errors -DSINGLE_FILE fro
 check 'one file: the C++ program runs' runs_from_cxx ./from_cxx
 exported() { readelf -sW "$1" | awk '$5 == "GLOBAL" && $7 != "UND" { print $8 }' | sort -u; }
 check 'one file: it has all of the library' same <(exported "$fetched/lib/libmidge-codec.a") <(exported ./*midge-codec.o)
-check 'one file: it builds for a Cortex-M' clang-14 --target=arm-none-eabi -mcpu=cortex-m4 -ffreestanding -nostdlibinc -Werror \
+check 'one file: it builds for a Cortex-M' "$clang" --target=arm-none-eabi -mcpu=cortex-m4 -ffreestanding -nostdlibinc -Werror \
     -c midge-codec.c -o m4.o
 check 'one file: and needs six functions there' needs_little m4.o
 finish

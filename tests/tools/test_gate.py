@@ -57,6 +57,9 @@ expect("a sanitizer's report is a failure", run_tests([f"echo 'a.c:1: runtime' '
 expect("a counted failure is named", run_tests(["echo 3 passed, 1 failed"]), 1, "FAILED t0")
 expect("a wrong path of the Go server is named", run_tests([GOOD], NATS_SERVER="/no/server"), 1, "program: /no/server")
 expect("a missing tool skips", run_tests([GOOD, ABSENT]), 0, "install it", "3 passed, 0 failed, 1 skipped")
+expect("a skipped part is counted", run_tests([PARTLY]), 0, "3 passed, 0 failed, 1 skipped")
+expect("a missing program skips", run_tests([GOOD, f"{TOP}/tests/needs.sh no-such-tool"]), 0,
+       "no-such-tool is not installed", "3 passed, 0 failed, 1 skipped")
 expect("a missing tool fails in CI", run_tests([GOOD, ABSENT], MIDGE_REQUIRE_PEERS="1"), 1, "FAILED t1")
 expect("a skipped part fails in CI", run_tests([PARTLY], MIDGE_REQUIRE_PEERS="1"), 1, "FAILED t0")
 expect("a scenario for the other server is not missing",

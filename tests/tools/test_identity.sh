@@ -3,6 +3,7 @@
 # directory and on a free port.
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
+needs node
 build=$(realpath "$1") work=$build/identity-test manual=$PWD/docs/security.md modules=$PWD/build/npm/node_modules
 [ -d "$modules/@nats-io/transport-node" ] || skip 'no JavaScript client under build/npm, run tests/prepare.sh'
 rm -rf "$work"

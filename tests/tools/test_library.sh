@@ -4,6 +4,7 @@
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 . tests/tools/consumer.sh
+needs gcc g++ make
 build=$(realpath "$1") work=$build/library-test prefix=$build/library-test/usr
 rm -rf "$work"
 mkdir -p "$work/c" "$work/cmake"
@@ -58,8 +59,12 @@ alone() { # each header by itself, in C and in C++
 }
 check 'every header stands alone, in C and in C++' alone 2>&1
 # Clang knows extensions that gcc lets pass.
-together() { { echo '#include <valarray>'$'\n''using namespace std;' && cat "$work/all.c"; } | clang-14 -x c++ -std=c++17 -pedantic-errors -I "$prefix/include" -fsyntax-only -; }
-check 'all headers together are pedantic C++17, also after "using namespace std"' together
+together() { { echo '#include <valarray>'$'\n''using namespace std;' && cat "$work/all.c"; } | "$clang" -x c++ -std=c++17 -pedantic-errors -I "$prefix/include" -fsyntax-only -; }
+if clang=$(tools/llvm.sh clang); then
+    check 'all headers together are pedantic C++17, also after "using namespace std"' together
+else
+    echo 'SKIP the headers as pedantic C++: clang is not installed'
+fi
 
 # ---- the examples: pkg-config and make, CMake ----
 

@@ -13,9 +13,9 @@ dir=$(realpath -m "$2") suite=trixie
 
 # The libraries of the ordinary build, then the C library, what OpenSSL and the tests need, and the image's data files.
 # Debian 13 has msgpack-c under another name.
-mapfile -t packages < <(awk '/^\[/ { inside = $1 == "[build]" } inside && $1 ~ /-dev$/ { print $1 }' cmake/packages.txt |
+mapfile -t packages < <(awk '/^\[/ { inside = $1 ~ /^.(build|memory).$/ } inside && $1 ~ /-dev$/ { print $1 }' cmake/packages.txt |
     sed 's/^libmsgpack-dev$/libmsgpack-c-dev/')
-packages+=(libpcap0.8-dev libc6-dev linux-libc-dev gcc-14-base libgcc-14-dev libstdc++-14-dev libzstd-dev libcunit1-dev
+packages+=(libpcap0.8-dev gcc-14-base libgcc-14-dev libstdc++-14-dev libzstd-dev libcunit1-dev
     ca-certificates tzdata tzdata-legacy)
 [ "$(cat "$dir/wanted" 2>/dev/null)" != "$suite ${packages[*]}" ] || exit 0
 
