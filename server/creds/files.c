@@ -1,5 +1,7 @@
 #include "server/creds/creds_private.h"
 
+#include "base/make_path.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -92,7 +94,7 @@ bool exists(const char *path)
 
 void make_creds_dir(const char *path)
 {
-    if (mkdir(path, 0700) != 0 && errno != EEXIST)
+    if (!make_path(path, 0700))
         die("%s: %s", path, strerror(errno));
 }
 

@@ -5,6 +5,8 @@
 #include "server/cli/json.h"
 #include "server/cli/push.h"
 
+#include "base/make_path.h"
+
 #include <errno.h>
 #include <getopt.h>
 #include <limits.h>
@@ -515,7 +517,7 @@ static void print_resolver(const char *dir)
     resolver_dir = (const char *)format("%s%s%s", here, dir[0] == '/' ? "" : "/", dir).ptr;
     if (strpbrk(resolver_dir, "\"\\\n") != NULL)
         die("the resolver's directory must not have a quote, a backslash or a newline in its path");
-    if ((mkdir(resolver_dir, 0700) == 0 || errno == EEXIST) && access(resolver_dir, W_OK) == 0)
+    if (make_path(resolver_dir, 0700) && access(resolver_dir, W_OK) == 0)
         each_name("", give_to_resolver);
     else
         fprintf(stderr,

@@ -1,6 +1,7 @@
 #include "server/ocsp/ocsp_cache.h"
 
 #include "base/errtext.h"
+#include "base/make_path.h"
 #include "base/s2.h"
 #include "base/time_text.h"
 #include "delivery/delivery.h"
@@ -324,7 +325,7 @@ static int write_file(const struct ocsp_cache *c, slice text)
 {
     char tmp[DISK_PATH_MAX + 16];
     snprintf(tmp, sizeof tmp, "%s/ocsprc-XXXXXX", c->dir);
-    if (mkdir(c->dir, 0755) != 0 && errno != EEXIST)
+    if (!make_path(c->dir, 0755))
         return -errno;
     int fd = mkostemp(tmp, O_CLOEXEC);
     if (fd < 0)

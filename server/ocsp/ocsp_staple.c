@@ -3,6 +3,7 @@
 
 #include "net/pem.h"
 
+#include "base/make_path.h"
 #include "base/time_text.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -166,12 +167,7 @@ static bool keep(struct staple_watch *w, slice answer)
         return true;
     snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(w->path, '/') - w->path), w->path);
     snprintf(tmp, sizeof tmp, "%s/tmp-cert-statusXXXXXX", dir);
-    char *parent_end = strrchr(dir, '/');
-    *parent_end = '\0';
-    (void)mkdir(dir, 0750); /* what fails here fails below */
-    *parent_end = '/';
-    (void)mkdir(dir, 0750);
-    int fd = mkostemp(tmp, O_CLOEXEC);
+    int fd = make_path(dir, 0750) ? mkostemp(tmp, O_CLOEXEC) : -1;
     bool ok = fd >= 0 && write(fd, answer.ptr, answer.len) == (ssize_t)answer.len;
     ok = fd >= 0 && close(fd) == 0 && ok && rename(tmp, w->path) == 0;
     if (!ok) {

@@ -4,6 +4,7 @@
 #include "base/errtext.h"
 #include "delivery/event.h"
 #include "server/process/parallel_for.h"
+#include "store/files.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -375,8 +376,8 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
         return false;
     }
     memcpy(r->dir, r->o.dir.ptr, r->o.dir.len);
-    int rc = disk_mkdir(r->disk, r->dir);
-    if (rc == 0 || rc == -EEXIST)
+    int rc = files_errno(files_make_dirs(r->disk, r->dir, false));
+    if (rc == 0)
         rc = read_folder(r, now);
     if (rc == 0)
         rc = read_deletions(r);

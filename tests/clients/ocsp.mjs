@@ -166,7 +166,7 @@ const anAuthorityMayBeAway = () => withAuthority(async (a) => {
     const server = a.issue('server'), good = a.issue('good'), back = a.issue('back');
     a.revoked.add(back.serial);
     const strict = await Peer.start(`${block(server, 'verify: true, ocsp_peer: true')}\nocsp_cache: false`);
-    const store = join(strict.folder, 'answers');
+    const store = join(strict.folder, 'missing/parents/answers');
     const lenient = await Peer.start(`${block(server, 'verify: true, ocsp_peer { verify: true, allow_when_ca_unreachable: true, allowed_clockskew: 0 }')}
         ocsp_cache { type: local, local_store: "${store}", preserve_revoked: true, save_interval: 1 }`);
     a.minutes = 1 / 60;
