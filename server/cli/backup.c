@@ -1,6 +1,7 @@
 /* midge stream backup and restore. A backup is a directory as the `nats` tool writes it: the server's
  * archive, and the stream's configuration and state. The second file is written last, so it marks a complete
  * backup. */
+#include "base/make_path.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
@@ -12,9 +13,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ARCHIVE  "stream.tar.s2"
-#define METADATA "backup.json"
-#define PARTIAL  ".partial"
+/* Every version of the `nats` tool reads ARCHIVE. Newer ones write NEW_ARCHIVE, and refuse a directory that
+ * has both. */
+#define ARCHIVE     "stream.tar.s2"
+#define NEW_ARCHIVE "stream.arc.s2"
+#define METADATA    "backup.json"
+#define PARTIAL     ".partial"
 
 enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
 /* The server may have to read or write the whole stream before its first or last reply. */
@@ -56,15 +60,6 @@ static void show_progress(uint64_t done, uint64_t total)
         output_progress(done, total);
 }
 
-static void make_directories(const char *path)
-{
-    for (const char *end = path; end != NULL;) {
-        end = *end == '\0' ? NULL : strchr(end + 1, '/');
-        const char *part = end == NULL ? path : cli_str(slice_make(path, (size_t)(end - path)));
-        check_io(mkdir(part, 0700) == 0 || errno == EEXIST, "create", part);
-    }
-}
-
 /* Keeps other backups out until the returned descriptor is closed. A file system that cannot lock a
  * directory still takes backups. */
 static int lock_directory(const char *path)
@@ -79,9 +74,14 @@ static int lock_directory(const char *path)
     return fd;
 }
 
-static FILE *create_file(const char *path)
+static void remove_old_file(const char *path)
 {
     check_io(unlink(path) == 0 || errno == ENOENT, "replace", path);
+}
+
+static FILE *create_file(const char *path)
+{
+    remove_old_file(path);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     FILE *f = fd < 0 ? NULL : fdopen(fd, "wb");
     check_io(f != NULL, "create", path);
@@ -137,7 +137,7 @@ void run_backup(void)
     slice what = cli_format("stream %s", name);
     api_call(what, cli_format("STREAM.INFO.%s", name),
              SLICE_EMPTY); /* a mistyped name creates no directory */
-    make_directories(directory);
+    check_io(make_path(directory, 0700), "create", directory);
     int lock = lock_directory(directory);
     if (access(path_in(directory, METADATA), F_OK) == 0)
         output_confirm("replace the backup in %s", directory);
@@ -154,9 +154,9 @@ void run_backup(void)
                           CLI_S(json_get(reply, "state"))),
                metadata);
     finish_file(f, metadata);
-    check_io(unlink(path_in(directory, METADATA)) == 0 || errno == ENOENT, "replace",
-             path_in(directory, METADATA));
+    remove_old_file(path_in(directory, METADATA));
     check_io(rename(archive, path_in(directory, ARCHIVE)) == 0, "rename", archive);
+    remove_old_file(path_in(directory, NEW_ARCHIVE));
     sync_directory(directory);
     check_io(rename(metadata, path_in(directory, METADATA)) == 0, "rename", metadata);
     sync_directory(directory);
@@ -189,9 +189,22 @@ static slice without_members(slice json, const char *path, slice prefix)
     return json;
 }
 
+static const char *find_archive(const char *directory)
+{
+    const char *old_path = path_in(directory, ARCHIVE), *new_path = path_in(directory, NEW_ARCHIVE);
+    if (access(new_path, F_OK) != 0)
+        return old_path;
+    if (access(old_path, F_OK) == 0)
+        cli_fail(CLI_FAILED,
+                 "%s has both " ARCHIVE " and " NEW_ARCHIVE
+                 ": move away the one that does not belong to " METADATA,
+                 directory);
+    return new_path;
+}
+
 void run_restore(void)
 {
-    const char *archive = path_in(operand(0), ARCHIVE), *metadata = path_in(operand(0), METADATA);
+    const char *archive = find_archive(operand(0)), *metadata = path_in(operand(0), METADATA);
     struct stat file;
     if (access(metadata, F_OK) != 0)
         cli_fail(CLI_FAILED, "%s has no complete backup: " METADATA " is missing", operand(0));

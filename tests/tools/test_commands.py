@@ -373,6 +373,21 @@ def test_backups(p):
     p.run("stream", "restore", "in/here", code=REFUSED)
 
 
+def test_both_names_of_the_archive(p):
+    p.serve("jetstream { store_dir: js }")
+    old, new = p.dir / "b/stream.tar.s2", p.dir / "b/stream.arc.s2"
+    p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "--count", "3", "x")
+    p.run("stream", "backup", "S", "b")
+    p.run("stream", "rm", "S", "-f")
+    new.write_bytes(old.read_bytes())
+    assert "has both" in p.run("stream", "restore", "b", code=REFUSED)
+    old.unlink()
+    assert "3 messages" in p.run("stream", "restore", "b")
+    p.run("stream", "backup", "S", "b", "-f")
+    assert old.exists() and not new.exists()
+
+
 def test_checked_backup_of_a_damaged_stream(p):
     p.program = MIDGE  # The Go server leaves the messages out.
     server, _ = p.serve("jetstream { store_dir: js }")
