@@ -197,11 +197,11 @@ static bool start_wrongly(struct run *r, unsigned server)
     unsigned mistake = below(r, 6), other = (server + 1) % OPERATOR_SERVERS;
     struct sim_server *const *servers = r->o.rig.servers;
     end_anyhow(r, server);
-    if (mistake == 0)
+    if (mistake == 0 || mistake == 4)
         snprintf(c.name, sizeof c.name, "typo");
     c.system_account = mistake == 1 ? "OTHER" : c.system_account;
     c.cluster = mistake == 2 ? NULL : mistake == 3 ? "other" : c.cluster;
-    c.domain = mistake == 4 ? "other" : NULL;
+    c.domain = mistake == 4 ? "other" : c.domain;
     if (mistake == 5) {
         end_anyhow(r, other);
         sim_server_swap_disks(servers[server], servers[other]);
@@ -226,6 +226,20 @@ static bool rename_member(struct run *r, unsigned server)
                 "the old name cannot be removed"))
         return false;
     rig_run(&r->o.rig, 30 * RIG_SECOND); /* The replica is replaced. */
+    return true;
+}
+
+/* The cluster gets or loses its domain in a rolling restart. */
+static bool switch_domain(struct run *r, unsigned first)
+{
+    const char *next = r->o.configs[first].domain == NULL ? "hub" : NULL;
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+        unsigned server = (first + i) % OPERATOR_SERVERS;
+        end_anyhow(r, server);
+        r->o.configs[server].domain = next;
+        if (!start(r, server) || !await_health(r, server))
+            return false;
+    }
     return true;
 }
 
@@ -305,11 +319,9 @@ static bool step(struct run *r)
     static const struct {
         const char *name;
         bool (*run)(struct run *, unsigned server);
-    } steps[] = {{"mistake", start_wrongly},
-                 {"mistake", start_wrongly},
-                 {"rename", rename_member},
-                 {"system-account", switch_system_account},
-                 {"foreign volume", mount_foreign_volume},
+    } steps[] = {{"mistake", start_wrongly}, {"mistake", start_wrongly},
+                 {"rename", rename_member},  {"system-account", switch_system_account},
+                 {"domain", switch_domain},  {"foreign volume", mount_foreign_volume},
                  {"repair", lose_raft_files}};
     unsigned server = below(r, OPERATOR_SERVERS), which = below(r, sizeof steps / sizeof steps[0]);
     trace(r, steps[which].name, server);

@@ -132,6 +132,24 @@ static void the_files_stand_in_for_a_missing_record(void)
     rig_close(&o.rig);
 }
 
+static void the_domain_changes_in_a_rolling_restart(void)
+{
+    static const char *const domains[] = {"hub", "core", NULL};
+    static const char *const infos[] = {"$JS.hub.API.STREAM.INFO.S", "$JS.core.API.STREAM.INFO.S", INFO};
+    open_cluster("3", NULL);
+    for (unsigned round = 0; round < 3; round++) {
+        for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
+            operator_end(&o, i, i == round ? SIM_END_KILL : SIM_END_STOP);
+            o.configs[i].domain = domains[round];
+            start(i);
+            CU_ASSERT_FATAL(operator_await_health(&o, i));
+            demand_content(i);
+        }
+        demand(0, infos[round], "", "\"messages\":3,");
+    }
+    rig_close(&o.rig);
+}
+
 static void a_start_that_loses_nothing_is_not_refused(void)
 {
     open_rig(NULL);
@@ -579,6 +597,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_refusal_names_both_values_and_the_command),
     UNIT_TEST(the_files_stand_in_for_a_missing_record),
     UNIT_TEST(a_start_that_loses_nothing_is_not_refused),
+    UNIT_TEST(the_domain_changes_in_a_rolling_restart),
     UNIT_TEST(a_failed_step_ends_the_start),
     UNIT_TEST(a_renamed_member_keeps_its_stream_and_consumer),
     UNIT_TEST(a_stream_gets_replicas_in_a_renamed_cluster),

@@ -422,10 +422,6 @@ static void compare_names(const struct store_root *r, const struct owner_survey 
         put_difference(text, "cluster.name", o->cluster, server->cluster);
         put_option(options, "--cluster", server->cluster);
     }
-    if (o->cluster.len > 0 && !slice_eq(o->domain, server->domain)) {
-        put_difference(text, "jetstream.domain", o->domain, server->domain);
-        put_option(options, "--domain", server->domain);
-    }
 }
 
 /* Appends nothing if the server is the member that owns the store. */
@@ -460,7 +456,7 @@ bool owner_admits(const struct store_root *r, const struct owner_survey *v, cons
         refuse_member(r, v, server, &out);
     else if (v->bound > 0 && (v->recorded || v->replica[0] != '\0'))
         refuse_single(r, v, &out);
-    bool refused = out.len > 0;
+    bool refused = out.len > 0 || !codec_out_ok(&out);
     if (refused)
         snprintf(err, OWNER_ERROR_MAX, "%.*s",
                  ROOT_TEXT(codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("out of memory")));

@@ -14,6 +14,9 @@
  *   a member's            another member  refused
  *   a member's            single          refused; without a record only if a stream has several replicas
  *
+ * A member is identified by its server name, its cluster's name and its system account. The domain is
+ * recorded only so that a change can be logged.
+ *
  * root.h says who may call these functions. */
 #ifndef JETSTREAM_DIRECTORY_OWNER_H
 #define JETSTREAM_DIRECTORY_OWNER_H

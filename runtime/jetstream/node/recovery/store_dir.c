@@ -143,6 +143,11 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
     n->root.random_ctx = n->shards[0].host.random_ctx;
     if (self.member && slice_eq(found->owner.server, self.server))
         n->former_server = arena_copy(n->arena, found->owner.former_server);
+    if (found->recorded && found->owner.server.len > 0 && !slice_eq(found->owner.domain, self.domain))
+        log_wrn(n->options.log,
+                "The JetStream domain has changed from \"%.*s\" to \"%.*s\". Streams and consumers stay, but "
+                "MQTT clients start new sessions",
+                LOG_SLICE(found->owner.domain), LOG_SLICE(self.domain));
     storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
     enum store_rc rc =
         arena_failed(n->arena) ? STORE_NO_MEMORY : owner_claim(&n->root, found, &self, js_node_wall(n));
