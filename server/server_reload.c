@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "jetstream/node/view.h"
 #include "net/await.h"
 #include "server/evict.h"
 #include "server/process/files.h"
@@ -258,7 +259,9 @@ bool server_reload(struct server *s, struct options *options, char *err)
     const struct options_bound bound = {.port = server_port(s),
                                         .websocket = atomic_load(&s->websocket_port),
                                         .mqtt = atomic_load(&s->mqtt_port),
-                                        .jetstream = s->jetstream != NULL};
+                                        .jetstream = s->jetstream != NULL,
+                                        .member = s->jetstream != NULL &&
+                                                  js_view_options(s->jetstream)->clustering.on};
     options_compare(s->options, options, bound, arena, diff);
     if (diff->error != NULL) {
         server_fail(err, diff->error);

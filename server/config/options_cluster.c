@@ -162,7 +162,9 @@ static bool set_accounts(struct opt_reader *r, void *into, const struct cfg_entr
 #define OPT_OWNER struct opt_cluster
 static const struct opt_key keys[] = {
     OPT_KEY("name", OPT_SET("string", set_name), OPT_UNSET("the gateway's name, or a generated one"),
-            OPT_LIVE, "Name of the cluster, the same on all its servers. JetStream requires it."),
+            OPT_PARTLY,
+            "Name of the cluster, the same on all its servers. JetStream requires it. A member of a "
+            "JetStream cluster refuses to reload a new name."),
     OPT_KEY("listen", OPT_SET("address", set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
             "Address for routes. Sets `host` and `port`."),
     OPT_KEY("host net", OPT_FIELD(OPT_STRING, host), OPT_DEFAULT_TEXT("0.0.0.0"), OPT_RESTART("cluster host"),

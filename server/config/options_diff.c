@@ -521,6 +521,11 @@ static void compare_cluster(struct compare *c)
     check_own_accounts(c);
     check_advertise(c);
     compare_routes(c, a, b);
+    if (c->bound.member && b->name.len > 0 && !slice_eq(a->name, b->name))
+        fail(c, arena_printf(c->arena,
+                             "config reload not supported for cluster name: old=%.*s, new=%.*s; stop the "
+                             "members of a JetStream cluster, and use `midge store rename --cluster`",
+                             S(a->name), S(b->name)));
     if (!slice_eq(a->user, b->user) || !slice_eq(a->password, b->password) ||
         (b->name.len > 0 && !slice_eq(a->name, b->name)) || a->pool_size != b->pool_size ||
         a->no_advertise != b->no_advertise || !slice_eq(a->advertise, b->advertise) || !same_care(a, b) ||

@@ -43,6 +43,7 @@ struct options_diff {
 struct options_bound {
     int port, websocket, mqtt;
     bool jetstream; /* JetStream has been started in this process */
+    bool member;    /* JetStream has been started as a member of a cluster */
 };
 
 /* Texts lie in the arena. */

@@ -248,6 +248,9 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);
+    if (js->enabled && now->clustering.on && o->cluster.route_count == 0 && !jetstream_has_hub(o))
+        log_wrn(log, "The server will not start with this configuration: a member of a JetStream cluster "
+                     "needs routes, or a leaf node remote for the system account");
     tier_follow_options(now, &js->tier, limits.max_storage);
     if (!js_node_limit(n, &limits))
         log_err(log, "out of memory: JetStream keeps its old limits");
