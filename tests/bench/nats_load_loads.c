@@ -661,6 +661,69 @@ static void play_churn(struct run *run, unsigned churners, unsigned unused)
     free_link(d.publishers[0]);
 }
 
+/* ---- typical traffic: many connections, headers, 1 KiB, and one write for each message ---- */
+
+enum { TYPICAL_PUBLISHERS = 300, TYPICAL_SUBJECTS = 32, TYPICAL_BODY = 1024 };
+enum typical_spread { BY_SUBJECT, BY_QUEUE, TO_ALL };
+#define TYPICAL_HEADERS "NATS/1.0\r\nContent-Type: application/json\r\nTrace-Id: " PAYLOAD PAYLOAD "\r\n\r\n"
+
+/* Opens a publisher that cycles through subjects of its own, all below "site.SITE". */
+static struct link *open_typical_publisher(struct run *run, unsigned site, unsigned number)
+{
+    const size_t headers = strlen(TYPICAL_HEADERS);
+    struct link *link = link_open(&run->net);
+    struct bytes block = {0};
+    for (unsigned i = 0; i < TYPICAL_SUBJECTS; i++) {
+        char frame[2 * TYPICAL_BODY];
+        link->out_frame = (size_t)snprintf(frame, sizeof frame,
+                                           "HPUB site.%03u.%03u.%02u %zu %zu\r\n" TYPICAL_HEADERS "%0*u\r\n",
+                                           site, number, i, headers, headers + TYPICAL_BODY, TYPICAL_BODY, i);
+        bytes_add(&block, frame, link->out_frame);
+    }
+    link->block = block.ptr;
+    link->block_len = block.len;
+    return link;
+}
+
+/* The publishers take turns. As many deliveries as there are publishers are in flight, or four messages that
+ * go to all subscribers. */
+static void play_typical(struct run *run, unsigned subscribers, unsigned spread)
+{
+    struct link *from[TYPICAL_PUBLISHERS], *to[MAX_LINKS];
+    const uint64_t copies = spread == TO_ALL ? subscribers : 1,
+                   window = spread == TO_ALL ? 4 * copies : TYPICAL_PUBLISHERS;
+    for (unsigned i = 0; i < TYPICAL_PUBLISHERS; i++)
+        from[i] = open_typical_publisher(run, i % subscribers, i);
+    for (unsigned i = 0; i < subscribers; i++) {
+        char own[40];
+        snprintf(own, sizeof own, "SUB site.%03u.> 1\r\n", i);
+        const char *const lines[] = {
+            [BY_SUBJECT] = own, [BY_QUEUE] = "SUB site.> workers 1\r\n", [TO_ALL] = "SUB site.> 1\r\n"};
+        to[i] = open_subscriber(run, lines[spread], from[0]->out_frame + strlen(" 1"));
+    }
+    struct clocked clock = start_clock(run);
+    uint64_t sent = 0, received = 0;
+    for (double elapsed = 0; elapsed < run->seconds || received < sent * copies;) {
+        for (; elapsed < run->seconds && (sent + 1) * copies <= received + window; sent++) {
+            struct link *next = from[sent % TYPICAL_PUBLISHERS];
+            next->allowed += next->out_frame;
+            link_pump(next);
+        }
+        net_turn(&run->net, 10);
+        received = 0;
+        for (unsigned i = 0; i < subscribers; i++)
+            received += link_received(to[i]);
+        elapsed = now_seconds() - clock.started;
+        if (elapsed > run->seconds + PATIENCE)
+            fail("messages are missing");
+    }
+    stop_clock(run, clock, received);
+    for (unsigned i = 0; i < TYPICAL_PUBLISHERS; i++)
+        free_link(from[i]);
+    for (unsigned i = 0; i < subscribers; i++)
+        free_link(to[i]);
+}
+
 static void play_idle_many(struct run *run, unsigned connections, unsigned unused)
 {
     allow_descriptors(connections);
@@ -675,6 +738,10 @@ static void play_idle_many(struct run *run, unsigned connections, unsigned unuse
     "}\n"
 
 const struct load loads[] = {
+    {"typical-4", "TLS, headers, 1 KiB: 300 publishers to one of 4", true, play_typical, 4, BY_SUBJECT, NULL},
+    {"typical-300", "the same to one of 300 subscribers", true, play_typical, 300, BY_SUBJECT, NULL},
+    {"typical-queue", "the same to a queue group of 30", true, play_typical, 30, BY_QUEUE, NULL},
+    {"typical-fanout", "the same to all of 300 subscribers", true, play_typical, 300, TO_ALL, NULL},
     {"publish-16", "publish only, 1 connection, 16 B", false, play_publish, 1, 0, NULL},
     {"publish-16x4", "publish only, 4 connections, 16 B", false, play_publish, 4, 0, NULL},
     {"fanout-1", "1 publisher, 1 subscriber", false, play_fanout, 1, 0, NULL},
