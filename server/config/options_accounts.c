@@ -227,7 +227,7 @@ static const struct opt_key account_keys[] = {
     OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
             "Limits on connections and messages."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("unlimited"),
-            OPT_LIVE, "What the account's connections on this server may publish together."),
+            OPT_LIVE, "midge only. What the account's connections on this server may publish together."),
     OPT_KEY("exports", OPT_BLOCK("list of blocks", set_exports, opt_export_block), OPT_NONE, OPT_LIVE,
             "Subjects that other accounts may import."),
     OPT_KEY("imports", OPT_BLOCK("list of blocks", set_imports, opt_import_block), OPT_NONE, OPT_LIVE,

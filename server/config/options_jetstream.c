@@ -328,8 +328,9 @@ static const struct opt_key keys[] = {
             "`chacha` (or `chachapoly`) or `aes`."),
     OPT_KEY("tpm", OPT_BLOCK("block", set_tpm, tpm_block), OPT_NONE, OPT_RESTART_CUSTOM,
             "Keys in a TPM. Not supported, as in the Go server on Linux."),
-    OPT_KEY("tier", OPT_BLOCK("block", opt_set_tier, opt_tier_block), OPT_NONE, OPT_LIVE,
-            "A bucket or directory for [streams that are larger than the disk](tiered-storage.md)."),
+    OPT_KEY(
+        "tier", OPT_BLOCK("block", opt_set_tier, opt_tier_block), OPT_NONE, OPT_LIVE,
+        "midge only. A bucket or directory for [streams that are larger than the disk](tiered-storage.md)."),
     OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
             "Server-wide limits on streams and consumers."),
     OPT_KEY("max_buffered_msgs", OPT_FIELD_SET(OPT_INTEGER, max_buffered_msgs, set_max_buffered_msgs),
@@ -344,7 +345,8 @@ static const struct opt_key keys[] = {
             OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
             "Info and list requests that may wait."),
     OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true), OPT_LIVE,
-            "Let a replica that cannot reach a quorum answer direct gets and info requests, with the header "
+            "midge only. Let a replica that cannot reach a quorum answer direct gets and info requests, with "
+            "the header "
             "`Midge-Stale: true`; if false it refuses them."),
     OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),

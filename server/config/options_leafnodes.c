@@ -57,7 +57,7 @@ static const struct opt_key user_keys[] = {
             "Accept this user only through a trusted proxy."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_user_rate, opt_rate_limit_block),
             OPT_UNSET("that of `authorization`"), OPT_LIVE,
-            "What the user's leaf nodes on this server may publish together."),
+            "midge only. What the user's leaf nodes on this server may publish together."),
 };
 #undef OPT_OWNER
 static const struct opt_block user_block = {OPT_KEYS("leafnodes.authorization.users", user_keys),
@@ -123,7 +123,8 @@ static const struct opt_key auth_keys[] = {
     OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, single.proxy_required), OPT_NONE, OPT_AS_PARENT,
             "Accept leaf nodes only through a trusted proxy."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_single_rate, opt_rate_limit_block),
-            OPT_UNSET("the server's"), OPT_LIVE, "The rate limit of each user of this block that has none."),
+            OPT_UNSET("the server's"), OPT_LIVE,
+            "midge only. The rate limit of each user of this block that has none."),
 };
 #undef OPT_OWNER
 static const struct opt_block auth_block = {OPT_KEYS("leafnodes.authorization", auth_keys),

@@ -117,7 +117,7 @@ static const struct opt_key user_keys[] = {
     OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_LIVE,
             "Accept this user only through a trusted proxy."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("the server's"),
-            OPT_LIVE, "What the user's connections on this server may publish together."),
+            OPT_LIVE, "midge only. What the user's connections on this server may publish together."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_user_block = {OPT_KEYS("Users", user_keys), .unknown_before = "unknown field ",

@@ -97,7 +97,7 @@ static const struct opt_key keys[] = {
             OPT_SET("string or list", set_origins), OPT_UNSET("all"), OPT_RESTART_CUSTOM,
             "Origins from which browsers may connect."),
     OPT_KEY("handshake_timeout", OPT_FIELD_SET(OPT_DURATION, handshake_timeout_ns, set_handshake_timeout),
-            OPT_NONE, OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
+            OPT_UNSET("1m"), OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
     OPT_KEY("compression compress", OPT_FIELD(OPT_BOOL, compress), OPT_NONE, OPT_RESTART("Websocket"),
             "Offer permessage-deflate."),
     OPT_KEY("jwt_cookie", OPT_FIELD(OPT_STRING, jwt_cookie), OPT_NONE, OPT_RESTART("Websocket"),
