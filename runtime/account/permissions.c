@@ -295,8 +295,15 @@ bool permissions_names(const struct permissions *p, bool publish, slice subject)
     return named != NULL && subject_set_ask(named, subject, SLICE_EMPTY).plain;
 }
 
+bool permissions_exceeds_allow(const struct permissions *p, slice subject, slice queue)
+{
+    return p != NULL && p->subscribe.allow != NULL && !subject_set_covers(p->subscribe.allow, subject, queue);
+}
+
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue)
 {
+    if (permissions_exceeds_allow(p, subject, queue))
+        return true;
     if (p == NULL || p->subscribe.deny == NULL)
         return false;
     if (codec_subject_collide(reply_prefix_strip(subject), SLICE_LIT("$MQTT.>")))
@@ -322,6 +329,16 @@ bool permissions_deliver(const struct permissions *p, slice subject, slice queue
     slice behind = reply_prefix_strip(subject);
     return !denies_delivery(p, subject, queue) &&
            (behind.len == subject.len || !denies_delivery(p, behind, queue));
+}
+
+bool permissions_receive(const struct permissions *p, slice subject, slice queue)
+{
+    if (p != NULL && p->subscribe.allow != NULL) {
+        struct subject_set_hit hit = subject_set_ask(p->subscribe.allow, subject, queue);
+        if (!hit.plain && (queue.len == 0 || !hit.queue_match))
+            return false;
+    }
+    return permissions_deliver(p, subject, queue);
 }
 
 bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue)

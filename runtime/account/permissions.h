@@ -5,9 +5,9 @@
  * What is per connection stands apart: a cache of publish verdicts (the owner loop's), and the reply subjects
  * that allow_responses opened (guarded by the lock of the connection, deliverers write it).
  *
- * The rules are those of docs/spec/client-protocol.md section 10 and accounts-auth.md section 11, over-broad
- * ones included: a requested subject is matched token by token as if it were literal, so allow `foo.*` admits
- * SUB foo.>, and deny `foo.*` refuses it but accepts SUB foo.a.b and SUB >. */
+ * The rules are those of docs/spec/client-protocol.md section 10 and accounts-auth.md section 11. A
+ * subscription is matched as if its wildcards were literal tokens, so allow `foo.*` accepts SUB foo.>. Each
+ * message for such a subscription must therefore be checked too (permissions_needs_filter). */
 #ifndef ACCOUNT_PERMISSIONS_H
 #define ACCOUNT_PERMISSIONS_H
 
@@ -128,11 +128,18 @@ bool permissions_subscribe_part(const struct permissions *p, slice subject, slic
  * and matches the subject. Returns true if p is NULL, since such a user has no restrictions. */
 bool permissions_names(const struct permissions *p, bool publish, slice subject);
 
-/* [any] Can an accepted subscription receive what deny entries forbid? Then every delivery to the connection
- * must ask permissions_deliver from now on, until its permissions change. */
+/* [any] Returns whether there is an allow list of which no entry covers the whole subscription. */
+bool permissions_exceeds_allow(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether an accepted subscription can match subjects that the lists forbid. The caller must
+ * then check each of its messages. */
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue);
 
-/* [any] May a message on this subject be delivered to a subscription with this queue (or none)? */
+/* [any] Returns whether the subject on which a message is routed matches the allow list and no deny entry. */
+bool permissions_receive(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether no deny entry keeps this subject from a subscription with this queue, or with none.
+ */
 bool permissions_deliver(const struct permissions *p, slice subject, slice queue);
 
 /* [any] Returns whether the deny list hides a message that is routed on this subject from a NATS client,

@@ -40,8 +40,8 @@ struct pending_pub {
     uint8_t text[];
 };
 
-/* A flag of struct sub that this layer owns: a deny rule overlaps the subject, each delivery is checked. */
-#define CLIENT_SUB_CHECK_DENY 0x80
+/* A flag of struct sub that this layer owns: each delivery is checked against the permissions. */
+#define CLIENT_SUB_FILTERED 0x80
 
 /* Quoted subjects in errors are cut here. */
 #define CLIENT_QUOTE_MAX 16640

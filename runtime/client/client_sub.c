@@ -51,11 +51,16 @@ static bool is_admitted(const struct client *c, slice subject, slice queue)
                              : permissions_subscribe(c->principal.perms, subject, queue);
 }
 
-static bool needs_checks(const struct client *c, slice subject, slice queue)
+static void warn_if_wide(const struct client *c, const struct sub *sub)
 {
-    const struct permissions *p = c->principal.perms;
-    return p != NULL && (permissions_needs_filter(p, subject, queue) ||
-                         (c->speech != NULL && !permissions_subscribe(p, subject, queue)));
+    if (!permissions_exceeds_allow(c->principal.perms, sub_subject(sub), sub_queue(sub)))
+        return;
+    char subject[CLIENT_QUOTE_MAX];
+    client_quote(sub_subject(sub), subject);
+    log_limited_key(
+        c->host->log, LOG_WRN, SLICE_LIT("wide subscription"),
+        "%s - Subscription to %s is wider than the allow list, and gets only the allowed subjects", c->label,
+        subject);
 }
 
 /* The checks of section 8.1 in their order; each says its own error. */
@@ -87,8 +92,10 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     sub->max = max;
     sub->born = sub_time(c->conn.loop->now);
     delivery_set_kind(sub, kind);
-    if (needs_checks(c, ev->subject, ev->queue))
-        sub->flags |= CLIENT_SUB_CHECK_DENY;
+    if (permissions_needs_filter(c->principal.perms, ev->subject, ev->queue)) {
+        sub->flags |= CLIENT_SUB_FILTERED;
+        warn_if_wide(c, sub);
+    }
     if (!sid_map_insert(&c->subs, sub)) {
         sub_free(sub);
         return -ENOMEM;
@@ -306,11 +313,16 @@ void client_check_subs(struct client *c)
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
         slice subject = sub_subject(sub), queue = sub_queue(sub);
         outbox_lock(&c->conn.out);
-        if (needs_checks(c, subject, queue))
-            sub->flags |= CLIENT_SUB_CHECK_DENY;
+        bool narrowed = !(sub->flags & CLIENT_SUB_FILTERED) &&
+                        permissions_needs_filter(c->principal.perms, subject, queue);
+        if (narrowed)
+            sub->flags |= CLIENT_SUB_FILTERED;
         outbox_unlock(&c->conn.out);
-        if (is_admitted(c, subject, queue))
+        if (is_admitted(c, subject, queue)) {
+            if (narrowed)
+                warn_if_wide(c, sub);
             continue;
+        }
         client_trace_delsub(c, sub);
         tell_removed(c, sub);
         take_out(c, sub);

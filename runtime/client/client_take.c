@@ -54,10 +54,13 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
+/* A consumer's delivery shows the stored subject. Only the deny list applies to that, so that a user who may
+ * subscribe to nothing but its inboxes can consume. */
 static bool denies(const struct client *to, const struct sub *sub, const struct message *m)
 {
     const struct permissions *p = to->principal.perms;
-    return !permissions_deliver(p, message_shown(m), sub_queue(sub)) ||
+    return !permissions_receive(p, m->subject, sub_queue(sub)) ||
+           (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub));
 }
 
@@ -72,7 +75,7 @@ static inline enum delivery_verdict judge(const struct client *to, const struct 
         return DELIVERY_NOT_NOW;
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall)
         return DELIVERY_NO;
-    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, m))
+    if ((sub->flags & CLIENT_SUB_FILTERED) && denies(to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -130,7 +133,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     }
     if (sub->max > 0 && sub->max - sub->delivered < run.count)
         run.count = (size_t)(sub->max - sub->delivered);
-    for (size_t i = 1; (sub->flags & CLIENT_SUB_CHECK_DENY) && i < run.count; i++) {
+    for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
         const struct message m = message_of_run(run, i);
         if (!slice_eq(m.subject, run.items[0].subject) && denies(to, sub, &m))
             run.count = i;
@@ -162,7 +165,7 @@ static const char *obstacle(const struct client *to, const struct origin *from, 
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if ((sub->flags & CLIENT_SUB_CHECK_DENY) && denies(to, sub, m))
+    if ((sub->flags & CLIENT_SUB_FILTERED) && denies(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"

@@ -258,3 +258,24 @@ bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice qu
     }
     return false;
 }
+
+static bool node_covers(const struct node *n, slice rest, slice queue)
+{
+    struct subject_set_hit hit = {false, false, false};
+    bool found;
+    slice token;
+    bool more = codec_subject_token(&rest, &token);
+    ends_ask(more ? &n->rest : &n->here, queue, &hit);
+    if (hit.plain || (queue.len > 0 && hit.queue_match))
+        return true;
+    if (!more || token_is_gt(token))
+        return false;
+    size_t at = child_at(n, token, &found);
+    return (found && node_covers(n->children[at], rest, queue)) ||
+           (n->star != NULL && node_covers(n->star, rest, queue));
+}
+
+bool subject_set_covers(const struct subject_set *set, slice pattern, slice queue)
+{
+    return node_covers(set->root, pattern, queue);
+}

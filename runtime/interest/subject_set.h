@@ -37,4 +37,7 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
  * `queue` is not empty and matches theirs. Walks the whole list. */
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue);
 
+/* Returns whether one entry matches every subject of the pattern. Queues count as in subject_set_overlaps. */
+bool subject_set_covers(const struct subject_set *set, slice pattern, slice queue);
+
 #endif

@@ -207,7 +207,7 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 
 static bool denies(const struct client *to, const struct sub *sub, slice subject)
 {
-    return (sub->flags & CLIENT_SUB_CHECK_DENY) && !client_may_subscribe(to, subject, sub_queue(sub));
+    return (sub->flags & CLIENT_SUB_FILTERED) && !client_may_subscribe(to, subject, sub_queue(sub));
 }
 
 static bool begins(slice s, const char *with)

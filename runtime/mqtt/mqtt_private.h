@@ -47,7 +47,7 @@ enum {
     MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject in flight */
 };
 
-/* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_CHECK_DENY. */
+/* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_FILTERED. */
 #define MQTT_SUB_STORED   0x20 /* stored messages arrive through a consumer, not through this sub */
 #define MQTT_SUB_RESERVED 0x40 /* it does not match topics that begin with "$" */
 

@@ -146,11 +146,15 @@ static void model_sub(struct user *u, const char *subject, const char *queue, ch
     strcpy(s->queue, queue);
 }
 
+static bool on_midge; /* as the INFO of the last login said */
+
 static bool receives(const struct user *u, const struct sub_model *s, const char *subject)
 {
     slice pattern = slice_str(s->subject), queue = slice_str(s->queue);
     if (pattern.len == 0 || !codec_subject_matches(pattern, slice_str(subject)))
         return false;
+    if (on_midge) /* The Go server does not check deliveries against the allow list. */
+        return permissions_receive(u->perms, slice_str(subject), queue);
     return !permissions_needs_filter(u->perms, pattern, queue) ||
            permissions_deliver(u->perms, slice_str(subject), queue);
 }
@@ -164,8 +168,6 @@ static bool first_of_group(const struct user *u, unsigned at, const char *subjec
     }
     return true;
 }
-
-static bool on_midge; /* as the INFO of the last login said */
 
 static void model_delivery(struct user *u, const char *subject, const char *reply, char *answer)
 {
