@@ -3,7 +3,6 @@
 #include "fabric/gateway/gateway_hooks.h"
 #include "fabric/traced.h"
 
-#include "account/reply_prefix.h"
 #include "delivery/peers.h"
 
 #include <stdio.h>
@@ -39,11 +38,13 @@ static void pace(struct origin *from, size_t waits, const struct message *m)
         from->stall = ORIGIN_PACING_NS;
 }
 
+/* The peer drops what it does not import. Checking that here too leaves the message to another queue member.
+ */
 static bool is_exported(const struct route *r, slice subject)
 {
-    const struct codec_permission *export = route_permissions_of(fabric_of(r))->export;
-    return export == NULL ||
-           (!route_denies(export, subject) && !route_denies(export, reply_prefix_strip(subject)));
+    const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
+    return route_passes(route_permissions_of(fabric_of(r))->export, subject) &&
+           (peer == NULL || peer->import.len == 0 || route_passes(&peer->in, subject));
 }
 
 /* `mark` goes before the queue groups; it may be empty. */
@@ -155,7 +156,8 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     struct origin from = {.from = FROM_ROUTE, .self = &l->peer, .cluster = in->origin};
     struct frame_message f;
     struct traced t;
-    if (a == NULL || !frame_read(&f, &from, in, payload, body))
+    if (a == NULL || !route_passes(route_permissions_of(fabric_of(r))->import, in->subject) ||
+        !frame_read(&f, &from, in, payload, body))
         return;
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);

@@ -1,6 +1,9 @@
 /* What crosses routes: docs/spec/fabric.md 3.11. */
 #include "fabric/route/route.h"
 
+#include "account/reply_prefix.h"
+#include "codec/bytes.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -12,7 +15,7 @@ static bool any_matches(const struct codec_json_strings *patterns, slice subject
     return i < patterns->count;
 }
 
-bool route_denies(const struct codec_permission *p, slice subject)
+static bool route_denies(const struct codec_permission *p, slice subject)
 {
     return p != NULL && any_matches(&p->deny, subject);
 }
@@ -21,6 +24,17 @@ bool route_may(const struct codec_permission *p, slice subject)
 {
     return p == NULL ||
            ((p->allow.count == 0 || any_matches(&p->allow, subject)) && !route_denies(p, subject));
+}
+
+bool route_passes(const struct codec_permission *p, slice subject)
+{
+    if (p == NULL)
+        return true;
+    slice bare = reply_prefix_strip(subject);
+    if (bare.len == subject.len)
+        return route_may(p, subject);
+    return !route_denies(p, subject) && !route_denies(p, bare) &&
+           (route_may(p, bare) || route_may(p, subject));
 }
 
 /* ---- ours ---- */
@@ -119,15 +133,18 @@ static struct peer_permissions *new_said(const struct codec_info *info)
     struct codec_out import = {0}, export = {0};
     put(&import, info->has_import, &info->may_import);
     put(&export, info->has_export, &info->may_export);
-    struct peer_permissions *s =
-        !codec_out_ok(&import) || !codec_out_ok(&export) ? NULL : malloc(sizeof *s + import.len + export.len);
+    const struct codec_permission *in = &info->may_import;
+    size_t lists = size_of(&in->allow) + size_of(&in->deny);
+    struct peer_permissions *s = !codec_out_ok(&import) || !codec_out_ok(&export)
+                                     ? NULL
+                                     : malloc(sizeof *s + lists + import.len + export.len);
     if (s != NULL) {
-        if (import.len > 0)
-            memcpy(s->json, import.ptr, import.len);
-        if (export.len > 0)
-            memcpy(s->json + import.len, export.ptr, export.len);
-        s->import = slice_make(s->json, import.len);
-        s->export = slice_make(s->json + import.len, export.len);
+        slice *items = s->room;
+        uint8_t *end = (uint8_t *)s->room + lists, *json = end;
+        s->in.allow = put_copy(&in->allow, &items, &end);
+        s->in.deny = put_copy(&in->deny, &items, &end);
+        s->import = bytes_keep(&json, codec_out_slice(&import));
+        s->export = bytes_keep(&json, codec_out_slice(&export));
     }
     free(import.ptr);
     free(export.ptr);

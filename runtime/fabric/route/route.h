@@ -91,7 +91,8 @@ struct route_permissions {
 struct peer_permissions {
     struct epoch_node dead; /* first */
     slice import, export;
-    uint8_t json[];
+    struct codec_permission in; /* the lists of `import` */
+    slice room[];               /* private */
 };
 
 /* All registered routes: immutable, replaced as a whole. */
@@ -281,8 +282,8 @@ void route_follow(struct route *r);
 
 /* Returns whether `p` (may be NULL) allows the subject. Wildcards in it are treated as literal tokens. */
 bool route_may(const struct codec_permission *p, slice subject);
-/* Returns whether the deny list blocks a message, although a wider interest was accepted. */
-bool route_denies(const struct codec_permission *p, slice subject);
+/* Returns whether `p` (may be NULL) lets a message cross. The interest in it may be wider than the lists. */
+bool route_passes(const struct codec_permission *p, slice subject);
 /* Returns a copy of the permissions in one allocation, or NULL on allocation failure. */
 struct route_permissions *route_permissions_new(const struct codec_permission *import,
                                                 const struct codec_permission *export);
