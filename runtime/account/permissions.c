@@ -188,11 +188,30 @@ bool permissions_forbids_some(const struct permissions *p)
     return p != NULL && p->publish.deny != NULL;
 }
 
+bool permissions_is_wildcard_read(slice subject)
+{
+    static const char get[] = ".DIRECT.GET.", create[] = ".CONSUMER.CREATE.";
+    if (subject.len == 0 ||
+        (subject.ptr[subject.len - 1] != '>' && memchr(subject.ptr, '*', subject.len) == NULL))
+        return false;
+    return memmem(subject.ptr, subject.len, get, sizeof get - 1) != NULL ||
+           memmem(subject.ptr, subject.len, create, sizeof create - 1) != NULL;
+}
+
+bool permissions_reads_too_much(const struct permissions *p, bool publish, slice subject, slice queue)
+{
+    if (p == NULL || !permissions_is_wildcard_read(subject))
+        return false;
+    const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
+    return (r->allow != NULL && !subject_set_covers(r->allow, subject, queue)) ||
+           (r->deny != NULL && subject_set_overlaps(r->deny, subject, queue));
+}
+
 bool permissions_publish_static(const struct permissions *p, slice subject)
 {
     if (p->publish.allow != NULL && !subject_set_ask(p->publish.allow, subject, SLICE_EMPTY).plain)
         return false;
-    return !permissions_forbids(p, subject);
+    return !permissions_forbids(p, subject) && !permissions_reads_too_much(p, true, subject, SLICE_EMPTY);
 }
 
 enum {

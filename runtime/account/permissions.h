@@ -80,6 +80,13 @@ bool permissions_forbids(const struct permissions *p, slice subject);
 /* [any] Returns whether there is a deny list for publishing. */
 bool permissions_forbids_some(const struct permissions *p);
 
+/* [any] Returns whether the subject has a wildcard and is that of a direct get or a consumer's creation,
+ * behind any API prefix. JetStream takes the end of such a subject as a filter. */
+bool permissions_is_wildcard_read(slice subject);
+/* [any] Returns whether the subject is such a request, and the publish or subscribe lists refuse the same
+ * request for some subject of its filter. permissions_publish includes this check. */
+bool permissions_reads_too_much(const struct permissions *p, bool publish, slice subject, slice queue);
+
 /* Subjects that clients may not use whatever their permissions (accounts-auth 11.3). */
 bool permissions_reserved_publish(slice subject, bool system_account);
 bool permissions_reserved_reply(slice reply);

@@ -1,10 +1,13 @@
 /* Requests on their way through service imports. */
 #include "delivery/import_private.h"
+#include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
 
 #include "base/pull_cancel.h"
 #include "interest/transform.h"
+
+#include <midge/subject.h>
 
 static bool is_jetstream_api(const struct service_import *im)
 {
@@ -128,6 +131,14 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     return n > 0 ? DELIVERY_YES : DELIVERY_NO;
 }
 
+/* The import's "*" also matches a literal ">", which JetStream would take for a wider filter. */
+static bool reads_too_much(struct delivery *d, const struct service_import *im, slice subject)
+{
+    return subject.len > 0 && subject.ptr[subject.len - 1] == '>' &&
+           !codec_subject_subset(subject, im->local) &&
+           permissions_is_wildcard_read(subject_there(im, subject, &d->levels[d->depth + 1].subject));
+}
+
 static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)
 {
     if (d->depth + 1 == DELIVERY_DEPTH_MAX || (sub->flags & IMPORT_SUB_MAPPED))
@@ -135,7 +146,7 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
     if (sub->flags & IMPORT_SUB_ANSWERS)
         return import_answer(d, from, (struct account *)sub->target, m);
     const struct service_import *im = (const struct service_import *)sub->target;
-    if (!takes(d, from, im, m->subject))
+    if (!takes(d, from, im, m->subject) || reads_too_much(d, im, m->subject))
         return DELIVERY_NO;
     slice cancelled = m->reply.len == 0 ? pull_cancel_target(m->data) : SLICE_EMPTY;
     if (cancelled.len == 0 || pull_subject(d, im, m).len == 0)

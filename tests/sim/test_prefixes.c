@@ -15,6 +15,8 @@
 #define ACK_2     "$JS.ACK.S.C.1.2.2.0.0"
 #define GATEWAY   "_GR_.cccccc.ssssss."
 #define SESSION   "$MQTT.sess.abc"
+#define GET       "$JS.hub.API.DIRECT.GET.S."
+#define ONE_LEVEL "[\"site.*\", \"" GET "*\"]"
 #define SITE_ONLY "{allow: [\"site.>\"]}"
 
 static const char *const prefixes[] = {"", GATEWAY, "$GR.cccc.", GATEWAY GATEWAY, GATEWAY "$GR.cccc."};
@@ -31,6 +33,7 @@ static const char hub_config[] =
     "{user: js, password: p, permissions: {publish: \"$JS.hub.API.>\", subscribe: " SITE_ONLY "}}\n"
     "{user: store, password: p, permissions: {publish: " SITE_ONLY ", subscribe: \"$JS.site.API.>\"}}\n"
     "{user: mqtt, password: p, permissions: {publish: \"$MQTT.>\", subscribe: \"$MQTT.>\"}}\n"
+    "{user: star, password: p, permissions: {publish: " ONE_LEVEL ", subscribe: " ONE_LEVEL "}}\n"
     "]}}\n";
 
 enum direction { NONE, FROM_PEER, TO_PEER };
@@ -55,6 +58,12 @@ static const struct row rows[] = {
     {"deny", NONE, FROM_PEER, "", REPLY, "x", true},
     {"deny", NONE, TO_PEER, "", REPLY, "x", true},
     {"deny", NONE, FROM_PEER, "", ACK, "+NXT", true},
+    /* A wildcard reaches only what the lists allow. */
+    {"star", NONE, TO_PEER, "", "site.a.b", "x", false},
+    {"star", NONE, FROM_PEER, "", GET "*", "", true},
+    {"star", NONE, TO_PEER, "", GET "*", "", true},
+    {"star", NONE, FROM_PEER, "", GET ">", "", false},
+    {"star", NONE, TO_PEER, "", GET ">", "", false},
     /* The servers' own subjects are not exempt. */
     {"allow", NONE, FROM_PEER, "", REPLY, "x", false},
     {"allow", NONE, TO_PEER, "", REPLY, "x", false},

@@ -138,6 +138,8 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
     /* A correct peer sends these too: after a reconnect, or if it is midge 0.2.0. The connection stays. */
     if (prefixed || is_import_reply(subject) || is_ack(subject) || slice_starts(subject, SLICE_LIT("$LDS.")))
         log_dropped(l, "a reply or ack was dropped, its user may not publish to the subject");
+    else if (permissions_is_wildcard_read(subject))
+        log_dropped(l, "a request was dropped, its user may not read all subjects of the filter");
     else if (f->narrowed)
         log_dropped(l, "a message was dropped, its user may no longer publish to the subject");
     else

@@ -223,7 +223,9 @@ enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice sub
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic)
 {
     return may_get(r->user, subject, queue) && may_get(r->quiet, subject, queue) &&
-           may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic);
+           may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic) &&
+           !permissions_reads_too_much(r->user, false, subject, queue) &&
+           !permissions_reads_too_much(r->quiet, false, subject, queue);
 }
 
 bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic)
