@@ -34,6 +34,8 @@ static const char hub_config[] =
     "{user: store, password: p, permissions: {publish: " SITE_ONLY ", subscribe: \"$JS.site.API.>\"}}\n"
     "{user: mqtt, password: p, permissions: {publish: \"$MQTT.>\", subscribe: \"$MQTT.>\"}}\n"
     "{user: star, password: p, permissions: {publish: " ONE_LEVEL ", subscribe: " ONE_LEVEL "}}\n"
+    "{user: mute, password: p, permissions: {publish: {deny: \">\"}}}\n"
+    "{user: deaf, password: p, permissions: {subscribe: {deny: \"_R_.>\"}}}\n"
     "]}}\n";
 
 enum direction { NONE, FROM_PEER, TO_PEER };
@@ -77,11 +79,11 @@ static const struct row rows[] = {
     {"allow", NONE, TO_PEER, "", "_GR_.x", "x", false},
     {"allow", NONE, FROM_PEER, "", "$GR.x", "x", false},
     {"allow", NONE, TO_PEER, "", "$GR.x", "x", false},
-    /* A request opens its own reply subject, in the opposite direction. */
+    /* A request to the peer lets it reply. The peer's own request opens nothing. */
     {"allow", TO_PEER, FROM_PEER, REPLY, REPLY, "x", true},
     {"allow", TO_PEER, FROM_PEER, REPLY, REPLY_2, "x", false},
     {"allow", TO_PEER, TO_PEER, REPLY, REPLY, "x", false},
-    {"allow", FROM_PEER, TO_PEER, REPLY, REPLY, "x", true},
+    {"allow", FROM_PEER, TO_PEER, REPLY, REPLY, "x", false},
     {"allow", FROM_PEER, TO_PEER, REPLY, REPLY_2, "x", false},
     {"allow", FROM_PEER, FROM_PEER, REPLY, REPLY, "x", false},
     {"allow", TO_PEER, FROM_PEER, "in", "in", "x", false},
@@ -94,6 +96,10 @@ static const struct row rows[] = {
     {"allow", TO_PEER, FROM_PEER, ACK "@jobs", ACK_2, "+ACK", false},
     {"allow", FROM_PEER, FROM_PEER, ACK "@jobs", ACK, "+ACK", false},
     {"allow", FROM_PEER, TO_PEER, ACK "@jobs", ACK, "+ACK", false},
+    /* No grant overrides a deny entry. */
+    {"mute", TO_PEER, FROM_PEER, REPLY, REPLY, "x", false},
+    {"mute", TO_PEER, FROM_PEER, ACK "@jobs", ACK, "+ACK", false},
+    {"deaf", FROM_PEER, TO_PEER, REPLY, REPLY, "x", false},
     /* MQTT's messages are checked by their topic, and its sessions need a right to their stream. */
     {"allow", NONE, FROM_PEER, "", "$MQTT.msgs.site.a", "x", true},
     {"allow", NONE, TO_PEER, "", "$MQTT.msgs.site.a", "x", true},
@@ -267,8 +273,10 @@ static void test_a_route_exports_no_denied_subject_behind_a_prefix(void)
     sim_server_free(hub);
 }
 
-/* Both ends are servers. Each imports a service of the other, and the site denies all else. */
-static void test_imported_services_work_through_restricted_links(void)
+/* Both ends are servers, and each imports a service of the other. `subscribe` is the leaf user's list, and
+ * `remote` has more keys for the site's remote. */
+static void call_imported_services(const char *subscribe, const char *remote, bool hub_gets_reply,
+                                   bool site_gets_reply)
 {
 #define ACCOUNTS(user, export)                                                                             \
     "no_auth_user: b\naccounts { A { users: [{user: a, password: p}" user                                  \
@@ -276,15 +284,18 @@ static void test_imported_services_work_through_restricted_links(void)
                                      "B { users: [{user: b, password: p}], imports: [{service: {account: " \
                                      "A, subject: " export "}}] } }\n"
     struct sim_server *servers[2];
-    servers[0] = sim_server_new(
-        1, 2,
-        "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\" }\n" ACCOUNTS(
-            ", {user: l, password: p, permissions: {publish: " SITE_ONLY ", subscribe: " SITE_ONLY "}}",
-            "site.0"));
-    servers[1] = sim_server_beside(
-        servers[0], 2,
-        "listen: \"10.0.0.2:4222\"\n"
-        "leafnodes { remotes: [{url: \"nats://l:p@10.0.0.1:7422\", account: A}] }\n" ACCOUNTS("", "site.1"));
+    char config[1024];
+    snprintf(config, sizeof config,
+             "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\" }\n" ACCOUNTS(
+                 ", {user: l, password: p, permissions: {publish: " SITE_ONLY ", subscribe: %s}}", "site.0"),
+             subscribe);
+    servers[0] = sim_server_new(1, 2, config);
+    snprintf(config, sizeof config,
+             "listen: \"10.0.0.2:4222\"\n"
+             "leafnodes { remotes: [{url: \"nats://l:p@10.0.0.1:7422\", account: A, %s}] }\n" ACCOUNTS(
+                 "", "site.1"),
+             remote);
+    servers[1] = sim_server_beside(servers[0], 2, config);
     for (int i = 0; i < 2; i++) {
         struct sim_client *requester = sim_client_new(servers[i], true);
         struct sim_client *service = sim_client_new(servers[1 - i], false);
@@ -296,9 +307,20 @@ static void test_imported_services_work_through_restricted_links(void)
         sim_client_expect(service, " 1 _R_.");
         snprintf(reply, sizeof reply, "_R_.%s", sim_client_expect(service, " "));
         sim_client_send(service, "PUB %s 6\r\nanswer\r\n", reply);
-        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_expect(requester, "answer"), "MSG in "));
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(requester, "MSG in 1 6\r\nanswer"),
+                        i == 0 ? hub_gets_reply : site_gets_reply);
     }
     sim_server_free(servers[0]);
+}
+
+static void test_replies_of_imported_services_keep_to_the_lists(void)
+{
+    const char *with_replies = "[\"site.>\", \"_R_.>\"]";
+    call_imported_services(with_replies, "", true, true);
+    call_imported_services(SITE_ONLY, "", true, false);
+    call_imported_services(with_replies, "deny_exports: \"_R_.>\"", false, true);
+    call_imported_services(with_replies, "deny_imports: \"_R_.>\"", true, false);
 }
 
 static void test_grants_are_bounded_and_keep_what_is_in_use(void)
@@ -360,7 +382,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_no_api_request_passes_behind_a_prefix),
     UNIT_TEST(test_a_client_gets_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_a_route_exports_no_denied_subject_behind_a_prefix),
-    UNIT_TEST(test_imported_services_work_through_restricted_links),
+    UNIT_TEST(test_replies_of_imported_services_keep_to_the_lists),
     UNIT_TEST(test_grants_are_bounded_and_keep_what_is_in_use),
 };
 

@@ -36,9 +36,7 @@ static bool is_granted(struct leaf *f, struct leaf_grants *grants, slice subject
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now)
 {
     slice reply = reply_prefix_strip(m->reply);
-    /* An import's reply is also recorded if the peer may only publish there: leaf_note_received needs it. */
-    bool grants = is_import_reply(reply) ? !rules_allow_from_peer(f, reply) || !rules_allow_to_peer(f, reply)
-                                         : is_ack(reply) && !rules_allow_from_peer(f, reply);
+    bool grants = (is_import_reply(reply) || is_ack(reply)) && !rules_allow_from_peer(f, reply);
     if (reply.len == 0 || (!grants && !permissions_tracks_replies(leaf_rules_user(leaf_rules_of(f)))))
         return;
     outbox_lock(&f->link.conn.out);
@@ -52,12 +50,11 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 {
     slice reply = reply_prefix_strip(m->reply);
     int64_t now = f->link.conn.loop->now;
-    if (!is_import_reply(reply) || rules_allow_to_peer(f, reply))
+    if (!is_import_reply(reply) || rules_allow_to_peer(f, reply) ||
+        !leaf_rules_may_grant_get(leaf_rules_of(f), reply))
         return;
     outbox_lock(&f->link.conn.out);
-    /* A peer that was sent a request cannot claim its reply subject to read the other responders' replies. */
-    if (!leaf_grants_use(&f->may_send, reply, now))
-        leaf_grants_add(&f->may_get, reply, now);
+    leaf_grants_add(&f->may_get, reply, now);
     outbox_unlock(&f->link.conn.out);
 }
 
@@ -84,7 +81,8 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 {
     subject = reply_prefix_strip(subject);
     return leaf_rules_to_peer(leaf_rules_of(f), subject, queue, topic) ||
-           (is_import_reply(subject) && is_granted(f, &f->may_get, subject, now));
+           (is_import_reply(subject) && leaf_rules_may_grant_get(leaf_rules_of(f), subject) &&
+            is_granted(f, &f->may_get, subject, now));
 }
 
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic)
@@ -105,6 +103,7 @@ bool leaf_peer_may_publish(struct link *l, slice subject)
 static bool has_grant(struct leaf *f, slice subject, slice payload)
 {
     return (is_import_reply(subject) || (is_ack(subject) && !slice_starts(payload, SLICE_LIT("+NXT")))) &&
+           leaf_rules_may_grant_send(leaf_rules_of(f), subject) &&
            is_granted(f, &f->may_send, subject, f->link.conn.loop->now);
 }
 

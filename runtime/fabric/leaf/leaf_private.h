@@ -309,7 +309,7 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
-/* Lets the peer get the replies to an authorized message of its own. */
+/* Lets this server's hub get the replies to an authorized request of its own. */
 void leaf_note_received(struct leaf *f, const struct message *m);
 
 /* ---- leaf_interest.c ---- */

@@ -228,6 +228,17 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
            !permissions_reads_too_much(r->quiet, false, subject, queue);
 }
 
+bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject)
+{
+    return !permissions_forbids(r->user, subject) && !permissions_forbids(r->quiet, subject);
+}
+
+bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject)
+{
+    return permissions_subscribe(r->user, subject, SLICE_EMPTY) &&
+           permissions_deliver(r->quiet, subject, SLICE_EMPTY);
+}
+
 bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic)
 {
     return permissions_publish(r->user, NULL, SLICE_LIT("$JS.API.CONSUMER.CREATE.$MQTT_msgs")) &&
