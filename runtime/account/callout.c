@@ -84,6 +84,16 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
     return !is_spared(c->users, c->user_count, name);
 }
 
+bool callout_is_service(const struct accounts *t, const struct account *bound, slice name)
+{
+    struct callout_config own;
+    const struct callout_config *c = accounts_callout(t);
+    if (accounts_trust(t) != NULL)
+        return of_account(t, bound, &own) && is_spared(own.users, own.user_count, name);
+    return c != NULL && is_spared(c->users, c->user_count, name) &&
+           slice_eq(bound->name, c->account.len > 0 ? c->account : SLICE_LIT(ACCOUNT_GLOBAL));
+}
+
 /* ---- reading the answer ---- */
 
 __attribute__((format(printf, 2, 3))) static void fail(struct callout_answer *a, const char *fmt, ...)

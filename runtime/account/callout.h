@@ -27,6 +27,9 @@ struct callout_config *callout_copy(const struct callout_config *c);
 bool callout_applies(const struct accounts *t, const struct account *bound, slice name,
                      struct callout_config *out);
 
+/* Returns whether this user of this account is one of `auth_users`, in the service's account. */
+bool callout_is_service(const struct accounts *t, const struct account *bound, slice name);
+
 /* ---- the answer ---- */
 
 struct callout_answer {

@@ -83,7 +83,10 @@ bool principal_set_rate(struct principal *p, struct net_conn *c, const struct ac
     } else if (user != NULL && !accounts_is_hidden_user(t, user->name)) {
         u = *user;
     }
-    if (!account.given && p->account != accounts_system(t) && rate_limit_applies(fallback)) {
+    /* Logins time out while the replies of a callout service wait. */
+    bool serves_logins = (login == NULL || !login->called_out) && callout_is_service(t, p->account, u.name);
+    if (!account.given && !serves_logins && p->account != accounts_system(t) &&
+        rate_limit_applies(fallback)) {
         if (!u.rate.given)
             u.rate = *fallback;
         else if (accounts_trust(t) !=

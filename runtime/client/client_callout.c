@@ -47,8 +47,9 @@ struct callout {
     struct jwt_head head;
     uint32_t id;
     enum stage stage;
-    bool late; /* the time is over while something is under way */
-    bool ok;   /* the request could be made */
+    bool late;   /* the time is over while something is under way */
+    bool queued; /* other callouts were in flight when this one began */
+    bool ok;     /* the request could be made */
     uint8_t nonce[XKEY_NONCE];
     char reply[REPLY_MAX], address[INET6_ADDRSTRLEN];
     char user[CODEC_NKEY_PUBLIC + 1], server[CODEC_NKEY_PUBLIC + 1];
@@ -100,23 +101,30 @@ static void refuse_overloaded(struct callout *q)
 {
     struct client_callout_result r = {
         .verdict = LOGIN_REFUSED, .reason = "", .account = q->account, .overloaded = true};
-    log_limited(q->host->log, LOG_WRN, "Too many authentications at once");
+    log_limited(q->host->log, LOG_WRN,
+                "Too many authentications at once, or the auth callout service is too slow");
     end(q, &r);
 }
 
+/* A service may refuse a login by not replying. With several logins in flight it may also be lagging, and the
+ * client must not conclude that its credentials are wrong. */
 static void on_timeout(void *ctx)
 {
     struct callout *q = ctx;
-    if (q->stage == WAITING)
-        refuse(q, "");
-    else
+    if (q->stage != WAITING)
         q->late = true;
+    else if (q->queued || atomic_load(&q->host->callouts) > 1)
+        refuse_overloaded(q);
+    else
+        refuse(q, "");
 }
 
 static bool is_over(struct callout *q)
 {
-    if (q->late || q->of->closed)
+    if (q->of->closed)
         refuse(q, "");
+    else if (q->late)
+        refuse_overloaded(q);
     else
         return false;
     return true;
@@ -369,7 +377,7 @@ static void request_made(void *ctx)
     q->stage = WAITING;
     q->sub = internal_sub_subscribe(&q->of->box, q->account, slice_str(q->reply), SLICE_EMPTY, q->id);
     if (q->sub == NULL) {
-        refuse(q, "out of memory");
+        refuse_overloaded(q);
         return;
     }
     struct message m = {.subject = SLICE_LIT(CALLOUT_SUBJECT),
@@ -467,6 +475,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
         atomic_fetch_sub(&h->callouts, 1);
         return false;
     }
+    q->queued = atomic_load(&h->callouts) > 1;
     q->done = done;
     q->ctx = ctx;
     q->asked = (struct callout_asked){.config = q->config,

@@ -279,6 +279,41 @@ static void test_unused_buckets_are_freed(void)
     rate_buckets_free(&b);
 }
 
+#define CALLOUT                                                                                         \
+    "rate_limit: {msgs: 10}\nauthorization { timeout: 2, auth_callout { account: A, auth_users: [web, " \
+    "other, sink, far]\n"                                                                               \
+    "issuer: ABJHLOVMPA4CI6R5KLNGOB4GSLNIY7IOUPAJC4YFNDLQVIOBYQGUWVLA } }\n"
+
+static void test_the_default_spares_a_callout_service(void)
+{
+    start(LISTEN CALLOUT "accounts { A { " USERS(
+        "rate_limit: {msgs: 100}") " }, B { users: [{user: far, password: p}] } }\n");
+    flood(log_in("other"), "PUB", "s.a", 1000);
+    expect_after(1, 1000);
+    flood(log_in("web"), "PUB", "s.a", 1000); /* Its own limit applies. */
+    expect_after(2, 1300);
+    sink = log_in("far"); /* It skips the callout, but its account has no service. */
+    sim_client_send(sink, "SUB s.* 1\r\n");
+    flood(sink, "PUB", "s.a", 1000);
+    expect_after(9, 100);
+    sim_server_free(server);
+}
+
+static void test_logins_that_queue_for_a_callout_get_an_error_that_clients_retry(void)
+{
+    struct sim_client *guests[3];
+    start(CALLOUT ACCOUNT("", ""));
+    for (int count = 3; count > 0; count--) {
+        for (int i = 0; i < count; i++) {
+            guests[i] = sim_client_new(server, false);
+            sim_client_send(guests[i], "CONNECT {\"user\":\"guest\"}\r\n");
+        }
+        for (int i = 0; i < count; i++)
+            sim_client_expect(guests[i], count > 1 ? "Authentication Timeout" : "Authorization Violation");
+    }
+    sim_server_free(server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_flood_keeps_to_the_rate_and_its_order),
     UNIT_TEST(test_connections_share_the_limit_of_their_user_in_turn),
@@ -292,6 +327,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_reload_changes_and_lifts_the_limit_of_a_held_connection),
     UNIT_TEST(test_a_held_connection_is_not_stale),
     UNIT_TEST(test_a_leaf_node_is_limited_and_follows_a_reload),
+    UNIT_TEST(test_the_default_spares_a_callout_service),
+    UNIT_TEST(test_logins_that_queue_for_a_callout_get_an_error_that_clients_retry),
     UNIT_TEST(test_bad_limits_are_refused),
     UNIT_TEST(test_tags_are_read_and_cannot_lift_the_default),
     UNIT_TEST(test_unused_buckets_are_freed),
