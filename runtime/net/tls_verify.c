@@ -237,6 +237,63 @@ static int simplify(int error)
     }
 }
 
+enum { CHAIN_MAX = 10, CHAIN_SIGNATURES_MAX = 32 };
+
+static bool is_in_chain(STACK_OF(X509) * chain, const X509 *x)
+{
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        if (X509_cmp(sk_X509_value(chain, i), x) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Appends x and its signers up to a trusted one, each with a reference. Returns false, with the chain
+ * unchanged, if it finds no such path among the peer's certificates within `*budget` signature checks. */
+static bool extend_chain(X509_STORE_CTX *store, STACK_OF(X509) * chain, X509 *x, int *budget)
+{
+    STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
+    X509 *trusted;
+    if (sk_X509_num(chain) == CHAIN_MAX || X509_add_cert(chain, x, X509_ADD_FLAG_UP_REF) != 1)
+        return false;
+    if (find_issuer(&trusted, store, x) && sk_X509_push(chain, trusted) > 0)
+        return true;
+    X509_free(trusted);
+    for (int i = 0; i < sk_X509_num(sent) && *budget > 0; i++) {
+        X509 *next = sk_X509_value(sent, i);
+        if (X509_check_issued(next, x) != X509_V_OK || is_in_chain(chain, next) || !is_current(store, next))
+            continue;
+        --*budget;
+        if (has_signed(next, x) && extend_chain(store, chain, next, budget))
+            return true;
+    }
+    X509_free(sk_X509_pop(chain));
+    return false;
+}
+
+/* OpenSSL builds a chain by names: it stops at a certificate that has its issuer's name, and tries only one
+ * of several intermediates. When it finds no trusted authority, this callback supplies a chain that follows
+ * the signatures. OpenSSL then checks that chain's extensions, constraints, signatures and dates. */
+static int rebuild_chain(int ok, X509_STORE_CTX *store)
+{
+    int error = X509_STORE_CTX_get_error(store), budget = CHAIN_SIGNATURES_MAX;
+    if (ok ||
+        (error != X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT && error != X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN &&
+         error != X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY))
+        return ok;
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    ERR_set_mark();
+    bool found = chain != NULL && extend_chain(store, chain, X509_STORE_CTX_get0_cert(store), &budget);
+    ERR_pop_to_mark();
+    if (!found) {
+        sk_X509_free(chain);
+        return 0;
+    }
+    X509_STORE_CTX_set0_verified_chain(store, chain);
+    X509_STORE_CTX_set_error(store, X509_V_OK);
+    return 1;
+}
+
 /* OpenSSL takes the last issuer for an authority even if only its key usage or Netscape type says so. RFC
  * 5280 4.2.1.9 demands CA:TRUE of every version 3 issuer. */
 static bool issuers_are_authorities(X509_STORE_CTX *store)
@@ -269,6 +326,7 @@ static int judge_name(X509_STORE_CTX *store, const char *server)
 
 static int judge_peer(X509_STORE_CTX *store, const char *server)
 {
+    X509_STORE_CTX_set_verify_cb(store, rebuild_chain);
     if (X509_verify_cert(store) != 1)
         return simplify(X509_STORE_CTX_get_error(store));
     if (!issuers_are_authorities(store))

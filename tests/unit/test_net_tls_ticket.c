@@ -1,5 +1,5 @@
-/* A client resumes its TLS session only while its whole certificate chain is valid. All listeners make their
- * contexts by the function that is tested here. */
+/* A client gets in, and resumes its TLS session, only while its whole certificate chain is valid. All
+ * listeners make their contexts by the function that is tested here. */
 #include "net/tls_private.h"
 #include "unit.h"
 
@@ -124,7 +124,79 @@ static void a_ticket_ends_with_any_certificate_of_the_chain(void)
     }
 }
 
+/* A certificate without key identifiers. Keys are numbered, and the trusted authority has key 0. */
+struct link {
+    const char *subject, *issuer;
+    int key, signer;
+    const char *constraints;
+    time_t end;
+};
+
+static X509 *certificate_of(const struct link *l, EVP_PKEY *const keys[])
+{
+    X509 *issuer = new_certificate(l->issuer, keys[l->signer], NULL, l->end);
+    X509 *cert = new_certificate(l->subject, keys[l->key], issuer, l->end);
+    X509_EXTENSION *e = X509V3_EXT_conf_nid(NULL, NULL, NID_basic_constraints, l->constraints);
+    X509_EXTENSION_free(X509_delete_ext(cert, 0));
+    X509_add_ext(cert, e, -1);
+    X509_sign(cert, keys[l->signer], EVP_sha256());
+    X509_EXTENSION_free(e);
+    X509_free(issuer);
+    return cert;
+}
+
+#define CA    "CA:TRUE", LATE_END
+#define NO_CA "CA:FALSE", LATE_END
+
+static void signatures_decide_the_chain_and_not_names(void)
+{
+    static const struct link root = {"a", "a", 0, 0, CA};
+    static const struct {
+        enum outcome outcome;
+        struct link sent[3];
+    } rows[] = {
+        {FULL, {{"a", "a", 1, 0, NO_CA}}},
+        {FULL, {{"a", "a", 1, 0, NO_CA}, {"a", "a", 0, 0, CA}}},
+        {FULL, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 0, CA}}},
+        {FULL, {{"c", "a", 1, 2, NO_CA}, {"a", "a", 2, 0, CA}}},
+        {FULL, {{"c", "b", 1, 2, NO_CA}, {"b", "unknown", 2, 3, CA}, {"b", "a", 2, 0, CA}}},
+        {REFUSED, {{"a", "a", 1, 1, CA}}},
+        {REFUSED, {{"a", "a", 1, 0, "CA:FALSE", EARLY_END}}},
+        {REFUSED, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 2, CA}}},
+        {REFUSED, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 0, NO_CA}}},
+        {REFUSED, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 0, "CA:TRUE", EARLY_END}}},
+        {REFUSED, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 3, CA}, {"a", "a", 3, 2, CA}}},
+        {REFUSED,
+         {{"c", "c", 1, 2, NO_CA}, {"c", "b", 2, 3, CA}, {"b", "a", 3, 0, "CA:TRUE,pathlen:0", LATE_END}}},
+    };
+    EVP_PKEY *keys[4];
+    for (int i = 0; i < 4; i++)
+        keys[i] = EVP_EC_gen("P-256");
+    X509 *authority = certificate_of(&root, keys);
+    struct net_tls_context *server = new_server(authority, keys[0]);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        SSL_CTX *client = SSL_CTX_new(TLS_client_method());
+        SSL_SESSION *session = NULL;
+        X509 *cert = certificate_of(&rows[i].sent[0], keys);
+        SSL_CTX_use_cert_and_key(client, cert, keys[1], NULL, 1);
+        for (int k = 1; k < 3 && rows[i].sent[k].subject != NULL; k++)
+            SSL_CTX_add0_chain_cert(client, certificate_of(&rows[i].sent[k], keys));
+        if (connect_at(EARLY_END + 1, server, client, &session) != rows[i].outcome) {
+            fprintf(stderr, "row %zu\n", i);
+            CU_FAIL("wrong outcome");
+        }
+        SSL_SESSION_free(session);
+        SSL_CTX_free(client);
+        X509_free(cert);
+    }
+    net_tls_context_drop(server);
+    X509_free(authority);
+    for (int i = 0; i < 4; i++)
+        EVP_PKEY_free(keys[i]);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(signatures_decide_the_chain_and_not_names),
     UNIT_TEST(a_ticket_ends_with_any_certificate_of_the_chain),
 };
 
