@@ -198,8 +198,11 @@ static void put_request(const struct fetch *f, struct codec_out *out)
     codec_out_put(out, slice_str(url->target));
     codec_out_put(out, SLICE_LIT(" HTTP/1.1\r\nHost: "));
     http_put_authority(out, slice_str(url->host), port);
-    codec_out_put(out, SLICE_LIT("\r\nUser-Agent: midge\r\nAccept-Encoding: identity\r\n"));
-    codec_out_put(out, method != NULL ? f->request->headers : SLICE_LIT("Connection: close\r\n"));
+    codec_out_put(out, SLICE_LIT("\r\n"));
+    codec_out_put(out,
+                  method != NULL
+                      ? f->request->headers
+                      : SLICE_LIT("User-Agent: midge\r\nAccept-Encoding: identity\r\nConnection: close\r\n"));
     if (url->has_login)
         http_put_basic(out, "Authorization", http_url_user(url), http_url_password(url));
     if (f->forwarded && f->proxy.has_login)

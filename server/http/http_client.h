@@ -30,7 +30,7 @@ struct http_request {
     const atomic_bool *cancelled; /* another thread may set it to end the request; or NULL */
     /* Only for http_call. */
     const char *method;
-    slice headers; /* whole lines */
+    slice headers; /* whole lines; only Host, Content-Type, Content-Length and the URLs' logins are added */
 };
 
 /* Returns the body of the response, followed by a NUL that `len` does not count. The caller frees it. Returns

@@ -47,8 +47,8 @@ struct call {
     const char *method;
     const char *key; /* NULL for a listing */
     slice query, body;
-    char header[80]; /* one more line, or empty */
-    size_t expected; /* bytes of the reply, at most */
+    char range[48], md5[25]; /* values of headers, or empty */
+    size_t expected;         /* bytes of the reply, at most */
 
     char sha256[S3_HASH_TEXT];
     struct byte_buf path, url;
@@ -127,15 +127,16 @@ static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
     c->reply = (struct http_response){0};
     if (!get_credentials(s, &credentials, e))
         return false;
+    const char *type = strcmp(c->method, "PUT") == 0 ? "application/octet-stream" : NULL;
     s3_sign(&(struct s3_signed){c->method, s->host, buf_view(&c->path), c->query, c->sha256, s->config.region,
-                                server_time(s)},
+                                server_time(s), slice_str(c->range), slice_str(c->md5),
+                                type != NULL ? slice_str(type) : SLICE_EMPTY, c->body.len},
             &credentials, &headers);
-    buf_slice(&headers, slice_str(c->header));
     struct http_request request = {
         .env = s->config.env,
         .url = (const char *)c->url.ptr,
         .proxies = s->config.proxies,
-        .content_type = strcmp(c->method, "PUT") == 0 ? "application/octet-stream" : NULL,
+        .content_type = type,
         .body = c->body,
         .timeout_ns = TIMEOUT + (int64_t)((c->body.len + c->expected) / SLOWEST_RATE) * S3_SECOND,
         .max_body = c->expected + REPLY_MAX,
@@ -224,12 +225,10 @@ static bool perform(struct s3 *s, struct call *c, struct bucket_error *e)
 static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool with_md5, struct bucket_error *e)
 {
     struct call c = {.method = "PUT", .key = key, .body = bytes};
-    uint8_t md5[16], text[25] = "";
+    uint8_t md5[16];
     /* A FIPS library has no MD5. */
-    if (with_md5 && EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) == 1) {
-        codec_base64_encode(slice_make(md5, sizeof md5), CODEC_BASE64_STD, text);
-        snprintf(c.header, sizeof c.header, "Content-MD5: %s\r\n", text);
-    }
+    if (with_md5 && EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) == 1)
+        codec_base64_encode(slice_make(md5, sizeof md5), CODEC_BASE64_STD, (uint8_t *)c.md5);
     bool ok = perform(s, &c, e);
     free(c.reply.body.ptr);
     return ok || c.reply.status / 100 != 2 ? c.reply.status : 0;
@@ -253,7 +252,7 @@ static bool s3_get(struct bucket *b, const char *key, uint64_t offset, size_t le
                    struct bucket_error *e)
 {
     struct call c = {.method = "GET", .key = key, .expected = len};
-    snprintf(c.header, sizeof c.header, "Range: bytes=%" PRIu64 "-%" PRIu64 "\r\n", offset, offset + len - 1);
+    snprintf(c.range, sizeof c.range, "bytes=%" PRIu64 "-%" PRIu64, offset, offset + len - 1);
     bool ok = perform((struct s3 *)b, &c, e);
     *out =
         (struct byte_buf){.ptr = c.reply.body.ptr, .len = ok ? c.reply.body.len : 0, .cap = c.reply.body.cap};

@@ -27,9 +27,11 @@ struct s3_signed {
     const char *sha256; /* of the body, in hexadecimal */
     slice region;
     int64_t time;
+    slice range, md5, content_type; /* values of headers; empty: none */
+    size_t content_length;          /* counts only with a content type */
 };
 
-/* Appends the lines of the x-amz headers and of Authorization. A failure sets out->failed. */
+/* Appends Authorization and the signed headers that http_call does not write. A failure sets out->failed. */
 void s3_sign(const struct s3_signed *, const struct s3_credentials *, struct byte_buf *out);
 void s3_sha256(slice bytes, char out[S3_HASH_TEXT]);
 /* Appends the text with every byte but A-Za-z0-9-._~ percent-encoded. A path keeps its slashes. */

@@ -1,5 +1,5 @@
-/* AWS Signature Version 4. Only Host and the x-amz headers are signed, because proxies may change the others.
- */
+/* AWS Signature Version 4. Every header is signed: AWS refuses an unsigned Content-MD5, and Ceph an unsigned
+ * Content-Type. */
 #include "server/s3/s3_private.h"
 
 #include <openssl/hmac.h>
@@ -55,28 +55,51 @@ static bool chain(const char *secret, const slice *steps, size_t count, char out
     return ok;
 }
 
-static void put_amz_headers(struct byte_buf *out, const char *sha256, const char *stamp, const char *token,
-                            const char *end)
+struct header {
+    const char *name;
+    slice value;  /* empty: the request lacks the header */
+    bool implied; /* the HTTP client writes it */
+};
+
+/* Appends the request's headers to its canonical form, to the list of signed names, and to the lines to send.
+ */
+static void put_headers(const struct s3_signed *r, const char *stamp, const char *token,
+                        struct byte_buf *canonical, struct byte_buf *names, struct byte_buf *lines)
 {
-    s3_printf(out, "x-amz-content-sha256:%s%sx-amz-date:%s%s", sha256, end, stamp, end);
-    if (token[0] != '\0')
-        s3_printf(out, "x-amz-security-token:%s%s", token, end);
+    char length[24] = "";
+    if (r->content_type.len > 0)
+        snprintf(length, sizeof length, "%zu", r->content_length);
+    const struct header sorted[] = {
+        {"content-length", slice_str(length), true},
+        {"content-md5", r->md5, false},
+        {"content-type", r->content_type, true},
+        {"host", r->host, true},
+        {"range", r->range, false},
+        {"x-amz-content-sha256", slice_str(r->sha256), false},
+        {"x-amz-date", slice_str(stamp), false},
+        {"x-amz-security-token", slice_str(token), false},
+    };
+    for (const struct header *h = sorted; h < sorted + sizeof sorted / sizeof sorted[0]; h++) {
+        if (h->value.len == 0)
+            continue;
+        s3_printf(canonical, "%s:%.*s\n", h->name, S3_TEXT(h->value));
+        s3_printf(names, "%s%s", names->len > 0 ? ";" : "", h->name);
+        if (!h->implied)
+            s3_printf(lines, "%s: %.*s\r\n", h->name, S3_TEXT(h->value));
+    }
 }
 
 void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct byte_buf *out)
 {
     char stamp[32] = "", hash[S3_HASH_TEXT], signature[S3_HASH_TEXT];
-    struct byte_buf text = {0};
+    struct byte_buf text = {0}, names = {0};
     struct tm tm;
     const time_t seconds = (time_t)(r->time / S3_SECOND);
-    const char *names = c->token[0] != '\0' ? "host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
-                                            : "host;x-amz-content-sha256;x-amz-date";
     strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &tm));
 
-    s3_printf(&text, "%s\n%.*s\n%.*s\nhost:%.*s\n", r->method, S3_TEXT(r->path), S3_TEXT(r->query),
-              S3_TEXT(r->host));
-    put_amz_headers(&text, r->sha256, stamp, c->token, "\n");
-    s3_printf(&text, "\n%s\n%s", names, r->sha256);
+    s3_printf(&text, "%s\n%.*s\n%.*s\n", r->method, S3_TEXT(r->path), S3_TEXT(r->query));
+    put_headers(r, stamp, c->token, &text, &names, out);
+    s3_printf(&text, "\n%.*s\n%s", S3_TEXT(buf_view(&names)), r->sha256);
     s3_sha256(buf_view(&text), hash);
 
     text.len = 0;
@@ -84,12 +107,13 @@ void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct b
               hash);
     const slice steps[] = {slice_make(stamp, 8), r->region, SLICE_LIT("s3"), SLICE_LIT("aws4_request"),
                            buf_view(&text)};
-    out->failed |= !chain(c->secret_key, steps, sizeof steps / sizeof steps[0], signature) || text.failed;
+    out->failed |= !chain(c->secret_key, steps, sizeof steps / sizeof steps[0], signature) || text.failed ||
+                   names.failed;
     buf_free(&text);
 
-    put_amz_headers(out, r->sha256, stamp, c->token, "\r\n");
     s3_printf(out,
-              "Authorization: AWS4-HMAC-SHA256 Credential=%s/%.8s/%.*s/s3/aws4_request, SignedHeaders=%s, "
+              "Authorization: AWS4-HMAC-SHA256 Credential=%s/%.8s/%.*s/s3/aws4_request, SignedHeaders=%.*s, "
               "Signature=%s\r\n",
-              c->access_key, stamp, S3_TEXT(r->region), names, signature);
+              c->access_key, stamp, S3_TEXT(r->region), S3_TEXT(buf_view(&names)), signature);
+    buf_free(&names);
 }

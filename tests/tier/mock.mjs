@@ -1,6 +1,6 @@
 // mock.mjs: the S3 client's credentials, retries and TLS, against one mock on loopback that stands for every service.
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import * as http from 'node:http';
@@ -49,11 +49,24 @@ async function list(replies, settings, variables = {}, secure = false) {
     return { code, text, requests };
 }
 
+// Computes Signature Version 4 over all headers that have arrived.
+function assertAllSigned({ method, url, headers: { authorization, ...headers } }) {
+    const names = Object.keys(headers).sort();
+    const [path, query] = url.split('?');
+    const lines = names.map((name) => `${name}:${headers[name]}`);
+    const canonical = [method, path, query, ...lines, '', names.join(';'), headers['x-amz-content-sha256']].join('\n');
+    const scope = /Credential=[^/]*\/([^,]*)/.exec(authorization)[1];
+    const text = ['AWS4-HMAC-SHA256', headers['x-amz-date'], scope, createHash('sha256').update(canonical).digest('hex')].join('\n');
+    const signature = [...scope.split('/'), text].reduce((key, step) => createHmac('sha256', key).update(step).digest(), 'AWS4hidden');
+    assert.equal(authorization.split('SignedHeaders=')[1], `${names.join(';')}, Signature=${signature.toString('hex')}`);
+}
+
 async function signsWith(key, token, replies, settings, variables) {
     const { code, text, requests } = await list([...replies, page()], settings, variables);
     assert.equal(code, 0, text);
     assert.match(requests.at(-1).headers.authorization, new RegExp(`Credential=${key}/`));
     assert.equal(requests.at(-1).headers['x-amz-security-token'], token);
+    assertAllSigned(requests.at(-1));
     return requests;
 }
 
@@ -115,6 +128,7 @@ await runAll({
         assert.equal(first.headers['content-md5'], undefined);
         assert.equal(second.headers['content-md5'], createHash('md5').update(first.body).digest('base64'));
         assert.deepEqual([next.method, next.url], ['GET', first.url]);
+        requests.forEach(assertAllSigned);
         return peer;
     },
 
