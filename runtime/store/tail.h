@@ -9,8 +9,8 @@
 
 /* Returns true if a file store without peers was rebuilt from its blocks, as after a crash. */
 bool store_was_rebuilt(struct store *);
-/* Loads the message at the last sequence as store_load does, but blocks on the disk and never returns
+/* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
-enum store_rc store_load_tail(struct store *, struct store_msg *);
+enum store_rc store_load_now(struct store *, uint64_t seq, struct store_msg *);
 
 #endif

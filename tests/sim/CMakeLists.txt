@@ -90,6 +90,10 @@ foreach(function consumer_purged_listed consumer_removed consumer_state_decode)
     target_link_options(test_history_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+# Copies of the messages of an atomic batch.
+midge_warnings_for(test_batch_headers.c)
+midge_test(test_batch_headers test_batch_headers.c)
+
 # A consumer after a power cut.
 midge_warnings_for(test_consumer_power_cut.c)
 midge_test(test_consumer_power_cut test_consumer_power_cut.c)

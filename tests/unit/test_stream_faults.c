@@ -398,19 +398,29 @@ static void step(struct world *w)
         crash(w);
 }
 
-static void live(struct world *w, uint64_t seed, enum mistake mistake)
+static void begin(struct world *w, uint64_t seed, enum mistake mistake)
 {
     *w = (struct world){.sched = sched_new(seed), .now = NOW, .count = 1, .mistake = mistake};
     w->sim = sim_disk_new(w->sched);
     ledger_init(&w->batches, LEDGER_UNLIMITED);
     sim_disk_mkdirs(w->sim, "/js");
     CU_ASSERT_TRUE_FATAL(up(w));
-    for (int i = 0; i < STEPS; i++)
-        step(w);
-    crash(w);
+}
+
+static void end(struct world *w)
+{
     down(w);
     sim_disk_free(w->sim);
     sched_free(w->sched);
+}
+
+static void live(struct world *w, uint64_t seed, enum mistake mistake)
+{
+    begin(w, seed, mistake);
+    for (int i = 0; i < STEPS; i++)
+        step(w);
+    crash(w);
+    end(w);
 }
 
 static void test_promises(void)
@@ -445,11 +455,66 @@ static void test_mistakes(void)
     free(w);
 }
 
+#define PART(id, n)         "Nats-Batch-Id: " #id "\r\nNats-Batch-Sequence: " #n "\r\n"
+#define SCHEDULER(of, next) "Nats-Scheduler: " of "\r\nNats-Schedule-Next: " next "\r\n"
+#define FIRED               SCHEDULER("gone", "purge")
+#define SOURCED             "Nats-Stream-Source: O 1 > > s\r\n"
+
+/* Each store has a message on "timer", and then these. An empty text stands for a skipped sequence. */
+static void test_only_an_unfinished_batch_is_cut_off(void)
+{
+    static const struct {
+        uint64_t last; /* after the next start */
+        const char *headers[3];
+    } cases[] = {
+        {1, {PART(a, 1), PART(a, 2)}},
+        {1, {PART(a, 1), "", PART(a, 3)}},
+        {1, {PART(a, 1), PART(a, 2) FIRED}}, /* a client's batch that cancels schedules */
+        {1, {PART(a, 1) SCHEDULER("timer", "purge")}},
+        {1, {SCHEDULER("gone", "purge") PART(a, 1)}},
+        {2, {PART(a, 1) FIRED}},
+        {2, {PART(a, 2) FIRED}},
+        {2, {PART(a, 1) SCHEDULER("timer", "2030-01-01T00:00:00Z")}},
+        {4, {PART(a, 1) FIRED, PART(a, 2) FIRED, PART(a, 3) FIRED}},
+        {3, {PART(a, 1) SOURCED, PART(a, 2) SOURCED}},
+        {3, {PART(a, 1) FIRED, PART(a, 2) SCHEDULER("timer", "purge")}}, /* a crash before its removal */
+        {2, {PART(a, 2)}},
+        {3, {PART(a, 1), PART(b, 2)}},
+        {3, {PART(a, 2), PART(a, 2)}},
+        {3, {PART(a, 1) "Nats-Batch-Commit: 1\r\n", PART(a, 2)}},
+        {3, {PART(a, 1), ""}},
+    };
+    static struct world w;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct store_append a = {.ts = NOW, .subject = SLICE_LIT("timer")};
+        struct store_state st;
+        char hdr[256];
+        uint64_t seq;
+        begin(&w, 1, NO_MISTAKE);
+        CU_ASSERT_EQUAL(store_append(w.store, &a, NOW, &seq), STORE_OK);
+        for (size_t k = 0; k < 3 && cases[i].headers[k] != NULL; k++) {
+            snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s\r\n", cases[i].headers[k]);
+            a = (struct store_append){.ts = NOW, .subject = SLICE_LIT("s"), .hdr = slice_str(hdr)};
+            bool skips = cases[i].headers[k][0] == 0;
+            CU_ASSERT_EQUAL(skips ? store_pass_over(w.store, NOW) : store_append(w.store, &a, NOW, &seq),
+                            STORE_OK);
+        }
+        down(&w);
+        CU_ASSERT_TRUE_FATAL(up(&w));
+        store_state(w.store, &st);
+        if (st.last != cases[i].last)
+            printf("case %zu ends at %" PRIu64 "\n", i, st.last);
+        CU_ASSERT_EQUAL(st.last, cases[i].last);
+        end(&w);
+    }
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
         UNIT_TEST(test_promises),
         UNIT_TEST(test_mistakes),
+        UNIT_TEST(test_only_an_unfinished_batch_is_cut_off),
     };
     return unit_run("stream_faults", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -10,7 +10,6 @@
 #include <midge/headers.h>
 #include <stdlib.h>
 
-#define ID_MAX     64
 #define OPEN_MAX   50
 #define MSGS_MAX   1000
 #define TIMEOUT_NS 10000000000LL
@@ -22,7 +21,7 @@ struct atomic_batch {
     int64_t touched;
     struct byte_buf messages; /* subject, headers, data; a u32 length before each */
     size_t id_len;
-    uint8_t id[ID_MAX];
+    uint8_t id[BATCH_ID_MAX];
 };
 
 /* One of its messages. */
@@ -231,7 +230,7 @@ static enum verdict check_first(struct incoming *d)
         return v;
     if (!c->allow_atomic)
         return refuse(d, JS_ERR_ATOMIC_PUBLISH_DISABLED);
-    if (header_value(&d->headers, HEADER_BATCH_ID).len > ID_MAX)
+    if (header_value(&d->headers, HEADER_BATCH_ID).len > BATCH_ID_MAX)
         return refuse(d, JS_ERR_ATOMIC_PUBLISH_INVALID_BATCH_ID);
     if (!header_number(&d->headers, HEADER_BATCH_SEQ, &seq) || seq == HEADER_NO_NUMBER)
         return refuse(d, JS_ERR_ATOMIC_PUBLISH_MISSING_SEQ);

@@ -8,6 +8,8 @@
 
 #define STEP_SIZE 256 /* messages that one turn looks at, times PIECES */
 #define STEPS     16
+/* No more messages fit into the memory that a stream has for its open batches. */
+#define BATCH_MSGS_MAX (UINT64_C(1) << 23)
 
 void recover_last_id(struct stream *s, uint64_t last)
 {
@@ -56,31 +58,93 @@ size_t stream_ids_count(const struct stream *s, uint64_t *newest)
     return s->ids.count;
 }
 
-static bool in_batch(const struct store_msg *m, slice *id, uint64_t *number)
+/* Returns the message's number in an atomic batch, or 0 if it is in none, ends one, or comes from a source.
+ */
+static uint64_t number_in_open_batch(const struct headers *h)
 {
-    struct headers h;
-    headers_read(&h, m->hdr);
-    *id = header_value(&h, HEADER_BATCH_ID);
-    return id->len > 0 && !header_found(&h, HEADER_BATCH_COMMIT) &&
-           header_number(&h, HEADER_BATCH_SEQ, number);
+    uint64_t number;
+    size_t id_len = header_value(h, HEADER_BATCH_ID).len;
+    bool open = id_len > 0 && id_len <= BATCH_ID_MAX && !header_found(h, HEADER_BATCH_COMMIT) &&
+                header_value(h, HEADER_STREAM_SOURCE).len == 0;
+    return open && header_number(h, HEADER_BATCH_SEQ, &number) && number <= BATCH_MSGS_MAX ? number : 0;
 }
 
-/* A batch whose end is missing was cut short by a crash, and nobody was told of it: it goes. Only the
- * messages that a batch has stored carry its headers: who copies them from elsewhere takes those off. */
+/* Returns true if a schedule may have made this message. The Go server and midge up to 0.3.0 copy the
+ * schedule's batch headers, and append these two. A client cancels a schedule with the same two. */
+static bool looks_fired(const struct headers *h)
+{
+    slice schedule = header_value(h, HEADER_SCHEDULER), next = header_value(h, HEADER_SCHEDULE_NEXT);
+    return schedule.len > 0 && next.len > 0 && header_value(h, HEADER_BATCH_ID).ptr < schedule.ptr &&
+           schedule.ptr < next.ptr;
+}
+
+/* Sets *pending if such a message has yet to remove its schedule, as in a batch that is not complete. The
+ * batch would begin after sequence `before`. Invalidates the headers. */
+static enum store_rc check_pending(struct stream *s, const struct headers *h, uint64_t before, bool *pending)
+{
+    uint64_t held = 0;
+    enum store_rc rc = STORE_OK;
+    if (slice_eq_str(header_value(h, HEADER_SCHEDULE_NEXT), "purge"))
+        rc = out_set(&s->copy_subject, header_value(h, HEADER_SCHEDULER))
+                 ? stream_last_of(s, codec_out_slice(&s->copy_subject), &held)
+                 : STORE_NO_MEMORY;
+    *pending = held > 0 && held <= before;
+    return rc;
+}
+
+/* Sets *count to the length of the unfinished batch that ends at sequence `last`, or to 0. The headers of one
+ * message prove nothing, because they may be copies. So each message of the range must have its own number in
+ * that batch, and either one comes from a client or no schedule of theirs has ended. A gap is a message
+ * without interest, or damage. */
+static enum store_rc find_unfinished_batch(struct stream *s, uint64_t last, uint64_t *count)
+{
+    struct store_msg m;
+    struct headers h;
+    uint8_t room[BATCH_ID_MAX];
+    bool from_client = false, all_pending = true;
+    *count = 0;
+    enum store_rc rc = store_load_now(store_local(s->store), last, &m);
+    if (rc != STORE_OK)
+        return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
+    headers_read(&h, m.hdr);
+    const uint64_t length = number_in_open_batch(&h);
+    const int64_t ts = m.ts;
+    if (length == 0 || length > last)
+        return STORE_OK;
+    slice id = header_value(&h, HEADER_BATCH_ID);
+    id.ptr = memcpy(room, slice_ptr(id), id.len);
+    for (uint64_t n = 1; n <= length; n++) {
+        rc = store_load_now(store_local(s->store), last - length + n, &m);
+        if (rc == STORE_NOT_FOUND)
+            continue;
+        if (rc != STORE_OK)
+            return rc;
+        headers_read(&h, m.hdr);
+        if (number_in_open_batch(&h) != n || !slice_eq(header_value(&h, HEADER_BATCH_ID), id))
+            return STORE_OK;
+        from_client |= m.ts == ts && !looks_fired(&h);
+        if (!from_client && all_pending &&
+            (rc = check_pending(s, &h, last - length, &all_pending)) != STORE_OK)
+            return rc;
+    }
+    *count = from_client || all_pending ? length : 0;
+    return STORE_OK;
+}
+
+/* Removes a batch whose writing was cut short, and which therefore was never acknowledged. */
 enum store_rc recover_tail(struct stream *s, int64_t now)
 {
     struct store_state st;
-    struct store_msg m;
-    slice id;
-    uint64_t number;
+    uint64_t count;
     store_state(s->store, &st);
-    if (st.msgs == 0 || is_replicated(s) || store_load_tail(store_local(s->store), &m) != STORE_OK)
+    if (st.msgs == 0 || is_replicated(s) || s->config.has_mirror)
         return STORE_OK;
-    if (!in_batch(&m, &id, &number) || number == 0 || number > st.last)
-        return STORE_OK;
-    stream_log(s, 1, "Stream '%.*s' drops %" PRIu64 " messages of a batch that was not committed",
-               (int)s->config.name.len, (const char *)s->config.name.ptr, number);
-    return store_truncate(s->store, st.last - number, stream_wall(s, now));
+    enum store_rc rc = find_unfinished_batch(s, st.last, &count);
+    if (count == 0)
+        return rc;
+    stream_log(s, 2, "Stream '%.*s' drops %" PRIu64 " messages of a batch that was not committed",
+               (int)s->config.name.len, (const char *)s->config.name.ptr, count);
+    return store_truncate(s->store, st.last - count, stream_wall(s, now));
 }
 
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
@@ -93,8 +157,9 @@ static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
         s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
-    if (rc == STORE_OK)
-        rc = policy_configure(s, &s->config, SLICE_EMPTY, now);
+    s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
+    enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);
+    rc = rc != STORE_OK ? rc : limited;
     if (rc != STORE_OK)
         stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));

@@ -308,8 +308,8 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
 /* Headers of the message that is copied, without those that are about its own storing. */
 static void copy_headers(struct codec_out *out, slice hdr)
 {
-    static const char *const dropped[] = {"Nats-Schedule", "Nats-Expected-",
-                                          "Nats-Msg-Id:", "Nats-TTL:", "Nats-Rollup:"};
+    static const char *const dropped[] = {"Nats-Schedule", "Nats-Expected-", "Nats-Batch-",
+                                          "Nats-Msg-Id:",  "Nats-TTL:",      "Nats-Rollup:"};
     codec_headers_begin(out, 0, SLICE_EMPTY);
     for (size_t at = 0; at + 2 < hdr.len;) {
         const uint8_t *end = memchr(hdr.ptr + at, '\n', hdr.len - at);

@@ -21,6 +21,8 @@
 #include "jetstream/stream/reply_queue.h"
 #include "jetstream/stream/tiering.h"
 
+#define BATCH_ID_MAX 64 /* bytes of an atomic batch's ID */
+
 /* The stream's subject transforms. Each is NULL if it is not configured. */
 struct mappings {
     struct transform *input;

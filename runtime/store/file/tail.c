@@ -8,9 +8,7 @@ bool store_was_rebuilt(struct store *s)
     return s->kind == STORE_FILE && fs_of(s)->repair.unverified;
 }
 
-enum store_rc store_load_tail(struct store *s, struct store_msg *m)
+enum store_rc store_load_now(struct store *s, uint64_t seq, struct store_msg *m)
 {
-    struct store_state st;
-    store_state(s, &st);
-    return s->kind == STORE_FILE ? fs_load(s, st.last, m) : store_load(s, st.last, m);
+    return s->kind == STORE_FILE ? fs_load(s, seq, m) : store_load(s, seq, m);
 }
