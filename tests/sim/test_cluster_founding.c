@@ -476,6 +476,77 @@ static void the_delete_of_an_offline_stream_waits_for_its_commit(void)
     rig_close(&rig);
 }
 
+/* ---- a restore's assignment that runs again ---- */
+
+static void kill_and_start(unsigned server)
+{
+    rig_kill(&rig, server);
+    rig_start(&rig, server);
+}
+
+static void replace_disk(unsigned server)
+{
+    rig_kill(&rig, server);
+    sim_server_wipe(rig.servers[server]);
+    rig_start(&rig, server);
+}
+
+static void disable_and_enable_account(unsigned server)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        rig.limits = i == 0 ? "disabled" : NULL;
+        CU_ASSERT(rig_reload(&rig, server));
+        rig_run(&rig, RIG_SECOND);
+    }
+}
+
+/* The event takes the stream from the server that has received the backup, which is the first leader. */
+static void restore_and_lose_a_copy(const char *config, void (*event)(unsigned server))
+{
+    unsigned order[RIG_SERVERS_MAX];
+    rig_open(&rig, 1, 3, "");
+    back_up_and_delete(0);
+    const struct upload u = begin_restore(0, config);
+    send_backup(&u);
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, 20));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
+    rig_replicas(&rig, 0, order);
+    event(order[0]);
+    rig_run(&rig, 20 * RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":6"));
+    rig_close(&rig);
+}
+
+static void a_restored_stream_outlives_the_copy_of_its_receiver(void)
+{
+    static const char in_memory[] =
+        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"storage\":\"memory\"}";
+    restore_and_lose_a_copy(CONFIG, replace_disk);
+    restore_and_lose_a_copy(in_memory, kill_and_start);
+    restore_and_lose_a_copy(in_memory, disable_and_enable_account);
+}
+
+static void an_interrupted_restore_can_be_repeated(void)
+{
+    for (unsigned server = 0; server < 3; server++) {
+        rig_open(&rig, 1, 3, "");
+        back_up_and_delete(0);
+        begin_restore(0, CONFIG);
+        kill_and_start(server);
+        rig_run(&rig, 20 * RIG_SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"status\":\"ok\""));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "stream_delete_response"));
+        CU_ASSERT(restore(0, 0) && rig_await_copy(&rig, server, MESSAGES));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
     UNIT_TEST(a_restored_consumer_stays_deleted),
@@ -490,5 +561,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_grows_onto_late_members),
     UNIT_TEST(a_stream_whose_meta_leader_dies_gets_a_leader),
     UNIT_TEST(a_stream_is_created_across_a_restart_beside_a_dead_server),
+    UNIT_TEST(a_restored_stream_outlives_the_copy_of_its_receiver),
+    UNIT_TEST(an_interrupted_restore_can_be_repeated),
 };
 UNIT_MAIN("groups with late or dead members", tests)

@@ -1,6 +1,7 @@
 /* Implements the functions of view.h that compare what this server should run with what it runs. */
 #include "account/loader.h"
 #include "jetstream/config/js_time.h"
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
 /* A stream that is being created has so long to reach its shard. */
@@ -22,7 +23,7 @@ const char *js_view_member_error(const struct js_node *n, char text[JS_HEALTH_TE
 
 static bool is_assigned(const struct js_clustered *c, const struct asset_stream *s)
 {
-    return s->stopped == NULL && s->now->restore_state.len == 0 &&
+    return s->stopped == NULL && !js_restore_is_running(c->node, s->account, s->name) &&
            asset_group_has(&s->now->group, slice_str(c->self));
 }
 

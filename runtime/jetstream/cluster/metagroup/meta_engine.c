@@ -249,6 +249,11 @@ static bool stays_member(const struct meta_engine *e, const struct asset_group *
     return slice_eq(old->name, next->name) && asset_group_has(old, e->self);
 }
 
+void meta_engine_note_restored(struct meta_engine *e, slice account, slice stream)
+{
+    stream_now(find_stream(e, account, stream))->recovered = true;
+}
+
 static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bool update)
 {
     struct stream_node *s = find_stream(e, client_info_owner(&a->client), a->config.name);

@@ -72,6 +72,8 @@ void meta_engine_stage(struct meta_engine *, bool start);
 void meta_engine_settle(struct meta_engine *);
 /* Says whether the entries that follow may have been made before this server started (`predates_start`). */
 void meta_engine_old_entries(struct meta_engine *, bool old);
+/* Marks the assignment of a stream in the table as `recovered`, so that its restore does not begin again. */
+void meta_engine_note_restored(struct meta_engine *, slice account, slice stream);
 
 /* Applies the data of a normal Raft entry. `why` must be zeroed. Returns false, with the original cause in
  * `why`, if the engine has failed. */

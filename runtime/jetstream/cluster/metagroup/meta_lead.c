@@ -182,6 +182,17 @@ static bool create_again(struct meta_lead *l, const struct meta_request *req,
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
 }
 
+/* Lets only the server that gets the backup lead first. That server should be current, because one that is
+ * still catching up after its start takes the restore for an old one. */
+static void choose_receiver(struct placement_state *s, struct group_builder *b)
+{
+    b->group.scale_up = true;
+    for (size_t i = 0; i < b->peers.count && !placement_member(s, b->group.preferred)->caught_up; i++) {
+        if (placement_online(s, b->peers.ids[i]) && placement_member(s, b->peers.ids[i])->caught_up)
+            b->group.preferred = b->peers.ids[i];
+    }
+}
+
 bool meta_lead_create_stream(struct meta_lead *l, const struct meta_request *req,
                              const struct stream_config *c, slice restore, struct js_failure *f)
 {
@@ -194,7 +205,8 @@ bool meta_lead_create_stream(struct meta_lead *l, const struct meta_request *req
     lead_refresh(l, true);
     if (!lead_place_stream(l, req, c, NULL, &builder, f))
         return false;
-    builder.group.scale_up = restore.len > 0; /* only who gets the backup may lead first */
+    if (restore.len > 0)
+        choose_receiver(&l->placement_view, &builder);
     a.group = *regroup_done(&builder);
     a.sync = lead_sync(l, sync);
     a.restore_state = restore;

@@ -176,6 +176,7 @@ void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
     if (group_has_log(&s->now->group))
         js_replicas_stream(c, &change, JS_REMOVAL_REQUESTED);
+    meta_engine_note_restored(c->table, s->account, name);
     for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
         if (!remember(c, s, f))
             log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",

@@ -114,10 +114,12 @@ static void run_task(struct js_clustered *c, struct js_task *o, bool complete)
         js_clustered_done(c->node, o, &(struct js_task_result){.failure = &why});
 }
 
-/* Its backup comes to this server: to the one that is to lead first. */
+/* Returns true if a client is about to send the stream's backup to this server, which is to lead first. The
+ * log does not record the end of a restore, so one that may be older than this process counts as over.
+ * Waiting for it again would end in a failure, for which the meta leader deletes the stream everywhere. */
 static bool gets_backup(const struct js_clustered *c, const struct stream_assignment *s)
 {
-    return s->restore_state.len > 0 && !s->recovered &&
+    return s->restore_state.len > 0 && !s->recovered && !s->predates_start &&
            (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
 }
 
@@ -164,8 +166,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
     enum js_stored stored = here ? JS_STORED_NONE : review_stored(c, m);
     if (stored == JS_STORED_WAITS && runs)
         return;
-    /* After a crash the assignment may be applied again, although its backup has arrived. */
-    if (runs && m->old_stream == NULL && gets_backup(c, s) && stored != JS_STORED_RUNS) {
+    if (runs && m->old_stream == NULL && gets_backup(c, s)) {
         if (here) /* An earlier stream of this name is still being removed. */
             h->successor = js_time_ns(s->created);
         else
@@ -183,6 +184,7 @@ static void run_stream(struct js_clustered *c, const struct meta_change *m)
     struct js_task *o = task_new(!runs ? JS_STREAM_DELETE : updates ? JS_STREAM_UPDATE : JS_STREAM_CREATE, m);
     if (o != NULL) {
         o->quiet = m->effect != META_REMOVED || s->recovered;
+        o->unanswered |= s->restore_state.len > 0; /* Only the restore itself replies. */
         o->moves = why != JS_REMOVAL_DELETED;
     }
     run_task(c, o, o != NULL && (!runs || stream_assignment_config(s, &o->stream_config)));
