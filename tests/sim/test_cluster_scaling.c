@@ -395,6 +395,28 @@ static void a_server_that_missed_its_removal_is_unhealthy(void)
     rig_close(&rig);
 }
 
+/* The create arrives while the followers still remove their replicas. */
+static void a_stream_created_again_with_one_replica_serves(void)
+{
+    static const char *const kinds[] = {"file", "memory"};
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct cluster_rig r;
+        char body[128];
+        rig_open(&r, seed, 3, "");
+        CU_ASSERT_FATAL(rig_create(&r, 0, "\"num_replicas\":3"));
+        struct sim_client *c = rig_client(&r, 0, false);
+        int len = snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"%s\"}",
+                           kinds[seed % 2]);
+        sim_client_send(c, "PUB $JS.API.STREAM.DELETE.S _A.1 0\r\n\r\n");
+        sim_client_send(c, "PUB $JS.API.STREAM.CREATE.S _A.2 %d\r\n%s\r\n", len, body);
+        sim_client_expect(c, "did_create");
+        CU_ASSERT(rig_expect(&r, 0, "s.1", "", "\"seq\":1}"));
+        rig_run(&r, 30 * RIG_SECOND);
+        CU_ASSERT(rig_expect(&r, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+        rig_close(&r);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_evacuation_during_a_scale_down_needs_a_replacement),
     UNIT_TEST(a_leader_that_removed_itself_can_lead_again),
@@ -409,5 +431,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_redelivery_before_the_raised_limit_stays_pending),
     UNIT_TEST(an_exhaustion_after_the_raised_limit_holds),
     UNIT_TEST(a_server_that_missed_its_removal_is_unhealthy),
+    UNIT_TEST(a_stream_created_again_with_one_replica_serves),
 };
 UNIT_MAIN("faults while a stream or a consumer is scaled", tests)

@@ -577,18 +577,32 @@ static bool is_listed(const struct hosted_stream *h)
     return h->state != HOSTED_STREAM_NEW && h->state != HOSTED_STREAM_RELEASED;
 }
 
+/* The struct may have hosted an earlier stream of this name, with other replicas or another storage. */
+static void forget_predecessor(struct hosted_stream *h)
+{
+    atomic_store(&h->leaderless, 0);
+    atomic_store(&h->led_since, h->shard->loop->now);
+    atomic_store(&h->leads, h->replica == NULL);
+    h->ids_due = h->schedules_due = 0;
+    h->ids_losses = 0;
+    free(h->dir);
+    h->dir = NULL;
+}
+
 bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                            struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     if (!is_listed(h))
         DLIST_PUSH(&h->shard->streams, h, next, link);
+    else
+        forget_predecessor(h);
     h->engine = make_engine(h, c, created);
     if (h->engine != NULL)
         set_state(h, HOSTED_STREAM_PREPARED);
     else if (h->state != HOSTED_STREAM_CLOSED)
         set_state(h, HOSTED_STREAM_CLOSED);
-    if (c->storage == STORE_FILE && h->dir == NULL)
+    if (c->storage == STORE_FILE)
         h->dir =
             (char *)js_format("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name)
                 .ptr;
