@@ -111,6 +111,10 @@ midge_warnings_for(test_runs.c)
 midge_test(test_runs test_runs.c)
 target_link_options(test_runs PRIVATE -Wl,--wrap=delivery_run_publish)
 
+# A source that repeats message IDs.
+midge_warnings_for(test_repeated_ids.c)
+midge_test(test_repeated_ids test_repeated_ids.c)
+
 # A match during the removal of a pattern.
 midge_warnings_for(test_sublist_race.c)
 midge_test(test_sublist_race test_sublist_race.c)

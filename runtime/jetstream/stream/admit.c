@@ -20,7 +20,7 @@ static enum verdict admit_id(struct incoming *d)
         return VERDICT_PASS;
     if (inflight_has_id(d->batch, id))
         return refuse(d, JS_ERR_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE);
-    if (inflight_has_id(&d->s->inflight, id))
+    if (keeps_id(d->s, d->hdr) && inflight_has_id(&d->s->inflight, id))
         return refuse(d, JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT);
     return rule_duplicate(d);
 }

@@ -78,6 +78,9 @@ static enum stream_applied take_message(struct incoming *d)
     enum verdict v = d->entry->mirrored ? VERDICT_PASS : batch_check_first(d);
     if (v == VERDICT_PASS && !d->entry->mirrored)
         v = stream_admit(d);
+    /* The message with this ID precedes all later copies in the log, so it commits if any of them does. */
+    if (v == VERDICT_REFUSED && d->why->error == JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT)
+        v = VERDICT_DUPLICATE;
     if (v != VERDICT_PASS)
         return came[v];
     struct stream_entry e = *d->entry;
