@@ -360,6 +360,16 @@ void call_run_one(struct js_call *call, enum js_task_kind kind)
         call_run(call);
 }
 
+bool call_reserve_task(struct js_call *call, enum js_task_kind kind)
+{
+    size_t size = call->api->options.task_room;
+    struct js_task *task = call_tasks(call, kind, 1);
+    if (task != NULL && (size == 0 || (task->room = malloc(size)) != NULL))
+        return true;
+    call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
+    return false;
+}
+
 void js_api_done(struct js_task *task, const struct js_task_result *answer, int64_t now)
 {
     struct js_call *call = task->call;
@@ -386,6 +396,7 @@ void call_drop(struct js_call *call)
     for (size_t i = 0; i < call->task_count; i++) {
         stream_config_free(&call->tasks[i].stream_config);
         consumer_config_free(&call->tasks[i].consumer_config);
+        free(call->tasks[i].room);
         if (call->texts != NULL)
             free(call->texts[i].ptr);
     }

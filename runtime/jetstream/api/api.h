@@ -128,6 +128,8 @@ struct js_task {
         struct js_move_request move;
         struct js_step_down_request step_down;
     };
+    /* NULL, or `task_room` bytes from malloc. The sink takes ownership of them by setting it to NULL. */
+    void *room;
     struct js_call *call; /* private to the engine */
 };
 
@@ -211,6 +213,9 @@ struct js_api_options {
     /* The same limit for names, lists and infos, which are counted separately. The default for 0 is
      * `max_inflight`. */
     size_t max_info_inflight;
+    /* The bytes that the sink needs to start a task. The engine allocates them before it takes a stream or
+     * consumer out of `meta`, which it cannot undo. */
+    size_t task_room;
     bool lenient;   /* accept requests with unknown JSON fields, and log a warning */
     slice cluster;  /* the cluster's name */
     bool clustered; /* this server is part of a JetStream cluster */

@@ -314,9 +314,9 @@ void start_consumer_delete(struct js_call *call)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
     else if (c == NULL)
         call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
-    else {
+    else if (call_reserve_task(call, JS_CONSUMER_DELETE)) {
         meta_consumer_drop(c);
-        call_run_one(call, JS_CONSUMER_DELETE);
+        call_run(call);
     }
 }
 

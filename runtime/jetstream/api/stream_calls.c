@@ -173,8 +173,10 @@ void start_stream_delete(struct js_call *call)
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
+    if (!call_reserve_task(call, JS_STREAM_DELETE))
+        return;
     meta_stream_drop(s);
-    call_run_one(call, JS_STREAM_DELETE);
+    call_run(call);
 }
 
 void finish_stream_delete(struct js_call *call, const struct js_task_result *answer)

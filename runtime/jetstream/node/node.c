@@ -148,6 +148,7 @@ static bool make_engines(struct js_node *n)
                                       .system_account = o->system_account,
                                       .cluster = o->clustering.name,
                                       .clustered = o->clustering.on,
+                                      .task_room = js_task_room(),
                                       .lenient = o->lenient,
                                       .max_inflight = o->max_requests,
                                       .max_info_inflight = o->max_infos};

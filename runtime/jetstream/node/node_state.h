@@ -175,6 +175,8 @@ void js_check_transition(const struct js_shard *, const struct js_state *table, 
 
 /* [API loop] Runs a task. `node` is a struct js_node. JS_STREAM_CREATE also chooses the stream's shard. */
 void js_task_run(void *node, struct js_task *);
+/* Returns the size of js_task.room with which a delete starts without allocating. */
+size_t js_task_room(void);
 struct js_task_extras {
     struct js_restore *restore; /* a JS_STREAM_CREATE opens its files, and reports to js_restore_opened */
     struct found_consumer *consumers; /* of that restore */

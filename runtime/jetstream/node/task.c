@@ -523,14 +523,23 @@ static uint64_t count_consumers(const struct js_node *n, const struct js_task *t
     return count;
 }
 
-/* Posts the task to its stream, which takes ownership of the attachments. Returns false if there is no such
- * stream, or on allocation failure. */
-static bool start(struct js_node *n, struct js_account *a, struct js_task *t,
-                  const struct js_task_extras *with)
+size_t js_task_room(void)
 {
-    struct work *w = a != NULL ? malloc(sizeof *w) : NULL;
+    return sizeof(struct work);
+}
+
+/* Posts the task to its stream, which takes ownership of the attachments. Returns STREAM_NOT_FOUND only if
+ * this server does not host the stream, and INSUFFICIENT_RESOURCES on allocation failure. */
+static enum js_error start(struct js_node *n, struct js_account *a, struct js_task *t,
+                           const struct js_task_extras *with)
+{
+    struct hosted_stream *h = a != NULL ? names_get(&a->streams, t->stream) : NULL;
+    if (h == NULL && t->kind != JS_STREAM_CREATE)
+        return JS_ERR_STREAM_NOT_FOUND;
+    struct work *w = a == NULL ? NULL : t->room != NULL ? t->room : malloc(sizeof *w);
     if (w == NULL)
-        return false;
+        return JS_ERR_INSUFFICIENT_RESOURCES;
+    t->room = NULL;
     *w = (struct work){.post = {.fn = run_work},
                        .node = n,
                        .task = t,
@@ -546,14 +555,15 @@ static bool start(struct js_node *n, struct js_account *a, struct js_task *t,
                        .known = count_consumers(n, t)};
     if (make_goal(w)) {
         if (js_goal_post(&w->goal, a))
-            return true;
-    } else if ((w->stream = names_get(&a->streams, t->stream)) != NULL) {
-        w->shard = w->stream->shard;
-        net_post(w->shard->loop, &w->post);
-        return true;
+            return JS_OK;
+        free(w);
+        return JS_ERR_INSUFFICIENT_RESOURCES;
     }
-    free(w);
-    return false;
+    assert(h != NULL);
+    w->stream = h;
+    w->shard = h->shard;
+    net_post(w->shard->loop, &w->post);
+    return JS_OK;
 }
 
 void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_extras *with)
@@ -570,17 +580,18 @@ void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_ex
         js_restore_begin(n, a, t);
         return;
     }
-    if (start(n, a, t, with))
+    enum js_error error = start(n, a, t, with);
+    if (error == JS_OK)
         return;
     stored_free_consumers(with->consumers);
     js_saved_free(with->saved);
     const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
-    if (t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 && !n->options.clustering.on &&
-        js_remove(n, &offline) == STORE_OK) {
-        complete_task(n, t, &(struct js_task_result){0}); /* it could not run here */
+    if (error == JS_ERR_STREAM_NOT_FOUND && t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 &&
+        !n->options.clustering.on && js_remove(n, &offline) == STORE_OK) {
+        complete_task(n, t, &(struct js_task_result){0}); /* The stream was offline. */
         return;
     }
-    js_fail(&f, t->kind != JS_STREAM_CREATE ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_INSUFFICIENT_RESOURCES);
+    js_fail(&f, error);
     if (with->restore != NULL)
         js_restore_opened(with->restore, &refused, NULL);
     else

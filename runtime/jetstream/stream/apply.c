@@ -95,15 +95,21 @@ static int64_t window_start(const struct stream *s, const struct incoming *d)
                                                                                                   : d->ts;
 }
 
-/* Records what outlasts the message: its id, and how far its source has been read. */
+/* Allocates what `accepted` needs for the message's ID. Returns false on allocation failure. */
+static bool reserve_id(struct stream *s, const struct incoming *d)
+{
+    slice id = header_value(&d->headers, HEADER_MSG_ID);
+    return id.len == 0 || ((id.len <= s->last_id.cap || s->last_id.grow(&s->last_id, id.len)) &&
+                           (!keeps_id(s, d->hdr) || msg_ids_reserve(&s->ids)));
+}
+
+/* Records what outlasts the message: its ID, and how far its source has been read. Follows reserve_id. */
 static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     s->last_id_lost = !out_set(&s->last_id, id);
-    if (s->last_id_lost)
-        stream_log(s, 3, "No memory for a message id");
-    if (id.len > 0 && keeps_id(s, d->hdr) && !msg_ids_add(&s->ids, id, seq, window_start(s, d)))
-        stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
+    if (id.len > 0 && keeps_id(s, d->hdr))
+        (void)msg_ids_add(&s->ids, id, seq, window_start(s, d));
     if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
         positions_copied(s, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
 }
@@ -329,7 +335,7 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
                          .why = &why};
     why.error = JS_OK; /* a kilobyte that need not be cleared for each message */
     why.text[0] = 0;
-    if (!incoming_begin(&d))
+    if (!incoming_begin(&d) || !reserve_id(s, &d))
         return not_stored(s, &d, STORE_NO_MEMORY);
     if (e->copied)
         return store_it(s, &d, now, seq);
@@ -361,7 +367,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
     struct store_msg m;
     struct incoming d = {.s = s, .entry = e, .ts = e->ts, .admitted = true, .why = &why};
     bool found = store_load(store_local(s->store), seq, &m) == STORE_OK, same = found && m.ts == e->ts;
-    if (!incoming_begin(&d))
+    if (!incoming_begin(&d) || !reserve_id(s, &d))
         return STREAM_BROKEN;
     bool passes = rule_expected_last_id(&d) == VERDICT_PASS &&
                   (e->decision.no_interest || rule_ttl(&d) == VERDICT_PASS);

@@ -134,11 +134,16 @@ static bool start_resize(struct msg_ids *t, size_t cap)
     return true;
 }
 
+bool msg_ids_reserve(struct msg_ids *t)
+{
+    size_t cap = t->ring.cap;
+    return t->ring.used < cap || start_resize(t, cap == 0 ? RING_MIN : t->count > cap / 2 ? 2 * cap : cap);
+}
+
 /* Makes sure that the ring has a free place. Returns false on allocation failure. */
 static bool make_room(struct msg_ids *t)
 {
-    size_t cap = t->ring.cap;
-    if (t->ring.used == cap && !start_resize(t, cap == 0 ? RING_MIN : t->count > cap / 2 ? 2 * cap : cap))
+    if (!msg_ids_reserve(t))
         return false;
     move_some(t, MSG_IDS_MOVE_STEP);
     assert(t->ring.used < t->ring.cap);

@@ -36,6 +36,8 @@ struct msg_ids {
 /* Records the id with its sequence and timestamp, and replaces an earlier entry for it. `seq` must not be
  * below any earlier one. Returns false on allocation failure. */
 bool msg_ids_add(struct msg_ids *, slice id, uint64_t seq, int64_t ts);
+/* Allocates what the next msg_ids_add needs, which then cannot fail. Returns false on allocation failure. */
+bool msg_ids_reserve(struct msg_ids *);
 /* Returns the sequence that was stored under this id within `window` before `now`, or 0. */
 uint64_t msg_ids_find(const struct msg_ids *, slice id, int64_t now, int64_t window);
 /* Removes at most `max` expired entries, and moves as many for a resize. Sets *due to the time at which the
