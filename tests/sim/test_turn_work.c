@@ -24,6 +24,7 @@ static struct {
     unsigned in_turn, most_in_a_turn, total;
 } counts[KINDS];
 static unsigned sealed_by_loops, sealed_by_jobs, examined_by_loops, examined_by_jobs;
+static unsigned counts_without_budget;
 static struct sim_server *server;
 static struct sim_client *client;
 
@@ -67,6 +68,7 @@ enum store_rc __wrap_fs_pending(struct store *s, struct store_filter f, uint64_t
     enum store_rc rc = __real_fs_pending(s, f, from, last_per_subject, reduced(budget), cursor);
     if (rc == STORE_MORE)
         count(COUNT_STEPS);
+    counts_without_budget += budget == STORE_AT_ONCE && from > 0;
     return rc;
 }
 
@@ -363,6 +365,32 @@ static void test_a_read_with_a_large_fan_out_takes_several_turns(void)
     sim_server_free(server);
 }
 
+/* The consumer has no reader, and starts in the middle, where the subject index cannot count for it. */
+static void test_a_backlog_is_counted_as_it_arrives(void)
+{
+    start("");
+    publish(4 * MESSAGES, 4);
+    send_request("CONSUMER.CREATE.S.C", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\","
+                                        "\"filter_subject\":\"s.0.*\",\"deliver_policy\":\"new\"}}");
+    sim_client_expect(client, "\"num_pending\":0,");
+    counts_without_budget = 0;
+    publish(MESSAGES, 4);
+    sim_server_run(server, SECOND);
+    unsigned steps = counts[COUNT_STEPS].total;
+    send_request("CONSUMER.INFO.S.C", "%s", "");
+    sim_client_expect(client, "\"num_pending\":500,");
+    CU_ASSERT_EQUAL(counts[COUNT_STEPS].total, steps);
+
+    /* A message that is counted already goes while the next burst is counted in steps. */
+    publish(2 * MESSAGES, 4);
+    send_request("STREAM.MSG.DELETE.S", "{\"seq\":%d,\"no_erase\":true}", 4 * MESSAGES + 1);
+    send_request("CONSUMER.LIST.S", "{}");
+    sim_client_expect(client, "\"num_pending\":1499,");
+    CU_ASSERT_EQUAL(counts_without_budget, 0);
+    check_counts(COUNT_STEPS, 20, 2);
+    sim_server_free(server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_read_with_a_large_fan_out_takes_several_turns),
     UNIT_TEST(test_a_fan_out_takes_several_turns),
@@ -375,5 +403,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_the_server_stops_while_requests_wait),
     UNIT_TEST(test_jobs_compress_one_block_after_the_other),
     UNIT_TEST(test_jobs_compact_one_block_after_the_other),
+    UNIT_TEST(test_a_backlog_is_counted_as_it_arrives),
 };
 UNIT_MAIN("the work of a turn", tests)

@@ -260,8 +260,11 @@ bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, 
 void consumer_unpin(struct consumer *, int64_t now);
 
 /* Returns true while num_pending or the key index is being computed, which takes several turns on a large
- * stream. An info reply should wait until then. */
+ * stream. */
 bool consumer_counting(const struct consumer *);
+/* Counts the newest messages. Returns true if an info would now be exact; otherwise call it again after the
+ * next consumer_run. */
+bool consumer_update_count(struct consumer *, int64_t now);
 /* Writes the fields of the consumer's info into an open JSON object. `cluster` is the JSON value of that
  * field, or empty to omit it. */
 void consumer_info_write(struct codec_json_writer *, struct consumer *, slice cluster, int64_t now);

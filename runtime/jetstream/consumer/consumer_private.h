@@ -292,14 +292,17 @@ bool has_filter(const struct consumer *);
 /* Returns the number of messages that wait for a first delivery, or for another after max_deliver was
  * raised. */
 uint64_t num_pending(const struct consumer *);
+/* Returns the same, or an upper bound while the count is incomplete. */
+uint64_t num_pending_at_most(const struct consumer *);
 /* Restarts the count from scratch and takes its first step. */
 void count_restart(struct consumer *);
 /* Takes the next step of the count. Returns true if the count is complete. */
 bool count_step(struct consumer *);
 /* Returns true if a stored message may match but cannot be delivered yet. */
 bool more_to_come(const struct consumer *);
-/* Adds the messages that were stored since the last count to `ahead`. */
-void count_new(struct consumer *);
+/* Adds the messages that were stored since the last count to `ahead`. Returns false if count_step has to
+ * complete the count in later turns. */
+bool count_new(struct consumer *);
 
 /* ---- next.c: selects the next message ---- */
 /* Arranges a retry after a failed read: when the store is ready for STORE_AGAIN, otherwise in a second. */

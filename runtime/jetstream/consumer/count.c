@@ -2,7 +2,9 @@
  *
  * `ahead` counts those from count_from through `counted`. It follows each delivery, each single removal
  * and each small purge, and is counted again, in steps, after a bulk removal. Messages that are stored and
- * not yet visible count.
+ * not yet visible count. New messages are added as they arrive, also without a reader, because they are then
+ * still in the cache. No call looks at more than STEP_SIZE messages. While `counting` is set, steps count the
+ * messages after `counted`, and nothing is delivered.
  * The count must only advance after catch_up: a queued removal would be subtracted from a count that never
  * included the message. */
 #include "jetstream/consumer/consumer_private.h"
@@ -28,11 +30,44 @@ uint64_t num_pending(const struct consumer *c)
     return c->ahead + c->lasts.left + seq_queue_count(&c->revived) + state_of(c)->waiting;
 }
 
+static uint64_t first_uncounted(const struct consumer *c)
+{
+    return c->counted < count_from(c) ? count_from(c) : c->counted + 1;
+}
+
+uint64_t num_pending_at_most(const struct consumer *c)
+{
+    uint64_t matches;
+    if (!c->counting || last_of(c) < first_uncounted(c))
+        return num_pending(c);
+    uint64_t most = num_pending(c) + last_of(c) - first_uncounted(c) + 1;
+    /* The subject index has the total, so this reads no message. */
+    bool known = store_pending(c->stream->store, filter_of(c), 0, false, &matches) == STORE_OK;
+    return known && matches < most ? matches : most;
+}
+
+/* Takes one step through the messages after `counted`, and sets `counting` if more steps have to follow. */
+static enum store_rc count_some(struct consumer *c)
+{
+    enum store_rc rc =
+        store_pending_piece(c->stream->store, filter_of(c), first_uncounted(c), false, STEP_SIZE, &c->cursor);
+    c->counting = rc == STORE_MORE || rc == STORE_AGAIN;
+    c->fetching |= rc == STORE_AGAIN;
+    if (rc == STORE_MORE)
+        make_ready(c);
+    if (rc == STORE_OK) {
+        c->ahead += c->cursor.count;
+        c->counted = last_of(c);
+    }
+    return rc;
+}
+
 void count_restart(struct consumer *c)
 {
     store_abandon(c->stream->store, &c->cursor);
     c->cursor = (struct store_cursor){0};
     c->gap.before = 0;
+    c->ahead = c->counted = 0;
     c->counting = true;
     (void)count_step(c);
 }
@@ -43,18 +78,13 @@ bool count_step(struct consumer *c)
         return true;
     if (c->lasts.loading || c->seeking)
         return false;
-    enum store_rc rc =
-        store_pending_piece(c->stream->store, filter_of(c), count_from(c), false, STEP_SIZE, &c->cursor);
-    if (rc == STORE_MORE)
-        make_ready(c);
-    c->fetching = rc == STORE_AGAIN;
-    if (rc == STORE_MORE || rc == STORE_AGAIN)
+    enum store_rc rc = count_some(c);
+    if (c->counting)
         return false;
-    if (rc != STORE_OK)
+    if (rc != STORE_OK) { /* Another attempt would hold the deliveries again. */
         consumer_log(c, 3, "could not count what is pending: %s", store_rc_text(rc));
-    c->ahead = rc == STORE_OK ? c->cursor.count : 0;
-    c->counted = last_of(c);
-    c->counting = false;
+        c->counted = last_of(c);
+    }
     make_ready(c);
     return true;
 }
@@ -81,21 +111,31 @@ static bool count_by_reading(const struct consumer *c, uint64_t from, uint64_t l
     return rc == STORE_OK || rc == STORE_EOF;
 }
 
-void count_new(struct consumer *c)
+bool count_new(struct consumer *c)
 {
     uint64_t last = last_of(c), count = 0;
     if (c->lasts.stale)
         (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
-    if (c->counted < count_from(c) - 1)
-        c->counted = count_from(c) - 1;
+    if (c->counting)
+        return false;
+    c->counted = first_uncounted(c) - 1;
     if (c->counted + 1 >= c->gap.from && c->counted + 1 < c->gap.before)
         c->counted = c->gap.before - 1;
     if (last <= c->counted)
-        return;
-    bool few = has_filter(c) && last - c->counted <= ONE_BY_ONE;
-    if (!(few && count_by_reading(c, c->counted + 1, last, &count)) &&
-        store_pending(c->stream->store, filter_of(c), c->counted + 1, false, &count) != STORE_OK)
-        return;
-    c->ahead += count;
-    c->counted = last;
+        return true;
+    if (has_filter(c) && last - c->counted <= ONE_BY_ONE &&
+        count_by_reading(c, c->counted + 1, last, &count)) {
+        c->ahead += count;
+        c->counted = last;
+        return true;
+    }
+    c->cursor = (struct store_cursor){0};
+    (void)count_some(c); /* The next call repeats a step that has failed. */
+    return !c->counting;
+}
+
+bool consumer_update_count(struct consumer *c, int64_t now)
+{
+    catch_up(c, now);
+    return count_new(c) && !consumer_counting(c);
 }

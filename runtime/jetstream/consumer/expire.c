@@ -49,10 +49,8 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
 {
     int64_t next = now + RETRY, again = expire_redeliveries(c, now, budget);
-    if (c->counting || c->lasts.loading || order_building(c))
+    if (c->lasts.loading || order_building(c) || !count_new(c))
         budget = 0;
-    else
-        count_new(c);
     for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {
         struct candidate m = {.count = 1};
         enum found found = find_oldest(c, &m, now);

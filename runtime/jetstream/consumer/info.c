@@ -44,7 +44,7 @@ static void put_progress(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", c->waiting.count);
-    codec_json_put_uint(w, "num_pending", num_pending(c));
+    codec_json_put_uint(w, "num_pending", num_pending_at_most(c));
 }
 
 /* The same, before anything was delivered. */
@@ -63,7 +63,7 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
 {
     catch_up(c, now);
     (void)waiting_sweep(c, false, now);
-    count_new(c);
+    (void)count_new(c); /* Monitoring does not wait, and then shows an upper bound. */
     codec_json_put_string(w, "stream_name", c->stream->config->name);
     codec_json_put_string(w, "name", name_of(c));
     js_time_put(w, "created", c->created);

@@ -246,9 +246,8 @@ enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
 void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
 {
     enum found found = FOUND_GONE;
-    if (!count_step(c))
+    if (!count_step(c) || !count_new(c))
         return;
-    count_new(c);
     for (; budget > 0 && found == FOUND_GONE && is_ordered(c); budget--) {
         struct candidate m = {.count = 1};
         found = build(c, now);

@@ -108,7 +108,8 @@ static bool is_there(struct consumer *c, const struct consumer_request *r, const
     if (!p->no_wait || c->counting || c->lasts.stale)
         return true;
     catch_up(c, now);
-    count_new(c);
+    if (!count_new(c))
+        return true;
     uint64_t pending = num_pending(c) + seq_queue_count(&c->again);
     if (!r->late && pending < (uint64_t)batch_of(p) && sink->postpone != NULL && sink->postpone(c->ctx, r))
         return false;

@@ -96,7 +96,7 @@ static void forget_missing(struct consumer *c, uint64_t last, slice reason, int6
 /* Returns true if `ahead` includes the sequence, provided that its subject matches. */
 static bool is_counted(const struct consumer *c, uint64_t seq)
 {
-    return !c->counting && seq >= c->next && seq <= c->counted && c->ahead > 0;
+    return seq >= c->next && seq <= c->counted && c->ahead > 0;
 }
 
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)

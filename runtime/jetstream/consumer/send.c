@@ -125,9 +125,10 @@ enum sent send_next(struct consumer *c, int64_t now)
     struct candidate m;
     if ((c->seeking && !seek_start(c, now)) || !lasts_continue(c, now) || !count_step(c))
         return SENT_WAIT;
+    if (!count_new(c))
+        return SENT_WAIT;
     if (!may_deliver(c, now))
         return SENT_NONE;
-    count_new(c);
     switch (find_next(c, &m, now)) {
     case FOUND:
         break;

@@ -120,9 +120,7 @@ void watch_readers(struct consumer *c, int64_t now)
 
 void check_readers(struct consumer *c, int64_t now)
 {
-    if (!c->counting)
-        count_new(c);
-    if (!lacks_reader(c, now) || !has_backlog(c))
+    if (!count_new(c) || !lacks_reader(c, now) || !has_backlog(c))
         return;
     if (now - c->last_use < UNREAD_AFTER) {
         set_timer(c, TIMER_UNREAD, c->last_use + UNREAD_AFTER);

@@ -151,6 +151,12 @@ static void call_waiters(struct hosted_consumer *c, struct hosted_consumer *coun
     }
 }
 
+static void call_waiters_if_counted(struct hosted_consumer *c)
+{
+    if (c->waiters != NULL && consumer_update_count(c->engine, now_of(c)))
+        call_waiters(c, c);
+}
+
 /* What was acknowledged before the waiter of that number came is here now. */
 static void count_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
@@ -160,8 +166,8 @@ static void count_late(struct hosted_stream *h, const struct stream_message *m, 
         if (w->number == get_u64(m->data.ptr))
             w->number = 0;
     }
-    if (c != NULL && c->engine != NULL && !consumer_counting(c->engine))
-        call_waiters(c, c);
+    if (c != NULL && c->engine != NULL)
+        call_waiters_if_counted(c);
 }
 
 void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_waiter *w)
@@ -173,8 +179,7 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
     w->number = replica_defer_read(c->stream, &m, count_late) ? c->asked : 0;
     w->next = c->waiters;
     c->waiters = w;
-    if (!consumer_counting(c->engine))
-        call_waiters(c, c);
+    call_waiters_if_counted(c);
 }
 
 static void run_engine(struct net_task *task, struct net_loop *l)
@@ -185,8 +190,7 @@ static void run_engine(struct net_task *task, struct net_loop *l)
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
     consumer_run(c->engine, now_of(c), A_TURN);
-    if (!consumer_counting(c->engine))
-        call_waiters(c, c);
+    call_waiters_if_counted(c);
 }
 
 void hosted_consumer_wake(struct hosted_consumer *c)
