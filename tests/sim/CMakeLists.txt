@@ -185,6 +185,8 @@ endforeach()
 midge_warnings_for(main_cluster_sim.c test_cluster_sim.c test_cluster_sim_bugs.c test_cluster_times.c
     test_cluster_outage.c test_cluster_consumers.c test_large_start.c)
 midge_test(test_cluster_times test_cluster_times.c)
+midge_warnings_for(test_lame_duck.c)
+midge_test(test_lame_duck test_lame_duck.c)
 midge_test(test_cluster_outage test_cluster_outage.c)
 midge_warnings_for(test_cluster_clocks.c test_confirmed_changes.c test_leaf_queues.c)
 midge_warnings_for(test_cluster_members.c test_cluster_reads.c test_early_pulls.c)

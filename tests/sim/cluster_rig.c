@@ -21,6 +21,8 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
                       n, n, r->limits != NULL ? r->limits : "enabled", r->jetstream);
     if (r->tag != NULL)
         at += snprintf(text + at, CONFIG_MAX - (size_t)at, "server_tags: \"%s\"\n", r->tag);
+    if (r->more != NULL)
+        at += snprintf(text + at, CONFIG_MAX - (size_t)at, "%s\n", r->more);
     if (r->routes == 1)
         return text;
     at += snprintf(text + at, CONFIG_MAX - (size_t)at,

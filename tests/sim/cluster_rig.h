@@ -24,6 +24,7 @@ struct cluster_rig {
     const char *cluster;   /* more keys for the cluster block */
     const char *limits;    /* the jetstream block of account A, from the next reload or start on; or NULL */
     const char *tag;       /* the server tag, likewise */
+    const char *more;      /* more top-level keys, likewise */
     bool noise;            /* rig_publish makes bodies that do not compress */
     char reply[8192];      /* of the last request: its MSG line, headers and body, cut off if longer */
 };

@@ -100,7 +100,7 @@ static void describe(const struct js_cluster *c, const struct raft_group *g, raf
     struct raft_peer_status s;
     const struct js_peer *p = js_peers_find(js_cluster_peers(c), id);
     char text[9];
-    *out = (struct replica){.id = id, .offline = p == NULL || !p->online};
+    *out = (struct replica){.id = id, .offline = !js_peer_is_available(p)};
     if (id == c->self) {
         out->current = true;
     } else if (find_status(raft_node_raft(raft_group_node(g)), id, &s)) {

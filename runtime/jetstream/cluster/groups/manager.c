@@ -107,7 +107,7 @@ enum raft_rc js_group_step_down(struct js_cluster *c, struct raft_group *g, raft
     const struct js_peers *all = js_cluster_peers(c);
     struct raft_event e = {.type = RAFT_EV_STEP_DOWN, .peer = preferred, .peers.ids = online};
     for (size_t i = 0; i < all->count && e.peers.count < RAFT_PEERS_MAX; i++) {
-        if (all->list[i].online)
+        if (js_peer_is_available(&all->list[i]))
             online[e.peers.count++] = all->list[i].id;
     }
     return js_group_event(g, e);

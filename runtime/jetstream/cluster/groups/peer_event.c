@@ -135,6 +135,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .tags = s->tags.items,
         .tag_count = s->tags.count,
         .online = true,
+        .lame_duck = (s->flags & JS_PEER_LAME_DUCK) != 0,
         .jetstream = s->jetstream || (s->flags & FLAG_JETSTREAM) != 0,
         .selectable = told,
         .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,

@@ -165,7 +165,10 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         peer_event_free(told);
         return;
     }
-    bool news = k == NULL || k->peer.selectable != peer.selectable || !k->peer.online;
+    /* The Go server and release 0.3.0 announce lame duck mode only by their event. */
+    peer.lame_duck |= k != NULL && k->peer.lame_duck && slice_eq(k->peer.server_id, peer.server_id);
+    bool news = k == NULL || k->peer.lame_duck != peer.lame_duck || k->peer.selectable != peer.selectable ||
+                !k->peer.online;
     bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
     if (k == NULL && (k = add(b)) == NULL) {
         peer_event_free(told);
@@ -207,6 +210,7 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
         set_offline(b, k);
     } else if (k != NULL && !k->peer.online) {
         k->peer.online = true;
+        k->peer.lame_duck &= !k->ended;
         k->ended = false;
         k->heard = b->cluster->api_loop->now;
         if (show(b))
@@ -222,9 +226,14 @@ static void on_gone(struct peer_table *b, const struct internal_msg *l)
     if (told == NULL)
         return;
     struct known *k = find(b, js_peer_id(told->doc.server.name));
-    if (k != NULL && l->tag == TAG_GONE && slice_eq(k->peer.server_id, told->doc.server.id))
-        k->ended = true;
-    set_offline(b, k);
+    if (k != NULL && l->tag == TAG_DUCK) {
+        k->peer.lame_duck = true;
+        if (show(b)) /* Otherwise the next STATSZ publishes the change. */
+            notify_meta(b);
+    } else if (k != NULL) {
+        k->ended |= slice_eq(k->peer.server_id, told->doc.server.id);
+        set_offline(b, k);
+    }
     peer_event_free(told);
 }
 

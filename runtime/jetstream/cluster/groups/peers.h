@@ -6,6 +6,9 @@
  * sends after its SHUTDOWN is ignored. The table includes servers without JetStream, omits those of other
  * domains, and holds at most 4096.
  *
+ * A lame duck stays online, because it still votes and serves its streams with one replica. It is not
+ * *available* until another process takes its name.
+ *
  * js_cluster_peers (manager.h) returns the current table. It is immutable, so any loop may read it until the
  * end of its turn. */
 #ifndef JETSTREAM_CLUSTER_PEERS_H
@@ -20,6 +23,7 @@ raft_id js_peer_id(slice server_name);
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
 #define JS_PEER_TIER              (UINT64_C(1) << 26)
+#define JS_PEER_LAME_DUCK         (UINT64_C(1) << 27)
 #define JS_PEER_PENDING           (UINT64_C(1) << 29)
 /* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
@@ -32,7 +36,7 @@ struct js_peer {
     slice server_id; /* the long id in its $SYS subjects */
     const slice *tags;
     size_t tag_count;
-    bool online;
+    bool online, lame_duck;
     bool jetstream;  /* it runs JetStream */
     bool selectable; /* it has reported its JetStream limits, so streams may be placed on it */
     bool binary_snapshots, account_nrg;
@@ -51,6 +55,13 @@ struct js_peer {
     int64_t max_ha_assets;
     unsigned api_level;
 };
+
+/* Returns whether the server may get new replicas and leaderships. Info replies call the others offline. The
+ * server may be NULL. */
+static inline bool js_peer_is_available(const struct js_peer *p)
+{
+    return p != NULL && p->online && !p->lame_duck;
+}
 
 /* One version of the table. This server is the first entry. */
 struct js_peers {

@@ -18,7 +18,7 @@ static bool has_tag(const struct js_peer *p, slice tag)
 
 static bool will_do(const struct js_peer *p, const struct stream_placement *to)
 {
-    if (!p->online || (to->cluster.len > 0 && !slice_eq(p->cluster, to->cluster)))
+    if (!js_peer_is_available(p) || (to->cluster.len > 0 && !slice_eq(p->cluster, to->cluster)))
         return false;
     for (size_t i = 0; i < to->tags.count; i++) {
         if (!has_tag(p, to->tags.items[i]))

@@ -184,6 +184,7 @@ static slice successor(struct placement_state *placement_view, const struct stre
         if (!slice_eq(all.ids[i], peer) && !peer_set_has(stay, all.ids[i]))
             peer_set_add(placement_online(placement_view, all.ids[i]) ? &online : &offline, all.ids[i]);
     }
+    placement_avoid_lame_ducks(placement_view, &online, 1);
     const struct peer_set *from = online.count > 0 ? &online : &offline;
     return from->count == 0 ? SLICE_EMPTY : from->ids[placement_random(placement_view, from->count)];
 }

@@ -103,7 +103,7 @@ struct stream_assignment lead_assignment_for(const struct meta_request *req)
 
 /* ---- where a stream goes ---- */
 
-/* Somebody who is up, by chance; nobody is known to be up: anybody. */
+/* Returns a random one of the available servers, or else of the online ones, or else of all. */
 static slice choose_preferred(struct placement_state *s, const struct peer_set *ids)
 {
     struct peer_set online = {0};
@@ -111,6 +111,7 @@ static slice choose_preferred(struct placement_state *s, const struct peer_set *
         if (placement_online(s, ids->ids[i]))
             peer_set_add(&online, ids->ids[i]);
     }
+    placement_avoid_lame_ducks(s, &online, 1);
     if (online.count == 0)
         online = *ids;
     return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
@@ -297,6 +298,7 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
         (size_t)(c->num_replicas < 0 ? 0 : c->num_replicas) > s->group.peers.count ||
         online.count < (some ? replicas : replicas / 2 + 1))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    placement_avoid_lame_ducks(placement_view, &online, replicas);
     if (some)
         choose_some(placement_view, &s->group, &online, replicas);
     d->peers = some ? online : all;

@@ -158,7 +158,7 @@ static void put_server(const struct js_peers *peers, struct codec_json_writer *w
         snprintf(unknown, sizeof unknown, "Server name unknown at this time (peerID: %.*s)", LOG_SLICE(id));
     codec_json_object(w);
     codec_json_put_string(w, "name", p != NULL ? p->name : slice_make(unknown, (size_t)n));
-    if (p == NULL || !p->online)
+    if (!js_peer_is_available(p))
         codec_json_put_bool(w, "offline", true);
     codec_json_put_string(w, "peer", id);
     codec_json_object_end(w);

@@ -63,6 +63,18 @@ bool placement_online(const struct placement_state *s, slice id)
     return m != NULL && m->peer != NULL && m->peer->online;
 }
 
+void placement_avoid_lame_ducks(const struct placement_state *s, struct peer_set *set, size_t needed)
+{
+    struct peer_set available = {0};
+    for (size_t i = 0; i < set->count; i++) {
+        const struct placement_member *m = placement_member(s, set->ids[i]);
+        if (m != NULL && js_peer_is_available(m->peer))
+            peer_set_add(&available, set->ids[i]);
+    }
+    if (available.count >= needed)
+        *set = available;
+}
+
 bool placement_knows_settings(const struct placement_state *s, slice id)
 {
     const struct placement_member *m = placement_member(s, id);
@@ -282,7 +294,7 @@ static size_t sift(struct placement_state *s, const struct placement_request *w,
         const struct placement_member *m = list[i].member;
         if (!will_do(s, w, &unique, m, why))
             continue;
-        bool up = m->peer->online;
+        bool up = js_peer_is_available(m->peer);
         list[count] = (struct candidate){.member = m,
                                          .room = room_of(m, w->config->storage),
                                          .place = count,

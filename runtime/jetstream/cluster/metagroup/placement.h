@@ -56,6 +56,8 @@ static inline slice placement_id(const struct placement_member *m)
 const struct placement_member *placement_member(const struct placement_state *, slice id);
 /* Returns true if the server is a member and is online. */
 bool placement_online(const struct placement_state *, slice id);
+/* Removes the lame ducks from a set of online servers, unless fewer than `needed` would remain. */
+void placement_avoid_lame_ducks(const struct placement_state *, struct peer_set *, size_t needed);
 /* Returns true if the server is known to support consumers with midge.* settings. */
 bool placement_knows_settings(const struct placement_state *, slice id);
 /* Removes the servers that are not known to support them. */
