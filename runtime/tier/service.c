@@ -151,8 +151,9 @@ struct tier_claim tier_claim_of(const struct manifest *m)
 
 bool service_check_claim(struct tier_service *s, const struct tier_claim *claim, struct bucket_error *e)
 {
-    if (atomic_load(&s->standing) == STANDING_COPY)
-        return bucket_fail(e, "%s", copies_problem(STANDING_COPY));
+    enum standing standing = atomic_load(&s->standing);
+    if (standing == STANDING_COPY || standing == STANDING_FOREIGN)
+        return bucket_fail(e, "%s", copies_problem(standing));
     return service_ownership(s, claim->successor, e) == OWNED &&
            (claim->checkpoint[0] == '\0' || service_has_checkpoint(s, claim->checkpoint, e));
 }

@@ -28,6 +28,7 @@ enum standing {
     STANDING_DAMAGED,
     STANDING_DISPUTED,
     STANDING_COPY,
+    STANDING_FOREIGN, /* the streams have come without their identity */
     STANDINGS
 };
 
@@ -46,7 +47,8 @@ struct tier_service {
 
     /* These belong to the upkeep job. */
     int64_t probation_ends; /* TIER_NEVER until this start has its marker */
-    bool look_failed;
+    bool look_failed, origin_is_checked;
+    char root[DISK_PATH_MAX], stamp_dir[DISK_PATH_MAX]; /* empty before tier_service_check_origin */
 
     pthread_mutex_t lock; /* for the rest; it never covers I/O */
     struct shared_bucket *bucket;

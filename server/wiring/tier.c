@@ -1,7 +1,10 @@
 #include "server/wiring/tier.h"
 
 #include "jetstream/cluster/groups/peers.h"
+#include "jetstream/directory/owner.h"
 #include "server/s3/s3.h"
+#include "store/files.h"
+#include "tier/copies.h"
 #include "tier/members.h"
 
 #define FILE_SCHEME   "file://"
@@ -66,6 +69,9 @@ static uint64_t cache_of(const struct opt_tier *o, int64_t max_file_store, struc
 void tier_follow_options(const struct js_node_options *node, const struct opt_tier *o, int64_t max_file_store)
 {
     struct bucket *bucket = o->given ? tier_open_bucket(node->env, o) : NULL;
+    char root[DISK_PATH_MAX];
+    if (o->given && files_path(root, node->dir, "jetstream"))
+        tier_service_check_origin(node->tier, root, ROOT_STAGING);
     if (node->clustering.on)
         tier_service_set_member(node->tier, js_peer_id(node->server));
     if ((o->given && bucket == NULL) ||

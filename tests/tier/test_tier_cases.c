@@ -767,6 +767,48 @@ static void a_rehearsed_recovery_spares_the_original(void)
     rig_close(r);
 }
 
+/* Server 1 gets only the directory `jetstream`, beside its own identity or none. The original is stopped. */
+static void open_with_foreign_streams(bool has_identity)
+{
+    open_two();
+    rig_run(r, 5 * RIG_SECOND);
+    rig_stop(r, 0);
+    rig_stop(r, 1);
+    sim_server_wipe(r->servers[1]);
+    NEED(has_identity || disk_unlink(disk_of(1), IDENTITY) == 0);
+    copy_tree("/data/jetstream");
+    rig_start(r, 1);
+}
+
+static void streams_without_their_identity_change_nothing(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_with_foreign_streams(i % 2 == 1);
+        unsigned before = objects();
+        NEED(rig_await(r, 1, i < 2 ? DELETE : "$JS.API.STREAM.PURGE.S", "", SUCCESS));
+        rig_run(r, 2 * PROBATION);
+        restart(1, SIM_END_POWER);
+        rig_run(r, 2 * PROBATION);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "without their identity"));
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(objects() == before && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void the_operator_accepts_streams_that_have_moved(void)
+{
+    open_with_foreign_streams(false);
+    NEED(has_first(1) && disk_unlink(disk_of(1), IDENTITY) == 0);
+    rig_run(r, 25 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 1, "HEALTHZ"), "identity"));
+    restart(1, SIM_END_POWER);
+    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
+    rig_run(r, 2 * PROBATION);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
@@ -798,5 +840,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_copy_spares_the_running_original),
     UNIT_TEST(the_operator_chooses_between_two_starts),
     UNIT_TEST(a_rehearsed_recovery_spares_the_original),
+    UNIT_TEST(streams_without_their_identity_change_nothing),
+    UNIT_TEST(the_operator_accepts_streams_that_have_moved),
 };
 UNIT_MAIN("tiered streams", tests)
