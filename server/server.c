@@ -414,7 +414,8 @@ static bool make_loops(struct server *s, char *err)
     if (s->host.loops == NULL)
         return server_fail(err, strerror(-rc));
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
-    if (s->options->mqtt.l.port != 0 && (s->mqtt = mqtt_server_new(&s->host, s->options)) == NULL)
+    if (s->options->mqtt.l.port != 0 &&
+        (s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream)) == NULL)
         return server_fail(err, "out of memory");
     s->websocket = websocket_server_new(&s->host, s->mqtt == NULL ? NULL : mqtt_server_host(s->mqtt));
     return s->listener != NULL && s->websocket != NULL ? true : server_fail(err, "out of memory");

@@ -7,7 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ERR_NAME_IN_USE 10058
+enum {
+    ERR_NO_PEERS = 10005,
+    ERR_MAX_STREAMS = 10027,
+    ERR_NAME_IN_USE = 10058,
+    ERR_NOT_CLUSTERED = 10074,
+    ERR_NO_TIERED_LIMITS = 10120,
+};
 
 /* The streams in the order in which they are looked for. */
 struct stream_spec {
@@ -64,19 +70,18 @@ static void ask_next(struct mqtt_account *a);
 static slice stream_config(const struct mqtt_account *a, const struct stream_spec *s, char *out, size_t size)
 {
     char subjects[2 * MQTT_NAME];
-    struct mqtt_settings settings = mqtt_settings_now(a->host);
     snprintf(subjects, sizeof subjects, "%s%s>", s->subjects, s == specs ? a->token : "");
     int n =
         snprintf(out, size,
                  "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"retention\":\"%s\",\"max_consumers\":0,"
                  "\"max_msgs\":0,\"max_bytes\":0,\"max_age\":0,\"max_msgs_per_subject\":%d,"
                  "\"discard\":\"%s\",\"storage\":\"file\",\"num_replicas\":%lld%s}",
-                 s->name, subjects, s->retention, s->per_subject, s->discard, (long long)settings.replicas,
+                 s->name, subjects, s->retention, s->per_subject, s->discard, (long long)a->building.replicas,
                  s->new_per_subject ? ",\"discard_new_per_subject\":true" : "");
     return slice_make(out, (size_t)n);
 }
 
-/* What is there stays as it is. */
+/* Warns of a stream with other replicas than are configured, or with fewer than this cluster could hold. */
 static void compare_replicas(const struct mqtt_account *a, const struct stream_spec *s, int64_t have)
 {
     const struct mqtt_settings settings = mqtt_settings_now(a->host);
@@ -84,6 +89,42 @@ static void compare_replicas(const struct mqtt_account *a, const struct stream_s
         log_wrn(a->host->clients->log,
                 "MQTT %s stream replicas mismatch: current is %lld but configuration is %lld for '%.*s > %s'",
                 s->what, (long long)have, (long long)settings.replicas, LOG_SLICE(a->account->name), s->name);
+    int64_t servers = settings.cluster_size(settings.cluster_ctx, slice_str(a->domain));
+    int64_t possible = servers < settings.replicas ? servers : settings.replicas;
+    if (!settings.replicas_are_given && have < possible)
+        log_wrn(a->host->clients->log,
+                "MQTT %s stream '%.*s > %s' has too few replicas (%lld in a cluster of %lld), so one stopped "
+                "server can stop MQTT; update the stream to %lld replicas",
+                s->what, LOG_SLICE(a->account->name), s->name, (long long)have, (long long)servers,
+                (long long)possible);
+}
+
+/* Only the meta leader knows the members and the limits, and it may be in another domain. So a creation asks
+ * for the most replicas first. Returns true if this error calls for another attempt with fewer. */
+static bool lower_replicas(struct mqtt_account *a, int64_t code)
+{
+    struct mqtt_building *b = &a->building;
+    const struct mqtt_settings settings = mqtt_settings_now(a->host);
+    bool are_too_many = code == ERR_NO_PEERS || code == ERR_NO_TIERED_LIMITS || code == ERR_MAX_STREAMS;
+    if (settings.replicas_are_given || b->replicas == 1)
+        return false;
+    if (code == ERR_NOT_CLUSTERED)
+        b->replicas = 1;
+    else if (are_too_many && b->replicas > settings.least_replicas)
+        b->replicas--;
+    else
+        return false;
+    return true;
+}
+
+static void log_creating(const struct mqtt_account *a, int64_t replicas)
+{
+    char domain[MQTT_NAME + 16] = "";
+    if (a->domain[0] != '\0')
+        snprintf(domain, sizeof domain, " in domain \"%s\"", a->domain);
+    log_inf(a->host->clients->log,
+            "Creating MQTT streams/consumers with replicas %lld for account \"%.*s\"%s", (long long)replicas,
+            LOG_SLICE(a->account->name), domain);
 }
 
 static void on_retained_stream(struct mqtt_account *a, const char *error)
@@ -103,11 +144,18 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_config);
     int64_t code = answer.error.err_code;
     bool missing = !ok && !b->creating && code == MQTT_JS_NO_STREAM;
+    if (b->creating && lower_replicas(a, code)) {
+        free(answer.memory);
+        ask_next(a);
+        return;
+    }
+    if (b->at == 0 && !missing)
+        log_creating(a, ok ? answer.config.replicas : b->replicas);
     if (!ok && !missing && !(b->creating && code == ERR_NAME_IN_USE))
         snprintf(error, sizeof error, "%s %s stream for account \"%.*s\": %s",
                  b->creating ? "create" : "lookup", specs[b->at].what, LOG_SLICE(a->account->name),
                  mqtt_error_text(&answer.error, why));
-    if (ok && !b->creating)
+    if (ok)
         compare_replicas(a, &specs[b->at], answer.config.replicas);
     if (ok && answer.state.messages > 0) {
         a->had_records = a->had_records || strcmp(specs[b->at].name, "$MQTT_sess") == 0;
@@ -177,17 +225,6 @@ static void ask_next(struct mqtt_account *a)
         end_building(a, "out of memory");
 }
 
-static void log_creating(const struct mqtt_account *a)
-{
-    const struct mqtt_settings s = mqtt_settings_now(a->host);
-    char domain[MQTT_NAME + 16] = "";
-    if (a->domain[0] != '\0')
-        snprintf(domain, sizeof domain, " in domain \"%s\"", a->domain);
-    log_inf(a->host->clients->log,
-            "Creating MQTT streams/consumers with replicas %lld for account \"%.*s\"%s",
-            (long long)s.replicas, LOG_SLICE(a->account->name), domain);
-}
-
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w)
 {
     pthread_mutex_lock(&a->lock);
@@ -203,8 +240,7 @@ bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_
         return true;
     if (state == MQTT_ACCOUNT_BUILDING)
         return false;
-    a->building = (struct mqtt_building){.loop = l};
-    log_creating(a);
+    a->building = (struct mqtt_building){.loop = l, .replicas = mqtt_settings_now(a->host).replicas};
     if (mqtt_link_open(a, &l->reader))
         ask_next(a);
     else

@@ -26,6 +26,12 @@ struct mqtt_settings {
     bool alone;              /* there is no cluster, gateway or leaf node */
     int64_t replicas;        /* of the MQTT streams */
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
+    /* Unless they are given, a stream that cannot have `replicas` gets fewer, down to this number. */
+    int64_t least_replicas;
+    /* [any loop] Returns how many servers of this cluster run JetStream. Returns 0 if this server does not,
+     * or if `domain` names another one than its own. */
+    unsigned (*cluster_size)(const void *cluster_ctx, slice domain);
+    const void *cluster_ctx;
     bool consumers_in_memory;
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
     bool uses_consumers;       /* sessions have the Go server's form even where queues are possible */

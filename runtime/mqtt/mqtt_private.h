@@ -231,6 +231,7 @@ struct mqtt_account {
     struct mqtt_building {
         struct net_loop *loop;
         size_t at;
+        int64_t replicas;
         bool creating;
     } building;                 /* the progress of the loop that creates the streams */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */

@@ -1,6 +1,7 @@
 #include "server/wiring/mqtt.h"
 
 #include "base/errtext.h"
+#include "jetstream/node/view.h"
 #include "net/addr.h"
 #include "net/listener.h"
 
@@ -14,17 +15,29 @@
 struct mqtt_server {
     struct client_host *clients;
     struct mqtt_host *host;
+    struct js_node *_Atomic const *jetstream;
     bool alone;
     struct net_listener *listener; /* NULL: it does not listen */
 };
 
-/* As many as there are servers to take them, as far as the configuration tells. */
-static int64_t replicas_of(const struct options *o)
+/* A cluster that is being founded must not settle for fewer replicas than it has routes. */
+static int64_t least_replicas(const struct options *o)
 {
     size_t routes = o->jetstream.enabled ? o->cluster.route_count : 0;
-    if (o->mqtt.stream_replicas > 0)
-        return o->mqtt.stream_replicas;
     return routes < 1 ? 1 : routes > REPLICAS_MAX ? REPLICAS_MAX : (int64_t)routes;
+}
+
+static unsigned cluster_size(const void *ctx, slice domain)
+{
+    const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
+    const struct js_cluster *cluster = node != NULL ? js_node_cluster(node) : NULL;
+    if (cluster == NULL || (domain.len > 0 && !slice_eq(domain, js_view_options(node)->domain)))
+        return 0;
+    const struct js_peers *all = js_cluster_peers(cluster);
+    unsigned size = 0;
+    for (size_t i = 0; i < all->count; i++)
+        size += all->list[i].jetstream && slice_eq(all->list[i].cluster, all->list[0].cluster);
+    return size;
 }
 
 static bool default_domain(const void *ctx, slice account, slice *domain)
@@ -39,9 +52,11 @@ static bool default_domain(const void *ctx, slice account, slice *domain)
     return false;
 }
 
-static struct mqtt_settings settings_of(const struct options *o)
+static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
+    bool alone = o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
+                 o->leafnodes.remote_count == 0;
     return (struct mqtt_settings){
         .no_v5 = m->version == 3,
         .reject_qos2_publish = m->reject_qos2_publish,
@@ -50,9 +65,13 @@ static struct mqtt_settings settings_of(const struct options *o)
         .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 5 * SECOND,
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
         .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
-        .alone = o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
-                 o->leafnodes.remote_count == 0,
-        .replicas = replicas_of(o),
+        .alone = alone,
+        .replicas = m->stream_replicas > 0 ? m->stream_replicas
+                    : alone                ? 1
+                                           : REPLICAS_MAX,
+        .least_replicas = least_replicas(o),
+        .cluster_size = cluster_size,
+        .cluster_ctx = s,
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,
         .default_domain = default_domain,
@@ -66,12 +85,14 @@ static struct mqtt_settings settings_of(const struct options *o)
     };
 }
 
-struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o)
+struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,
+                                    struct js_node *_Atomic const *jetstream)
 {
-    const struct mqtt_settings settings = settings_of(o);
     struct mqtt_server *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;
+    const struct mqtt_settings settings = settings_of(s, o);
+    s->jetstream = jetstream;
     s->clients = h;
     s->alone = settings.alone;
     s->host = mqtt_host_new(h, &settings);
@@ -139,7 +160,7 @@ void mqtt_server_close(struct mqtt_server *s)
 
 void mqtt_server_reloaded(struct mqtt_server *s, const struct options *o)
 {
-    const struct mqtt_settings settings = settings_of(o);
+    const struct mqtt_settings settings = settings_of(s, o);
     if (s != NULL)
         mqtt_host_reloaded(s->host, &settings);
 }

@@ -6,10 +6,13 @@
 #include "mqtt/mqtt.h"
 #include "server/wiring/settings.h"
 
+struct js_node;
 struct mqtt_server;
 
-/* Creates the host from the mqtt block, without listening yet. Returns NULL on allocation failure. */
-struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o);
+/* Creates the host from the mqtt block, without listening yet. `jetstream` is where the server keeps its
+ * node, which may come later. Returns NULL on allocation failure. */
+struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,
+                                    struct js_node *_Atomic const *jetstream);
 /* [first loop] Starts listening. Returns the bound port, or -1 after logging a fatal error. */
 int mqtt_server_listen(struct mqtt_server *s, const struct options *o);
 /* [first loop] Stops accepting for lame duck mode. The port stays open, so a new client gets no reply. `s`

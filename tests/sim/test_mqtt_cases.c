@@ -1,0 +1,136 @@
+/* MQTT on simulated servers: the replicas of its streams, and what it does when a request fails. */
+#include "sim/sim_bytes.h"
+#include "sim/sim_disk.h"
+#include "unit.h"
+
+#include <stdarg.h>
+
+#define SECOND    INT64_C(1000000000)
+#define NEED      CU_ASSERT_TRUE_FATAL
+#define JETSTREAM "jetstream { store_dir: \"/data\", domain: hub }\n"
+
+enum { SERVERS_MAX = 4, MQTT_PORT = 1883 };
+
+static struct sim_server *servers[SERVERS_MAX];
+static unsigned count;
+static FILE *log_file;
+static char *logged;
+static size_t log_size;
+
+/* Starts the next server, with more keys for its mqtt block and more configuration. */
+__attribute__((format(printf, 2, 3))) static void add_server(const char *mqtt, const char *format, ...)
+{
+    char config[1024];
+    unsigned n = count + 1;
+    va_list args;
+    int at = snprintf(config, sizeof config,
+                      "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nmqtt { listen: \"10.0.0.%u:%d\"\n%s }\n",
+                      n, n, n, MQTT_PORT, mqtt);
+    va_start(args, format);
+    vsnprintf(config + at, sizeof config - (size_t)at, format, args);
+    va_end(args);
+    servers[count] =
+        count == 0 ? sim_server_with_disk(1, 1, config) : sim_server_beside(servers[0], 1, config);
+    if (count++ == 0) {
+        log_file = open_memstream(&logged, &log_size);
+        sim_server_log(servers[0], log_file);
+    }
+}
+
+/* Adds members with one route each, until the cluster has so many. */
+static void grow_to(unsigned size)
+{
+    while (count < size)
+        add_server("",
+                   JETSTREAM
+                   "leafnodes { listen: \"10.0.0.%u:7422\" }\n"
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   count + 1, count + 1, count == 0 ? 2u : 1u);
+    sim_server_run(servers[0], 15 * SECOND);
+}
+
+static void end(void)
+{
+    sim_server_free(servers[0]);
+    fclose(log_file);
+    free(logged);
+    count = 0;
+}
+
+static bool has_logged(const char *text)
+{
+    return fflush(log_file) == 0 && strstr(logged, text) != NULL;
+}
+
+/* Sends a packet, and returns whether exactly this reply comes. */
+static bool exchange(struct sim_client *c, slice packet, slice reply)
+{
+    sim_client_put(c, packet);
+    for (int i = 0; i < 1000 && sim_client_received(c).len < reply.len && !sim_client_is_closed(c); i++)
+        sim_server_run(servers[0], SECOND / 100);
+    bool same = slice_eq(sim_client_received(c), reply);
+    sim_client_consume(c, sim_client_received(c).len);
+    return same;
+}
+
+/* Opens the persistent session with this one-letter id. */
+static struct sim_client *log_in(unsigned server, char id, bool is_present)
+{
+    const uint8_t connect[] = {0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 0, 0, 0, 0, 1, (uint8_t)id};
+    const uint8_t connack[] = {0x20, 2, is_present, 0};
+    struct sim_client *c = sim_peer_new(servers[server], MQTT_PORT);
+    CU_ASSERT_TRUE(exchange(c, slice_make(connect, sizeof connect), slice_make(connack, sizeof connack)));
+    return c;
+}
+
+static bool api_says(const char *subject, const char *body, const char *wanted)
+{
+    struct sim_client *c = sim_client_new(servers[0], true);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    bool said = sim_client_ask(c, subject, body, wanted, 5, SECOND) >= 0;
+    sim_client_close(c);
+    return said;
+}
+
+/* ---- replicas ---- */
+
+static void three_servers_survive_each_one(void)
+{
+    for (unsigned down = 0; down < 3; down++) {
+        grow_to(3);
+        sim_client_close(log_in(0, 'a', false));
+        sim_server_end(servers[down], SIM_END_STOP);
+        sim_server_run(servers[0], 15 * SECOND);
+        log_in((down + 1) % 3, 'a', true);
+        CU_ASSERT_FALSE(has_logged("too few replicas"));
+        end();
+    }
+}
+
+static void a_leaf_node_uses_the_size_of_its_hub(void)
+{
+    grow_to(3);
+    add_server("js_domain: hub", "leafnodes { remotes: [{url: \"nats://10.0.0.1:7422\"}] }");
+    sim_server_run(servers[0], 5 * SECOND);
+    log_in(3, 'a', false);
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"num_replicas\":3"));
+    end();
+}
+
+static void a_cluster_that_has_grown_warns(void)
+{
+    grow_to(2);
+    log_in(0, 'a', false);
+    CU_ASSERT_FALSE(has_logged("too few replicas"));
+    grow_to(3);
+    log_in(2, 'b', false);
+    CU_ASSERT_TRUE(has_logged("$MQTT_msgs' has too few replicas (2 in a cluster of 3)"));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(three_servers_survive_each_one),
+    UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
+    UNIT_TEST(a_cluster_that_has_grown_warns),
+};
+UNIT_MAIN("MQTT, scripted cases", tests)
