@@ -8,7 +8,7 @@
 
 #define HDR_SIZE     25 /* of "NATS/1.0", Nmqtt-Pub and the empty line */
 #define STAGE_ID_MAX 2048
-#define ERR_STAGED   10077 /* the subject has its message: the packet came again */
+#define ERR_STORE    10077
 
 /* ---- acknowledgements, in order ---- */
 
@@ -231,12 +231,18 @@ static slice stage_subject(const struct client *c, uint16_t id, char **text)
     return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
 }
 
+/* Returns whether the packet's subject has a message already. Every failure of a store has the same code. */
+static bool is_staged_already(const struct mqtt_js_error *e)
+{
+    return e->err_code == ERR_STORE && slice_eq_str(e->description, "maximum messages per subject exceeded");
+}
+
 static void on_staged(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
     mqtt_parse_response(r, &answer);
-    if (!mqtt_response_has(&answer, answer.seq > 0) && answer.error.err_code != ERR_STAGED)
+    if (!mqtt_response_has(&answer, answer.seq > 0) && !is_staged_already(&answer.error))
         mqtt_ack_fail(a, &answer.error);
     free(answer.memory);
     mqtt_ack_settle(a);
@@ -316,7 +322,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     free(to);
 }
 
-/* Who has been faster is as good. */
+/* Another connection of the session may have deleted the staged message first. */
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;

@@ -128,9 +128,43 @@ static void a_cluster_that_has_grown_warns(void)
     end();
 }
 
+/* ---- failures ---- */
+
+#define PUBLISH SLICE_LIT("\x34\6\0\1t\0\1m")
+#define PUBREC  SLICE_LIT("\x50\2\0\1")
+#define PUBREL  SLICE_LIT("\x62\2\0\1")
+#define PUBCOMP SLICE_LIT("\x70\2\0\1")
+
+/* Starts a single server, and returns a client that has subscribed to the topic of PUBLISH. */
+static struct sim_client *open_with_subscriber(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\2"), SLICE_LIT("\x90\3\0\1\2")));
+    return c;
+}
+
+static void a_full_disk_acknowledges_no_qos2_message(void)
+{
+    struct sim_client *subscriber = open_with_subscriber(), *c = log_in(0, 'p', false);
+    struct sim_disk *disk = sim_server_disk(servers[0]);
+    sim_disk_limit(disk, sim_disk_used(disk), 0);
+    sim_server_run(servers[0], 2 * SECOND);
+    CU_ASSERT_TRUE(!exchange(c, PUBLISH, PUBREC) && sim_client_is_closed(c));
+    sim_disk_limit(disk, 0, 0);
+    sim_server_run(servers[0], 5 * SECOND);
+    for (int i = 0; i < 2; i++) { /* The second connection finds the message staged. */
+        c = log_in(0, 'p', true);
+        CU_ASSERT_TRUE(exchange(c, PUBLISH, PUBREC));
+    }
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && exchange(subscriber, SLICE_EMPTY, PUBLISH));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(three_servers_survive_each_one),
     UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
     UNIT_TEST(a_cluster_that_has_grown_warns),
+    UNIT_TEST(a_full_disk_acknowledges_no_qos2_message),
 };
 UNIT_MAIN("MQTT, scripted cases", tests)
