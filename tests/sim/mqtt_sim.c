@@ -1,6 +1,8 @@
 #include "sim/mqtt_sim.h"
 
 #include "sim/sim_bytes.h"
+#include "sim/sim_disk.h"
+#include "sim/sim_frame.h"
 
 #include <midge/mqtt.h>
 #include <stdarg.h>
@@ -37,8 +39,9 @@ struct peer {
     int64_t connected_at;
     struct open open[OPEN_MAX];
     unsigned open_count;
-    unsigned last[TOPICS]; /* the highest number received */
-    unsigned last_place;   /* of the newest message received, among all that were published */
+    unsigned last[TOPICS];                   /* the highest number received */
+    unsigned acked_on[TOPICS][MESSAGES_MAX]; /* the connection of the last acknowledgement */
+    unsigned last_place; /* of the newest message received, among all that were published */
 };
 
 struct simulation {
@@ -46,6 +49,7 @@ struct simulation {
     FILE *log;
     struct sim_server *servers[SERVERS];
     char configs[SERVERS][512];
+    struct sim_client *refuser; /* gets the requests that a mapping diverts; or NULL */
     uint64_t seed;
     bool leaves;   /* the other servers are leaf nodes of the first, and use its JetStream */
     bool converts; /* each start of a server chooses the form of its sessions again */
@@ -192,6 +196,7 @@ static void acknowledge(struct simulation *g, struct peer *p, unsigned most)
             continue;
         most--;
         o->answered = true;
+        p->acked_on[o->topic][o->number] = p->connection;
         note(g, p, "acknowledges", o->id, 0);
         send_ack(p, topics[o->topic].qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC, o->id);
         if (topics[o->topic].qos == 1)
@@ -216,8 +221,9 @@ static void check_new(struct simulation *g, struct peer *p, const struct open *m
     }
     for (unsigned i = 0; i < p->open_count; i++) {
         const struct open *o = &p->open[i];
-        if (o->connection != p->connection && o->failures == g->failures &&
-            !(topics[o->topic].qos == 2 && o->answered))
+        /* Such a message has QoS 2, or is a resend that crossed its PUBACK. */
+        bool was_acked = p->acked_on[o->topic][o->number] == o->connection;
+        if (o->connection != p->connection && o->failures == g->failures && !was_acked)
             violate(p, "id %u came before id %u was sent again", m->id, o->id);
     }
     if (m->number > p->last[m->topic] + 1 || (topics[m->topic].qos == 2 && m->number <= p->last[m->topic]))
@@ -342,9 +348,43 @@ static void read_all(struct simulation *g, struct peer *p)
 
 /* ---- the history ---- */
 
+/* Replies to each diverted request with an error that says nothing about the stream's contents. */
+static void refuse(struct simulation *g)
+{
+    static const struct {
+        unsigned code;
+        const char *text;
+    } errors[] = {{10002, "resource limits exceeded for account"},
+                  {10008, "JetStream system temporarily unavailable"},
+                  {10023, "insufficient resources"},
+                  {10057, "input/output error"},
+                  {10077, "maximum bytes exceeded"},
+                  {10077, "input/output error"},
+                  {10167, "too many requests"}};
+    const char *start = sim_client_text(g->refuser), *text = start;
+    char body[128];
+    struct sim_frame f;
+    unsigned pings = 0;
+    while (sim_frame_next(&text, &f, &pings)) {
+        uint64_t i = rng_below(sched_rng(g->sched, RNG_FAULTS), sizeof errors / sizeof errors[0]);
+        int len =
+            snprintf(body, sizeof body, "{\"error\":{\"code\":503,\"err_code\":%u,\"description\":\"%s\"}}",
+                     errors[i].code, errors[i].text);
+        note(g, NULL, "refuses with", errors[i].code, 0);
+        if (f.reply[0] != '\0')
+            sim_client_send(g->refuser, "PUB %s %d\r\n%s\r\n", f.reply, len, body);
+        sum.refusals++;
+    }
+    sim_client_consume(g->refuser, (size_t)(text - start));
+    if (pings > 0)
+        sim_client_send(g->refuser, "PONG\r\n");
+}
+
 static void run(struct simulation *g, int64_t ns)
 {
     sim_server_run(g->servers[0], ns);
+    if (g->refuser != NULL)
+        refuse(g);
     for (unsigned i = 0; i < PEERS; i++)
         read_all(g, &g->peers[i]);
     publish_next(g);
@@ -445,13 +485,71 @@ static void evict_entries(struct simulation *g)
     }
 }
 
+/* Keeps the peers connecting, publishing and acknowledging for three seconds of a fault. */
+static void endure(struct simulation *g)
+{
+    for (unsigned n = 0; n < 60; n++) {
+        struct peer *p = &g->peers[n % 2 == 0 ? PEERS - 1 : sched_below(g->sched, PEERS)];
+        g->failures++;
+        if (p->conn == NULL)
+            connect_to(g, p, any_server(g));
+        acknowledge(g, p, 3);
+        g->to_publish += g->to_publish == 0;
+        run(g, 50 * MS);
+    }
+}
+
+/* Another program takes the free space of all disks, or leaves too little for publishes. */
+static void fill_disks(struct simulation *g, bool completely)
+{
+    note(g, NULL, "fills the disks", completely, 0);
+    sum.full_disks++;
+    for (unsigned i = 0; i < g->server_count; i++) {
+        struct sim_disk *d = sim_server_disk(g->servers[i]);
+        sim_disk_limit(d, sim_disk_used(d) + (completely ? 0 : sim_disk_used(d) / 16), 0);
+    }
+    endure(g);
+    note(g, NULL, "frees the disks", 0, 0);
+    for (unsigned i = 0; i < g->server_count; i++)
+        sim_disk_limit(sim_server_disk(g->servers[i]), 0, 0);
+    endure(g);
+}
+
+/* A mapping diverts half of one kind of the server's requests from JetStream to a client that refuses them.
+ */
+static void refuse_requests(struct simulation *g, unsigned server)
+{
+    static const char *const kinds[] = {
+        "$MQTT.qos2.in",   "$MQTT.msgs", "$MQTT.sess", "$JS.API.STREAM.MSG.GET", "$JS.API.STREAM.MSG.DELETE",
+        "$JS.API.CONSUMER"};
+    const char *kind = kinds[rng_below(sched_rng(g->sched, RNG_FAULTS), sizeof kinds / sizeof kinds[0])];
+    char config[2 * sizeof g->configs[0]];
+    note(g, NULL, kind, server + 1, 0);
+    snprintf(config, sizeof config, "%smappings { \"%s.>\": [{destination: \"$REFUSE.>\", weight: 50}] }\n",
+             g->configs[server], kind);
+    g->refuser = sim_client_new(g->servers[server], true);
+    sim_client_send(g->refuser, "SUB $REFUSE.> 1\r\n");
+    sim_client_sync(g->refuser);
+    bool reloaded = sim_server_reload(g->servers[server], config);
+    endure(g);
+    if (!reloaded || !sim_server_reload(g->servers[server], g->configs[server]))
+        violate(NULL, "the reload of a mapping was refused");
+    run(g, 100 * MS);
+    sim_client_close(g->refuser);
+    g->refuser = NULL;
+}
+
 static void inject_fault(struct simulation *g)
 {
     struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
     unsigned server = (unsigned)rng_below(faults, g->server_count);
     if (g->seed % 13 < 4 && !g->converts)
         evict_entries(g);
-    if (rng_chance(faults, 0.3) && g->server_count > 1)
+    if (rng_chance(faults, 0.2))
+        fill_disks(g, rng_chance(faults, 0.5));
+    else if (rng_chance(faults, 0.3))
+        refuse_requests(g, server);
+    else if (rng_chance(faults, 0.3) && g->server_count > 1)
         cut_off(g, server);
     else
         restart(g, server, (enum sim_end)rng_below(faults, SIM_END_POWER + 1));
@@ -475,7 +573,7 @@ static void step(struct simulation *g, bool with_failures)
     } else {
         acknowledge(g, p, (unsigned)sched_below(g->sched, 6));
     }
-    if (with_failures && rng_chance(sched_rng(g->sched, RNG_FAULTS), 0.01))
+    if (with_failures && rng_chance(sched_rng(g->sched, RNG_FAULTS), 0.016))
         inject_fault(g);
     g->to_publish += g->to_publish < 5;
     run(g, (int64_t)(1 + sched_below(g->sched, 40)) * MS);

@@ -3,9 +3,9 @@
  *
  * A publisher sends numbered messages to five topics and retransmits as MQTT prescribes. Persistent
  * subscribers of both versions, with small windows, acknowledge late, drop their connections, take their own
- * sessions over and move between servers, which are stopped, killed and cut off. They add and remove filters,
- * and in two seeds of seven the servers convert the sessions between queues and consumers. Each subscriber
- * checks every packet:
+ * sessions over and move between servers, which are stopped, killed and cut off. Disks fill up, and JetStream
+ * requests are refused. The subscribers add and remove filters, and in two seeds of seven the servers convert
+ * the sessions between queues and consumers. Each subscriber checks every packet:
  *
  * - QoS 2 arrives exactly once and in order. QoS 1 arrives in order without gaps.
  * - A message that is sent again has DUP and its first packet id, for QoS 1 unless a server has failed
@@ -24,7 +24,7 @@
 #include "sim/sim_seeds.h"
 
 struct mqtt_sim_totals {
-    unsigned received, resent, takeovers, moves, restarts;
+    unsigned received, resent, takeovers, moves, restarts, full_disks, refusals;
 };
 
 /* Runs one seed. Returns the violation, or NULL. */

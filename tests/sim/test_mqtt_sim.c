@@ -64,9 +64,10 @@ static void test_histories(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, mqtt_sim), 0);
     const struct mqtt_sim_totals sum = mqtt_sim_totals();
-    printf("%u received, %u of them again; %u takeovers, %u moves, %u restarts\n", sum.received, sum.resent,
-           sum.takeovers, sum.moves, sum.restarts);
-    CU_ASSERT(sum.received > 0 && sum.resent > 0 && sum.takeovers > 0);
+    printf("%u received, %u of them again; %u takeovers, %u moves, %u restarts, %u full disks, %u refusals\n",
+           sum.received, sum.resent, sum.takeovers, sum.moves, sum.restarts, sum.full_disks, sum.refusals);
+    CU_ASSERT(sum.received > 0 && sum.resent > 0 && sum.takeovers > 0 && sum.full_disks > 0 &&
+              sum.refusals > 0);
 }
 
 static void is_found(enum bug which)
