@@ -71,7 +71,8 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
     struct mqtt_js_response answer;
-    bool ok = mqtt_parse_response(r, &answer) && answer.seq > 0;
+    bool ok =
+        mqtt_parse_response(r, &answer) ? answer.seq > 0 : answer.error.err_code == MQTT_JS_WRONG_SEQUENCE;
     free(answer.memory);
     if (ok)
         ask(g, "SD", "STREAM.DELETE", SLICE_EMPTY, on_deleted);
@@ -79,7 +80,8 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
         skip(g, true);
 }
 
-/* false: it is no record. */
+/* Stores the record, unless its client has logged in since an earlier round. Returns false if it is
+ * malformed. */
 static bool store(struct mqtt_migration *g, slice json)
 {
     uint8_t room[1024];
@@ -93,7 +95,11 @@ static bool store(struct mqtt_migration *g, slice json)
         return false;
     mqtt_hash(record.id, hash);
     int n = snprintf(subject, sizeof subject, "$MQTT.sess.%s%s", g->account->token, hash);
-    const struct mqtt_request q = {.kind = "MS", .subject = slice_make(subject, (size_t)n), .body = json};
+    const struct mqtt_request q = {.kind = "MS",
+                                   .subject = slice_make(subject, (size_t)n),
+                                   .hdr =
+                                       SLICE_LIT("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:0\r\n\r\n"),
+                                   .body = json};
     if (!mqtt_send_request(g->account, g->loop, &q, on_stored, g))
         on_stored(g, &none);
     return true;
