@@ -55,6 +55,15 @@ static char *under(const char *prefix, slice subject, size_t *len)
     return text;
 }
 
+/* A copy could not be made, so the publisher must get no acknowledgement, and a staged message must stay. */
+static void fail_for_memory(const struct mqtt_publisher *s, struct mqtt_ack *a)
+{
+    if (a != NULL)
+        mqtt_ack_fail(a, &MQTT_NO_MEMORY);
+    else
+        log_err(s->account->host->clients->log, "out of memory: an MQTT will or QoS 0 message is lost");
+}
+
 /* ---- writes of retained messages and wills ---- */
 
 #define WILL_RETRY MQTT_SECOND
@@ -145,8 +154,7 @@ static void start_write(const struct mqtt_publisher *s, const struct mqtt_reques
     if (w == NULL || request == NULL) {
         free(w);
         mqtt_message_drop(request);
-        if (a != NULL)
-            mqtt_fail(a->client, "out of memory");
+        fail_for_memory(s, a);
         return;
     }
     *w = (struct write){.account = s->account,
@@ -195,6 +203,10 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
         codec_out_put(&hdr, p->lines);
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
+    }
+    if (hdr.len == 0 || !codec_out_ok(&hdr)) {
+        fail_for_memory(s, a);
+    } else {
         const struct mqtt_request q = {
             .kind = "MS", .subject = slice_make(to, len), .hdr = codec_out_slice(&hdr), .body = p->payload};
         start_write(s, &q, p->is_will, a);
@@ -221,8 +233,10 @@ static void certify(const struct mqtt_publisher *s, const struct mqtt_publicatio
 {
     size_t len;
     char *to = under(SPARKPLUG_CERTIFICATES, subject, &len);
-    if (to == NULL)
+    if (to == NULL) {
+        fail_for_memory(s, a);
         return;
+    }
     struct message m = {.subject = slice_make(to, len), .data = p->payload};
     retain(s, p, m.subject, a);
     if (p->payload.len > 0)
@@ -236,7 +250,9 @@ static void store(const struct mqtt_publisher *s, const struct mqtt_publication 
     struct codec_out hdr;
     const struct mqtt_request q = {
         .kind = "MS", .subject = to, .hdr = pub_header(s, p, true, &hdr), .body = p->payload};
-    if (a != NULL)
+    if (q.hdr.len == 0)
+        fail_for_memory(s, a);
+    else if (a != NULL)
         mqtt_ack_store(a, &q);
     else
         start_write(s, &q, true, NULL);
@@ -250,8 +266,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     size_t len;
     char *to = under("$MQTT.msgs.", p.subject, &len); /* a mapped subject does not outlive a publish */
     if (to == NULL) {
-        if (s->client != NULL)
-            mqtt_fail(s->client, "out of memory");
+        fail_for_memory(s, a);
         return;
     }
     if (a != NULL)
@@ -270,8 +285,11 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
         .reply = permissions_reserved_reply(p.reply) || mqtt_is_jetstream(p.reply) ? SLICE_EMPTY : p.reply,
         .hdr = pub_header(s, &p, false, &hdr),
         .data = p.payload};
-    tell_all(s, &m);
-    if (p.qos > 0)
+    if (m.hdr.len == 0)
+        fail_for_memory(s, a);
+    else
+        tell_all(s, &m);
+    if (m.hdr.len > 0 && p.qos > 0)
         store(s, &p, slice_make(to, len), a);
     free(to);
     free(hdr.ptr);

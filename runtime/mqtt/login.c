@@ -301,7 +301,7 @@ static void claim(struct mqtt_session *s);
 static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_lifecycle lifecycle;
-    char *owner = answer->has_message ? mqtt_record_lifecycle(answer->message.data, &lifecycle) : NULL;
+    char *owner = mqtt_record_lifecycle(answer, &lifecycle);
     (void)ctx;
     if (owner != NULL ? strcmp(owner, s->id) != 0 : answer->error.err_code == MQTT_JS_NO_MESSAGE)
         refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);

@@ -110,7 +110,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
     free(answer.memory);
 }
 
-/* false: it is no retained message. */
+/* Stores the message on its own subject. Returns false if it is malformed. */
 static bool store(struct mqtt_move *g, slice json)
 {
     struct old_message old = {SLICE_EMPTY};
@@ -126,7 +126,9 @@ static bool store(struct mqtt_move *g, slice json)
     codec_out_put(&to, old.subject);
     const struct mqtt_request q = {.kind = "MS", .subject = codec_out_slice(&to), .body = json};
     const struct mqtt_reply none = {.failed = "out of memory"};
-    if (ok && (!codec_out_ok(&to) || !mqtt_send_request(g->account, g->loop, &q, on_stored, g)))
+    ok = ok || memory == NULL; /* The message must not be dropped as malformed. */
+    if (ok &&
+        (memory == NULL || !codec_out_ok(&to) || !mqtt_send_request(g->account, g->loop, &q, on_stored, g)))
         on_stored(g, &none);
     free(to.ptr);
     free(memory);

@@ -179,6 +179,7 @@ static inline bool mqtt_store_is_full(const struct mqtt_js_error *e)
 {
     return e->err_code == MQTT_JS_ACCOUNT_FULL || e->err_code == MQTT_JS_SERVER_FULL;
 }
+#define MQTT_NO_MEMORY ((struct mqtt_js_error){.description = SLICE_LIT("out of memory")})
 /* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);

@@ -316,7 +316,9 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
     const struct mqtt_request q = {
         .kind = "MS", .subject = where, .hdr = codec_out_slice(&hdr), .body = p->payload};
-    if (a != NULL)
+    if (where.len == 0 || !codec_out_ok(&hdr))
+        mqtt_fail(c, "out of memory");
+    else if (a != NULL)
         ask(a, &q, on_staged);
     free(hdr.ptr);
     free(to);
@@ -379,7 +381,9 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
                                        .msg_id = msg_id,
                                        .lines = codec_out_slice(&lines),
                                        .reply = reply};
-    if (a->dropped)
+    if (!codec_out_ok(&lines))
+        mqtt_ack_fail(a, &MQTT_NO_MEMORY);
+    else if (a->dropped)
         publish_for_closed(&p, a);
     else
         publish(a->client, &p, a);
@@ -421,7 +425,9 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
     const struct mqtt_request q = {.kind = "ML",
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
                                    .body = mqtt_last_msg_body(where, &body)};
-    if (a != NULL) {
+    if (where.len == 0 || !codec_out_ok(&body)) {
+        mqtt_fail(c, "out of memory");
+    } else if (a != NULL) {
         a->authorized = staged_here && mqtt_is_v5(c);
         ask(a, &q, on_loaded);
     }
@@ -493,7 +499,9 @@ static void take_publish(struct client *c, const struct codec_mqtt_publish *p, s
                                          .lines = codec_out_slice(&lines),
                                          .reply = codec_out_slice(&reply)};
     struct mqtt_ack *a = p->qos == 1 ? add_ack(c, CODEC_MQTT_PUBACK, p->packet_id) : NULL;
-    if (p->qos == 2)
+    if (!codec_out_ok(&lines) || !codec_out_ok(&reply))
+        mqtt_fail(c, "out of memory");
+    else if (p->qos == 2)
         stage(c, p, said, subject, pub.lines);
     else if (p->qos == 0 || a != NULL)
         publish(c, &pub, a);

@@ -257,9 +257,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_js_response answer;
     struct mqtt_lifecycle lifecycle;
     mqtt_parse_response(reply, &answer);
-    char *id = mqtt_response_has(&answer, answer.has_message)
-                   ? mqtt_record_lifecycle(answer.message.data, &lifecycle)
-                   : NULL;
+    char *id = mqtt_record_lifecycle(&answer, &lifecycle);
     bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
                   !mqtt_stream_is_gone(w->reaper->account, &answer);
     int64_t now = w->reaper->loop->now;
@@ -309,10 +307,12 @@ static void inspect(void *ctx)
 
 static void scan_next(struct mqtt_reaper *r);
 
-static void consider(struct mqtt_reaper *r, const struct mqtt_js_message *record)
+static void consider(struct mqtt_reaper *r, struct mqtt_js_response *answer)
 {
+    const struct mqtt_js_message *record = &answer->message;
     struct mqtt_lifecycle lifecycle;
-    char *id = mqtt_record_lifecycle(record->data, &lifecycle);
+    char *id = mqtt_record_lifecycle(answer, &lifecycle);
+    r->rescan |= answer->has_error;
     int64_t delay = id == NULL || record->subject.len < MQTT_HASH ? NEVER : due_in(r, &lifecycle);
     struct watch *w =
         delay == NEVER ? NULL : watch_of(r, slice_from(record->subject, record->subject.len - MQTT_HASH));
@@ -329,7 +329,7 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
     r->scanning = false;
     if (mqtt_response_has(&answer, answer.has_message && answer.message.seq > r->scanned)) {
         r->scanned = answer.message.seq;
-        consider(r, &answer.message);
+        consider(r, &answer);
         scan_next(r);
     } else if (answer.error.err_code != MQTT_JS_NO_MESSAGE && !mqtt_stream_is_gone(r->account, &answer)) {
         r->changed = true;

@@ -585,10 +585,17 @@ static bool note_stored_filter(struct record *r, uint8_t *key, size_t len, slice
     return true;
 }
 
-char *mqtt_record_lifecycle(slice json, struct mqtt_lifecycle *lifecycle)
+char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle)
 {
     struct record r;
-    char *id = parse(json, &r) && r.id.len > 0 ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
+    if (!mqtt_response_has(answer, answer->has_message))
+        return NULL;
+    bool parsed = parse(answer->message.data, &r) && r.id.len > 0;
+    char *id = parsed ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
+    if (id == NULL && (parsed || r.memory == NULL)) {
+        answer->has_error = true;
+        answer->error = MQTT_NO_MEMORY;
+    }
     if (id != NULL && r.lifecycle.form == MQTT_FORM_NONE && !read_members(&r, r.subs, note_stored_filter))
         r.lifecycle.form = MQTT_FORM_NONE;
     *lifecycle = r.lifecycle;

@@ -457,7 +457,7 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
                         .reply = reply_subject(a->host, q, l->index, id, &on_stack),
                         .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : who_asks(a, &hdr),
                         .data = q->body};
-    struct mqtt_pending_request *call = subject.len == 0 ? NULL : new_call(q, m.reply);
+    struct mqtt_pending_request *call = subject.len == 0 || !codec_out_ok(&hdr) ? NULL : new_call(q, m.reply);
     if (call != NULL) {
         call->id = id;
         call->loop = l;
@@ -574,7 +574,7 @@ slice mqtt_last_msg_body(slice subject, struct codec_out *out)
     codec_json_object(&w);
     codec_json_put_string(&w, "last_by_subj", subject);
     codec_json_object_end(&w);
-    return codec_out_slice(out);
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
 bool mqtt_response_has(struct mqtt_js_response *a, bool there)

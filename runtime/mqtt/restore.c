@@ -59,7 +59,10 @@ static void end_check(struct check *c, bool ok)
 
 static void on_deleted(void *ctx, const struct mqtt_reply *reply)
 {
-    end_check(ctx, reply->failed == NULL);
+    struct mqtt_js_response answer;
+    bool ok = mqtt_parse_response(reply, &answer) || answer.error.err_code == QUEUE_FENCED;
+    free(answer.memory);
+    end_check(ctx, ok);
 }
 
 /* The queue may have been missing because its session has just ended. */
@@ -69,8 +72,7 @@ static void on_record_again(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_js_response answer;
     struct mqtt_lifecycle lifecycle;
     struct byte_buf body = {0};
-    char *id =
-        mqtt_parse_response(reply, &answer) ? mqtt_record_lifecycle(answer.message.data, &lifecycle) : NULL;
+    char *id = mqtt_parse_response(reply, &answer) ? mqtt_record_lifecycle(&answer, &lifecycle) : NULL;
     bool ended = id != NULL ? !needs_queue(&lifecycle) || lifecycle.created != c->session
                             : answer.error.err_code == MQTT_JS_NO_MESSAGE;
     free(id);
@@ -136,18 +138,18 @@ static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
     return false;
 }
 
-static void consider(struct pass *p, slice record)
+static void consider(struct pass *p, struct mqtt_js_response *answer)
 {
     struct mqtt_lifecycle lifecycle;
-    char *id = mqtt_record_lifecycle(record, &lifecycle);
+    char *id = mqtt_record_lifecycle(answer, &lifecycle);
     bool wanted = id != NULL && needs_queue(&lifecycle);
     struct mqtt_session *s = wanted ? mqtt_session_new(p->account, p->loop, NULL, slice_str(id)) : NULL;
     free(id);
     if (s == NULL) {
-        p->failed |= wanted;
+        p->failed |= wanted || answer->has_error;
         return;
     }
-    if (mqtt_record_read(s, record) == NULL && !is_past(s, p->stream_end) && !start_check(p, s))
+    if (mqtt_record_read(s, answer->message.data) == NULL && !is_past(s, p->stream_end) && !start_check(p, s))
         p->failed = true;
     mqtt_session_finish(s);
 }
@@ -160,7 +162,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     if (mqtt_parse_response(reply, &answer) && answer.message.seq > p->scanned) {
         p->scanned = answer.message.seq;
         p->reads_left--;
-        consider(p, answer.message.data);
+        consider(p, &answer);
     } else {
         p->reads_left = 0;
         p->failed |= answer.error.err_code != MQTT_JS_NO_MESSAGE;

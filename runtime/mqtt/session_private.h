@@ -560,9 +560,9 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out);
 #define MQTT_OTHER_ID "stored session does not match client ID"
 /* Reads a record into an empty session. Returns NULL, or what is wrong: MQTT_OTHER_ID or another text. */
 const char *mqtt_record_read(struct mqtt_session *s, slice json);
-/* Reads only the lifecycle. Returns the client id for the caller to free, or NULL if the record is
- * malformed. */
-char *mqtt_record_lifecycle(slice json, struct mqtt_lifecycle *lifecycle);
+/* Reads only the lifecycle, from the response to a get. Returns the client id for the caller to free, or
+ * NULL. Then the response has an error, perhaps a new one, unless the record is malformed. */
+char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
 int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now);

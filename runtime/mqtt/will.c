@@ -76,7 +76,10 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
                                        .msg_id = msg_id,
                                        .lines = codec_out_slice(&lines),
                                        .reply = codec_out_slice(&reply)};
-    mqtt_distribute(s, &p, NULL);
+    if (codec_out_ok(&lines) && codec_out_ok(&reply))
+        mqtt_distribute(s, &p, NULL);
+    else
+        log_err(s->account->host->clients->log, "out of memory: an MQTT will is lost");
     free(lines.ptr);
     free(reply.ptr);
 }
@@ -138,9 +141,8 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 {
     struct mqtt_will *w = ctx;
     struct mqtt_lifecycle now = s->lifecycle;
-    if (mqtt_response_has(answer, answer->has_message))
-        free(mqtt_record_lifecycle(answer->message.data, &now));
-    else if (answer->error.err_code != MQTT_JS_NO_MESSAGE && mqtt_reaper_keep_will(s, w))
+    free(mqtt_record_lifecycle(answer, &now));
+    if (answer->has_error && answer->error.err_code != MQTT_JS_NO_MESSAGE && mqtt_reaper_keep_will(s, w))
         return;
     if (now.connected == s->lifecycle.connected)
         mqtt_will_publish(s->account, s->loop, s->hash, w);

@@ -140,7 +140,7 @@ enum store_rc tier_file_read(struct disk *disk, const struct store_keys *keys, c
     char path[DISK_PATH_MAX];
     struct byte_buf bytes = {0};
     enum store_rc rc =
-        files_path(path, dir, TIER_FILE) ? files_read(disk, path, FILE_MAX, &bytes) : STORE_NOT_FOUND;
+        files_path(path, dir, TIER_FILE) ? files_read(disk, path, FILE_MAX, &bytes) : STORE_INVALID;
     if (rc == STORE_OK)
         rc = tier_file_decode(keys, buf_view(&bytes), m, outdated);
     buf_free(&bytes);

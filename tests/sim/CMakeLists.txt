@@ -58,6 +58,7 @@ target_link_libraries(mqtt-sim PRIVATE midge-sim)
 set_target_properties(mqtt-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_warnings_for(test_mqtt_cases.c)
 midge_test(test_mqtt_cases test_mqtt_cases.c)
+target_link_libraries(test_mqtt_cases PRIVATE midge-sim-alloc)
 midge_test(test_mqtt_sim test_mqtt_sim.c)
 target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
                     -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own)

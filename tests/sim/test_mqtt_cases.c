@@ -1,4 +1,5 @@
 /* MQTT on simulated servers: the replicas of its streams, and what it does when a request fails. */
+#include "sim/sim_alloc.h"
 #include "sim/sim_bytes.h"
 #include "sim/sim_disk.h"
 #include "unit.h"
@@ -62,14 +63,14 @@ static bool has_logged(const char *text)
     return fflush(log_file) == 0 && strstr(logged, text) != NULL;
 }
 
-/* Sends a packet, and returns whether exactly this reply comes. */
+/* Sends a packet, and returns whether this reply comes next. */
 static bool exchange(struct sim_client *c, slice packet, slice reply)
 {
     sim_client_put(c, packet);
     for (int i = 0; i < 1000 && sim_client_received(c).len < reply.len && !sim_client_is_closed(c); i++)
         sim_server_run(servers[0], SECOND / 100);
-    bool same = slice_eq(sim_client_received(c), reply);
-    sim_client_consume(c, sim_client_received(c).len);
+    bool same = slice_starts(sim_client_received(c), reply);
+    sim_client_consume(c, same ? reply.len : 0);
     return same;
 }
 
@@ -161,10 +162,59 @@ static void a_full_disk_acknowledges_no_qos2_message(void)
     end();
 }
 
+/* Sends the publisher's packet, and again on a new connection if the reply does not come. */
+static bool complete(struct sim_client **c, slice packet, slice reply)
+{
+    if (exchange(*c, packet, reply))
+        return true;
+    sim_server_run(servers[0], 5 * SECOND);
+    *c = log_in(0, 'p', true);
+    return exchange(*c, packet, reply);
+}
+
+static void no_failed_allocation_loses_a_qos2_message(void)
+{
+    bool has_failed = true;
+    for (uint64_t n = 1; has_failed; n++) {
+        sim_client_close(open_with_subscriber());
+        struct sim_client *c = log_in(0, 'p', false);
+        sim_alloc_fail(NULL, n);
+        bool ok = complete(&c, SLICE_LIT("\x35\6\0\1t\0\1m"), PUBREC) && complete(&c, PUBREL, PUBCOMP);
+        has_failed = sim_alloc_has_failed();
+        sim_alloc_fail(NULL, 0);
+        ok = ok && api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":1,");
+        c = log_in(0, 's', true);
+        sim_server_run(servers[0], 5 * SECOND);
+        ok = ok && slice_eq(sim_client_received(c), PUBLISH);
+        if (!ok)
+            sim_alloc_print_failure();
+        CU_ASSERT_TRUE(ok);
+        end();
+    }
+}
+
+/* The mapping loses the deletion of an old Go server's session stream, so its transfer is repeated. */
+static void a_late_transfer_keeps_the_newer_session(void)
+{
+    add_server("", JETSTREAM "mappings { \"$JS.API.STREAM.DELETE.*\": lost }");
+    NEED(api_says("$JS.API.STREAM.CREATE.$MQTT_sess_a", "{\"name\":\"$MQTT_sess_a\"}", "did_create"));
+    NEED(api_says("$MQTT_sess_a", "{\"id\":\"s\"}", "\"seq\":1"));
+    struct sim_client *c = log_in(0, 's', true);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\2"), SLICE_LIT("\x90\3\0\1\2")));
+    sim_client_close(c);
+    c = log_in(0, 'p', false);
+    NEED(exchange(c, PUBLISH, PUBREC) && exchange(c, PUBREL, PUBCOMP));
+    sim_server_run(servers[0], 20 * SECOND);
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', true), SLICE_EMPTY, PUBLISH));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(three_servers_survive_each_one),
     UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
     UNIT_TEST(a_cluster_that_has_grown_warns),
     UNIT_TEST(a_full_disk_acknowledges_no_qos2_message),
+    UNIT_TEST(no_failed_allocation_loses_a_qos2_message),
+    UNIT_TEST(a_late_transfer_keeps_the_newer_session),
 };
 UNIT_MAIN("MQTT, scripted cases", tests)
