@@ -30,7 +30,9 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   bench page              measure the servers for docs/performance.md in one run
   bench chart             redraw docs/performance.svg
   fuzz [NAME] [SECONDS]   run one fuzzer, or each in turn; fuzz keep [NAME] adds what they found to the seeds
-  coverage [FILE]         report the branches of the codec toolkit that its unit tests take; with FILE, those not taken
+  coverage                run the gate's tests, and report the lines and branches that they take, by directory and as HTML
+  coverage codec          the same for the codec toolkit under its own unit tests
+  coverage PATH           list the branches of a file or directory that the last of those runs did not take
   parity                  play all scenarios on midge and on the Go server, and rewrite docs/evidence.md
   parity differences      rewrite differences.md from docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]

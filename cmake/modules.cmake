@@ -20,12 +20,15 @@ elseif(MIDGE_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread -fno-omit-frame-pointer -gline-tables-only -O1)
     add_link_options(-fsanitize=thread)
 elseif(MIDGE_SANITIZE STREQUAL "coverage")
-    add_compile_options(-fprofile-instr-generate -fcoverage-mapping -g -O1)
+    # Relocated counters lie in a mapped file, so the counts of a server survive its kill. Without atomic updates, a
+    # race would make an untaken branch look taken, because most counts are differences of two counters.
+    add_compile_options(-fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic
+        "SHELL:-mllvm -runtime-counter-relocation" -g0 -O1)
     add_link_options(-fprofile-instr-generate)
 endif()
 # The default linker takes minutes for the hundreds of instrumented test programs.
 find_program(MIDGE_MOLD ld.mold)
-if(MIDGE_MOLD AND MIDGE_SANITIZE MATCHES "^(address|thread)$" AND NOT MIDGE_FUZZ)
+if(MIDGE_MOLD AND MIDGE_SANITIZE AND NOT MIDGE_FUZZ)
     string(APPEND CMAKE_EXE_LINKER_FLAGS " -fuse-ld=mold")
 endif()
 if(MIDGE_FUZZ)

@@ -1,43 +1,62 @@
 #!/usr/bin/env bash
-# How much of the codec toolkit its own unit tests take: lines and branches of each file of runtime/codec, of
-# runtime/base/s2* and of each grammar's generated code. `coverage.sh FILE` (runtime/codec/ws.c) prints the branches
-# of that file that are never taken one way instead. Fails when the hand-written codecs fall below FLOOR percent of
-# branches (95).
+# coverage.sh: runs the gate's tests on an instrumented build. It prints the lines and branches that they take in each
+# directory, and writes build/coverage/html. The replays of the fuzzers' seeds are left out, because most check no result.
+# coverage.sh codec: runs only the codec toolkit's own unit tests, and reports each of its files. It fails if they take
+# less than FLOOR percent (95) of the hand-written branches.
+# coverage.sh PATH: prints the untaken branches of a file or directory. It measures first if there is no earlier result.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-out=build/coverage floor=${FLOOR:-95}
+out=build/coverage status=0
 
-tests=(test_capture test_event_data test_s2)
-for src in tests/unit/test_codec_*.c; do tests+=("$(basename "$src" .c)"); done
-./build.sh build coverage "${tests[@]}"
-rm -rf "$out/profiles"
-objects=()
-for t in "${tests[@]}"; do
-    LLVM_PROFILE_FILE=$out/profiles/$t.profraw "$out/tests/$t" >"$out/$t.log" || { cat "$out/$t.log" && exit 1; }
-    objects+=(-object "$out/tests/$t")
-done
-llvm-profdata-14 merge -o "$out/all.profdata" "$out"/profiles/*.profraw
+llvm() { "$(tools/llvm.sh "$1")" "${@:2}"; }
 
-if [ $# -gt 0 ]; then
-    llvm-cov-14 show "${objects[@]:1}" -instr-profile="$out/all.profdata" -show-branches=count |
-        awk -v file="/$1:" '
-            /^\// { ours = index($0, file) > 0 }
-            !ours || /Folded/ { next }
-            /^ *[0-9]+\|/ { line = $0 }
-            /Branch \(.*(True|False): 0[],]/ { if (line != last) print line; last = line; print }'
-    exit 0
-fi
-# Columns 8 to 10 are lines, 11 to 13 branches.
-report() { llvm-cov-14 report "${objects[@]:1}" -instr-profile="$out/all.profdata" | grep -E "^$1"; }
-table() {
-    awk -v title="$1" -v floor="$2" '
-        { lines += $8; missed += $9; branches += $11; untaken += $12
-          printf "%-34s %6d %7.2f %% %8d %7.2f %%\n", $1, $8, percent($8, $9), $11, percent($11, $12) }
-        function percent(all, not) { return all ? 100 * (all - not) / all : 100 }
-        END { printf "%-34s %6d %7.2f %% %8d %7.2f %%\n\n", title, lines, percent(lines, missed), branches,
-                  percent(branches, untaken); exit percent(branches, untaken) < floor }'
+# measure CTEST-OPTION...: runs tests and merges their counts. A failed test sets `status`, and the report still follows.
+measure() {
+    rm -rf "$out/profiles"
+    LLVM_PROFILE_FILE=$PWD/$out/profiles/%m%c.profraw tools/run_tests.py "$out" "$@" >&2 || status=1
+    llvm llvm-profdata merge -sparse -o "$out/all.profdata" "$out"/profiles/*.profraw
+    rm -r "$out/profiles"
 }
-printf '%-34s %6s %9s %8s %9s\n' file lines taken branches taken
-report 'runtime/(codec/|base/s2_)' | table 'hand-written' "$floor" || low=1
-report gen/ | table 'generated' 0
-[ -z "${low:-}" ] || { echo "coverage: below $floor %" && exit 1; }
+
+measure_server() {
+    tools/deps.sh test
+    tests/prepare.sh gate || echo "coverage: a peer is missing, and the tests that need it are skipped" >&2
+    [ ! -x build/peer/nats-server ] || export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server}
+    ./build.sh build coverage
+    measure -LE soak -E '^(fuzz_.*|scenarios_sanitized)$' --timeout 1200
+    printf '%s\n' "$out"/midge{,-cli,-creds,-store,-decode,-capture} "$out/lib/libmidge.so" >"$out/programs"
+}
+
+measure_codec() {
+    local source tests=(test_capture test_event_data test_s2)
+    for source in tests/unit/test_codec_*.c; do tests+=("$(basename "$source" .c)"); done
+    ./build.sh build coverage "${tests[@]}"
+    measure -R "^($(IFS='|' && echo "${tests[*]}"))\$"
+    printf '%s\n' "${tests[@]/#/$out/tests/}" >"$out/programs"
+}
+
+# cov VERB OPTION...: runs llvm-cov on the last measurement.
+cov() {
+    local programs
+    mapfile -t programs < <(sed '2,$s/^/-object=/' "$out/programs")
+    llvm llvm-cov "$1" "${programs[@]}" -instr-profile="$out/all.profdata" -ignore-filename-regex='^/usr/' "${@:2}"
+}
+
+case ${1:-} in
+'')
+    measure_server
+    cov show -format=html -show-branches=count -show-instantiations=false -output-dir="$out/html"
+    cov export -summary-only | tools/coverage_table.py server
+    echo "The report is $out/html/index.html"
+    ;;
+codec)
+    measure_codec
+    cov export -summary-only | tools/coverage_table.py codec "${FLOOR:-95}"
+    ;;
+*)
+    [ -e "$1" ] || { echo "usage: ./build.sh coverage [codec | PATH]" >&2 && exit 2; }
+    [ -f "$out/programs" ] || measure_server
+    cov export -format=lcov -skip-functions | tools/coverage_table.py untaken "$1"
+    ;;
+esac
+exit "$status"
