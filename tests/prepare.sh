@@ -103,7 +103,7 @@ download_peer() {
     : >"$peer/none.list"
     private_apt apt-get update >&2 || say "cannot read all package lists of: ${suites[*]}"
     version=$(private_apt apt-cache madison nats-server | awk '{ print $3 }' | nearest_version) ||
-        { say "Debian has no nats-server $go_version or later"; return 1; }
+        { say "the package lists have no nats-server $go_version or later"; return 1; }
     (cd "$peer" && private_apt apt-get download "nats-server=$version" >&2 &&
         mv nats-server_*.deb "$packages/nats-server_${version#*:}_$(dpkg --print-architecture).deb")
 }
