@@ -11,8 +11,9 @@ set(GRAMMAR_COMMON ${GRAMMAR_RAGEL})
 list(FILTER GRAMMAR_COMMON INCLUDE REGEX "_common\\.rl$")
 list(FILTER GRAMMAR_RAGEL EXCLUDE REGEX "_common\\.rl$")
 set(GEN_DIR ${PROJECT_SOURCE_DIR}/gen)
+set(SERVER_GRAMMARS "/(address|config|cron|timestamp|url)\\.(re|c)$") # These are not in the codec library.
 if(MIDGE_CODEC_ONLY)
-    list(FILTER GRAMMAR_RE2C EXCLUDE REGEX "/config\\.re$") # the server's configuration language
+    list(FILTER GRAMMAR_RE2C EXCLUDE REGEX "${SERVER_GRAMMARS}")
     if(RAGEL AND RE2C) # another project's copy of the source may be read-only
         set(GEN_DIR ${PROJECT_BINARY_DIR}/gen)
         file(MAKE_DIRECTORY ${GEN_DIR})
@@ -35,7 +36,7 @@ foreach(src ${GRAMMAR_RE2C})
     get_filename_component(name ${src} NAME_WE)
     set(out ${GEN_DIR}/${name}.c)
     if(RE2C)
-        add_custom_command(OUTPUT ${out} DEPENDS ${src} VERBATIM
+        add_custom_command(OUTPUT ${out} DEPENDS ${src} ${PROJECT_SOURCE_DIR}/grammar/whole_text.inc VERBATIM
             COMMAND ${PROJECT_SOURCE_DIR}/tools/generate.sh re2c ${src} ${out}
             WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} COMMENT "re2c grammar/${name}.re")
     endif()

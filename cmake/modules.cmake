@@ -59,12 +59,12 @@ function(midge_warnings_for)
     midge_lower_optimization(${ARGN})
 endfunction()
 
-# The public library: runtime/codec and the grammars, without the configuration language. Its objects export only the
+# The public library: runtime/codec and the grammars, without the server's own. Its objects export only the
 # symbols that <midge/*.h> marks with CODEC_API. runtime/codec/install.cmake makes the libraries of them.
 macro(midge_public_codec)
     file(GLOB codec_sources CONFIGURE_DEPENDS runtime/codec/*.c)
     set(public_gen ${GEN_SOURCES})
-    list(REMOVE_ITEM public_gen ${GEN_DIR}/config.c)
+    list(FILTER public_gen EXCLUDE REGEX "${SERVER_GRAMMARS}")
     midge_warnings_for(${codec_sources})
     add_library(midge-codec-objects OBJECT ${codec_sources} ${public_gen})
     set_target_properties(midge-codec-objects PROPERTIES C_VISIBILITY_PRESET hidden)
@@ -77,12 +77,14 @@ macro(midge_public_codec)
     include(runtime/codec/install.cmake)
 endmacro()
 
-# midge-codec is what the server links: the objects of the public library, the configuration language and runtime/base.
+# midge-codec is what the server links: the objects of the public library, the server's own grammars and runtime/base.
 macro(midge_codec_library)
     midge_public_codec()
     file(GLOB base_sources CONFIGURE_DEPENDS runtime/base/*.c)
     midge_warnings_for(${base_sources})
-    add_library(midge-codec STATIC ${base_sources} ${GEN_DIR}/config.c $<TARGET_OBJECTS:midge-codec-objects>)
+    set(server_gen ${GEN_SOURCES})
+    list(FILTER server_gen INCLUDE REGEX "${SERVER_GRAMMARS}")
+    add_library(midge-codec STATIC ${base_sources} ${server_gen} $<TARGET_OBJECTS:midge-codec-objects>)
     target_include_directories(midge-codec PUBLIC runtime/include runtime)
     target_link_libraries(midge-codec PUBLIC Threads::Threads m)
     midge_precompile(midge-codec)

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/s2.h"
 #include "base/text_file.h"
+#include "base/timestamp.h"
 #include "base/zone.h"
 #include "base/zone_rule.h"
 #include "delivery/delivery.h"
@@ -345,7 +346,7 @@ static void addresses_and_queries(slice text)
     int seconds;
     bool detail;
     fuzz_check(!cidr_block_parse(text, &net) || net.bits <= 128);
-    fuzz_check(!restriction_parse_time(text, &seconds) || (seconds >= 0 && seconds < 24 * 3600));
+    fuzz_check(!timestamp_read_time_of_day(text, &seconds) || (seconds >= 0 && seconds < 24 * 3600));
     fuzz_check(!dial_read_address(text, &host, &port) || host.len < text.len);
     websocket_origin_read(text, &origin);
     struct codec_arena arena = {.ptr = malloc(4 * text.len + 1), .cap = 4 * text.len};

@@ -111,7 +111,8 @@ def main() -> None:
     tree, out, version = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
     public = join_headers(tree / "runtime/include", "midge")
     private = join_headers(tree / "runtime", "codec")
-    generated = sorted(path for path in (tree / "gen").glob("*.c") if path.name != "config.c")
+    # The server's own grammars implement headers of runtime/base.
+    generated = sorted(path for path in (tree / "gen").glob("*.c") if '#include "base/' not in path.read_text())
     if not generated:
         sys.exit(f"amalgamate: {tree}/gen has no generated parsers")
     taken = private_names(public + private)

@@ -7,7 +7,7 @@ trap 'rm -f "$tmp"' EXIT
 rel=${src#"$PWD"/}
 case $tool in
 ragel) ragel -C -G2 ${GEN_NO_LINES:+-L} -I grammar -o "$tmp" "$rel" ;;
-re2c) re2c -c -W -Werror --no-generation-date ${GEN_NO_LINES:+-i} -o "$tmp" "$rel" ;;
+re2c) re2c -c -W -Werror -Wno-nondeterministic-tags -I grammar --no-generation-date ${GEN_NO_LINES:+-i} -o "$tmp" "$rel" ;;
 esac
 # #line directives name the temporary file; name the real one.
 sed -i "s#$(basename "$tmp")#$(basename "$out")#" "$tmp"

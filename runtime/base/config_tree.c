@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/path.h"
 #include "base/text_file.h"
+#include "base/timestamp.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -326,23 +327,12 @@ static bool add_float(struct parser *p, const struct cfg_item *item)
     return set_value(p, v);
 }
 
-static unsigned two_digits(const uint8_t *p)
-{
-    return (unsigned)(p[0] - '0') * 10 + (unsigned)(p[1] - '0');
-}
-
 /* The lexer has seen to the shape: YYYY-MM-DDTHH:MM:SSZ. */
 static bool add_datetime(struct parser *p, const struct cfg_item *item)
 {
-    const uint8_t *s = item->text.ptr;
-    unsigned year = two_digits(s) * 100 + two_digits(s + 2), month = two_digits(s + 5),
-             day = two_digits(s + 8);
-    bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    unsigned days = month == 2                                              ? (leap ? 29 : 28)
-                    : month == 4 || month == 6 || month == 9 || month == 11 ? 30
-                                                                            : 31;
-    if (month < 1 || month > 12 || day < 1 || day > days || two_digits(s + 11) > 23 ||
-        two_digits(s + 14) > 59 || two_digits(s + 17) > 59)
+    struct timestamp time;
+    struct timestamp_error error;
+    if (!timestamp_read(item->text, &time, &error))
         return fail(p, "expected Zulu formatted DateTime, but got '%.*s'", S(item->text));
     return add_string(p, item, CFG_DATETIME);
 }

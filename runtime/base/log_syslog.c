@@ -5,9 +5,11 @@
  *
  * Each line ends in LF. A datagram is a line; on a stream LF separates them. */
 #include "base/container_of.h"
+#include "base/address.h"
 #include "base/errtext.h"
 #include "base/log_patience.h"
 #include "base/time_text.h"
+#include "base/url.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -80,29 +82,14 @@ static int connect_local(struct syslog_sink *s)
     return -ENOENT;
 }
 
-/* "host:port" or "[v6]:port" into its parts. */
-static bool split_address(const char *address, char *host, char *port)
-{
-    const char *colon = strrchr(address, ':');
-    if (colon == NULL || strlen(colon + 1) >= 32)
-        return false;
-    size_t len = (size_t)(colon - address);
-    const char *from = address;
-    if (len >= 2 && from[0] == '[' && from[len - 1] == ']') {
-        from++;
-        len -= 2;
-    }
-    memcpy(host, from, len);
-    host[len] = '\0';
-    memcpy(port, colon + 1, strlen(colon + 1) + 1);
-    return true;
-}
-
 static int connect_net(const struct syslog_sink *s)
 {
     char host[sizeof s->address], port[32];
-    if (!split_address(s->address, host, port))
+    const struct address to = address_read(slice_str(s->address));
+    if (!to.has_port || to.port.len >= sizeof port)
         return -EINVAL;
+    snprintf(host, sizeof host, "%.*s", LOG_SLICE(to.host));
+    snprintf(port, sizeof port, "%.*s", LOG_SLICE(to.port));
     struct addrinfo hints = {.ai_socktype = s->stream ? SOCK_STREAM : SOCK_DGRAM}, *list;
     if (getaddrinfo(host[0] == '\0' ? NULL : host, port, &hints, &list) != 0)
         return -EHOSTUNREACH;
@@ -189,24 +176,22 @@ static void syslog_close(struct log_sink *sink)
 
 static bool parse_remote(struct syslog_sink *s, const char *remote, char *err)
 {
-    const char *sep = strstr(remote, "://");
-    size_t len = sep == NULL ? 0 : (size_t)(sep - remote);
-    slice scheme = slice_make(remote, len);
-    const char *rest = sep == NULL ? remote : sep + 3;
+    const struct url url = url_read(slice_str(remote), URL_SERVER);
+    slice scheme = url.scheme;
     bool udp = slice_eq_str(scheme, "udp"), tcp = slice_eq_str(scheme, "tcp"),
          path = slice_eq_str(scheme, "unix");
     if (!udp && !tcp && !path) {
-        snprintf(err, LOG_ERROR_MAX, "error invalid network type: \"%.*s\"", (int)(len < 64 ? len : 64),
-                 remote);
+        snprintf(err, LOG_ERROR_MAX, "error invalid network type: \"%.*s\"",
+                 LOG_SLICE(slice_first(scheme, 64)));
         return false;
     }
-    if (strlen(rest) >= sizeof s->address) {
+    if (url.rest.len >= sizeof s->address) {
         snprintf(err, LOG_ERROR_MAX, "error connecting to syslog: \"address too long\"");
         return false;
     }
     s->stream = tcp;
     s->family = path ? AF_UNIX : AF_UNSPEC;
-    memcpy(s->address, rest, strlen(rest) + 1);
+    memcpy(s->address, url.rest.ptr, url.rest.len + 1);
     return true;
 }
 

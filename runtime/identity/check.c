@@ -1,5 +1,6 @@
 #include "identity/check.h"
 
+#include "base/timestamp.h"
 #include "identity/rate_tags.h"
 #include "base/zone.h"
 #include "identity/restrictions.h"
@@ -111,7 +112,7 @@ static void check_hour(struct check *c, slice text, const char *missing, const c
     int seconds;
     if (text.len == 0)
         check_blocking(c, "%s", missing);
-    else if (!restriction_parse_time(text, &seconds))
+    else if (!timestamp_read_time_of_day(text, &seconds))
         check_quoted(c, bad, text, "");
 }
 

@@ -1,5 +1,6 @@
 #include "identity/restrictions.h"
 
+#include "base/timestamp.h"
 #include "base/zone.h"
 
 #include <arpa/inet.h>
@@ -72,25 +73,11 @@ bool restriction_allows_address(const struct codec_json_strings *cidrs, const ch
 
 /* ---- hours ---- */
 
-static int two_digits(const uint8_t *p)
-{
-    return p[0] >= '0' && p[0] <= '9' && p[1] >= '0' && p[1] <= '9' ? (p[0] - '0') * 10 + p[1] - '0' : 100;
-}
-
-bool restriction_parse_time(slice text, int *seconds)
-{
-    if (text.len != 8 || text.ptr[2] != ':' || text.ptr[5] != ':')
-        return false;
-    int h = two_digits(text.ptr), m = two_digits(text.ptr + 3), s = two_digits(text.ptr + 6);
-    *seconds = h * 3600 + m * 60 + s;
-    return h < 24 && m < 60 && s < 60;
-}
-
 /* For how long from that second of the day on; 0: it is outside. */
 static int64_t time_left(const struct claim_window *w, int64_t now)
 {
     int start, end;
-    if (!restriction_parse_time(w->start, &start) || !restriction_parse_time(w->end, &end))
+    if (!timestamp_read_time_of_day(w->start, &start) || !timestamp_read_time_of_day(w->end, &end))
         return 0;
     if (start <= end)
         return now >= start && now < end ? end - now : 0;

@@ -23,9 +23,6 @@ bool restriction_allows_address(const struct codec_json_strings *cidrs, const ch
 
 /* ---- hours ---- */
 
-/* Parses "HH:MM:SS" into seconds since midnight. Returns false if it is invalid. */
-bool restriction_parse_time(slice text, int *seconds);
-
 /* Returns whether the time windows allow a connection at `now` (Unix seconds). If so, `*left` is the
  * number of seconds until the window ends, or 0 if there are no windows. An unknown time zone allows none. */
 bool restriction_allows_time(const struct claim_user_limits *l, int64_t now, int64_t *left);

@@ -1,5 +1,6 @@
 #include "server/cli/dial_private.h"
 
+#include "base/url.h"
 #include "identity/jwt.h"
 #include "identity/nkey.h"
 #include "net/tls.h"
@@ -14,14 +15,13 @@ enum { DEFAULT_PORT = 4222, CREDS_MAX = 2 << 20 };
 
 struct server_url dial_parse_url(slice text)
 {
-    const uint8_t *mark = text.len == 0 ? NULL : memmem(text.ptr, text.len, "://", 3);
-    slice scheme = mark == NULL ? SLICE_LIT("nats") : slice_first(text, (size_t)(mark - text.ptr));
+    const struct url parts = url_read(text, URL_SERVER);
+    slice scheme = parts.has_scheme ? parts.scheme : SLICE_LIT("nats");
     struct http_url *u = cli_alloc(sizeof *u);
     if (!slice_eq_str(scheme, "nats") && !slice_eq_str(scheme, "tls"))
         cli_fail(CLI_USAGE, "a server's URL must begin with nats:// or tls://, not %.*s://", CLI_S(scheme));
     const char *wrong = /* the authority has the same syntax in both */
-        http_url_parse(cli_format("http://%.*s", CLI_S(slice_from(text, mark == NULL ? 0 : scheme.len + 3))),
-                       u);
+        http_url_parse(cli_format("http://%.*s", CLI_S(parts.rest)), u);
     if (wrong != NULL)
         cli_fail(CLI_USAGE, "a server's URL is not valid: %s", wrong); /* the text may hold a password */
     struct server_url url = {.host = u->host,

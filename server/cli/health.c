@@ -1,5 +1,6 @@
 /* midge health: the check for containers, service managers and scripts. */
 #include "server/cli/api.h"
+#include "base/url.h"
 #include "server/cli/commands.h"
 #include "server/cli/dial_private.h"
 #include "server/cli/json.h"
@@ -21,15 +22,14 @@ const struct flag health_flags[] = {
 /* Both checks return NULL, or what is wrong. */
 static const char *check_monitoring(const char *url, enum cli_exit *code)
 {
-    const char *path = strchr(strstr(url, "://") + 3, '/');
+    const struct url parts = url_read(slice_str(url), URL_SERVER);
     char error[HTTP_ERROR_MAX];
     size_t len;
-    if (path == NULL || path[1] == '\0')
-        url = cli_str(cli_format("%s%shealthz", url, path == NULL ? "/" : ""));
+    if (parts.target.len <= 1)
+        url = cli_str(cli_format("%s%shealthz", url, parts.target.len == 0 ? "/" : ""));
     const struct http_request request = {.env = cli_env(),
                                          .url = url,
-                                         .tls =
-                                             strncmp(url, "https", strlen("https")) == 0 ? dial_tls() : NULL,
+                                         .tls = slice_eq_str(parts.scheme, "https") ? dial_tls() : NULL,
                                          .timeout_ns = settings_get()->timeout,
                                          .max_body = REPLY_MAX};
     uint8_t *body = http_fetch(&request, &len, error);
@@ -73,8 +73,8 @@ static const char *check_client_port(enum cli_exit *code)
 void run_health(void)
 {
     const char *url = operand(0) != NULL ? operand(0) : settings_get()->urls;
-    bool http =
-        strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0;
+    slice scheme = url_read(slice_str(url), URL_SERVER).scheme;
+    bool http = slice_eq_str(scheme, "http") || slice_eq_str(scheme, "https");
     if (!http && operand(0) != NULL)
         cli_fail(CLI_USAGE, "the URL must begin with http:// or https://; name a client port with --server");
     for (int64_t end = cli_now() + flag_number("wait", 0);; cli_sleep(RETRY_PAUSE)) {

@@ -1,5 +1,6 @@
 /* The command line without its secrets. */
 #include "base/arena.h"
+#include "base/url.h"
 #include "server/config/flags.h"
 
 #define REDACTED "[REDACTED]"
@@ -11,13 +12,9 @@ static slice redact_urls(struct arena *arena, slice list)
     while (list.len > 0) {
         const uint8_t *comma = memchr(list.ptr, ',', list.len);
         slice url = comma == NULL ? list : slice_first(list, (size_t)(comma - list.ptr));
-        const uint8_t *at = url.len == 0 ? NULL : memrchr(url.ptr, '@', url.len);
-        const uint8_t *scheme = url.len == 0 ? NULL : memmem(url.ptr, url.len, "://", 3);
-        size_t from = scheme == NULL ? 0 : (size_t)(scheme - url.ptr) + 3;
-        bool secret = at != NULL && (size_t)(at - url.ptr) >= from;
-        slice head = slice_first(url, secret ? from : url.len),
-              tail = slice_from(url, secret ? (size_t)(at - url.ptr) : url.len);
-        slice parts[5] = {out, head, secret ? SLICE_LIT(REDACTED) : SLICE_EMPTY, tail,
+        const struct url u = url_read(url, URL_WITHOUT_PATH);
+        slice parts[5] = {out, slice_first(url, url.len - u.rest.len),
+                          u.has_login ? SLICE_LIT(REDACTED "@") : SLICE_EMPTY, u.address,
                           comma == NULL ? SLICE_EMPTY : SLICE_LIT(",")};
         out = arena_concat(arena, parts, 5);
         list = slice_from(list, url.len + (comma == NULL ? 0 : 1));

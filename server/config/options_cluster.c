@@ -1,6 +1,8 @@
 /* The cluster block. */
 #include "server/config/options_cluster_private.h"
 
+#include "base/address.h"
+#include "base/url.h"
 #include "server/config/options_compression.h"
 
 #include <stdlib.h>
@@ -248,10 +250,9 @@ static bool apply_listen(struct opt_reader *r, slice text)
     c->port = 0;
     if (text.len == 0)
         return true;
-    const uint8_t *colon = memrchr(text.ptr, ':', text.len);
-    bool any = colon != NULL && slice_eq_str(slice_from(text, (size_t)(colon - text.ptr)), ":-1");
+    bool any = slice_eq_str(address_read(url_read(text, URL_WITHOUT_PATH).address).port, "-1");
     if (any) /* a free port */
-        text.len = (size_t)(colon - text.ptr);
+        text.len -= strlen(":-1");
     if (!opt_read_url(r, text, any ? 1 : 0, &url) || url.port == 0)
         return bare_error(r, "missing port in address");
     if (url.user.len > 0 && url.password.len == 0)

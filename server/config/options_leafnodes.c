@@ -1,6 +1,7 @@
 /* The leafnodes block: docs/spec/config.md 9. */
 #include "server/config/options_leafnodes_private.h"
 
+#include "base/url.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
 #include <midge/nkeys.h>
@@ -183,9 +184,8 @@ static bool set_urls(struct opt_reader *r, void *into, const struct cfg_entry *e
         slice text = texts.items[i];
         if (e->value->type == CFG_LIST && opt_is_repeated(r, e->value->list, i, "leafnode"))
             continue;
-        uint16_t port = slice_starts(text, SLICE_LIT("ws://"))    ? 80
-                        : slice_starts(text, SLICE_LIT("wss://")) ? 443
-                                                                  : PORT;
+        slice scheme = url_read(text, URL_SERVER).scheme;
+        uint16_t port = slice_eq_str(scheme, "ws") ? 80 : slice_eq_str(scheme, "wss") ? 443 : PORT;
         if (!opt_read_url(r, text, port, &remote->urls[remote->url_count]))
             opt_error(r, e->value, "error parsing leafnode url [%s]", opt_quote(r, texts.items[i]));
         else
@@ -253,7 +253,7 @@ static bool set_proxy_url(struct opt_reader *r, void *into, const struct cfg_ent
     slice text;
     if (!opt_string(r, e->value, &text))
         return false;
-    if (!opt_read_url(r, text, slice_starts(text, SLICE_LIT("https://")) ? 443 : 80, u))
+    if (!opt_read_url(r, text, slice_eq_str(url_read(text, URL_SERVER).scheme, "https") ? 443 : 80, u))
         u->host = SLICE_EMPTY; /* check_proxy says so */
     return true;
 }

@@ -1,6 +1,7 @@
 /* resolver: MEMORY, URL(...), or a folder with its options; resolver_tls. */
 #include "server/config/options_operator.h"
 
+#include "base/url.h"
 #include "server/config/options_read_private.h"
 #include <midge/duration.h>
 #include <sys/stat.h>
@@ -36,16 +37,14 @@ static slice url_in(slice text)
     return slice_first(rest, n);
 }
 
-static bool is_url(slice url)
+static bool is_url(slice text)
 {
-    slice rest = slice_starts(url, SLICE_LIT("http://"))    ? slice_from(url, 7)
-                 : slice_starts(url, SLICE_LIT("https://")) ? slice_from(url, 8)
-                                                            : SLICE_EMPTY;
-    for (size_t i = 0; i < rest.len; i++) {
-        if (rest.ptr[i] <= ' ' || rest.ptr[i] == 0x7f)
+    const struct url u = url_read(text, URL_SERVER);
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] <= ' ' || text.ptr[i] == 0x7f)
             return false;
     }
-    return rest.len > 0 && rest.ptr[0] != '/';
+    return (slice_eq_str(u.scheme, "http") || slice_eq_str(u.scheme, "https")) && u.authority.len > 0;
 }
 
 static void read_word(struct opt_reader *r, const struct cfg_value *v, struct opt_resolver *to)

@@ -1,5 +1,6 @@
 /* The keys of the file's top level. */
 #include "server/config/options_cluster_private.h"
+#include "base/address.h"
 #include "server/config/options_gateway_private.h"
 #include "server/config/options_leafnodes_private.h"
 #include "server/config/options_jetstream_private.h"
@@ -9,43 +10,6 @@
 
 /* ---- host and port ----------------------------------------------------------------------------------------
  */
-
-/* "host:port", "[v6]:port" or ":port" into its parts, by the rules of Go's net.SplitHostPort. */
-static bool split_host_port(slice s, slice *host, slice *port)
-{
-    const uint8_t *colon = s.len == 0 ? NULL : memrchr(s.ptr, ':', s.len);
-    if (colon == NULL)
-        return false;
-    size_t at = (size_t)(colon - s.ptr);
-    *host = slice_first(s, at);
-    *port = slice_from(s, at + 1);
-    if (s.ptr[0] == '[') {
-        const uint8_t *end = memchr(s.ptr, ']', s.len);
-        if (end == NULL || end + 1 != colon)
-            return false;
-        *host = slice_make(s.ptr + 1, at - 2);
-    } else if (memchr(s.ptr, ':', at) != NULL) {
-        return false;
-    }
-    return memchr(host->ptr, '[', host->len) == NULL && memchr(host->ptr, ']', host->len) == NULL &&
-           memchr(port->ptr, '[', port->len) == NULL && memchr(port->ptr, ']', port->len) == NULL;
-}
-
-/* A decimal number with an optional sign. */
-static bool parse_port(slice s, int64_t *port)
-{
-    size_t at = s.len > 0 && (s.ptr[0] == '-' || s.ptr[0] == '+') ? 1 : 0;
-    int64_t n = 0;
-    if (at == s.len)
-        return false;
-    for (size_t i = at; i < s.len; i++) {
-        if (s.ptr[i] < '0' || s.ptr[i] > '9' || n > INT64_MAX / 10 - 1)
-            return false;
-        n = n * 10 + (s.ptr[i] - '0');
-    }
-    *port = at == 1 && s.ptr[0] == '-' ? -n : n;
-    return true;
-}
 
 /* An empty value, as from an empty environment variable, must not leave the port open. */
 static bool read_http_credential(struct opt_reader *r, const struct cfg_entry *e, slice *out)
@@ -69,19 +33,20 @@ static bool set_http_password(struct opt_reader *r, void *into, const struct cfg
 
 void opt_read_listen(struct opt_reader *r, const struct cfg_value *v, slice *to_host, int *to_port)
 {
-    slice host, port;
+    const struct address a = address_read(v->type == CFG_STRING ? v->string : SLICE_EMPTY);
     int64_t number;
     if (v->type == CFG_INTEGER) {
         *to_host = SLICE_EMPTY;
         *to_port = opt_port(v->integer);
     } else if (v->type != CFG_STRING) {
         opt_error(r, v, "expected port or host:port, got %s", cfg_type_name(v->type));
-    } else if (!split_host_port(v->string, &host, &port)) {
+    } else if (a.flaw != ADDRESS_OK || !a.has_port) {
         opt_error(r, v, "could not parse address string %s", opt_quote(r, v->string));
-    } else if (!parse_port(port, &number)) {
-        opt_error(r, v, "could not parse port %s", opt_quote(r, port));
+    } else if (!address_read_port(a.port, PORT_SIGNED, &number) || number == INT64_MAX ||
+               number == -INT64_MAX) {
+        opt_error(r, v, "could not parse port %s", opt_quote(r, a.port));
     } else {
-        *to_host = arena_copy(r->arena, host);
+        *to_host = arena_copy(r->arena, a.host);
         *to_port = opt_port(number);
     }
 }

@@ -1,5 +1,6 @@
 /* relay.c: a transparent TCP proxy. */
 #include "server/decode/relay.h"
+#include "base/address.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -39,18 +40,14 @@ struct relay {
 
 bool relay_address_read(char *text, struct relay_address *a)
 {
-    char *colon = strrchr(text, ':'), *close = strchr(text, ']');
-    *a = (struct relay_address){NULL, text};
-    if (text[0] == '[') {
-        if (close == NULL || colon != close + 1)
-            return false;
-        *close = '\0';
-        *a = (struct relay_address){text + 1, colon + 1};
-    } else if (colon != NULL) {
-        *colon = '\0';
-        *a = (struct relay_address){colon == text ? NULL : text, colon + 1};
+    const struct address parts = address_read(slice_str(text));
+    int64_t port;
+    *a = (struct relay_address){NULL, parts.has_port ? (const char *)parts.port.ptr : text};
+    if (parts.has_port && parts.host.len > 0) {
+        a->host = (const char *)parts.host.ptr;
+        text[(size_t)(a->host - text) + parts.host.len] = '\0';
     }
-    return a->port[0] != '\0' && strspn(a->port, "0123456789") == strlen(a->port);
+    return address_read_port(slice_str(a->port), PORT_DIGITS, &port);
 }
 
 static struct addrinfo *resolve(const struct relay_address *a, int family, int flags, const char **problem)

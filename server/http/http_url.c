@@ -1,4 +1,6 @@
 #include "server/http/http_url.h"
+#include "base/address.h"
+#include "base/url.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -6,15 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-
-/* Returns the length of the prefix of `s` that has none of the bytes of `stops`. */
-static size_t span_until(slice s, const char *stops)
-{
-    size_t n = 0;
-    while (n < s.len && (s.ptr[n] == '\0' || strchr(stops, s.ptr[n]) == NULL))
-        n++;
-    return n;
-}
 
 /* Returns the offset of the last `c` in `s`, or `s.len`. */
 static size_t last_offset(slice s, char c)
@@ -32,41 +25,10 @@ static bool equal_ignoring_case(slice a, const char *b)
 
 static bool parse_number(slice text, unsigned max, unsigned *out)
 {
-    *out = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        if (!isdigit(text.ptr[i]) || (*out = *out * 10 + (unsigned)(text.ptr[i] - '0')) > max)
-            return false;
-    }
-    return text.len > 0;
-}
-
-static bool percent_decode(slice text, uint8_t *to, size_t *len)
-{
-    *len = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.ptr[i];
-        if (c == '%') {
-            if (text.len - i < 3 || !isxdigit(text.ptr[i + 1]) || !isxdigit(text.ptr[i + 2]))
-                return false;
-            c = (uint8_t)strtoul((char[]){(char)text.ptr[i + 1], (char)text.ptr[i + 2], '\0'}, NULL, 16);
-            i += 2;
-        }
-        to[(*len)++] = c;
-    }
-    return true;
-}
-
-/* Splits "host", "host:port", "[address]" or "[address]:port". */
-static bool split_host(slice text, slice *host, slice *port)
-{
-    bool bracket = slice_starts(text, SLICE_LIT("["));
-    size_t end = span_until(text, bracket ? "]" : ":");
-    if (bracket && end == text.len)
-        return false;
-    *host = slice_from(slice_first(text, end), bracket);
-    slice rest = slice_from(text, end + bracket);
-    *port = slice_from(rest, rest.len > 0);
-    return rest.len == 0 || rest.ptr[0] == ':';
+    int64_t n = 0;
+    bool valid = address_read_port(text, PORT_DIGITS, &n) && n <= max;
+    *out = (unsigned)n;
+    return valid;
 }
 
 static bool copy_host(slice host, char to[HTTP_HOST_MAX])
@@ -82,27 +44,20 @@ static bool copy_host(slice host, char to[HTTP_HOST_MAX])
     return true;
 }
 
-static const char *parse_authority(slice text, struct http_url *out)
+static const char *set_authority(const struct url *u, struct http_url *out)
 {
-    size_t at = last_offset(text, '@');
-    out->has_login = at < text.len;
-    out->user_len = out->password_len = 0;
-    if (out->has_login) {
-        slice login = slice_first(text, at), user = slice_first(login, span_until(login, ":"));
-        if (!percent_decode(user, out->login, &out->user_len) ||
-            !percent_decode(slice_from(login, user.len + (user.len < login.len)), out->login + out->user_len,
-                            &out->password_len))
-            return "invalid escape in the URL's credentials";
-        text = slice_from(text, at + 1);
-    }
-    slice host, port;
+    out->has_login = u->has_login;
+    if (!url_unescape(u->user, false, out->login, &out->user_len) ||
+        !url_unescape(u->password, false, out->login + out->user_len, &out->password_len))
+        return "invalid escape in the URL's credentials";
+    const struct address a = address_read(u->address);
     unsigned number = out->tls ? 443 : 80;
-    if (!split_host(text, &host, &port) || !copy_host(host, out->host))
+    if (a.flaw != ADDRESS_OK || !copy_host(a.host, out->host))
         return "invalid host in URL";
-    if (port.len > 0 && (!parse_number(port, UINT16_MAX, &number) || number == 0))
+    if (a.port.len > 0 && (!parse_number(a.port, UINT16_MAX, &number) || number == 0))
         return "invalid port in URL";
     out->port = (uint16_t)number;
-    out->port_given = port.len > 0;
+    out->port_given = a.port.len > 0;
     return NULL;
 }
 
@@ -125,40 +80,34 @@ static const char *set_target(struct http_url *url, slice prefix, slice rest)
     return NULL;
 }
 
-/* Parses what follows "//". */
-static const char *parse_from_authority(slice text, struct http_url *out)
+static const char *set_authority_and_target(const struct url *u, struct http_url *out)
 {
-    size_t end = span_until(text, "/?");
-    slice target = slice_from(text, end);
-    const char *error = parse_authority(slice_first(text, end), out);
-    return error != NULL
-               ? error
-               : set_target(out, slice_str(slice_starts(target, SLICE_LIT("/")) ? "" : "/"), target);
+    const char *error = set_authority(u, out);
+    return error != NULL ? error : set_target(out, slice_str(u->path.len > 0 ? "" : "/"), u->target);
 }
 
-/* Checks the length and the bytes of a URL, and removes its fragment. */
-static const char *check_text(slice *text)
+/* Checks the length and the bytes of a URL. */
+static const char *check_text(slice text)
 {
-    if (text->len >= HTTP_URL_MAX)
+    if (text.len >= HTTP_URL_MAX)
         return "URL too long";
-    for (size_t i = 0; i < text->len; i++) {
-        if (text->ptr[i] < ' ' || text->ptr[i] == 0x7f)
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
             return "invalid control character in URL";
     }
-    *text = slice_first(*text, span_until(*text, "#"));
     return NULL;
 }
 
 const char *http_url_parse(slice text, struct http_url *out)
 {
-    const char *error = check_text(&text);
+    const char *error = check_text(text);
     if (error != NULL)
         return error;
-    slice scheme = slice_first(text, span_until(text, ":")), rest = slice_from(text, scheme.len);
-    out->tls = equal_ignoring_case(scheme, "https");
-    if ((!out->tls && !equal_ignoring_case(scheme, "http")) || !slice_starts(rest, SLICE_LIT("://")))
+    const struct url u = url_read(text, URL_REFERENCE);
+    out->tls = equal_ignoring_case(u.scheme, "https");
+    if ((!out->tls && !equal_ignoring_case(u.scheme, "http")) || !u.has_authority)
         return "unsupported protocol scheme";
-    return parse_from_authority(slice_from(rest, 3), out);
+    return set_authority_and_target(&u, out);
 }
 
 /* ---- redirects ---- */
@@ -186,21 +135,21 @@ static void remove_dot_segments(char *target)
 
 const char *http_url_resolve(struct http_url *url, slice location)
 {
-    const char *error = check_text(&location);
-    if (error != NULL || location.len == 0)
+    const char *error = check_text(location);
+    const struct url u = url_read(location, URL_REFERENCE);
+    if (error != NULL || (!u.has_scheme && !u.has_authority && u.target.len == 0))
         return error;
-    slice path = slice_make(url->target, strcspn(url->target, "?"));
-    size_t first = span_until(location, ":/?");
-    if (first < location.len && location.ptr[first] == ':')
+    slice path = url_read(slice_str(url->target), URL_TARGET).path;
+    if (u.has_scheme)
         error = http_url_parse(location, url);
-    else if (slice_starts(location, SLICE_LIT("//")))
-        error = parse_from_authority(slice_from(location, 2), url);
-    else if (location.ptr[0] == '/')
-        error = set_target(url, SLICE_EMPTY, location);
-    else if (location.ptr[0] == '?')
-        error = set_target(url, path, location);
+    else if (u.has_authority)
+        error = set_authority_and_target(&u, url);
+    else if (u.path.len == 0)
+        error = set_target(url, path, u.target);
+    else if (u.path.ptr[0] == '/')
+        error = set_target(url, SLICE_EMPTY, u.target);
     else
-        error = set_target(url, slice_first(path, last_offset(path, '/') + 1), location);
+        error = set_target(url, slice_first(path, last_offset(path, '/') + 1), u.target);
     if (error == NULL)
         remove_dot_segments(url->target);
     return error;
@@ -242,7 +191,7 @@ static bool parse_ip(slice text, struct ip *out)
 static bool in_network(slice entry, slice host)
 {
     struct ip network, address;
-    size_t slash = span_until(entry, "/");
+    size_t slash = last_offset(entry, '/');
     if (!parse_ip(slice_first(entry, slash), &network) || !parse_ip(host, &address))
         return false;
     unsigned bits = network.bits;
@@ -268,16 +217,16 @@ static bool in_domain(slice domain, const char *host)
 
 static bool entry_matches(slice entry, const struct http_url *url)
 {
-    slice host, port;
+    const struct address a = address_read(entry);
     unsigned number;
     struct ip ip;
     if (slice_eq_str(entry, "*") || in_network(entry, slice_str(url->host)))
         return true;
-    if (!split_host(entry, &host, &port) ||
-        (port.len > 0 && (!parse_number(port, UINT16_MAX, &number) || number != url->port)))
+    if (a.flaw != ADDRESS_OK ||
+        (a.port.len > 0 && (!parse_number(a.port, UINT16_MAX, &number) || number != url->port)))
         return false;
-    return parse_ip(slice_str(url->host), &ip) ? in_network(host, slice_str(url->host))
-                                               : in_domain(host, url->host);
+    return parse_ip(slice_str(url->host), &ip) ? in_network(a.host, slice_str(url->host))
+                                               : in_domain(a.host, url->host);
 }
 
 static bool list_matches(const char *list, const struct http_url *url)
@@ -303,9 +252,10 @@ const char *http_proxy_for(const struct http_proxies *proxies, const struct http
 const char *http_proxy_parse(const char *setting, struct http_url *out)
 {
     slice text = slice_str(setting);
-    if (strstr(setting, "://") != NULL)
+    if (url_read(text, URL_SERVER).has_scheme)
         return http_url_parse(text, out);
-    const char *error = check_text(&text);
+    const char *error = check_text(text);
+    const struct url u = url_read(text, URL_FROM_AUTHORITY);
     out->tls = false;
-    return error != NULL ? error : parse_from_authority(text, out);
+    return error != NULL ? error : set_authority_and_target(&u, out);
 }

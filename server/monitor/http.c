@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/time_text.h"
+#include "base/url.h"
 #include "net/listener.h"
 #include "net/tls.h"
 #include "server/monitor/query.h"
@@ -228,18 +229,15 @@ void http_respond(struct http_request *r, const struct http_reply *reply)
 /* The target in its parts: "/path?query", or with scheme and host before it. */
 static void split_target(struct http_conn *c, size_t len)
 {
-    uint8_t *at = c->target, *end = c->target + len, *question;
-    if (len > 0 && *at != '/') {
-        uint8_t *host = memmem(at, len, "://", 3);
-        at = host == NULL ? end : memchr(host + 3, '/', (size_t)(end - host - 3));
-        at = at == NULL ? end : at;
-    }
-    question = memchr(at, '?', (size_t)(end - at));
-    question = question == NULL ? end : question;
-    c->request.query = question == end ? SLICE_EMPTY : slice_make(question + 1, (size_t)(end - question - 1));
-    size_t path = 0;
-    if (query_decode(slice_make(at, (size_t)(question - at)), false, at, &path))
-        c->request.path = slice_make(at, path); /* else it is none that anybody knows */
+    bool absolute = len > 0 && c->target[0] != '/';
+    const struct url url = url_read(slice_make(c->target, len), absolute ? URL_SERVER : URL_TARGET);
+    size_t decoded;
+    if (absolute && !url.has_scheme)
+        return;
+    c->request.query = url.query;
+    if (url_unescape(url.path, false, c->target, &decoded))
+        c->request.path =
+            slice_make(c->target, decoded); /* Otherwise it stays empty, and matches no route. */
 }
 
 static void on_request_line(struct http_conn *c, const struct codec_http_event *e)

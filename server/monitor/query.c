@@ -1,34 +1,11 @@
 #include "server/monitor/query.h"
+#include "base/url.h"
 
 #include <midge/quote.h>
 #include <stdio.h>
 #include <strings.h>
 
 #define SHOWN 128 /* bytes of a wrong value that are told */
-
-/* 16: it is no digit. */
-static unsigned hex(uint8_t c)
-{
-    unsigned letter = (c | 0x20u) - 'a';
-    return c >= '0' && c <= '9' ? (unsigned)(c - '0') : letter < 6 ? letter + 10 : 16;
-}
-
-bool query_decode(slice s, bool plus, uint8_t *out, size_t *len)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < s.len; i++) {
-        uint8_t c = plus && s.ptr[i] == '+' ? ' ' : s.ptr[i];
-        if (c == '%') {
-            if (i + 2 >= s.len || hex(s.ptr[i + 1]) > 15 || hex(s.ptr[i + 2]) > 15)
-                return false;
-            c = (uint8_t)(hex(s.ptr[i + 1]) << 4 | hex(s.ptr[i + 2]));
-            i += 2;
-        }
-        out[n++] = c;
-    }
-    *len = n;
-    return true;
-}
 
 /* The part up to `sep`, which is taken off the front of *rest with it. */
 static slice cut(slice *rest, char sep)
@@ -43,7 +20,7 @@ static bool is_name(slice key, const char *name)
 {
     uint8_t text[64];
     size_t len;
-    return key.len <= sizeof text && query_decode(key, true, text, &len) &&
+    return key.len <= sizeof text && url_unescape(key, true, text, &len) &&
            slice_eq_str(slice_make(text, len), name);
 }
 
@@ -58,7 +35,7 @@ slice query_string(struct query *q, const char *name)
             continue;
         size_t len;
         uint8_t *text = codec_arena_take(q->arena, value.len, 1);
-        if (text != NULL && query_decode(value, true, text, &len))
+        if (text != NULL && url_unescape(value, true, text, &len))
             return slice_make(text, len);
     }
     return SLICE_EMPTY;

@@ -10,10 +10,6 @@
 
 #define QUERY_ERROR_MAX 512
 
-/* Decodes %XX and, with `plus`, '+' as a space. `out` has room for s.len bytes and may be s itself; *len gets
- * the length. Returns false for an invalid escape, and `out` is then unspecified. */
-bool query_decode(slice s, bool plus, uint8_t *out, size_t *len);
-
 struct query {
     slice text; /* without '?' */
     struct codec_arena *arena;

@@ -1,5 +1,6 @@
 #include "server/operator/resolver_url.h"
 
+#include "base/url.h"
 #include "server/http/http_client.h"
 #include <midge/quote.h>
 #include <stdatomic.h>
@@ -57,10 +58,8 @@ void url_resolver_drop(struct url_resolver *r)
 /* Removes "user:password@" from a URL, in place. The URL need not be valid. */
 static void remove_credentials(char *url)
 {
-    char *scheme_end = strstr(url, "://"), *host = scheme_end != NULL ? scheme_end + 3 : url;
-    const char *at = memrchr(host, '@', strcspn(host, "/"));
-    if (at != NULL)
-        memmove(host, at + 1, strlen(at + 1) + 1);
+    const struct url u = url_read(slice_str(url), URL_SERVER);
+    memmove(url + strlen(url) - u.rest.len, u.address.ptr, u.address.len + u.target.len + 1);
 }
 
 static bool is_overload(const char *reason)

@@ -1,4 +1,5 @@
 #include "base/arena.h"
+#include "base/url.h"
 #include "net/http_head.h"
 #include "server/s3/s3_private.h"
 
@@ -9,7 +10,6 @@
 #include <sodium.h>
 #include <time.h>
 
-#define SCHEME       SLICE_LIT("s3://")
 #define TIMEOUT      (10 * S3_SECOND) /* and a second for each SLOWEST_RATE bytes */
 #define RENEW_BEFORE (900 * S3_SECOND)
 #define RENEW_APART  (10 * S3_SECOND)
@@ -332,12 +332,10 @@ static bool consists_of(slice text, const char *others)
 /* Returns the bucket's name. The prefix has no slash at either end. */
 static slice split_url(slice url, slice *prefix)
 {
-    slice rest = slice_from(url, SCHEME.len);
-    const uint8_t *slash = memchr(slice_ptr(rest), '/', rest.len);
-    slice name = slash != NULL ? slice_first(rest, (size_t)(slash - rest.ptr)) : rest;
-    *prefix = slice_from(rest, name.len + (slash != NULL));
+    const struct url u = url_read(url, URL_SERVER);
+    *prefix = slice_from(u.target, 1);
     prefix->len -= prefix->len > 0 && prefix->ptr[prefix->len - 1] == '/';
-    return name;
+    return u.authority;
 }
 
 static slice region_of(const struct s3_config *c)
@@ -353,7 +351,7 @@ static slice region_of(const struct s3_config *c)
 const char *s3_config_check(const struct s3_config *c)
 {
     struct http_url endpoint;
-    slice prefix, name = split_url(c->url, &prefix), path = slice_from(c->url, SCHEME.len),
+    slice prefix, name = split_url(c->url, &prefix), path = url_read(c->url, URL_SERVER).rest,
                   region = region_of(c);
     if (name.len < 3 || name.len > NAME_LEN_MAX || !consists_of(name, "-._"))
         return "url must name a bucket of at least three letters, digits, dots, hyphens or underscores";

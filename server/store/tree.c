@@ -1,4 +1,5 @@
 #include "server/store/tree.h"
+#include "base/timestamp.h"
 #include "tier/stored.h"
 #include "jetstream/directory/owner.h"
 #include "server/store/overlay.h"
@@ -381,17 +382,7 @@ void tree_free_consumers(struct tree_consumer *list, size_t count)
 
 bool time_read(const char *text, int64_t *ns)
 {
-    struct tm tm = {0};
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    int64_t fraction = 0, scale = 100000000;
-    if (rest == NULL)
-        return false;
-    if (*rest == '.') {
-        for (rest++; *rest >= '0' && *rest <= '9'; rest++, scale /= 10)
-            fraction += (*rest - '0') * scale;
-    }
-    if (strcmp(rest, "Z") != 0)
-        return false;
-    return !__builtin_mul_overflow((int64_t)timegm(&tm), 1000000000, ns) &&
-           !__builtin_add_overflow(*ns, fraction, ns);
+    struct timestamp t;
+    return timestamp_read_typed(slice_str(text), &t) && !__builtin_mul_overflow(t.seconds, 1000000000, ns) &&
+           !__builtin_add_overflow(*ns, t.nanos, ns);
 }

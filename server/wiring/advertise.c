@@ -1,8 +1,8 @@
 /* client_advertise: what clients are told instead of where the server listens. */
 #include "base/arena.h"
+#include "base/address.h"
 #include "server/config/options.h"
 #include <limits.h>
-#include <stdlib.h>
 
 #define S(s) (int)(s).len, (const char *)(s).ptr
 
@@ -16,64 +16,29 @@ static slice trim(slice s)
     return s;
 }
 
-static bool has(slice s, char c)
-{
-    return s.len > 0 && memchr(s.ptr, c, s.len) != NULL;
-}
-
-/* Splits at the last colon by the rules of Go's net.SplitHostPort. *bare: there is no port. What is wrong, or
- * NULL. */
-static const char *split(slice s, slice *host, slice *port, bool *bare)
-{
-    const uint8_t *colon = s.len == 0 ? NULL : memrchr(s.ptr, ':', s.len);
-    const uint8_t *end = s.len > 0 && s.ptr[0] == '[' ? memchr(s.ptr, ']', s.len) : NULL;
-    *bare = colon == NULL || (end != NULL && end + 1 == s.ptr + s.len);
-    *host = s;
-    *port = SLICE_EMPTY;
-    if (s.len > 0 && s.ptr[0] == '[' && end == NULL)
-        return "missing ']' in address";
-    if (end != NULL) {
-        if (!*bare && end + 1 != colon)
-            return end[1] == ':' ? "too many colons in address" : "missing port in address";
-        *host = slice_make(s.ptr + 1, (size_t)(end - s.ptr) - 1);
-    } else if (!*bare) {
-        *host = slice_first(s, (size_t)(colon - s.ptr));
-        if (has(*host, ':'))
-            return "too many colons in address";
-    }
-    if (!*bare)
-        *port = slice_from(s, (size_t)(colon - s.ptr) + 1);
-    if (has(*host, '[') || has(*port, '['))
-        return "unexpected '[' in address";
-    return has(*host, ']') || has(*port, ']') ? "unexpected ']' in address" : NULL;
-}
-
-/* A decimal number that fits an int. */
-static bool parse_number(slice s, int *out)
-{
-    char *end, buf[16];
-    if (s.len == 0 || s.len >= sizeof buf || s.ptr[0] <= ' ')
-        return false;
-    memcpy(buf, s.ptr, s.len);
-    buf[s.len] = '\0';
-    long n = strtol(buf, &end, 10);
-    if (end != buf + s.len || n > INT_MAX || n < INT_MIN)
-        return false;
-    *out = (int)n;
-    return true;
-}
+static const char *const flaws[] = {
+    [ADDRESS_TOO_MANY_COLONS] = "too many colons in address",
+    [ADDRESS_UNCLOSED_BRACKET] = "missing ']' in address",
+    [ADDRESS_TEXT_AFTER_BRACKET] = "missing port in address",
+    [ADDRESS_STRAY_OPEN_BRACKET] = "unexpected '[' in address",
+    [ADDRESS_STRAY_CLOSE_BRACKET] = "unexpected ']' in address",
+};
 
 const char *options_advertise(const struct options *o, int default_port, slice *host, int64_t *port)
 {
-    slice text, error = SLICE_EMPTY;
-    bool bare;
-    int number = 0;
-    const char *wrong = split(o->client_advertise, host, &text, &bare);
-    *host = trim(*host);
-    text = trim(text);
-    if (wrong != NULL)
-        error = arena_printf(o->arena, "address %.*s: %s", S(o->client_advertise), wrong);
-    else if (!bare && !parse_number(text, &number))
+    slice given = o->client_advertise;
+    struct address a = address_read(given);
+    if (a.flaw == ADDRESS_TEXT_AFTER_BRACKET && memchr(given.ptr, ':', given.len) == NULL) {
+        const uint8_t *bracket = memchr(given.ptr, ']', given.len); /* Without a port, the rest is ignored. */
+        a = address_read(slice_first(given, (size_t)(bracket - given.ptr) + 1));
+    }
+    slice text = trim(a.port), error = SLICE_EMPTY;
+    int64_t number = 0;
+    *host = trim(a.host);
+    if (a.flaw != ADDRESS_OK)
+        error = arena_printf(o->arena, "address %.*s: %s", S(o->client_advertise), flaws[a.flaw]);
+    else if (a.has_port &&
+             (!address_read_port(text, PORT_SIGNED, &number) || number < INT_MIN || number > INT_MAX))
         error = arena_printf(o->arena, "strconv.Atoi: parsing \"%.*s\": invalid syntax", S(text));
     *port = number == 0 || number == -1 ? default_port : number;
     return error.ptr == NULL ? NULL : (const char *)error.ptr;

@@ -1,5 +1,6 @@
 #include "fabric/link/dial.h"
 
+#include "base/address.h"
 #include "base/container_of.h"
 #include "base/errtext.h"
 #include "net/addr.h"
@@ -17,19 +18,11 @@ static int connect_next(struct dial *d);
 
 bool dial_read_address(slice text, slice *host, uint16_t *port)
 {
-    const uint8_t *colon = text.len == 0 ? NULL : memrchr(text.ptr, ':', text.len);
-    if (colon == NULL)
+    const struct address a = address_read(text);
+    int64_t n;
+    if (!address_read_port(a.port, PORT_DIGITS, &n))
         return false;
-    unsigned long n = 0;
-    slice digits = slice_from(text, (size_t)(colon - text.ptr) + 1);
-    for (size_t i = 0; i < digits.len && n <= UINT16_MAX; i++) {
-        if (digits.ptr[i] < '0' || digits.ptr[i] > '9')
-            return false;
-        n = 10 * n + digits.ptr[i] - '0';
-    }
-    *host = slice_first(text, (size_t)(colon - text.ptr));
-    if (host->len > 2 && host->ptr[0] == '[' && host->ptr[host->len - 1] == ']')
-        *host = slice_make(host->ptr + 1, host->len - 2);
+    *host = a.host;
     *port = (uint16_t)n;
     return host->len > 0 && host->len < 256 && n > 0 && n <= UINT16_MAX;
 }

@@ -1,5 +1,7 @@
 /* INFO and CONNECT between servers: docs/spec/fabric.md 3.4 to 3.6. */
 #include "fabric/gateway/gateway_hooks.h"
+#include "base/address.h"
+#include "base/url.h"
 #include "fabric/link/peer_auth.h"
 
 #include <midge/connect.h>
@@ -368,13 +370,8 @@ static void hear(struct route *r, const struct codec_info *info)
                !fabric_knows(fabric_of(r), id, info->route_account) &&
                !slice_eq(info->server_id, fabric_of(r)->options.info.server_id)) {
         /* "nats-route://host:port/", or an address that begins with the host of its INFO */
-        slice host = info->host;
-        const uint8_t *at = memmem(info->ip.ptr, info->ip.len, "://", 3);
-        if (at != NULL) {
-            host = slice_from(info->ip, (size_t)(at - info->ip.ptr) + 3);
-            const uint8_t *colon = memrchr(host.ptr, ':', host.len);
-            host.len = colon == NULL ? host.len : (size_t)(colon - host.ptr);
-        }
+        const struct url url = url_read(info->ip, URL_SERVER);
+        slice host = url.has_scheme ? address_read(url.address).host : info->host;
         servers_discovered(r, host, (uint16_t)info->port, info->route_account, info->gossip_mode);
     }
 }

@@ -6,23 +6,14 @@
 #ifndef JETSTREAM_SCHEDULE_H
 #define JETSTREAM_SCHEDULE_H
 
-#include <midge/slice.h>
+#include "base/cron.h"
 
 enum schedule_kind { SCHEDULE_AT, SCHEDULE_EVERY, SCHEDULE_CRON };
-
-/* The cron fields as bit sets: bit n is set if the value n matches. */
-struct schedule_cron {
-    uint64_t second, minute, hour, day, month, weekday;
-    /* If `any_day` or `any_weekday` is set, that field was "*", and a date must match both fields.
-     * Otherwise either field suffices. */
-    bool any_day;
-    bool any_weekday;
-};
 
 struct schedule {
     enum schedule_kind kind;
     int64_t ns; /* the Unix time of SCHEDULE_AT, or the interval of SCHEDULE_EVERY */
-    struct schedule_cron cron;
+    struct cron cron;
 };
 
 /* A time zone. `ahead` returns its offset from UTC in seconds at the Unix time `at`, also in seconds. A
