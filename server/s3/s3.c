@@ -256,7 +256,8 @@ static bool s3_get(struct bucket *b, const char *key, uint64_t offset, size_t le
     bool ok = perform((struct s3 *)b, &c, e);
     *out =
         (struct byte_buf){.ptr = c.reply.body.ptr, .len = ok ? c.reply.body.len : 0, .cap = c.reply.body.cap};
-    e->absent = !ok && c.reply.status == 404 && strcmp(c.code, "NoSuchBucket") != 0;
+    /* A 404 without an error code comes from a proxy, which knows nothing about the object. */
+    e->absent = !ok && c.reply.status == 404 && c.code[0] != '\0' && strcmp(c.code, "NoSuchBucket") != 0;
     if (ok && (out->len > len || (c.reply.status != 206 && offset > 0)))
         return bucket_fail(e, "the server ignores the range in a request for %s", key);
     return ok || c.reply.status == 416;

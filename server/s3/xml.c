@@ -1,6 +1,8 @@
 /* Picks elements out of the replies of S3 and STS. It allocates nothing, and knows no DTD. */
 #include "server/s3/s3_private.h"
 
+#include <strings.h>
+
 enum { TAG_MAX = 48, REFERENCE_MAX = 8, S3_OBJECT_KEY_MAX = 1025 };
 
 /* Advances *rest past the tag, and returns where the tag began, or NULL. */
@@ -69,6 +71,6 @@ bool s3_xml_listing(slice xml, slice prefix, bucket_key_fn fn, void *ctx, char t
             fn(ctx, key + prefix.len, strtoull(size, NULL, 10));
     }
     token[0] = '\0';
-    return strcmp(truncated, "true") != 0 ||
+    return strcasecmp(truncated, "false") == 0 ||
            (s3_xml_text(xml, "NextContinuationToken", token, S3_TOKEN_MAX) && token[0] != '\0');
 }

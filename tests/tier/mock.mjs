@@ -116,6 +116,16 @@ await runAll({
         assert.equal(requests[1].url, '/bucket/?continuation-token=a%2F%26&list-type=2&prefix=');
         assert.equal(requests[0].socket, requests[1].socket);
         assert.match((await list([[200, '<ListBucketResult><IsTruncated>false</IsTruncated>']], KEYS)).text, /malformed/);
+        assert.match((await list([page('<IsTruncated>1</IsTruncated>')], KEYS)).text, /malformed/);
+    },
+
+    async 'the 404 of a proxy does not show that an object is absent'() {
+        const { server, requests, url } = await mock([[404, '404 page not found']]);
+        const peer = await Peer.start(`jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...KEYS })} }`);
+        while (requests.length < 2)
+            await once(server, 'request');
+        assert.notEqual(requests[1].url, requests[0].url); // After an absence, the check would write that key.
+        return peer;
     },
 
     async 'only a bucket that insists gets an MD5'() {
