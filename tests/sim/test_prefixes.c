@@ -3,6 +3,7 @@
  * the checks.
  * covers: FB-215 */
 #include "fabric/leaf/leaf_grants_private.h"
+#include "sim/sim_bytes.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
@@ -323,6 +324,27 @@ static void test_replies_of_imported_services_keep_to_the_lists(void)
     call_imported_services(with_replies, "deny_imports: \"_R_.>\"", true, false);
 }
 
+static void test_a_spoke_closes_if_it_cannot_apply_new_lists(void)
+{
+    static const char *const denied[] = {"a", "a", "b", "a..b"};
+    struct sim_server *spoke = sim_server_new(
+        1, 1, "listen: \"10.0.0.1:4222\"\nleafnodes { remotes: [{url: \"nats://10.0.1.1:7422\"}] }\n");
+    struct sim_client *hub = sim_peer_accept(spoke, 7422);
+    for (int i = 0; i < 100 && !sim_client_is_open(hub); i++)
+        sim_server_run(spoke, SECOND / 10);
+    for (size_t i = 0; i < COUNT(denied); i++) {
+        CU_ASSERT_FALSE(sim_client_is_closed(hub));
+        sim_client_send(hub,
+                        "INFO "
+                        "{\"server_id\":\"hub\",\"client_id\":1,\"leafnode_urls\":[\"10.0.1.1:7422\"],"
+                        "\"export\":{\"deny\":[\"%s\"]}}\r\n",
+                        denied[i]);
+        sim_server_run(spoke, SECOND / 10);
+    }
+    CU_ASSERT_TRUE(sim_client_is_closed(hub));
+    sim_server_free(spoke);
+}
+
 static void test_grants_are_bounded_and_keep_what_is_in_use(void)
 {
     struct leaf_grants g = {.table.seed = 1};
@@ -383,6 +405,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_client_gets_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_a_route_exports_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_replies_of_imported_services_keep_to_the_lists),
+    UNIT_TEST(test_a_spoke_closes_if_it_cannot_apply_new_lists),
     UNIT_TEST(test_grants_are_bounded_and_keep_what_is_in_use),
 };
 

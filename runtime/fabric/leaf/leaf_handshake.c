@@ -467,8 +467,9 @@ static void hear(struct leaf *f, const struct codec_info *info)
         return;
     if (f->at == NULL && (info->connect_info || !f->info_on_connect))
         begin(f, info);
-    else if (f->at != NULL && !first && (info->has_import || info->has_export))
-        leaf_set_rules(f, info, NULL, info->domain);
+    else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
+             !leaf_set_rules(f, info, NULL, info->domain))
+        link_close(&f->link, "Protocol Violation");
 }
 
 void leaf_on_info(struct link *l, slice json)
