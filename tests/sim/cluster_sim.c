@@ -310,7 +310,7 @@ static void audit(struct simulation *g, unsigned stream)
     static struct copy copies[WORLD_SERVERS];
     uint64_t at[LETTERS] = {0};
     unsigned count = 0;
-    char name[8];
+    char name[16];
     snprintf(name, sizeof name, "S%u", stream);
     for (unsigned i = 0; i < g->w.size; i++) {
         struct copy *c = &copies[count];

@@ -115,7 +115,7 @@ static void test_varints(void)
 /* Decode every record of a plain block, encode what it says again, and compare the bytes. */
 static size_t walk_block(const char *path, const char *stream, unsigned number)
 {
-    size_t len, at = 0, count = 0;
+    size_t len = 0, at = 0, count = 0;
     uint8_t *b = (uint8_t *)json_read_file(path, &len);
     CU_ASSERT_PTR_NOT_NULL_FATAL(b);
     struct hash_key key = hash_key_block(slice_str(stream), number);
