@@ -86,7 +86,7 @@ enum event_result event_apply_consumer_step_down(struct event_site *s, struct ev
 static void change_replicas(const struct event_site *s, struct event e, struct json *config)
 {
     unsigned now = (unsigned)json_int_at(config, "num_replicas");
-    unsigned wanted = e.dice % 5 == 4 ? 1 + e.dice / 5 % s->count : now == 3 ? 1 : 3;
+    unsigned wanted = e.dice % 5 == 4 ? (s->count >= 5 && e.dice % 2 == 0 ? 5 : 2) : now == 3 ? 1 : 3;
     if (wanted <= s->count && !json_is_at(config, "persist_mode", "async"))
         json_assign(config, "num_replicas", text_of("%u", wanted));
     json_free(json_detach(config, json_get(config, "placement")));
@@ -114,8 +114,9 @@ enum event_result event_apply_move(struct event_site *s, struct event e)
         return update(s, e, config);
     }
     json_free(config);
-    return request(s, e.dice % 3 != 0, text_of("ACCOUNT.STREAM.MOVE.%s.%s", s->account, e.stream),
-                   text_of("{\"server\":\"s%u\"}", e.server + 1));
+    return request(
+        s, e.dice % 3 != 0, text_of("ACCOUNT.STREAM.MOVE.%s.%s", s->account, e.stream),
+        text_of("{\"server\":\"s%u\"%s}", e.server + 1, e.dice % 4 == 1 ? ",\"cluster\":\"c\"" : ""));
 }
 
 /* A move begins and is cancelled, unless it has ended by then. */

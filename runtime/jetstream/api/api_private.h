@@ -88,6 +88,8 @@ struct js_call {
 /* Returns the route for a subject, or NULL if the request gets no reply. `of_system` selects the routes of
  * the system account. */
 const struct route *js_route_find(slice subject, bool of_system);
+/* Returns the routes of both kinds by index, and NULL after the last. Tests check that they cover each. */
+const struct route *js_route_at(size_t index);
 
 /* ---- api.c ---- */
 

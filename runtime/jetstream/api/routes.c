@@ -101,3 +101,10 @@ const struct route *js_route_find(slice subject, bool of_system)
     }
     return NULL;
 }
+
+const struct route *js_route_at(size_t index)
+{
+    if (index < COUNT(routes))
+        return &routes[index];
+    return index - COUNT(routes) < COUNT(system_routes) ? &system_routes[index - COUNT(routes)] : NULL;
+}

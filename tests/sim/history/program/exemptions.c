@@ -1,0 +1,125 @@
+/* The findings that are not failures. Each row names one combination, as narrowly as its patterns can.
+ *
+ * The patterns are extended regular expressions for one line. In them ' is a double quote, <S> the stream of
+ * the finding, and <C> its stream or consumer. Steps appear as in a program, followed by remarks in brackets.
+ *
+ * After an exempt difference the subject plays on alone, under the other oracles. Any other exempt finding
+ * ends the program. A defect has a script in ../scripts/defects, whose test fails once the defect is fixed.
+ */
+#include "sim/history/program/program_private.h"
+
+#include <regex.h>
+
+enum nature {
+    ALLOWED, /* the guarantees leave this open, or the Go server's replies differ in the same way */
+    DEFECT,  /* docs/limits.md or the manual states it */
+};
+
+struct exemption {
+    const char *name;
+    enum nature nature;
+    const char *finding;
+    const char *step;     /* the step that was being played */
+    const char *needs[3]; /* each matches that step or an earlier one that was not refused or skipped */
+};
+
+#define DIFFERS " (reply|state): "
+#define CRASH   "(^event . |during )(kill|power_cut)"
+#define EVENT   "^event . [a-z_]+ |during "
+#define COPIED  "^(stream|update) [MGH] .*'name':'<S>'"
+#define EVICTS  "'(max_msgs|max_bytes|max_msgs_per_subject|max_age)':[1-9]|Rollup|Schedule|TTL"
+
+/* clang-format off */
+static const struct exemption exemptions[] = {
+    /* A timer that is due while its server is away fires late, and perhaps after a later one. */
+    {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
+    /* A mirror or source skips what its origin removes before it is copied. */
+    {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)", "\\[[STG] removed a new message]", {EVICTS}},
+    /* The messages of two origins have no order among each other. */
+    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|tick)", {"^stream T"}},
+    /* A backup holds messages, and not the IDs of removed ones. */
+    {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)", "^event <S> restore"}},
+    /* As in the Go server, one replica checks a publish's other headers first, and several check its ID first. */
+    {"order-of-publish-checks", ALLOWED, "^. reply: .*'duplicate':true.*not .*err_code", "^publish.*Msg-Id", {"'count':"}},
+    /* A republished message is sent once, without an ack. */
+    {"republish-during-trouble", ALLOWED, "^R state: ", "during", {NULL}},
+    /* Several requests, or a purge, may be partly done when trouble cuts them short. */
+    {"partly-done", ALLOWED, DIFFERS, "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*'count'|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive", {NULL}},
+    /* Timers that are due together have no order. */
+    {"dead-letters-at-one-time", ALLOWED, "^D state: /message/", "^tick", {NULL}},
+    /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their removals. */
+    {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {"'count':", "^(stream|update) <S> .*'discard':'new'"}},
+    /*ALLOWED*/
+
+    {"crash-forgets-removed-ids", DEFECT, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)", CRASH}},
+    {"nak-is-forgotten", DEFECT, "^..C. reply: ", "^fetch", {"^ack <C> -NAK ", EVENT}},
+    {"filter-update-depends-on-restarts", DEFECT, "^..C." DIFFERS, "", {"^edit <C> .*filter_subject", EVENT}},
+    {"copied-queue-drops-its-backlog", DEFECT, "^. state: /message", EVENT "|^(edit|drop)",
+     {"^stream <S> .*workqueue", COPIED, "^(drop <S>|edit <S>.*filter_subject)"}},
+    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] state: ", "", {"^update [STG] .*retention", "^stream [MGH]"}},
+    {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct",
+     {"^(stream|update) M", "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
+    {"redriven-message-expires-again", DEFECT, "^(..C.|D|S) state: ", EVENT, {"expire_after", "REDRIVE"}},
+    {"crash-forgets-tiered-ids", DEFECT, "^." DIFFERS, "Msg-Id", {"^(stream|update) <S> .*midge.tier.local", CRASH}},
+    {"crash-repeats-a-schedule", DEFECT, "^[ST] state: ", "^(event|tick)|during", {"^publish <S> .*'Nats-Schedule'", "^tick", CRASH}},
+    {"restart-lists-last-messages-anew", DEFECT, "^..C. state: /num_pending", EVENT, {"^consumer <C> .*last_per_subject"}},
+    {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message", EVENT, {"'interest'", "'opt_start_seq'"}},
+    {"counter-ignores-removals-in-flight", DEFECT, "^." DIFFERS ".*val", "^publish . (pipelined|fast)", {"'count':", "'max_(msgs|bytes)':[1-9]"}},
+    {"ack-all-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "", {"^consumer <C> .*'ack_policy':'all'", EVENT}},
+    {"rollup-is-not-atomic", DEFECT, "^. state: /message", "^publish.*(Rollup|Schedule).*during (kill|power|full|failed)", {NULL}},
+    {"mirror-stops-after-a-restore", DEFECT, "^[MS] state: /message", "", {"^event S restore", "\\[M stopped]"}},
+    {"failed-allocation", DEFECT, "", "during failed_allocation", {NULL}},
+    /*DEFECT*/
+};
+/* clang-format on */
+
+static bool matches(const char *pattern, const char *target, const char *text)
+{
+    struct byte_buf expanded = {0};
+    regex_t regex;
+    for (const char *c = pattern; *c != '\0'; c++) {
+        if (*c == '<') {
+            text_append(&expanded, "%.*s", c[1] == 'S' ? 1 : (int)strlen(target), target);
+            c += 2;
+        } else {
+            buf_u8(&expanded, (uint8_t)(*c == '\'' ? '"' : *c));
+        }
+    }
+    if (regcomp(&regex, text_append(&expanded, "%s", ""), REG_EXTENDED | REG_NOSUB | REG_NEWLINE) != 0)
+        json_die(text_of("malformed pattern %s", pattern));
+    bool found = regexec(&regex, text, 0, NULL, 0) == 0;
+    regfree(&regex);
+    buf_free(&expanded);
+    return found;
+}
+
+static bool applies(const struct exemption *e, const char *target, const char *finding, const char *step,
+                    const char *steps)
+{
+    bool all = matches(e->finding, target, finding) && matches(e->step, target, step);
+    for (size_t i = 0; i < COUNT(e->needs) && e->needs[i] != NULL; i++)
+        all = all && matches(e->needs[i], target, steps);
+    return all;
+}
+
+const char *exemption_for(const char *target, const char *finding, const char *trace)
+{
+    struct byte_buf effective = {0};
+    const char *step = trace, *name = NULL;
+    for (const char *end; (end = strchr(step, '\n')) != NULL; step = end + 1) {
+        const char *line = text_of("%.*s", (int)(end - step), step);
+        if (strstr(line, "} [refused]") == NULL && strstr(line, "[skipped]") == NULL)
+            text_append(&effective, "%s\n", line);
+    }
+    const char *steps = text_append(&effective, "%s", step);
+    for (size_t i = 0; i < COUNT(exemptions) && name == NULL; i++)
+        name = applies(&exemptions[i], target, finding, step, steps) ? exemptions[i].name : NULL;
+    buf_free(&effective);
+    return name;
+}
+
+const char *program_exemption(unsigned n, bool *defect)
+{
+    *defect = n < COUNT(exemptions) && exemptions[n].nature == DEFECT;
+    return n < COUNT(exemptions) ? exemptions[n].name : NULL;
+}

@@ -1,0 +1,147 @@
+/* Generated programs and saved scripts pass, and the oracles find planted faults. The linker puts the __wrap_
+ * functions in the place of the server's own. */
+#include "jetstream/config/stream_store.h"
+#include "sim/history/program/program.h"
+#include "sim/json_edit.h"
+#include "sim/sim_seeds.h"
+#include "store/consumer/consumer_state.h"
+#include "unit.h"
+
+#include <glob.h>
+
+#define SCRIPTS "tests/sim/history/scripts/"
+
+enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, SCHEDULES_TO_SHOW = 20 };
+
+static const char *play(uint64_t seed, bool clustered)
+{
+    static struct program_result result;
+    char *program = program_generate(seed, clustered);
+    result = program_play(program, true, NULL);
+    free(program);
+    return result.failure[0] != '\0' ? result.failure : NULL;
+}
+
+static const char *play_single(uint64_t seed, FILE *log)
+{
+    (void)log;
+    return play(seed, false);
+}
+
+static const char *play_cluster(uint64_t seed, FILE *log)
+{
+    (void)log;
+    return play(seed, true);
+}
+
+static void programs_pass_on_one_server(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(4 * PROGRAM_SEEDS, play_single), 0);
+}
+
+static void programs_pass_on_clusters(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(PROGRAM_SEEDS, play_cluster), 0);
+}
+
+/* ---- scripts ---- */
+
+/* Plays a script. Each schedule above 0 gives it another seed, so that it does not depend on one timing. */
+static struct program_result play_script(const char *path, unsigned schedule, bool exemptions)
+{
+    size_t size;
+    char *script = json_read_file(path, &size);
+    const char *seed = script != NULL ? strstr(script, "\"seed\":") : NULL;
+    if (seed == NULL)
+        return (struct program_result){.failure = "the script is missing, or has no seed"};
+    seed += strlen("\"seed\":");
+    struct program_result r =
+        program_play(text_of("%.*s%.0u%s", (int)(seed - script), script, schedule, seed), exemptions, NULL);
+    free(script);
+    return r;
+}
+
+static void saved_scripts_pass(void)
+{
+    glob_t files;
+    CU_ASSERT_FATAL(glob(SCRIPTS "*.txt", 0, NULL, &files) == 0);
+    for (size_t i = 0; i < files.gl_pathc * SCHEDULES; i++) {
+        const struct program_result r =
+            play_script(files.gl_pathv[i / SCHEDULES], (unsigned)(i % SCHEDULES), false);
+        if (r.failure[0] != '\0')
+            printf("%s, schedule %zu: %s\n", files.gl_pathv[i / SCHEDULES], i % SCHEDULES, r.failure);
+        CU_ASSERT(r.failure[0] == '\0' && r.steps > 0);
+    }
+    globfree(&files);
+}
+
+static void each_exempt_defect_still_exists(void)
+{
+    const char *name;
+    bool defect;
+    for (unsigned n = 0; (name = program_exemption(n, &defect)) != NULL; n++) {
+        bool shown = !defect;
+        for (unsigned schedule = 0; schedule < SCHEDULES_TO_SHOW && !shown; schedule++)
+            shown = play_script(text_of(SCRIPTS "defects/%s.txt", name), schedule, true).exemption == name;
+        if (!shown)
+            printf("defects/%s.txt does not show its defect. If that is fixed, delete the exemption and move "
+                   "the script up.\n",
+                   name);
+        CU_ASSERT(shown);
+    }
+}
+
+/* ---- planted faults ---- */
+
+static enum { NO_FAULT, START_FORGETS_REDELIVERIES, LIMIT_TOO_LOW } fault;
+
+enum store_rc __real_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
+enum store_rc __wrap_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
+enum store_rc __wrap_consumer_state_decode(struct consumer_state *s, slice bytes, char *text, size_t cap)
+{
+    enum store_rc rc = __real_consumer_state_decode(s, bytes, text, cap);
+    if (fault == START_FORGETS_REDELIVERIES)
+        seqmap_remove_above(&s->redelivered, 0);
+    return rc;
+}
+
+struct store_limits __real_stream_limits(const struct stream_config *);
+struct store_limits __wrap_stream_limits(const struct stream_config *);
+struct store_limits __wrap_stream_limits(const struct stream_config *c)
+{
+    struct store_limits limits = __real_stream_limits(c);
+    limits.max_msgs -= fault == LIMIT_TOO_LOW && limits.max_msgs > 1;
+    return limits;
+}
+
+static void what_only_an_event_changes_is_found_and_shrunk(void)
+{
+    fault = START_FORGETS_REDELIVERIES;
+    char *program = program_generate(sim_seeds_find(SEEDS_TO_FIND, play_single), false);
+    char *script = program_shrink(program, true);
+    const struct program_result r = program_play(script, true, NULL);
+    fault = NO_FAULT;
+    CU_ASSERT(r.failure[0] != '\0' && r.steps <= 15);
+    CU_ASSERT_STRING_EQUAL(program_play(script, true, NULL).failure, "");
+    free(script);
+    free(program);
+}
+
+static void a_loss_in_both_worlds_is_found(void)
+{
+    fault = LIMIT_TOO_LOW;
+    const char *failure = play(sim_seeds_find(SEEDS_TO_FIND, play_single), false);
+    fault = NO_FAULT;
+    CU_ASSERT(failure != NULL && strstr(failure, " lost: ") != NULL);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(saved_scripts_pass),
+    UNIT_TEST(programs_pass_on_one_server),
+    UNIT_TEST(programs_pass_on_clusters),
+
+    UNIT_TEST(each_exempt_defect_still_exists),
+    UNIT_TEST(what_only_an_event_changes_is_found_and_shrunk),
+    UNIT_TEST(a_loss_in_both_worlds_is_found),
+};
+UNIT_MAIN("generated programs", tests)
