@@ -109,6 +109,29 @@ static int repeat(struct replay *r, const struct journal_entry *e)
     return rc < 0 ? rc : note_changed(r, e, slice_str(path));
 }
 
+/* Notes every file and directory. A directory that the server may not read, such as lost+found, has no edits.
+ */
+/* NOLINTNEXTLINE(misc-no-recursion): DISK_PATH_MAX bounds the depth. */
+static int note_tree(struct replay *r, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list l;
+    int rc = files_errno(files_list_dir(r->storage->opt.disk, dir, &l));
+    if (rc < 0)
+        return rc == -EACCES ? 0 : rc;
+    rc = name(&r->changed, slice_str(dir)) != NULL ? 0 : -ENOMEM;
+    for (size_t i = 0; rc == 0 && i < l.count; i++) {
+        if (!files_path(path, dir, l.names[i]))
+            rc = -ENAMETOOLONG;
+        else if (l.is_dir[i])
+            rc = note_tree(r, path);
+        else if (name(&r->changed, slice_str(path)) == NULL)
+            rc = -ENOMEM;
+    }
+    files_free_list(&l);
+    return rc;
+}
+
 static void *next_changed(void *ctx)
 {
     struct replay *r = ctx;
@@ -146,10 +169,11 @@ int storage_replay_edits(struct storage *st)
 {
     size_t count;
     const struct journal_entry *edits = journal_edits(st->journal, &count);
-    if (count == 0)
+    bool is_damaged = journal_was_damaged(st->journal);
+    if (count == 0 && !is_damaged)
         return 0;
     struct replay r = {.storage = st};
-    bool *counts = malloc(count * sizeof *counts);
+    bool *counts = malloc((count + 1) * sizeof *counts);
     int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
     if (rc == 0 && lacks_witness(st)) {
         storage_warn(
@@ -162,6 +186,10 @@ int storage_replay_edits(struct storage *st)
     }
     for (size_t i = 0; rc == 0 && i < count; i++)
         rc = counts[i] ? repeat(&r, &edits[i]) : 0;
+    /* After a kill the edits that follow the damage are only in the page cache, and their segment is about to
+     * go. */
+    if (rc == 0 && is_damaged && !st->opt.dry_run)
+        rc = note_tree(&r, st->dir);
     r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;
     storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, &r}, r.changed.count);
     free(counts);
