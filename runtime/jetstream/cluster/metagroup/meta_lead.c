@@ -189,7 +189,8 @@ static void choose_receiver(struct placement_state *s, struct group_builder *b)
 {
     b->group.scale_up = true;
     for (size_t i = 0; i < b->peers.count && !placement_member(s, b->group.preferred)->caught_up; i++) {
-        if (placement_online(s, b->peers.ids[i]) && placement_member(s, b->peers.ids[i])->caught_up)
+        const struct placement_member *m = placement_member(s, b->peers.ids[i]);
+        if (js_peer_is_available(m->peer) && m->caught_up)
             b->group.preferred = b->peers.ids[i];
     }
 }
