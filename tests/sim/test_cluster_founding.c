@@ -3,6 +3,7 @@
  * SEEDS in the environment sets how many seeds each case plays. */
 #include "sim/cluster_rig.h"
 #include "sim/sim_bytes.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -213,14 +214,9 @@ static void a_backup_has_the_acks_above_the_floor(void)
 
 /* The consumer has passed the jobs of s.1 when its filter begins to match them. Nobody has acknowledged them.
  */
-static void restore_skipped_job(unsigned servers, const char *storage)
+static void skip_a_job(const char *queue)
 {
-    char ack[128], queue[128];
-    snprintf(queue, sizeof queue,
-             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"storage\":\"%s\",\"retention\":"
-             "\"workqueue\"}",
-             servers, storage);
-    rig_open(&rig, 1, servers, "");
+    char ack[128];
     CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", queue, "\"created\""));
     CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 2, 20));
     CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", FILTERED("s.0"), "num_pending"));
@@ -228,6 +224,17 @@ static void restore_skipped_job(unsigned servers, const char *storage)
     read_ack_subject(ack);
     CU_ASSERT_FATAL(rig_expect(&rig, 0, ack, "+ACK", "MSG"));
     CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", FILTERED("s.*"), "num_pending"));
+}
+
+static void restore_skipped_job(unsigned servers, const char *storage)
+{
+    char queue[128];
+    snprintf(queue, sizeof queue,
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"storage\":\"%s\",\"retention\":"
+             "\"workqueue\"}",
+             servers, storage);
+    rig_open(&rig, 1, servers, "");
+    skip_a_job(queue);
     rig_run(&rig, RIG_SECOND);
     CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
     save_and_delete(0);
@@ -547,6 +554,84 @@ static void an_interrupted_restore_can_be_repeated(void)
     }
 }
 
+/* ---- crashes ---- */
+
+static void crash_all(enum sim_end how)
+{
+    for (unsigned i = 0; i < rig.count; i++)
+        (how == SIM_END_POWER ? sim_disk_crash : sim_disk_kill)(sim_server_disk(rig.servers[i]));
+    for (unsigned i = 0; i < rig.count; i++)
+        sim_server_end(rig.servers[i], how);
+    for (unsigned i = 0; i < rig.count; i++)
+        rig_start(&rig, i);
+}
+
+/* The mark of the skipped job comes back from the state's files with one replica, and from the log with
+ * three. The crash comes at once, or after the state has been written. */
+static void a_crash_keeps_a_skipped_job(void)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        rig_open(&rig, 1, i < 4 ? 1 : 3, "");
+        skip_a_job(i < 4 ? "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}" : QUEUE);
+        rig_run(&rig, i / 2 % 2 * 2 * RIG_SECOND);
+        crash_all(i % 2 == 0 ? SIM_END_KILL : SIM_END_POWER);
+        for (unsigned k = 0; k < rig.count; k++) {
+            CU_ASSERT_FATAL(rig.count == 1 || rig_lead(&rig, k));
+            rig_run(&rig, 200 * RIG_SECOND); /* past the periodic check of retention */
+            CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+        }
+        rig_close(&rig);
+    }
+}
+
+/* The assignment is the meta group's last entry, so it is applied again like a new one. */
+static void a_crash_after_a_restore_keeps_the_stream(void)
+{
+    rig_open(&rig, 1, 3, "");
+    back_up_and_delete(0);
+    CU_ASSERT_FATAL(restore(0, 0));
+    crash_all(SIM_END_POWER);
+    rig_run(&rig, 60 * RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+    rig_close(&rig);
+}
+
+/* The server that gets the backup is cut off before it can campaign, and the two empty replicas restart. */
+static void only_the_restored_copy_leads_after_a_restart(void)
+{
+    struct disk_stat st;
+    unsigned receiver = 0;
+    rig_open(&rig, 1, 3, "");
+    back_up_and_delete(0);
+    struct upload u = begin_restore(0, CONFIG);
+    rig_run(&rig, 2 * RIG_SECOND);
+    while (disk_stat(sim_disk_base(sim_server_disk(rig.servers[receiver])), RIG_STREAM_DIR, &st) == 0)
+        CU_ASSERT_FATAL(++receiver < 3);
+    rig_isolate(&rig, receiver, true);
+    u.client = rig_client(&rig, receiver, false);
+    send_backup(&u);
+    CU_ASSERT_FATAL(arrives(u.client, "\"created\"", RIG_SECOND));
+    rig_kill(&rig, receiver);
+    for (unsigned i = 1; i < 3; i++) {
+        rig_stop(&rig, (receiver + i) % 3);
+        rig_start(&rig, (receiver + i) % 3);
+    }
+    rig_isolate(&rig, receiver, false);
+    rig.more = "lame_duck_grace_period: \"1m\"";
+    rig_start(&rig, receiver);
+    (void)rig_client(&rig, receiver, false);
+    server_lame_duck(sim_server_core(rig.servers[receiver])); /* It votes, but does not campaign. */
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(
+        strstr(rig_request(&rig, (receiver + 1) % 3, false, "s.0", "", RIG_SECOND), "\"seq\":1"));
+    rig_stop(&rig, receiver);
+    rig_start(&rig, receiver);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
     UNIT_TEST(a_restored_consumer_stays_deleted),
@@ -563,5 +648,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_is_created_across_a_restart_beside_a_dead_server),
     UNIT_TEST(a_restored_stream_outlives_the_copy_of_its_receiver),
     UNIT_TEST(an_interrupted_restore_can_be_repeated),
+    UNIT_TEST(a_crash_keeps_a_skipped_job),
+    UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
+    UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
 };
 UNIT_MAIN("groups with late or dead members", tests)

@@ -1,6 +1,7 @@
 /* Publishes, pulls and API requests that arrive before a member is ready for them, and errors that must not
  * overtake a real reply. All times are virtual. */
 #include "sim/cluster_rig.h"
+#include "store/file_store.h"
 #include "unit.h"
 
 #define CREATE   "$JS.API.STREAM.CREATE.S"
@@ -55,46 +56,50 @@ static void messages_wait_until_the_meta_group_confirms_their_stream(void)
     rig_close(&rig);
 }
 
-/* Publishes go on while the stream and its consumers open, with a meta leader at once or after an outage.
- * Only the last consumer wants them. */
+static bool opens_by_job;
+
+__typeof__(file_store_takes_long) __real_file_store_takes_long, __wrap_file_store_takes_long;
+bool __wrap_file_store_takes_long(struct disk *disk, const char *dir)
+{
+    return opens_by_job || __real_file_store_takes_long(disk, dir);
+}
+
+/* The stream opens late, when nothing else holds its messages back. Its consumers then take several turns,
+ * and each wants one of the messages. */
 static void an_interest_stream_waits_for_its_consumers(void)
 {
-    enum { CONSUMERS = 300 };
-    for (int64_t outage = 0; outage <= 15; outage += 15) {
-        unsigned order[RIG_SERVERS_MAX];
-        char body[200];
-        rig_open(&rig, 1, 3, "");
-        expect(0, CREATE, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}",
-               "\"created\"");
-        for (unsigned i = 1; i <= CONSUMERS; i++) {
-            char subject[64];
-            snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.C%03u", i);
-            snprintf(body, sizeof body,
-                     "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C%03u\",\"ack_policy\":"
-                     "\"explicit\",\"filter_subject\":\"s.%u\"}}",
-                     i, i);
-            expect(0, subject, body, "\"created\"");
-        }
-        rig_replicas(&rig, 0, order);
-        CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
-        rig_stop(&rig, order[0]);
-        rig_isolate(&rig, order[0], outage > 0);
-        rig_start(&rig, order[0]);
-        rig_run(&rig, outage * RIG_SECOND);
-        rig_isolate(&rig, order[0], false);
-        struct sim_client *c = rig_client(&rig, order[0], false);
-        for (unsigned i = 0; i < 400000 && strstr(sim_client_text(c), "\"seq\":") == NULL; i++) {
-            size_t len = strlen(sim_client_text(c));
-            sim_client_consume(c, len > 8 ? len - 8 : 0); /* A PubAck may have arrived in part. */
-            sim_client_send(c, "PUB s.%u _A.1 0\r\n\r\n", CONSUMERS);
-            rig_run(&rig, RIG_MS / 20);
-        }
-        rig_run(&rig, RIG_SECOND);
-        unsigned acks = sim_client_count(c, "\"seq\":");
-        snprintf(body, sizeof body, "\"messages\":%u,", acks);
-        CU_ASSERT(acks > 0 && rig_expect(&rig, 0, INFO, "", body));
-        rig_close(&rig);
+    enum { CONSUMERS = 100 };
+    unsigned order[RIG_SERVERS_MAX];
+    char subject[64], body[200];
+    rig_open(&rig, 1, 3, "");
+    expect(0, CREATE, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}", "\"created\"");
+    for (unsigned i = 1; i <= CONSUMERS; i++) {
+        snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.C%03u", i);
+        snprintf(body, sizeof body,
+                 "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C%03u\",\"ack_policy\":"
+                 "\"explicit\",\"filter_subject\":\"s.%u\"}}",
+                 i, i);
+        expect(0, subject, body, "\"created\"");
     }
+    rig_replicas(&rig, 0, order);
+    struct sim_server *server = rig.servers[order[0]];
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+    rig_stop(&rig, order[0]);
+    rig_start(&rig, order[0]);
+    opens_by_job = true;
+    sim_hold_jobs(sim_server_host(server), true);
+    rig_run(&rig, 5 * RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, order[0], false);
+    for (unsigned i = 1; i <= CONSUMERS; i++)
+        sim_client_send(c, "PUB s.%u _A.1 0\r\n\r\n", i);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), 0);
+    opens_by_job = false;
+    sim_hold_jobs(sim_server_host(server), false);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"seq\":"), CONSUMERS);
+    CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":100,"));
+    rig_close(&rig);
 }
 
 static void a_stream_that_was_created_again_does_not_get_them(void)

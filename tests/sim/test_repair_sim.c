@@ -331,6 +331,55 @@ static void all_files_of_a_large_stream_come_back(void)
     block_size = REPAIR_BLOCK_SIZE;
 }
 
+/* No replica has the first page, so the first round ends with a recount. That reads a later block, which is
+ * cut. */
+static void holes_that_a_recount_finds_are_repaired_too(void)
+{
+    open_stream();
+    for (unsigned i = 0; i < 3; i += 2) {
+        lose_first_page(i);
+        rig_start(&rig, i);
+        rig_run(&rig, RIG_SECOND / 2);
+    }
+    lose_first_page(1);
+    CU_ASSERT(repair_damage(&rig, 1, DAMAGE_HALF, 6, 0));
+    rig_run(&rig, 60 * RIG_SECOND);
+    rig_start(&rig, 1);
+    /* A read finds the first hole before the scrub begins. */
+    CU_ASSERT(rig_await(&rig, 1, "$JS.API.STREAM.LEADER.STEPDOWN.S", "{\"placement\":{\"preferred\":\"s2\"}}",
+                        "\"success\":true"));
+    for (unsigned i = 0; i < 40 && strstr(rig_monitor(&rig, 1, "JSZ"), "\"repair\"") == NULL; i++) {
+        rig_request(&rig, 1, false, "$JS.API.DIRECT.GET.S", "{\"seq\":2}", 50 * RIG_MS);
+        rig_run(&rig, 100 * RIG_MS);
+    }
+    rig_run(&rig, 100 * RIG_MS);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 1, "JSZ"), "\"messages\":290,"));
+    memset(present + 1, 0, 10);
+    check_messages(1, MESSAGES);
+    rig_close(&rig);
+}
+
+/* Two replicas have lost the same file without a trace, and the disk of the third is stalled. */
+static void a_gap_waits_for_the_peer_that_is_reading_it(void)
+{
+    open_stream();
+    rig_run(&rig, 200 * RIG_SECOND); /* The log is compacted, and the cache forgets the blocks. */
+    for (unsigned i = 1; i < 3; i++) {
+        rig_stop(&rig, i); /* After a kill the journal would restore the file. */
+        CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, 3, 0));
+        int rc = disk_unlink(sim_disk_base(sim_server_disk(rig.servers[i])), RIG_STREAM_DIR "/msgs/index.db");
+        CU_ASSERT(rc == 0 || rc == -ENOENT);
+    }
+    sim_hold_jobs(sim_server_host(rig.servers[0]), true);
+    rig_start(&rig, 1);
+    rig_start(&rig, 2);
+    rig_run(&rig, 20 * RIG_SECOND);
+    sim_hold_jobs(sim_server_host(rig.servers[0]), false);
+    check_messages(1, MESSAGES);
+    check_messages(2, MESSAGES);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(damage_heals),
     UNIT_TEST(a_seed_that_found_a_fault),
@@ -348,5 +397,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_store_that_is_older_than_its_log_gets_a_leader),
     UNIT_TEST(a_hole_does_not_spread_to_an_empty_replica),
     UNIT_TEST(all_files_of_a_large_stream_come_back),
+    UNIT_TEST(holes_that_a_recount_finds_are_repaired_too),
+    UNIT_TEST(a_gap_waits_for_the_peer_that_is_reading_it),
 };
 UNIT_MAIN("repair of damaged replicas", tests)

@@ -809,6 +809,62 @@ static void the_operator_accepts_streams_that_have_moved(void)
     rig_close(r);
 }
 
+/* ---- a manifest that lags behind the disk ---- */
+
+/* Five messages come back from the tier, and tier.db cannot be written. */
+static void recall_without_saving(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    bucket->faults.down = true;
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"max_msgs\":6,\"allow_rollup_hdrs\":true}", "\"config\""));
+    rig_run(r, 2 * RIG_SECOND);
+    sim_disk_fail(sim_server_disk(r->servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    bucket->faults.down = false;
+    rig_run(r, 20 * RIG_SECOND);
+    NEED(sim_disk_counts(sim_server_disk(r->servers[0]))->faults > 0);
+}
+
+static void limits_hold_after_a_recall_that_was_not_saved(void)
+{
+    recall_without_saving();
+    sim_disk_heal(sim_server_disk(r->servers[0]));
+    rig_run(r, 40 * RIG_SECOND);
+    NEED(rig_publish(r, 0, 6, 9, 1, 100));
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":6,"));
+    rig_close(r);
+}
+
+static void a_rollup_of_recalled_messages_waits_for_the_manifest(void)
+{
+    recall_without_saving();
+    struct sim_client *c = rig_client(r, 0, false);
+    sim_client_send(c, "HPUB s.0 _A.1 30 30\r\nNATS/1.0\r\nNats-Rollup: sub\r\n\r\n\r\n");
+    rig_run(r, RIG_SECOND);
+    NEED(strstr(sim_client_text(c), "\"seq\":6") == NULL);
+    sim_disk_heal(sim_server_disk(r->servers[0]));
+    sim_client_expect(c, "\"seq\":6");
+    restart(0, SIM_END_POWER);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":1,"));
+    rig_close(r);
+}
+
+/* The limit removes all remote messages. A confirmed delete then makes room for one of them. */
+static void a_crash_does_not_undo_a_limit(void)
+{
+    open_with(1, TIER, "\"max_msgs\":5,\"metadata\":{" KEYS "}");
+    evict(1, 5, 1);
+    sim_hold_jobs(sim_server_host(r->servers[0]), true); /* No job saves the manifest. */
+    NEED(rig_publish(r, 0, 6, 10, 1, 10) && rig_await(r, 0, INFO, "", "\"first_seq\":6,"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":8,\"no_erase\":true}", SUCCESS));
+    sim_disk_kill(sim_server_disk(r->servers[0]));
+    sim_hold_jobs(sim_server_host(r->servers[0]), false);
+    restart(0, SIM_END_KILL);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":4,"));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
@@ -842,5 +898,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_rehearsed_recovery_spares_the_original),
     UNIT_TEST(streams_without_their_identity_change_nothing),
     UNIT_TEST(the_operator_accepts_streams_that_have_moved),
+    UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),
+    UNIT_TEST(a_rollup_of_recalled_messages_waits_for_the_manifest),
+    UNIT_TEST(a_crash_does_not_undo_a_limit),
 };
 UNIT_MAIN("tiered streams", tests)

@@ -1,5 +1,6 @@
 /* What flipped bits have brought to light in the file store and in the replay of its journal, one story a
  * test, on the simulated disk. test_store_crash looks for more of them at random. */
+#include "store/repair.h"
 #include "store_rig.h"
 
 static void flip(struct rig *r, const char *path, uint64_t at, uint8_t mask)
@@ -342,17 +343,46 @@ static void test_replay_without_the_key(void)
         sim_disk_start(r.sim);
         up(&r);
         CU_ASSERT(!has(&r, 1) && !has(&r, 2));
+        check(&r, NULL, 0);
         CU_ASSERT(r.losses > 0);
         stop(&r);
     }
 }
 
+/* A replay of the journal can create a lost block's file again, without its bytes. */
+static void test_a_replica_finds_an_emptied_block_without_a_read(void)
+{
+    struct rig r;
+    struct disk_file *f;
+    struct store_damage found;
+    start(&r, 1);
+    up(&r);
+    put(&r, "abcd");
+    down(&r);
+    CU_ASSERT_EQUAL_FATAL(disk_open(r.disk, "/js/S/msgs/1.blk", DISK_WRITE, &f), 0);
+    CU_ASSERT_EQUAL(disk_truncate(f, 0), 0);
+    disk_close(f);
+    up(&r);
+    store_repair_guard(r.s, STORE_GUARD_WATCH);
+    store_repair_status(r.s, &found);
+    CU_ASSERT_TRUE(found.damaged);
+    CU_ASSERT_EQUAL(store_repair_missing(r.s), 3);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_damaged_last_is_not_used_again), UNIT_TEST(test_damage_is_not_handed_on),
-    UNIT_TEST(test_single_bit_is_mended),           UNIT_TEST(test_length_that_leads_too_far),
-    UNIT_TEST(test_last_block_without_its_key),     UNIT_TEST(test_replay_over_a_damaged_length),
-    UNIT_TEST(test_replay_over_a_compressed_block), UNIT_TEST(test_replay_behind_the_end),
-    UNIT_TEST(test_replay_behind_a_hole),           UNIT_TEST(test_replay_over_a_longer_record),
-    UNIT_TEST(test_replay_without_the_key),         UNIT_TEST(test_subjects_of_damaged_messages),
+    UNIT_TEST(test_damaged_last_is_not_used_again),
+    UNIT_TEST(test_damage_is_not_handed_on),
+    UNIT_TEST(test_single_bit_is_mended),
+    UNIT_TEST(test_length_that_leads_too_far),
+    UNIT_TEST(test_last_block_without_its_key),
+    UNIT_TEST(test_replay_over_a_damaged_length),
+    UNIT_TEST(test_replay_over_a_compressed_block),
+    UNIT_TEST(test_replay_behind_the_end),
+    UNIT_TEST(test_replay_behind_a_hole),
+    UNIT_TEST(test_replay_over_a_longer_record),
+    UNIT_TEST(test_replay_without_the_key),
+    UNIT_TEST(test_subjects_of_damaged_messages),
+    UNIT_TEST(test_a_replica_finds_an_emptied_block_without_a_read),
 };
 UNIT_MAIN("store damage", tests)
