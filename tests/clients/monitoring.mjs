@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { ACCOUNTS, addConsumer, addExamples, addStream, closeCluster, eventually, HOSTILE, jetstreamOn, problemsOf, startCluster, startMonitored, store } from './monitored.mjs';
+import { ACCOUNTS, addConsumer, addExamples, addStream, api, closeCluster, eventually, HOSTILE, jetstreamOn, problemsOf, startCluster, startMonitored, store } from './monitored.mjs';
 import { freePort, load, nats, Peer, runAll, skip } from './peer.mjs';
 import { accountToken, creds, FREE, LIMITS, sign } from './tokens.mjs';
 
@@ -78,6 +78,13 @@ const tests = {
         const peers = await startCluster((i) => jetstreamOn(i) + ACCOUNTS);
         const nc = await peers[0].connect(APP);
         await addExamples(nc, nats.headers);
+        // The consumers of the copies live on the origin's leader, which is the second server to die.
+        await eventually('s1 leads', async () => {
+            const { leader } = (await api(nc, 'STREAM.INFO.ORDERS')).cluster;
+            if (leader !== 's1')
+                await api(nc, 'STREAM.LEADER.STEPDOWN.ORDERS', { placement: { preferred: 's1' } });
+            assert.equal(leader, 's1');
+        });
         await addStream(nc, { name: 'COPY', mirror: { name: 'ORDERS' }, placement: { tags: ['s0'] } });
         await addStream(nc, { name: HOSTILE, sources: [{ name: 'ORDERS' }], placement: { tags: ['s0'] } });
         await addConsumer(nc, 'ORDERS', 'keyed', { metadata: { 'midge.order_by': 'subject', 'midge.dead_letter': 'solo' } });
@@ -124,11 +131,7 @@ const tests = {
             const z = await peers[0].get('/clusterz', { list: 'streams' });
             assert.deepEqual(z.meta, { size: 3, quorum: 2, online: 1 });
             assert.equal(z.problems[0].kind, 'no_quorum');
-            const { COPY: mirror, [HOSTILE]: source, ...others } = states(z.rows);
-            assert.deepEqual(others, { ORDERS: 'no_leader', SOLO: 'offline' });
-            // A copy keeps getting heartbeats only if its consumer happens to be on the surviving server.
-            for (const state of [mirror, source])
-                assert.match(state, /^(ok|not_copying)$/);
+            assert.deepEqual(states(z.rows), { ORDERS: 'no_leader', SOLO: 'offline', COPY: 'not_copying', [HOSTILE]: 'not_copying' });
             assert.match(await peers[0].get('/metrics'), /^jetstream_server_leaderless_streams\{.*\} 1$/m);
         });
         await eventually('its alerts', () => assertResults(peers, ['MidgeQuorumLost', 'MidgeStreamsWithoutLeader', 'MidgeServerUnhealthy'].map((a) => firing(a))));

@@ -26,6 +26,14 @@ static unsigned first_difference(const struct apply_sim *g)
     return last == g->model.last ? 0 : g->model.last + 1;
 }
 
+/* When no majority of the clocks agrees, a timestamp can lie an hour ahead, and a TTL counts from there. */
+static void delete_if_ttl_is_far(struct apply_sim *g, unsigned seq)
+{
+    const struct apply_message *m = &g->messages[g->owners[STREAM_M][seq]];
+    if (m->has_ttl && m->stamped > sched_now(g->w.sched) + 60 * SECOND)
+        apply_send(g, "$JS.API.STREAM.MSG.DELETE.M", "{\"seq\":%u,\"no_erase\":true}", seq);
+}
+
 void modelled_check(struct apply_sim *g)
 {
     char what[128];
@@ -35,6 +43,7 @@ void modelled_check(struct apply_sim *g)
                  g->model.msgs[seq].stored ? "has" : "lacks", seq, g->model.last);
         if (seq == 0 || !apply_keep_waiting(g, since, what))
             return;
+        delete_if_ttl_is_far(g, seq);
     }
 }
 
@@ -93,6 +102,7 @@ static void publish(struct apply_sim *g)
                                    : "");
     if (before != 0 && apply_below(g, 2) == 0)
         snprintf(headers + len, sizeof headers - (size_t)len, "Nats-Expected-Last-Msg-Id: %u\r\n", before);
+    g->messages[number].has_ttl = m.ttl > 0;
     publish_until_acked(g, number, subject, headers);
     model_publish(&g->model, m, &seq);
     if (g->messages[number].seq != seq)

@@ -86,6 +86,16 @@ void rot_hit_fresh(struct rot_stream *t)
     }
 }
 
+/* The layout lacks a block whose key only the journal has, and cannot say what a flip in it would hit. */
+static bool has_records(const struct rot_layout *l, uint32_t block)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->record[i].block == block)
+            return true;
+    }
+    return false;
+}
+
 /* A bit of this file is going to be wrong; what lies where in blocks says the file itself, or the layout of
  * before. false: not that one, nothing could notice it. */
 static bool hit(struct rot_world *m, const char *path, uint64_t at, bool from_file)
@@ -102,6 +112,7 @@ static bool hit(struct rot_world *m, const char *path, uint64_t at, bool from_fi
         if (from_file && block != 0)
             rot_layout_block(&now, sim_disk_base(m->disk), &t->o, block);
         spared = block != 0 && rot_layout_is_blind(from_file ? &now : &t->layout, block, at);
+        spared |= block != 0 && !from_file && rot_leaves_edits(m) && !has_records(&t->layout, block);
         if (!spared && (block != 0 || key != 0))
             hit_block(t, from_file ? &now : &t->layout, block != 0 ? block : key, at, block == 0);
         if (key != 0 && m->way == WAY_POWER) /* what the journal has of it can not be put there either */

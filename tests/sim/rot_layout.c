@@ -129,7 +129,10 @@ void rot_layout_store(struct rot_layout *l, struct disk *d, const struct file_st
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct files_list names;
     files_path(dir, o->dir, "msgs");
-    if (files_list_dir(d, dir, &names) != STORE_OK)
+    enum store_rc rc = files_list_dir(d, dir, &names);
+    if (rc == STORE_NOT_FOUND) /* Only the journal has the directory. */
+        return;
+    if (rc != STORE_OK)
         abort();
     uint32_t *number = malloc((names.count + 1) * sizeof *number);
     size_t count = 0;

@@ -1,5 +1,7 @@
 #include "sim/rot_world.h"
 
+#include "store/storage_job.h"
+
 #include <stdlib.h>
 
 /* ---- judging ---- */
@@ -187,6 +189,11 @@ static void round_of(struct rot_world *m)
     rot_damage(m);
     if (m->report[0] != 0 || !rot_up(m))
         return;
+    /* Exemption "damaged last group, pending edits" (docs/limits.md): the start takes it for a torn write. */
+    if (rot_leaves_edits(m) && m->journal_hit && m->way == WAY_KILL && !storage_lost_claims(m->host.port)) {
+        m->round = m->o->rounds;
+        return;
+    }
     for (size_t i = 0; i < m->streams && m->report[0] == 0; i++)
         judge(&m->stream[i]);
     for (size_t i = 0; i < m->streams; i++)

@@ -66,6 +66,19 @@ static void on_help(void *ctx)
 
 /* ---- up and down ---- */
 
+/* Exemption "damaged journal, pending edits" (docs/limits.md): the replay ends at the damage, so
+ * a removed block may be back. The consumer may have an older state or lack its key, and starts again. */
+static void exempt_pending_edits(struct rot_stream *t)
+{
+    if (!rot_leaves_edits(t->m) || !t->m->journal_hit)
+        return;
+    for (size_t i = 0; i < t->fates; i++)
+        t->fate[i].fuzzy |= !t->fate[i].live;
+    rot_want_ok(t, "drop consumer", files_remove_tree(t->m->so.disk, t->obs));
+    rot_want_ok(t, "sync", files_sync_tree(t->m->so.disk, t->m->so.dir));
+    t->c_state.len = 0;
+}
+
 static void open_consumer(struct rot_stream *t)
 {
     struct consumer_store_options o = {.host = &t->m->host,
@@ -131,6 +144,7 @@ bool rot_up(struct rot_world *m)
         if (opened != STORE_OK)
             t->s = NULL;
         rot_want_ok(t, "open", opened);
+        exempt_pending_edits(t);
         if (opened == STORE_OK)
             open_consumer(t);
     }
@@ -175,8 +189,8 @@ void rot_down(struct rot_world *m)
         do
             storage_poll(m->host.port);
         while (!consumer_store_is_saved(t->c) && storage_run(m->storage));
-        /* The damage is chosen among the files that the crash leaves, so their names must be durable. */
-        rot_want_ok(t, "settle", files_rc(storage_settle_edits(m->host.port, t->dir)));
+        if (!rot_leaves_edits(m))
+            rot_want_ok(t, "settle", files_rc(storage_settle_edits(m->host.port, t->dir)));
         t->c_state.len = 0;
         consumer_state_encode(consumer_store_state(t->c), SIM_EPOCH_NS, &t->c_state);
     }

@@ -100,4 +100,11 @@ void rot_damage(struct rot_world *m);
 void rot_hit_fresh(struct rot_stream *t);
 void rot_free_damage(struct rot_stream *t);
 
+/* With odd seeds, a crash finds edits that only the journal has made durable. The streams' own keys are not
+ * among them, since nothing can be read without those. */
+static inline bool rot_leaves_edits(const struct rot_world *m)
+{
+    return m->o->seed % 2 == 1 && m->round > 1;
+}
+
 #endif

@@ -130,9 +130,13 @@ static void an_evacuation_during_a_scale_down_needs_a_replacement(void)
     rig_stop(&rig, stopped);
     rig_stall(&rig, leader, meta, true);
     send_change(meta, STREAM_UPDATE, STREAM("limits", 2));
-    send_change(meta, EVACUATE, peer(stopped)); /* Its reply waits for the commit. */
+    struct sim_client *c = rig_client(&rig, meta, false);
+    sim_client_send(c, "PUB " EVACUATE " _A.1 %zu\r\n%s\r\n", strlen(peer(stopped)), peer(stopped));
+    rig_run(&rig, 20 * RIG_MS);
     expect(meta, EVACUATE, peer(leader), "peer remap failed");
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "MSG ")); /* The reply waits for the commit. */
     rig_stall(&rig, leader, meta, false);
+    sim_client_expect(c, "\"success\":true");
     rig_start(&rig, stopped);
     CU_ASSERT(await_replicas(meta, STREAM_INFO, 2));
     CU_ASSERT(await_replicas(meta, CONSUMER_INFO, 2));

@@ -24,6 +24,7 @@ static const struct step {
     const char *subject, *body, *confirmed;
     const char *read, *effect; /* NULL: nothing is promised */
     unsigned fsyncs[2];        /* at most, in sequence, with one replica and with three */
+    unsigned total; /* at most, on one of three servers, with those that the reply does not wait for */
 } steps[] = {
     {"create a stream",
      API "STREAM.CREATE.S",
@@ -31,74 +32,91 @@ static const struct step {
      "did_create",
      STREAM_INFO,
      "\"messages\":0",
-     {1, 4}},
-    {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 1}},
-    {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 1}},
-    {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 1}},
+     {1, 4},
+     6},
+    {"publish", "s.a", "1", "\"seq\":1", STREAM_INFO, "\"messages\":1,", {1, 1}, 6},
+    {"publish again", "s.b", "2", "\"seq\":2", STREAM_INFO, "\"messages\":2,", {1, 1}, 2},
+    {"publish a third time", "s.c", "3", "\"seq\":3", STREAM_INFO, "\"messages\":3,", {1, 1}, 2},
     {"create a durable",
      CONSUMER("CREATE"),
      DURABLE(""),
      "num_pending",
      CONSUMER("INFO"),
      "\"num_pending\":3",
-     {1, 4}},
-    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}},
+     {1, 4},
+     12},
+    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}, 2},
     {"confirmed ack",
      NULL,
      "+ACK",
      "MSG _B.",
      CONSUMER("INFO"),
      "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1",
-     {1, 1}},
+     {1, 1},
+     2},
     {"update a durable",
      CONSUMER("CREATE"),
      DURABLE(",\"max_deliver\":7"),
      "\"max_deliver\":7",
      CONSUMER("INFO"),
      "\"max_deliver\":7",
-     {1, 1}},
+     {1, 1},
+     3},
     {"reset a durable",
      CONSUMER("RESET"),
      "{\"seq\":3}",
      "reset_seq",
      CONSUMER("INFO"),
      "\"num_pending\":1",
-     {1, 1}},
+     {1, 1},
+     3},
     {"delete a message",
      API "STREAM.MSG.DELETE.S",
      "{\"seq\":2,\"no_erase\":true}",
      "success",
      STREAM_INFO,
      "\"messages\":2,",
-     {1, 1}},
+     {1, 1},
+     2},
     {"erase a message",
      API "STREAM.MSG.DELETE.S",
      "{\"seq\":1}",
      "success",
      STREAM_INFO,
      "\"messages\":1,",
-     {4 + 5, 1}}, /* The five directories above the block are new. */
+     {4 + 5, 1},
+     11}, /* The five directories above the block are new. */
     {"update a stream",
      API "STREAM.UPDATE.S",
      STREAM(",\"max_msgs\":77"),
      "\"max_msgs\":77",
      STREAM_INFO,
      "\"max_msgs\":77",
-     {1, 2}},
+     {1, 2},
+     3},
     {"purge",
      API "STREAM.PURGE.S",
      "",
      "success",
      STREAM_INFO,
      "\"messages\":0,\"bytes\":0,\"first_seq\":4",
-     {1, 2}},
-    {"delete a durable", CONSUMER("DELETE"), "", "success", CONSUMER("INFO"), "consumer not found", {1, 2}},
-    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 2}},
+     {1, 2},
+     4},
+    {"delete a durable",
+     CONSUMER("DELETE"),
+     "",
+     "success",
+     CONSUMER("INFO"),
+     "consumer not found",
+     {1, 2},
+     4},
+    {"delete a stream", API "STREAM.DELETE.S", "", "success", STREAM_INFO, "stream not found", {1, 2}, 4},
 };
 enum { STEPS = sizeof steps / sizeof steps[0] };
 
 struct syncs {
-    unsigned all;
+    unsigned all;       /* of this phase that a reply can wait for */
+    unsigned total;     /* since the request, on any thread */
     unsigned on_a_loop; /* made by a loop that serves streams, or while one waited */
 };
 
@@ -120,6 +138,7 @@ static void count_sync(void *ctx, enum sim_disk_op op, const char *path, uint64_
         return;
     /* A group's first snapshot syncs its file and directories on the second storage thread. */
     s->all += policy != NULL || strstr(path, "/_js_") == NULL;
+    s->total++;
     s->on_a_loop += policy != NULL;
     if (getenv("LOG") != NULL)
         printf("fsync of %s%s, exemption %d\n", path, policy != NULL ? " on a loop" : "",
@@ -309,6 +328,16 @@ static unsigned on_loops(const struct run *r)
     return sum;
 }
 
+/* Lets the work that follows a reply end, and returns all fsyncs of the busiest server since the request. */
+static unsigned in_total(struct run *r)
+{
+    unsigned most = 0;
+    rig_run(&r->rig, 20 * RIG_MS);
+    for (unsigned i = 0; i < r->rig.count; i++)
+        most = r->syncs[i].total > most ? r->syncs[i].total : most;
+    return most;
+}
+
 static void count_steps(unsigned servers)
 {
     static struct run r;
@@ -318,6 +347,9 @@ static void count_steps(unsigned servers)
         printf("R%u, %s: %u fsyncs, %u on a loop\n", servers, s->name, r.in_sequence, on_loops(&r));
         CU_ASSERT(r.in_sequence <= s->fsyncs[servers > 1]);
         CU_ASSERT_EQUAL(on_loops(&r), 0);
+        unsigned total = in_total(&r);
+        printf("  %u in total\n", total);
+        CU_ASSERT(total <= (servers > 1 ? s->total : s->fsyncs[0]));
     }
     rig_close(&r.rig);
 }

@@ -37,12 +37,17 @@ static void flood(struct sim_client *c, const char *verb, const char *subject, u
         sim_client_send(c, "%s %s 5\r\n%05u\r\n", verb, subject, i);
 }
 
-static unsigned received(const char *part)
+static unsigned count_at(const struct sim_client *c, const char *part)
 {
     unsigned n = 0;
-    for (const char *at = sim_client_text(sink); (at = strstr(at, part)) != NULL; at++)
+    for (const char *at = sim_client_text(c); (at = strstr(at, part)) != NULL; at++)
         n++;
     return n;
+}
+
+static unsigned received(const char *part)
+{
+    return count_at(sink, part);
 }
 
 /* Runs for so many seconds, and checks the number of all messages within 5 %. */
@@ -218,8 +223,8 @@ static void test_a_leaf_node_is_limited_and_follows_a_reload(void)
     sim_client_expect(leaf, "LS+ s.*");
     flood(leaf, "LMSG", "s.a", 1000);
     expect_after(2, 210);
-    /* Without it, a leaf node with a short ping interval would leave. */
-    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(leaf), "PONG"));
+    /* Without them, a leaf node with a short ping interval would leave. */
+    CU_ASSERT(count_at(leaf, "PONG") >= 3);
     CU_ASSERT(sim_server_reload(server, HUB("300")));
     expect_after(2, 815);
     sim_server_run(server, SECOND);
