@@ -27,12 +27,21 @@ endforeach()
 # The simulated servers must leave the fuzzer's signals alone.
 midge_warnings_for(script.c ../server/embed/no_stacks.c)
 target_sources(fuzz_world PRIVATE script.c ../server/embed/no_stacks.c)
+target_sources(fuzz_member PRIVATE ../server/embed/no_stacks.c)
+
+target_sources(fuzz_commands PRIVATE script.c)
+target_link_libraries(fuzz_commands PRIVATE midge-commands)
+foreach(function settings_get cli_now cli_sleep cli_fail cli_note cli_scope_begin cli_scope_end
+    http_socket_connect http_socket_start_tls http_socket_write http_socket_read)
+    target_link_options(fuzz_commands PRIVATE -Wl,--wrap=${function})
+endforeach()
 
 if(MIDGE_FUZZ)
     midge_warnings_for(mutate.c)
     # Its coverage is of no interest, and tracing its comparisons would cost time.
     set_property(SOURCE mutate.c APPEND PROPERTY COMPILE_OPTIONS -fno-sanitize=fuzzer-no-link)
     target_sources(fuzz_world PRIVATE mutate.c)
+    target_sources(fuzz_commands PRIVATE mutate.c)
     target_sources(fuzz_document PRIVATE mutate.c)
 elseif(NOT MIDGE_SANITIZE)
     midge_add_test(fuzz_targets fuzz/targets.py check ${CMAKE_BINARY_DIR})

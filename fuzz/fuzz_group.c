@@ -1,8 +1,9 @@
 /* Any bytes from the other servers of a replicated stream: entries of its log, states, and what belongs to
  * catch ups. A group takes them or tells its trouble; it neither crashes nor hangs.
  *
- * The input is a list of pieces: a kind, a length of two bytes, and so many bytes. */
+ * The input is a list of records (records.h). */
 #include "fuzz.h"
+#include "records.h"
 #include "sim/group_world.h"
 
 enum { ENTRY, STATE, REQUEST, MESSAGE, ANSWER, LEAD, WAIT, KINDS };
@@ -58,17 +59,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct group_world w = {.answer = ignore, .done = ignore_done};
     struct group_result result = {.failed = false};
-    struct byte_reader r = byte_reader_of(slice_make(data, size));
+    slice in = slice_make(data, size);
+    struct fuzz_record r;
     uint64_t index = 0;
     w.result = &result;
     group_world_open(&w, 1, "{\"name\":\"S\",\"subjects\":[\"s.*\"],\"num_replicas\":3,\"storage\":\"file\"}",
                      0);
-    for (int i = 0; i < 200 && reader_left(&r) >= 3; i++) {
-        unsigned kind = take_u8(&r) % KINDS;
-        size_t len = take_u8(&r);
-        len |= (size_t)take_u8(&r) << 8;
-        take(&w.servers[0], kind, take_bytes(&r, len < reader_left(&r) ? len : reader_left(&r)), &index);
-    }
+    for (int i = 0; i < 200 && fuzz_next_record(&in, KINDS, &r); i++)
+        take(&w.servers[0], r.kind, r.bytes, &index);
     group_world_close(&w);
     return 0;
 }

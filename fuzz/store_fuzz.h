@@ -18,18 +18,32 @@ struct store_fuzz {
     struct file_store_options o;
 };
 
+/* Returns false if the storage refuses the journal that it finds. */
+static inline bool store_fuzz_open_storage(struct store_fuzz *f)
+{
+    if (storage_open(&(struct storage_options){.disk = f->host.disk, .dir = "/js"}, &f->storage) != 0)
+        return false;
+    f->host.port = storage_port_new(f->storage, NULL, NULL);
+    return true;
+}
+
+static inline void store_fuzz_close_storage(struct store_fuzz *f)
+{
+    storage_port_free(f->host.port);
+    f->host.port = NULL;
+    fuzz_check(storage_close(f->storage) == 0);
+}
+
 static inline void store_fuzz_start(struct store_fuzz *f)
 {
     *f = (struct store_fuzz){.sched = sched_new(1)};
     f->disk = sim_disk_new(f->sched);
     sim_disk_mkdirs(f->disk, STORE_FUZZ_DIR "/msgs");
-    struct storage_options so = {.disk = sim_disk_base(f->disk), .dir = "/js"};
-    fuzz_check(storage_open(&so, &f->storage) == 0);
-    f->host = (struct store_host){.disk = so.disk,
-                                  .port = storage_port_new(f->storage, NULL, NULL),
+    f->host = (struct store_host){.disk = sim_disk_base(f->disk),
                                   .cache = store_cache_new(1 << 20),
                                   .random = sched_bytes,
                                   .random_ctx = f->sched};
+    fuzz_check(store_fuzz_open_storage(f));
     f->o = (struct file_store_options){.host = &f->host,
                                        .dir = STORE_FUZZ_DIR,
                                        .name = SLICE_LIT("ONE"),
@@ -41,8 +55,8 @@ static inline void store_fuzz_start(struct store_fuzz *f)
 
 static inline void store_fuzz_stop(struct store_fuzz *f)
 {
-    storage_port_free(f->host.port);
-    fuzz_check(storage_close(f->storage) == 0);
+    if (f->host.port != NULL)
+        store_fuzz_close_storage(f);
     store_cache_free(f->host.cache);
     sim_disk_free(f->disk);
     sched_free(f->sched);

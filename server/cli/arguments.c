@@ -256,6 +256,7 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
                                       const struct flag *common)
 {
     bool help = false, complete = false, flags_ended = false;
+    memset(&line, 0, sizeof line);
     line.command = top;
     line.path = top->names;
     line.tables[0] = top->flags;

@@ -91,22 +91,22 @@ static slice filters_of(slice record)
     return filters;
 }
 
-/* Sends a request about the session's queue (jetstream/queues/wire.h). Returns "{}" if there is no queue. */
-static slice ask_queue(slice record, const char *member, const char *verb)
+/* Sends a request about the session's queue (jetstream/queues/wire.h). Returns "{}" if there is no queue.
+ * *address caches where the queues listen, and is empty at first. */
+static slice ask_queue(slice *address, slice record, const char *member, const char *verb)
 {
-    static slice address;
     slice name = json_get_text(record, member);
     struct nats_message m;
-    if (name.len > 0 && address.len == 0)
-        address = json_get_text(
+    if (name.len > 0 && address->len == 0)
+        *address = json_get_text(
             api_call(SLICE_LIT("MQTT messages"), SLICE_LIT("STREAM.INFO.$MQTT_msgs"), SLICE_EMPTY),
             "state.midge_queues.address");
-    if (name.len == 0 || address.len == 0)
+    if (name.len == 0 || address->len == 0)
         return SLICE_LIT("{}");
     slice inbox = connection_inbox();
-    connection_publish(cli_format("%.*s.%s", CLI_S(address), verb), inbox, SLICE_EMPTY, name);
+    connection_publish(cli_format("%.*s.%s", CLI_S(*address), verb), inbox, SLICE_EMPTY, name);
     if (!connection_await(inbox, &m, connection_deadline()) || m.status != 0)
-        cli_fail(CLI_FAILED, "no reply on %.*s.%s", CLI_S(address), verb);
+        cli_fail(CLI_FAILED, "no reply on %.*s.%s", CLI_S(*address), verb);
     slice reply = cli_format("%.*s", CLI_S(m.payload));
     return api_error(reply) == API_CONSUMER_NOT_FOUND ? SLICE_LIT("{}")
                                                       : api_check(reply, SLICE_LIT("the session's queue"));
@@ -185,13 +185,13 @@ static bool next_orphan(slice known, struct stored *entry)
     return false;
 }
 
-static void list_session(const struct stored *session, const char *form, struct output_table *t,
-                         struct codec_json_writer *all)
+static void list_session(slice *address, const struct stored *session, const char *form,
+                         struct output_table *t, struct codec_json_writer *all)
 {
     slice record = session->json, id = json_get_text(record, "id"), filters = filters_of(record);
     if (id.len == 0)
         return;
-    slice queue = ask_queue(record, "queue", "info");
+    slice queue = ask_queue(address, record, "queue", "info");
     int64_t queued = queued_for(session) + json_get_int(queue, "num_pending"),
             dropped = json_get_int(queue, "dropped");
     output_table_add(t, (slice[]){id, output_count(queued), output_count(dropped), slice_str(form),
@@ -215,14 +215,15 @@ static void run_ls(void)
     struct output_table t = output_table_of("CLIENT ID,QUEUED,DROPPED,FORM,FILTERS");
     struct codec_out out = cli_buffer(), queues = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
+    slice address = SLICE_EMPTY;
     codec_json_array(&all);
     for (struct stored session = {0}; next_stored(SLICE_LIT(">"), &session);) {
-        list_session(&session, form_of(session.json), &t, &all);
+        list_session(&address, &session, form_of(session.json), &t, &all);
         codec_out_put(&queues, json_get_text(session.json, "queue"));
         codec_out_byte(&queues, ' ');
     }
     for (struct stored entry = {0}; next_orphan(codec_out_slice(&queues), &entry);)
-        list_session(&entry, "orphan", &t, &all);
+        list_session(&address, &entry, "orphan", &t, &all);
     codec_json_array_end(&all);
     if (flag_on("json"))
         json_print(codec_out_slice(&out));
@@ -306,7 +307,7 @@ static void run_rm(void)
         cli_fail(CLI_FAILED,
                  "the Go server keeps sessions in its memory, so only their clients can end them");
     const struct stored session = find_session(id);
-    slice record = session.json;
+    slice record = session.json, address = SLICE_EMPTY;
     output_confirm("end the MQTT session %s, with its queued messages", operand(0));
     if (is_connected(id))
         cli_fail(CLI_FAILED, "the client %s is connected; its session can be ended after it has left",
@@ -315,8 +316,8 @@ static void run_rm(void)
         delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));
     for (struct stored membership = {0}; next_membership(&session, &membership);)
         leave_group(&membership);
-    ask_queue(record, "queue", "delete");
-    ask_queue(record, "queue_left", "delete");
+    ask_queue(&address, record, "queue", "delete");
+    ask_queue(&address, record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
     if (session.seq != 0)
         delete_stored(&session);
