@@ -25,8 +25,8 @@ foreach(src ${harnesses})
 endforeach()
 
 # The simulated servers must leave the fuzzer's signals alone.
-midge_warnings_for(script.c ../server/embed/no_stacks.c)
-target_sources(fuzz_world PRIVATE script.c ../server/embed/no_stacks.c)
+midge_warnings_for(script.c witness.c world_keys.c ../server/embed/no_stacks.c)
+target_sources(fuzz_world PRIVATE script.c witness.c world_keys.c ../server/embed/no_stacks.c)
 target_sources(fuzz_member PRIVATE ../server/embed/no_stacks.c)
 
 target_sources(fuzz_commands PRIVATE script.c)

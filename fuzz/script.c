@@ -77,6 +77,7 @@ static size_t expand_escape(slice text, const struct script_values *values, stru
                         : c == 'D' ? values->deliver
                         : c == 'K' ? values->accept
                         : c == 'I' ? values->server_id
+                        : c == 'J' ? values->jwt
                                    : NULL;
     if (value != NULL) {
         buf_slice(out, slice_str(value));

@@ -8,6 +8,7 @@
  *     ~D     the last "deliver_subject" that this connection saw in a JSON document
  *     ~K     the Sec-WebSocket-Accept value for the upgrade request that this connection received
  *     ~I     the ID of the first server
+ *     ~J     in operator mode, the JWT of this connection's user
  *     ~F     4,096 bytes of filler
  *
  * In text protocols a line feed stands for CRLF. In MQTT a line feed stands for nothing, "(...)" is preceded
@@ -24,7 +25,7 @@ enum { SCRIPT_VALUE_MAX = 256 };
 /* The values of the escapes, each NUL-terminated. */
 struct script_values {
     char reply[SCRIPT_VALUE_MAX], deliver[SCRIPT_VALUE_MAX], accept[SCRIPT_VALUE_MAX];
-    const char *server_id;
+    const char *server_id, *jwt;
 };
 
 /* Updates the values from bytes that the connection has received. */

@@ -33,7 +33,8 @@ void sim_die(const char *fmt, ...)
 static int read_config(void *ctx, const char *path, size_t limit, struct arena *arena, slice *out,
                        bool *opened)
 {
-    (void)limit;
+    if (path[0] == '/') /* Certificates are real files, because OpenSSL reads them too. */
+        return cfg_source_system.read(cfg_source_system.ctx, path, limit, arena, out, opened);
     *opened = strncmp(path, "eyJ", 3) != 0; /* An operator's JWT is first tried as a path. */
     if (!*opened)
         return -ENOENT;
