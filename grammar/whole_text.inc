@@ -12,13 +12,13 @@ struct cursor {
 };
 
 /* Returns the text between two tags, which is empty if the first is unset. */
-static inline slice between(const struct cursor *in, size_t from, size_t to)
+__attribute__((unused)) static inline slice between(const struct cursor *in, size_t from, size_t to)
 {
     return slice_from(slice_first(in->text, to), from);
 }
 
 /* Returns the value of the digits that begin at a tag, or INT64_MAX if it is too large. */
-static inline int64_t number_at(const struct cursor *in, size_t at)
+__attribute__((unused)) static inline int64_t number_at(const struct cursor *in, size_t at)
 {
     int64_t n = 0;
     for (; at < in->text.len && in->text.ptr[at] >= '0' && in->text.ptr[at] <= '9'; at++)
