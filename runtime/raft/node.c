@@ -116,7 +116,7 @@ static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
         m.append.count = 2;
         send(n, f->to, f->reply, encode(n, &m));
         free(s.bytes);
-    } else if (rc != -ENOMEM) {
+    } else if (rc != -ENOMEM && rc != -EMFILE && rc != -ENFILE) {
         n->later.unreadable = true;
     }
     free(ids);
@@ -207,7 +207,7 @@ static int apply_one(struct raft_node *n, uint64_t index)
     if (rc != 0)
         return rc;
     if (!raft_wire_decode((struct raft_addr){.place = RAFT_TO_APPEND}, stored, &n->applied, &m))
-        return -EBADMSG;
+        return n->applied.no_memory ? -ENOMEM : -EBADMSG;
     hand_up(n, index, m.append.term, n->applied.list, m.append.count);
     return 0;
 }
@@ -488,10 +488,12 @@ static int load_log(struct raft_node *n)
         slice stored;
         struct raft_msg m;
         int rc = raft_log_read(n->log, i, &stored);
+        if (rc != 0 && rc != -EBADMSG) /* Only damage is a reason to cut the log. */
+            return rc;
         bool good =
             rc == 0 && raft_wire_decode((struct raft_addr){.place = RAFT_TO_APPEND}, stored, &n->entries, &m);
         enum raft_rc loaded = good ? raft_load(n->raft, &m.append) : RAFT_CORRUPT;
-        if (loaded == RAFT_NO_MEMORY)
+        if (loaded == RAFT_NO_MEMORY || n->entries.no_memory)
             return -ENOMEM;
         if (loaded == RAFT_CORRUPT)
             return raft_log_truncate(n->log, i - 1);

@@ -68,10 +68,12 @@ static bool decode_append(slice body, struct raft_wire_entries *v, struct raft_m
 {
     struct codec_raft_append a;
     struct codec_error error;
+    v->no_memory = false;
     if (!codec_raft_append_decode(body, &a, &error))
         return false;
     if (a.head.count > v->cap) {
         struct raft_entry *grown = realloc(v->list, a.head.count * sizeof *grown);
+        v->no_memory = grown == NULL;
         if (grown == NULL)
             return false;
         v->list = grown;

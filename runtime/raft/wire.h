@@ -18,6 +18,7 @@ struct raft_addr raft_wire_address(slice subject, slice group);
 struct raft_wire_entries {
     struct raft_entry *list;
     size_t cap;
+    bool no_memory; /* why the last append could not be decoded */
 };
 void raft_wire_entries_free(struct raft_wire_entries *v);
 
