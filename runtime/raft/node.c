@@ -75,10 +75,8 @@ static int do_append(struct raft_node *n, const struct raft_effect *f)
 static void unreadable(struct raft_node *n, uint64_t index, int rc, uint64_t *damaged)
 {
     *damaged = index;
-    if (rc != -EBADMSG) {
-        n->error = rc;
-        n->later.failed = true;
-    }
+    if (rc != -EBADMSG)
+        raft_node_fail(n, rc);
 }
 
 static void do_send_log(struct raft_node *n, const struct raft_effect *f)
@@ -347,12 +345,24 @@ static void repeat_report(struct raft_node *n)
     }
 }
 
+void raft_node_fail(struct raft_node *n, int error)
+{
+    n->error = error;
+    n->later.failed = true;
+}
+
+/* Returns true if the event's sender repeats it. */
+static bool may_be_lost(const struct raft_event *e)
+{
+    return e->type == RAFT_EV_MESSAGE || e->type == RAFT_EV_FORWARDED;
+}
+
 static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     struct raft_update u;
     n->busy = true;
     enum raft_rc rc = raft_step(n->raft, e, &u);
-    int error = 0;
+    int error = rc == RAFT_NO_MEMORY && !may_be_lost(e) ? -ENOMEM : 0;
     for (size_t i = 0; i < u.count; i++) {
         if (error == 0)
             error = do_effect(n, &u.effects[i]);
@@ -363,10 +373,8 @@ static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64
         repeat_report(n);
     if (error == 0 && n->keep_commit)
         error = save_commit(n);
-    if (error != 0) {
-        n->error = error;
-        n->later.failed = true;
-    }
+    if (error != 0)
+        raft_node_fail(n, error);
     if (index != NULL)
         *index = u.index;
     n->busy = false;
@@ -386,7 +394,11 @@ static void settle(struct raft_node *n)
         struct raft_event e = {.now = n->now};
         if (l.failed) {
             e.type = RAFT_EV_DISK_FAILED;
-            step(n, &e, NULL);
+            if (step(n, &e, NULL) == RAFT_NO_MEMORY) { /* The next event or this tick closes the member. */
+                n->armed = n->now + 100 * RAFT_MS;
+                n->host.arm(n->ctx, n->armed);
+                return;
+            }
         }
         if (l.missing > 0) {
             e.type = RAFT_EV_DAMAGED;
@@ -417,6 +429,10 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     n->now = e->now;
     if (e->type == RAFT_EV_NETWORK)
         n->online = e->on;
+    if (n->later.failed)
+        settle(n);
+    if (n->later.failed)
+        return RAFT_NO_MEMORY;
     /* What a new group saves at its start shares the sync of its first vote. */
     n->defers_sync = e->type == RAFT_EV_START && n->files.names_lag;
     enum raft_rc rc = step(n, e, index);
@@ -424,6 +440,8 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
         ask_for_sync(n, n->op);
     settle(n);
+    if (rc == RAFT_NO_MEMORY && !may_be_lost(e) && !n->later.failed)
+        step(n, e, NULL); /* The closed member records a setting for its reopening. */
     return rc;
 }
 

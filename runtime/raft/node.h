@@ -113,6 +113,9 @@ enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state);
  * the host's context afterwards. That may close the node. */
 bool raft_node_await_drafts(struct raft_node *n, void (*ended)(void *ctx));
 
+/* Closes the member after the current event, as a failed write does. The host calls it from an effect that it
+ * cannot carry out. `error` is a negative errno. */
+void raft_node_fail(struct raft_node *n, int error);
 /* The errno of the write that closed the member, 0 when none did. */
 int raft_node_error(const struct raft_node *n);
 

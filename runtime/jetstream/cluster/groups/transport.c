@@ -6,6 +6,7 @@
 #include "account/accounts.h"
 #include "base/container_of.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define LETTERS_MAX   ((size_t)1 << 20) /* more than that a network may lose */
@@ -68,6 +69,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
     }
     log_err(w->cluster->options.log, "out of memory: a raft group is not subscribed to \"%.*s\"",
             LOG_SLICE(subject));
+    raft_node_fail(raft_group_node(g), -ENOMEM);
     account_unref(a, &w->delivery->loop->reader);
     if (i != NONE)
         put_back(w, i);
