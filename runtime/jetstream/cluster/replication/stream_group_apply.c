@@ -44,11 +44,16 @@ static bool may_begin_after(const struct stream_group *g, uint64_t seq)
     return c->has_mirror || (seq + 1 == c->first_seq && group_state(g).last == 0);
 }
 
-static bool begins(struct stream_group *g, uint64_t lseq, const struct store_state *st)
+/* Moves an empty store to a message that does not follow its end. Otherwise stops the group and returns
+ * false. */
+static bool begin_at(struct stream_group *g, uint64_t lseq, const struct store_state *st)
 {
-    return st->msgs == 0 && lseq >= g->failed && may_begin_after(g, lseq - g->failed) &&
-           lseq - g->failed < STORE_SEQUENCE_MAX &&
-           stream_trim(g->stream, lseq - g->failed + 1, SLICE_EMPTY) == STORE_OK;
+    uint64_t before = lseq - g->failed;
+    if (st->msgs > 0 || lseq < g->failed || !may_begin_after(g, before) || before >= STORE_SEQUENCE_MAX)
+        group_stop(g, STREAM_GROUP_RESET, "last sequence mismatch");
+    else if (stream_trim(g->stream, before + 1, SLICE_EMPTY) != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, "the first sequence could not be stored");
+    return !g->stopped;
 }
 
 /* The stream had messages before it had this log, and here are none of them: they come first. */
@@ -102,10 +107,8 @@ static void store(struct stream_group *g, const struct entry_message *m, const s
     if (before < st.last && replay(g, e, before + 1, before + 1 + following >= st.last, now))
         return;
     st = group_state(g);
-    if (before != st.last && !begins(g, m->lseq, &st)) {
-        group_stop(g, STREAM_GROUP_RESET, "last sequence mismatch");
+    if (before != st.last && !begin_at(g, m->lseq, &st))
         return;
-    }
     enum stream_applied result = stream_apply(g->stream, e, now, NULL);
     group_advance(g, group_state(g).last);
     if (result == STREAM_REFUSED)
@@ -199,7 +202,11 @@ static void take_range(struct stream_group *g, uint64_t first, uint64_t count, i
     if (end - 1 <= last)
         return;
     e.count = end - e.seq;
-    if (stream_apply(g->stream, &e, now, NULL) != STREAM_APPLIED)
+    if (stream_apply(g->stream, &e, now, NULL) == STREAM_APPLIED)
+        return;
+    if (e.seq == last + 1)
+        group_stop(g, STREAM_GROUP_BROKEN, "a gap could not be stored");
+    else
         group_stop(g, STREAM_GROUP_RESET, "a gap does not follow the last message");
 }
 
@@ -225,6 +232,13 @@ static void take_tier_record(struct stream_group *g, slice record)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
 }
 
+/* Returns true if the request itself is at fault, so that every replica refuses it. */
+static bool is_refused_alike(const struct js_failure *why)
+{
+    return strstr(why->text, store_rc_text(STORE_INVALID)) != NULL ||
+           strstr(why->text, store_rc_text(STORE_NOT_SUPPORTED)) != NULL;
+}
+
 static void purged(void *ctx, const struct js_failure *why, uint64_t count)
 {
     struct stream_group *g = ctx;
@@ -232,6 +246,10 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     struct entry e;
     uint64_t end = group_state(g).last + g->failed;
     g->purging = false;
+    if (why != NULL && !is_refused_alike(why)) {
+        group_stop(g, STREAM_GROUP_BROKEN, why->text);
+        return;
+    }
     group_advance(g, g->purge_reaches < group_state(g).last ? g->purge_reaches : group_state(g).last);
     group_resume(g);
     if (g->next < end) /* it may pass over sequences that nobody has had */
@@ -318,8 +336,10 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
 {
     struct stream_state_head h;
     slice blocks;
-    if (entry_read_state(state, &g->room, &h, &blocks) != ENTRY_OK) {
-        group_stop(g, STREAM_GROUP_RESET, "the state of the stream cannot be read");
+    enum entry_rc read = entry_read_state(state, &g->room, &h, &blocks);
+    if (read != ENTRY_OK) {
+        group_stop(g, read == ENTRY_NO_MEMORY ? STREAM_GROUP_BROKEN : STREAM_GROUP_RESET,
+                   "the state of the stream cannot be read");
         return false;
     }
     if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
