@@ -12,5 +12,8 @@ bool store_was_rebuilt(struct store *);
 /* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
 enum store_rc store_load_now(struct store *, uint64_t seq, struct store_msg *);
+/* Rolls back all changes of a file store that are not durable, as a write that fails with `rc` does. It waits
+ * for the disk, and calls hooks.progress. */
+void store_undo(struct store *, enum store_rc rc);
 
 #endif

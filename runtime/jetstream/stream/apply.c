@@ -114,58 +114,71 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
         positions_copied(s, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
 }
 
-/* Remove what is older than a message on its subject, or in the stream (`filter` empty). */
-static void remove_older(struct stream *s, slice filter, uint64_t seq)
+/* Removes what is older than a message on its subject, or in the stream if `filter` is empty. Returns an
+ * error only if memory or the disk has failed. */
+static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq)
 {
     uint64_t purged;
     enum store_rc rc = seq <= 1 ? STORE_OK : store_purge(s->store, filter, seq, 0, &purged);
     if (rc != STORE_OK)
         stream_log(s, 3, "Rollup failed: %s", store_rc_text(rc));
+    return rc == STORE_NO_MEMORY || store_rc_is_io(rc) ? rc : STORE_OK;
 }
 
 /* Removes what a complete batch replaces. The stream's own limits come last, when that no longer counts. */
-static void end_batch(struct stream *s)
+static enum store_rc end_batch(struct stream *s)
 {
     struct byte_reader r = byte_reader_of(buf_view(&s->after));
-    while (reader_left(&r) > 0) {
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && !s->rewound && reader_left(&r) > 0) {
         uint64_t seq = take_u64(&r);
         enum rollup rollup = (enum rollup)take_u8(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (rollup != ROLLUP_NONE)
-            remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
-        store_enforce_limits(s->store, subject);
+            rc = remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
+        if (rc == STORE_OK)
+            store_enforce_limits(s->store, subject);
     }
-    store_enforce_limits(s->store, SLICE_EMPTY);
+    if (rc == STORE_OK && !s->rewound)
+        store_enforce_limits(s->store, SLICE_EMPTY);
     buf_free(&s->after);
+    return rc == STORE_OK && s->rewound ? STORE_WRITE_FAILED : rc;
 }
 
-/* Messages older than `seq` are replaced: now, or when the batch is complete. */
-static void replace(struct stream *s, const struct incoming *d, uint64_t seq, enum rollup rollup,
-                    slice subject)
+/* Replaces the messages older than `seq`: now, or when the batch is complete. */
+static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_t seq, enum rollup rollup,
+                             slice subject)
 {
-    if (d->entry->batch.len == 0) {
-        if (rollup != ROLLUP_NONE)
-            remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
-        return;
-    }
+    if (d->entry->batch.len == 0)
+        return rollup == ROLLUP_NONE ? STORE_OK
+                                     : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
     buf_u64(&s->after, seq);
     buf_u8(&s->after, (uint8_t)rollup);
     buf_u32(&s->after, (uint32_t)subject.len);
     buf_slice(&s->after, subject);
+    return s->after.failed ? STORE_NO_MEMORY : STORE_OK;
 }
 
-/* What the message replaces, and the schedule that it ends. */
-static void roll_up(struct stream *s, const struct incoming *d, uint64_t seq)
+/* Removes what the message replaces, and the schedule that it ends. After an error the message must not be
+ * acknowledged: it has been taken back, or the replica has to replay it. */
+static enum store_rc roll_up(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     const struct stream_policy *policy = &s->policy.current;
     slice scheduler = header_value(&d->headers, HEADER_SCHEDULER);
+    enum store_rc rc = STORE_OK;
+    struct store_state st;
     if (d->rollup != ROLLUP_NONE || (d->entry->batch.len > 0 && policy->limits.max_per_subject > 0))
-        replace(s, d, seq, d->rollup, d->subject);
-    if (scheduler.len > 0 && policy->rollups &&
+        rc = replace(s, d, seq, d->rollup, d->subject);
+    if (rc == STORE_OK && scheduler.len > 0 && policy->rollups &&
         slice_eq_str(header_value(&d->headers, HEADER_SCHEDULE_NEXT), "purge"))
-        replace(s, d, seq, ROLLUP_SUBJECT, scheduler);
-    if (d->entry->batch.len > 0 && !d->entry->more)
-        end_batch(s);
+        rc = replace(s, d, seq, ROLLUP_SUBJECT, scheduler);
+    if (rc == STORE_OK && d->entry->batch.len > 0 && !d->entry->more)
+        rc = end_batch(s);
+    if (rc == STORE_OK || is_replicated(s) || d->entry->more)
+        return rc;
+    recover_from_partial_write(s, seq - 1, rc, d->now);
+    store_state(s->store, &st);
+    return st.last < seq ? rc : STORE_OK; /* It was durable already, so a refusal would be false. */
 }
 
 void hide_until_durable(struct stream *s, uint64_t first, uint64_t last)
@@ -214,6 +227,8 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
 {
     give_back(s);
     js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
+    if (d->entry->why != NULL)
+        *d->entry->why = *d->why;
     if (!is_limit(rc))
         stream_log(s, 3, "JetStream failed to store a msg on stream '%.*s': %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));
@@ -250,7 +265,9 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     registry_stored(&s->consumer_registry, *seq, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
-    roll_up(s, d, *seq);
+    rc = roll_up(s, d, *seq);
+    if (rc != STORE_OK)
+        return not_stored(s, d, rc);
     if (copied)
         republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last);
     reply_puback(d, *seq, false);
@@ -270,7 +287,9 @@ static enum stream_applied skip_it(struct stream *s, const struct incoming *d, u
     accepted(s, d, *seq);
     if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
         schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);
-    roll_up(s, d, *seq);
+    rc = roll_up(s, d, *seq);
+    if (rc != STORE_OK)
+        return not_stored(s, d, rc);
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }
@@ -386,8 +405,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
     if (e->batch.len == 0 && stream_resume_policy(s) != STORE_OK)
         return STREAM_BROKEN;
     (void)rule_rollup(&d); /* sets d.rollup, and refuses nothing that was admitted */
-    roll_up(s, &d, seq);
-    return STREAM_APPLIED;
+    return roll_up(s, &d, seq) == STORE_OK ? STREAM_APPLIED : STREAM_BROKEN;
 }
 
 static enum stream_applied changed(enum store_rc rc)

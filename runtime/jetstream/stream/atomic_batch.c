@@ -168,13 +168,13 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
     return v;
 }
 
-/* An end that was no message of its own is marked on the last one. */
+/* Marks an end that was no message of its own on the last one. Returns no headers on allocation failure. */
 static slice marked(struct stream *s, slice hdr)
 {
     struct codec_out *out = &s->copy_hdr;
     out->len = 0;
     codec_headers_set(out, hdr, header_name(HEADER_BATCH_COMMIT), SLICE_LIT("1"));
-    return codec_out_ok(out) ? codec_out_slice(out) : hdr;
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
 static bool store_or_propose(struct stream *s, const struct stream_entry *e, int64_t now)
@@ -183,6 +183,18 @@ static bool store_or_propose(struct stream *s, const struct stream_entry *e, int
     if (!is_replicated(s))
         return stream_apply(s, e, now, NULL) == STREAM_APPLIED;
     return incoming_begin(&d) && propose_message(&d, e);
+}
+
+/* Takes back the part of a batch that follows sequence `last`. Replicas drop a batch without its end, and a
+ * new leader no longer counts its messages as in flight. */
+static void abandon_part(struct stream *s, uint64_t last, int64_t now)
+{
+    if (!is_replicated(s)) {
+        recover_from_partial_write(s, last, STORE_WRITE_FAILED, now);
+        return;
+    }
+    s->steps_down = true;
+    stream_wake(s, STREAM_NOW);
 }
 
 /* `d` is the message that ends the batch. */
@@ -194,6 +206,7 @@ static void store_all(struct incoming *d, const struct atomic_batch *b, const st
     struct byte_reader r = byte_reader_of(buf_view(checked));
     struct store_state st;
     store_state(s->store, &st);
+    d->why->error = JS_OK;
     for (uint64_t n = 1; reader_left(&r) > 0; n++) {
         struct staged m = take_staged(&r);
         bool last = n == b->count;
@@ -207,13 +220,17 @@ static void store_all(struct incoming *d, const struct atomic_batch *b, const st
                                              .hdr = last && eob ? marked(s, m.hdr) : m.hdr,
                                              .data = m.data},
                                  .batch = slice_make(b->id, b->id_len),
-                                 .count = b->count};
-        if (store_or_propose(s, &e, d->now))
+                                 .count = b->count,
+                                 .why = is_replicated(s) ? NULL : d->why};
+        if (e.message.hdr.len > 0 && store_or_propose(s, &e, d->now))
             continue;
-        js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED));
-        if (!last)
+        bool refused = d->why->error != JS_OK; /* by stream_apply, which replies to the last message */
+        if (!refused)
+            refuse_no_memory(d);
+        abandon_part(s, st.last, d->now);
+        if (!last || !refused)
             reply_error(s, reply, d->why, 0);
-        return; /* what is there of it goes with the next call (stream_roll_back) */
+        return;
     }
     hide_until_durable(s, st.last + 1, st.last + b->count);
 }

@@ -147,6 +147,19 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     return store_truncate(s->store, st.last - count, stream_wall(s, now));
 }
 
+void recover_from_partial_write(struct stream *s, uint64_t last, enum store_rc rc, int64_t now)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    buf_free(&s->after);
+    if (s->rewound || st.last <= last)
+        return;
+    if (s->store->kind == STORE_FILE)
+        store_undo(store_local(s->store), rc);
+    else
+        (void)stream_truncate(s, last, now); /* After a failure stream_roll_back cuts off the batch. */
+}
+
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
  * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
  * Any removal or update in that state would leave room for those messages, and so bring them back.

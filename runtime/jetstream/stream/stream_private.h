@@ -489,6 +489,10 @@ bool recover_step(struct stream *, int64_t now);
 /* Truncates an atomic batch that lacks its commit at the end of the store. May block on the disk. Does
  * nothing on a replicated stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);
+/* Takes back the messages after sequence `last` of a stream without replicas, whose batch or rollup has
+ * failed with `rc`. A file store also refuses its other changes that are not durable, and keeps a complete
+ * write that is. */
+void recover_from_partial_write(struct stream *, uint64_t last, enum store_rc rc, int64_t now);
 /* Reads the last message id from the store, whose last sequence is `last`. */
 void recover_last_id(struct stream *, uint64_t last);
 

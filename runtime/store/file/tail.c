@@ -12,3 +12,8 @@ enum store_rc store_load_now(struct store *s, uint64_t seq, struct store_msg *m)
 {
     return s->kind == STORE_FILE ? fs_load(s, seq, m) : store_load(s, seq, m);
 }
+
+void store_undo(struct store *s, enum store_rc rc)
+{
+    fs_undo(fs_of(s), rc);
+}
