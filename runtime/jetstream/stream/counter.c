@@ -242,7 +242,7 @@ static enum verdict count(struct incoming *d, const struct store_msg *last, stru
     if (v == VERDICT_PASS && o->count > 0) {
         write_origins(o, &json);
         if (!codec_out_ok(&json) || !incoming_set_header(d, HEADER_COUNTER_SOURCES, codec_out_slice(&json)))
-            v = refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
+            v = refuse_no_memory(d);
     }
     if (v == VERDICT_PASS) {
         decimal_read(header_value(&d->headers, HEADER_INCR), &incr);
@@ -283,9 +283,14 @@ enum verdict rule_counter(struct incoming *d)
     enum store_rc rc = load_last(d, &last);
     if (rc == STORE_AGAIN)
         return VERDICT_LATER;
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF)
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
     struct origins o = {.arena = arena_new(0)};
-    enum verdict v = o.arena == NULL ? refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN)
-                                     : count(d, rc == STORE_OK ? &last : NULL, &o);
+    if (o.arena == NULL)
+        return refuse_no_memory(d);
+    enum verdict v = count(d, rc == STORE_OK ? &last : NULL, &o);
+    if (arena_failed(o.arena))
+        v = refuse_no_memory(d);
     arena_free(o.arena);
     return v;
 }

@@ -231,13 +231,12 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     struct store_state st;
     struct multi x = {s, g};
     uint64_t up_to = r->up_to_seq, total = 0;
-    char text[96];
     store_state(s->store, &st);
     if (r->has_up_to_time) {
         enum store_rc rc = store_seq_from_time(s->store, js_time_ns(r->up_to_time), &up_to);
-        if (rc == STORE_AGAIN)
+        if (rc != STORE_OK)
             return rc;
-        if (rc != STORE_OK || up_to <= st.first) {
+        if (up_to <= st.first) {
             send_status(s, g, "404 No Results");
             return STORE_OK;
         }
@@ -258,18 +257,16 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* with no results */
     }
-    if (rc == STORE_AGAIN || rc == STORE_MORE)
+    if (rc != STORE_OK && rc != STORE_TOO_MANY && rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return rc;
     if (rc == STORE_OK && total > 0) {
         send_end(s, g, up_to);
         return STORE_OK;
     }
-    snprintf(text, sizeof(text), "500 %s", store_rc_text(rc));
     send_status(s, g,
                 rc == STORE_OK         ? "404 No Results"
                 : rc == STORE_TOO_MANY ? "413 Too Many Results"
-                : total > 0            ? "404 Message Not Found"
-                                       : text);
+                                       : "404 Message Not Found");
     return STORE_OK;
 }
 
@@ -279,7 +276,7 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
 {
     enum store_rc rc = store_seq_from_time(s->store, js_time_ns(g->request.start_time), &g->seq);
     g->seq = rc == STORE_OK ? g->seq : 0;
-    return rc == STORE_AGAIN ? rc : STORE_OK;
+    return rc;
 }
 
 static enum store_rc load_next(struct stream *s, struct direct_get *g, struct store_msg *m)
@@ -323,7 +320,7 @@ static enum store_rc send_step(struct stream *s, struct direct_get *g)
     int64_t before = g->bytes;
     for (int i = 0; i < STEP_SIZE && g->bytes - before < STEP_BYTES; i++) {
         enum store_rc rc = load_next(s, g, &m);
-        if (rc == STORE_AGAIN)
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF)
             return rc;
         if (rc != STORE_OK) {
             if (g->sent == 0)
@@ -344,7 +341,8 @@ static enum store_rc send_step(struct stream *s, struct direct_get *g)
     return STORE_MORE;
 }
 
-/* Whatever can be done now. STORE_OK: all of it; else STORE_MORE or STORE_AGAIN. */
+/* Does what can be done now. Returns STORE_OK at the end, STORE_MORE, STORE_AGAIN, or an error to reply with.
+ */
 static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budget)
 {
     struct store_state st;
@@ -374,7 +372,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         }
         g->step += rc == STORE_OK;
     }
-    return rc == STORE_MORE || rc == STORE_AGAIN ? rc : STORE_OK;
+    return rc;
 }
 
 static void free_get(struct long_task *task)
@@ -386,6 +384,13 @@ static void free_get(struct long_task *task)
     free(g);
 }
 
+static void send_error(struct stream *s, struct direct_get *g, enum store_rc rc)
+{
+    char text[96];
+    snprintf(text, sizeof text, "500 %s", store_rc_text(rc));
+    send_status(s, g, text);
+}
+
 static enum long_step get_step(struct long_task *task, size_t budget, int64_t now)
 {
     struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
@@ -394,6 +399,8 @@ static enum long_step get_step(struct long_task *task, size_t budget, int64_t no
     (void)now;
     if (rc == STORE_UNAVAILABLE)
         send_status(g->stream, g, "500 Tier Unavailable");
+    else if (rc != STORE_OK && result == LONG_DONE)
+        send_error(g->stream, g, rc);
     if (result == LONG_DONE)
         free_get(task);
     return result;
@@ -418,7 +425,7 @@ static const char *read_request(struct request *r, const struct stream_message *
     if (m->data.len == 0 && subject == NULL)
         return "408 Empty Request";
     if (m->data.len > 0 && !js_document_read(&request_table, r, m->data, false, &why))
-        return "408 Malformed Request";
+        return why.error == JS_ERR_INSUFFICIENT_RESOURCES ? "500 Out Of Memory" : "408 Malformed Request";
     return subject == NULL ? check_request(r) : check_subject(r, *subject);
 }
 

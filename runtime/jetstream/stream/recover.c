@@ -4,6 +4,7 @@
 #include "store/msg_ttl.h"
 #include "store/tail.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #define STEP_SIZE 256 /* messages that one turn looks at, times PIECES */
@@ -193,6 +194,13 @@ static bool note_id(struct stream *s, const struct store_msg *m)
     return id.len == 0 || !keeps_id(s, m->hdr) || msg_ids_add(&s->ids, id, m->seq, m->ts);
 }
 
+/* Returns true if a later turn should repeat the read. To go on would let duplicates through. */
+static bool is_transient(enum store_rc rc)
+{
+    return rc == STORE_AGAIN || rc == STORE_NO_MEMORY || rc == STORE_ERRNO + EMFILE ||
+           rc == STORE_ERRNO + ENFILE;
+}
+
 bool recover_step(struct stream *s, int64_t now)
 {
     struct store_msg m[STEP_SIZE];
@@ -209,10 +217,12 @@ bool recover_step(struct stream *s, int64_t now)
         enum store_rc rc = store_batch(store_local(s->store), STORE_ALL, s->recover_from, m, STEP_SIZE,
                                        &count, &s->recover_from);
         for (size_t i = 0; i < count; i++) {
-            if (!note_id(s, &m[i]))
-                stream_log(s, 3, "Out of memory for a message ID: a duplicate will not be detected");
+            if (!note_id(s, &m[i])) {
+                s->recover_from = m[i].seq;
+                return false;
+            }
         }
-        if (rc == STORE_AGAIN)
+        if (is_transient(rc))
             return false;
         if (rc == STORE_OK)
             continue;
@@ -221,7 +231,7 @@ bool recover_step(struct stream *s, int64_t now)
         store_state(s->store, &st);
         recover_last_id(s, st.last);
         rc = schedules_recover(s, now);
-        if (rc == STORE_AGAIN || rc == STORE_MORE)
+        if (is_transient(rc) || rc == STORE_MORE)
             return rc == STORE_MORE;
         if (rc != STORE_OK)
             stream_log(s, 3, "Schedules could not be read: %s", store_rc_text(rc));

@@ -107,8 +107,9 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     if (tier_store_is_recovering(d->s->store))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     enum store_rc rc = stream_last_of(d->s, subject.len > 0 ? subject : d->subject, &last);
-    return rc == STORE_OK && last == want ? VERDICT_PASS
-                                          : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);
+    if (rc != STORE_OK)
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
+    return last == want ? VERDICT_PASS : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);
 }
 
 enum verdict rule_expected_last_seq(struct incoming *d)

@@ -237,7 +237,7 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
         return;
     read_message(&r, m, &said);
     if (schedule_table_stored(s->schedules, &said) != STORE_OK)
-        stream_log(s, 3, "Out of memory for a schedule: it takes effect after the next restart");
+        s->schedules_scan = s->schedules_void = true; /* schedules_fire builds the table again. */
     schedules_plan(s, now);
 }
 
@@ -386,7 +386,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
     struct js_failure why = {0};
     slice source = header_value(h, HEADER_SCHEDULE_SOURCE);
     enum store_rc rc = source.len > 0 ? store_load_last(s->store, source, &from) : STORE_NOT_FOUND;
-    if (rc == STORE_AGAIN)
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return rc;
     if (rc != STORE_OK)
         from = *schedule;

@@ -563,5 +563,5 @@ void stream_turn(struct stream *s, int64_t now)
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
-        stream_wake(s, more ? STREAM_NOW : s->ready ? sooner(due, tier_at) : STORE_TIME_NONE);
+        stream_wake(s, more ? STREAM_NOW : s->ready ? sooner(due, tier_at) : now + NS_PER_S);
 }
