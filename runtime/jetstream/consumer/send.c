@@ -21,13 +21,22 @@ static bool strip(struct store_msg *m, struct header_room *room)
     return add_header(room, &m->hdr, SLICE_LIT("Nats-Msg-Size"), slice_make(size, (size_t)n));
 }
 
-/* What follows from a delivery that was taken. */
-static void record(struct consumer *c, const struct candidate *m, int64_t now)
+static enum sent retry_later(struct consumer *c, int64_t now)
+{
+    set_timer(c, TIMER_READY, now + RETRY);
+    return SENT_WAIT;
+}
+
+/* Records a delivery that was taken. A message that cannot become pending stays the next one, because nothing
+ * would redeliver it. */
+static enum sent record(struct consumer *c, const struct candidate *m, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (m->count == 1 && kept && c->order != NULL)
+    if (m->count == 1 && !kept)
+        return retry_later(c, now);
+    if (m->count == 1 && c->order != NULL)
         order_delivered(c, m);
     if (m->count > 1)
         dequeue(c, m->msg.seq);
@@ -36,10 +45,11 @@ static void record(struct consumer *c, const struct candidate *m, int64_t now)
     c->last_delivery = wall_of(c, now);
     used(c, now);
     if (!kept || c->config.ack_policy == CONSUMER_ACK_NONE)
-        return;
+        return SENT;
     expect_ack(c, m->msg.seq, now);
     if (c->timers[TIMER_FLOOR] == CONSUMER_IDLE)
         set_timer(c, TIMER_FLOOR, now + 60 * SEC);
+    return SENT;
 }
 
 static enum consumer_verdict hand_over(const struct consumer *c, slice to, slice reply,
@@ -60,11 +70,11 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;
-    record(c, m, now);
+    enum sent sent = record(c, m, now);
     if (c->config.idle_heartbeat > 0)
         set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
     count_flow(c, to.len + reply.len + msg->hdr.len + msg->data.len);
-    return SENT;
+    return sent;
 }
 
 /* The request has got a message: what is left of it? */
@@ -98,7 +108,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         return c->blocked ? SENT_WAIT : SENT_NONE;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
-        return SENT_WAIT;
+        return retry_later(c, now);
     enum consumer_verdict v = hand_over(c, r->reply, reply, msg);
     if (v == CONSUMER_BACKPRESSURE) {
         r->blocked = c->blocked = true;
@@ -108,9 +118,9 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         waiting_end(c, r);
         return SENT_ELSE;
     }
-    record(c, m, now);
+    enum sent sent = record(c, m, now);
     charge(c, r, size, now);
-    return SENT;
+    return sent;
 }
 
 /* Without acks the stream need not keep it for this consumer. */
@@ -146,7 +156,7 @@ enum sent send_next(struct consumer *c, int64_t now)
     struct store_msg msg = m.msg;
     slice reply = ack_subject(c, &m, num_pending(c) - (m.counted && num_pending(c) > 0), text);
     if (!restore_headers(c, &msg) || (c->config.headers_only && !strip(&msg, &room)))
-        return SENT_WAIT;
+        return retry_later(c, now);
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;
     enum sent sent = SENT_WAIT;
     int64_t at = pace(c, &m.msg, size, now);

@@ -526,6 +526,16 @@ static enum store_rc remove_here(struct consumer_store *c)
     return rc == STORE_OK ? files_remove_tree(c->host.disk, c->dir) : rc;
 }
 
+/* Journals the removal with a job on the stack. The consumer has gone, and must not return at the next start.
+ */
+static enum store_rc remove_and_wait(struct consumer_store *c)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct journal_entry removal = {.kind = JOURNAL_REMOVE, .path = slice_str(c->dir), .offset = 1};
+    struct storage_job job = {.edits = {.items = &removal, .count = 1}, .dir = c->dir, .sync = true};
+    return files_rc(storage_run_job(c->host.port, &job));
+}
+
 enum store_rc consumer_store_destroy(struct consumer_store *c)
 {
     struct storage_edits edits = {0};
@@ -538,7 +548,7 @@ enum store_rc consumer_store_destroy(struct consumer_store *c)
     } else if (c->directory != DIR_NONE && c->dir != NULL) {
         storage_edits_add(&edits, JOURNAL_REMOVE, c->dir, NULL, 1, SLICE_EMPTY);
         if (!submit(c, &edits))
-            c->failure = STORE_NO_MEMORY;
+            c->failure = remove_and_wait(c);
     }
     detach(c);
     enum store_rc rc = c->failure;

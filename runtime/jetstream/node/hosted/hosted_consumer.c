@@ -1,7 +1,9 @@
 #include "jetstream/api/reset.h"
 #include "jetstream/cluster/replication/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/directory/stored.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/policy.h"
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
@@ -550,6 +552,13 @@ void hosted_consumers_drop_prepared(struct hosted_stream *s)
     hosted_source_resume(s);
 }
 
+/* Keeps retention from removing what a stored consumer needs that could not be started. */
+static void keep_messages_of(struct hosted_stream *s, slice name, const struct consumer_origin *from)
+{
+    if (from->replica == NULL && s->dir != NULL && stored_has_consumer(&s->shard->node->root, s->dir, name))
+        stream_note_unopened(s->engine, name);
+}
+
 struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice name,
                                               const struct consumer_config *config, int64_t created,
                                               const struct consumer_origin *from, struct js_failure *why)
@@ -560,6 +569,7 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
         c = allocate(s);
     if (c == NULL) {
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+        keep_messages_of(s, name, from);
         return NULL;
     }
     c->replica = from->replica;
@@ -569,7 +579,8 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
     bool opens = from->replica == NULL && from->instance == NULL;
     bool ok = !opens || consumer_instance_open(&c->instance, s, name, config, created, why);
     /* A failure deletes only a consumer that this call has created. */
-    bool existed = c->instance.state != NULL && consumer_store_has_state(c->instance.state);
+    bool existed = c->instance.state != NULL && (consumer_store_has_state(c->instance.state) ||
+                                                 consumer_store_is_created(c->instance.state));
     if (ok &&
         consumer_instance_set_initial_state(&c->instance, from->initial, js_shard_wall(s->shard), why) &&
         start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
@@ -577,6 +588,8 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
         (names_put(&s->consumers, consumer_name(c->engine), c) ||
          js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
         return c;
+    if (existed)
+        keep_messages_of(s, name, from);
     hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
     return NULL;
 }
