@@ -88,7 +88,10 @@ static void finish(struct work *w)
     if (!codec_out_ok(&w->state) || !codec_out_ok(&w->object) || !codec_out_ok(&w->mirror) ||
         !codec_out_ok(&w->sources) || !codec_out_ok(&w->cluster)) {
         w->state.len = w->object.len = w->mirror.len = w->sources.len = w->cluster.len = 0;
-        w->failed = !js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+        /* A goal that was reached gets no reply, because an error would take it out of the catalog. */
+        w->elsewhere |= w->goal.reached != NULL && !w->failed;
+        if (w->restore == NULL)
+            w->failed = !js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     w->post.fn = run_done;
     net_post(w->node->api_loop, &w->post);

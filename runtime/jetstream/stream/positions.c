@@ -13,7 +13,7 @@
 
 #define STEP_SIZE 4096 /* messages that one call looks at */
 
-/* A new table in place of the present one, which is *old then. */
+/* Replaces the table and hands out the old one. Returns false and changes nothing on allocation failure. */
 static bool replace_table(struct stream *s, struct source_table **old)
 {
     struct byte_reader r = byte_reader_of(buf_view(&s->source_names));
@@ -21,10 +21,13 @@ static bool replace_table(struct stream *s, struct source_table **old)
     slice *names = malloc(s->source_names.len / 4 * sizeof(*names) + sizeof(*names));
     while (names != NULL && reader_left(&r) > 0)
         names[count++] = take_bytes(&r, take_u32(&r));
-    *old = s->sources;
-    s->sources = names == NULL || count == 0 ? NULL : source_table_new(names, count);
+    struct source_table *table = count == 0 ? NULL : source_table_new(names, count);
     free(names);
-    return count == 0 || s->sources != NULL;
+    if (table == NULL && s->source_names.len > 0)
+        return false;
+    *old = s->sources;
+    s->sources = table;
+    return true;
 }
 
 /* A position must never be ahead of the messages, or the copy has a hole. */

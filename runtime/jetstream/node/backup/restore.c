@@ -287,6 +287,7 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
 {
     JS_ASSERT_API_LOOP(r->node);
     r->busy = false;
+    r->silent |= answer->elsewhere;
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
         files_remove_tree(r->unpacker.host.disk, r->unpacker.place);

@@ -167,10 +167,8 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
         reach(g, JS_GOAL_FAILED);
         return;
     }
-    if (!hosted_source_update(h, js_shard_now(h->shard)) || !hosted_stream_subscribe(h)) {
-        fail(g, JS_GOAL_FAILED, JS_ERR_INSUFFICIENT_RESOURCES);
-        return;
-    }
+    h->lacks_memory |= !hosted_source_update(h, js_shard_now(h->shard)); /* The update is stored by now. */
+    hosted_stream_resubscribe(h);
     for (struct consumer_replica *r = h->consumer_replicas; r != NULL; r = r->next)
         consumer_replica_stream_updated(r);
     reach(g, JS_GOAL_UPDATED);

@@ -238,6 +238,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     stream_set_saved_sources(h->engine, buf_view(&positions));
     s->configured = h->shard->loop->now;
     s->engine = sourcing_new(&o, now);
+    stream_set_saved_sources(h->engine, SLICE_EMPTY);
     buf_free(&positions);
     return s;
 }
@@ -292,10 +293,15 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     struct hosted_source *s = h->source;
     if (!stream_ready(h->engine))
         return;
-    if (s == NULL && (c->has_mirror || c->sources.count > 0))
-        s = h->source = make(h, now);
-    if (s == NULL || s->engine == NULL)
+    if (s == NULL && (h->lacks_memory || (!c->has_mirror && c->sources.count == 0)))
         return;
+    if (s == NULL)
+        s = h->source = make(h, now);
+    if (s == NULL || s->engine == NULL) {
+        hosted_source_close(h);
+        h->lacks_memory = true;
+        return;
+    }
     sourcing_run(s->engine, now);
     keep_identity(s);
     if (s->asked != NULL && sourcing_settled(s->engine))

@@ -342,8 +342,10 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
 
 void hosted_stream_resubscribe(struct hosted_stream *h)
 {
-    if (!hosted_stream_subscribe(h))
-        log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
+    if (hosted_stream_subscribe(h))
+        return;
+    h->lacks_memory = true;
+    log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
 }
 
 static struct stream_batch_limits batch_limits(const struct js_node *n)
@@ -638,6 +640,11 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     if (!hosted_stream_is_open(h))
         return;
     store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
+    if (h->lacks_memory) {
+        h->lacks_memory = !hosted_source_update(h, now);
+        hosted_stream_resubscribe(h);
+        hosted_stream_wake(h);
+    }
     resume_waiting(h); /* No event marks the end of a shortage of memory or disk space. */
 }
 
@@ -687,8 +694,10 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     JS_ASSERT_OWNER(h->shard);
     enum store_rc rc = STORE_OK;
     struct byte_buf schedules = {0};
-    if (h->engine == NULL)
+    if (h->engine == NULL) {
+        replica_close(h, false); /* The engine could not be allocated. */
         return rc;
+    }
     js_snapshots_end(h);
     js_refill_end(h);
     h->restored = NULL;

@@ -77,6 +77,7 @@ struct hosted_stream {
     struct net_task turn;
     struct long_task upkeep; /* shard.c queues it while the store has a backlog */
     bool turn_queued;
+    bool lacks_memory;  /* for a subscription or its sources; hosted_stream_maintain tries again */
     uint8_t prefetched; /* queued messages that the last prefetch covers */
     bool receiver_full; /* a direct get met backpressure, so the turn that repeats it is delayed */
     struct net_timer timer;
