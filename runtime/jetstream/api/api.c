@@ -370,6 +370,12 @@ bool call_reserve_task(struct js_call *call, enum js_task_kind kind)
     return false;
 }
 
+bool js_failure_is_memory(const struct js_failure *f)
+{
+    return f->error == JS_ERR_INSUFFICIENT_RESOURCES ||
+           strstr(f->text, store_rc_text(STORE_NO_MEMORY)) != NULL;
+}
+
 void js_api_done(struct js_task *task, const struct js_task_result *answer, int64_t now)
 {
     struct js_call *call = task->call;
@@ -450,6 +456,11 @@ static void send(struct js_call *call, struct codec_out *out, bool error)
         }
         if (!call->unaudited)
             advise_audit(call, codec_out_slice(out));
+    } else if (is_read_only(call->route) || error) { /* An error would be false for a change that was made. */
+        reply(
+            call,
+            SLICE_LIT(
+                "{\"error\":{\"code\":503,\"err_code\":10023,\"description\":\"insufficient resources\"}}"));
     }
     free(out->ptr);
     call_drop(call);

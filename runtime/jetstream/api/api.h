@@ -148,6 +148,9 @@ struct js_task_result {
     bool stale;                       /* the reply gets the header Midge-Stale */
 };
 
+/* Returns true if a task has failed for lack of memory, which the store reports under several codes. */
+bool js_failure_is_memory(const struct js_failure *);
+
 /* ---- which server of a cluster replies ---- */
 
 /* Which leader is responsible for a request (docs/spec/jetstream-cluster.md 7.2). */

@@ -239,17 +239,23 @@ static void put_silent(const struct js_call *call, struct codec_json_writer *w)
 static void answer_list(struct js_call *call, const char *list)
 {
     struct codec_out out;
+    bool whole = call->failure.error == JS_OK && codec_out_ok(&call->tail);
+    for (size_t i = 0; i < call->task_count; i++)
+        whole &= codec_out_ok(&call->texts[i]);
+    if (!whole) {
+        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
+        return;
+    }
     struct codec_json_writer w = begin_page(call, &out, LIST_LIMIT, list);
     codec_json_array(&w);
     for (size_t i = 0; i < call->task_count; i++) {
-        if (call->texts[i].len > 0 && codec_out_ok(&call->texts[i]))
+        if (call->texts[i].len > 0)
             codec_json_raw(&w, codec_out_slice(&call->texts[i]));
     }
     codec_json_array_end(&w);
     if (call->tail.len == 0 && call->silent != NULL)
         put_silent(call, &w);
-    if (codec_out_ok(&call->tail))
-        reply_fields(&w, codec_out_slice(&call->tail));
+    reply_fields(&w, codec_out_slice(&call->tail));
     reply_end(call, &w);
 }
 
@@ -305,6 +311,8 @@ void gather_consumer(struct js_call *call, size_t task, const struct js_task_res
             call->silent = calloc(call->task_count, sizeof(*call->silent));
         if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE && call->silent != NULL)
             call->silent[task] = true;
+        else if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE || js_failure_is_memory(answer->failure))
+            call->failure = *answer->failure; /* The list would lack this entry without saying so. */
         if (answer->object.len == 0)
             return;
     }

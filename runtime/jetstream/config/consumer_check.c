@@ -292,6 +292,8 @@ static bool check_filters(struct consumer_check *k)
             return deny(k, JS_ERR_CONSUMER_EMPTY_FILTER);
     }
     enum overlap found = overlap_find(list->items, list->count, codec_subject_subset, &work, &first);
+    if (found == OVERLAP_NO_MEMORY)
+        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (found == OVERLAP_TOO_MUCH)
         return deny_config(k, "too many subjects to compare" JS_WORK_TEXT);
     for (size_t i = 0; i < list->count; i++) {

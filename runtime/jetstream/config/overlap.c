@@ -15,7 +15,7 @@ enum overlap overlap_find(const slice *subjects, size_t count, subject_relation 
     if (count < 2)
         return found;
     if (!overlap_index_init(&set, subjects, count))
-        return OVERLAP_TOO_MUCH;
+        return OVERLAP_NO_MEMORY;
     bool *suspects = NULL, asked = false;
     size_t before = *work;
     for (size_t i = 0; i < count && found == OVERLAP_NONE; i++) {

@@ -16,7 +16,8 @@
 enum overlap {
     OVERLAP_NONE,
     OVERLAP_FOUND,
-    OVERLAP_TOO_MUCH, /* *work has passed JS_WORK_MAX, or an allocation has failed */
+    OVERLAP_TOO_MUCH, /* *work has passed JS_WORK_MAX */
+    OVERLAP_NO_MEMORY,
 };
 
 /* Finds the first subject that has the relation to another one in the list. With OVERLAP_FOUND, *first is

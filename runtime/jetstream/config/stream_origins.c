@@ -46,6 +46,8 @@ static bool find_overlap(struct stream_check *k, const struct stream_source *s, 
     free(sources);
     if (found != OVERLAP_FOUND)
         *first = count;
+    if (found == OVERLAP_NO_MEMORY)
+        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms" JS_WORK_TEXT);
 }
 

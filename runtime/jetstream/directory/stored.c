@@ -98,7 +98,9 @@ static bool read_consumer_document(struct found_consumer *c, slice json, struct 
     if (json.len == 0) /* The strict reader would return a consumer without a name. */
         return js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "meta.inf is empty");
     if (!consumer_meta_read(json, true, &c->created, &c->name, &c->config, &strict) &&
-        !consumer_meta_read(json, false, &c->created, &c->name, &c->config, why))
+        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
+             ? !js_fail(why, strict.error)
+             : !consumer_meta_read(json, false, &c->created, &c->name, &c->config, why)))
         return false;
     is_unsupported(&strict, &c->config.metadata, c->offline);
     return true;
@@ -163,7 +165,9 @@ bool stored_read_config(struct stored_account a, const char *dir, const char *na
     bool ok = load_document(a, dir, &key, slice_str(name), true, &file);
     slice json = slice_make(file.json.ptr, file.json.len);
     if (ok && !stream_meta_read(json, true, created, config, &strict) &&
-        !stream_meta_read(json, false, created, config, &why)) {
+        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
+             ? !js_fail(&why, strict.error)
+             : !stream_meta_read(json, false, created, config, &why))) {
         log_wrn(a.log, "  Error unmarshalling stream metafile \"%s/meta.inf\": %s", dir, why.text);
         ok = false;
     }

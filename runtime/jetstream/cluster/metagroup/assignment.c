@@ -145,7 +145,9 @@ static bool read_stream_config(struct stream_assignment *a, struct js_failure *w
 {
     struct js_failure strict = {0};
     if (!stream_config_read(a->stream, true, &a->config, &strict) &&
-        !stream_config_read(a->stream, false, &a->config, why))
+        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
+             ? !js_fail(why, strict.error)
+             : !stream_config_read(a->stream, false, &a->config, why)))
         return false;
     if (a->config.has_mirror) /* older servers wrote one that means nothing */
         a->config.duplicate_window = 0;
@@ -175,7 +177,9 @@ static bool read_consumer_config(struct consumer_assignment *a, struct js_failur
 {
     struct js_failure strict = {0};
     if (!consumer_config_read(a->consumer, true, &a->config, &strict) &&
-        !consumer_config_read(a->consumer, false, &a->config, why))
+        (strict.error == JS_ERR_INSUFFICIENT_RESOURCES
+             ? !js_fail(why, strict.error)
+             : !consumer_config_read(a->consumer, false, &a->config, why)))
         return false;
     return ((a->name.len > 0 && a->name.len <= JS_NAME_MAX && a->consumer.len > 0) ||
             js_fail_text(why, JS_ERR_INVALID_JSON, "%s",
@@ -285,7 +289,7 @@ void stream_assignment_write(struct codec_out *out, enum meta_op op, const struc
     if (a->stream.len == 0) {
         struct codec_json_writer w = codec_json_writer_on(&config);
         stream_config_write(&w, &a->config);
-        shown.stream = codec_out_slice(&config);
+        shown.stream = codec_out_ok(&config) ? codec_out_slice(&config) : SLICE_EMPTY;
     }
     codec_out_byte(out, (char)op);
     write_line(out, &stream_table, &shown);
@@ -318,12 +322,13 @@ void consumer_assignment_write(struct codec_out *out, enum meta_op op, const str
     if (a->consumer.len == 0) {
         struct codec_json_writer w = codec_json_writer_on(&config);
         consumer_config_write(&w, &a->config);
-        shown.consumer = codec_out_slice(&config);
+        shown.consumer = codec_out_ok(&config) ? codec_out_slice(&config) : SLICE_EMPTY;
     }
     codec_out_byte(out, (char)op);
     if (op == META_ASSIGN_CONSUMER_COMPRESSED) {
         write_line(&json, &consumer_table, &shown);
-        compress_entry(out, codec_out_slice(&json));
+        if (codec_out_ok(&json))
+            compress_entry(out, codec_out_slice(&json));
     } else {
         write_line(out, &consumer_table, &shown);
     }

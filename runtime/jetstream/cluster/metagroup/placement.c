@@ -319,6 +319,7 @@ bool placement_choose(struct placement_state *s, const struct placement_request 
         return true;
     struct candidate *list = w->cluster.len == 0 ? NULL : calloc(s->count + 1, sizeof(*list));
     if (list == NULL) {
+        why->no_memory |= w->cluster.len > 0;
         why->other = true;
         return false;
     }
@@ -373,6 +374,8 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
         {r->no_tier, ", a server's configuration has no tier"},
     };
     char text[JS_FAILURE_TEXT];
+    if (r->no_memory)
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     struct codec_out out = codec_out_on(text, sizeof(text));
     codec_out_put(&out, SLICE_LIT("no suitable peers for placement"));
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
