@@ -227,13 +227,14 @@ static void run_start(struct net_task *task, struct net_loop *l)
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     if (l->stopping || atomic_load(&s->failed)) /* A stop can come while streams are being loaded. */
         return;
-    system_start(s->system);
+    bool subscribed = system_start(s->system);
     ocsp_start(s->host.ocsp, l);
     jwt_accounts_start(s->jwt_accounts, l);
     claims_start(s->claims);
     preloads_begin(&s->host, s->options);
     uint16_t port = 0;
-    if (!listen_for_layers(s) || (!s->config.no_client_port && (port = listen_for_clients(s)) == 0)) {
+    if (!subscribed || !listen_for_layers(s) ||
+        (!s->config.no_client_port && (port = listen_for_clients(s)) == 0)) {
         cannot_start(s);
         return;
     }

@@ -210,23 +210,18 @@ typedef bool (*member_fn)(void *ctx, const struct codec_json_token *key, enum co
 
 static bool each_member(slice json, member_fn fn, void *ctx)
 {
-    struct codec_json *p = malloc(sizeof *p);
+    struct codec_json parser, *p = &parser;
     struct codec_json_token key, tok;
     enum codec_json_event e = CODEC_JSON_BAD;
-    bool ok = p != NULL;
-    if (ok) {
-        codec_json_init(p, json);
-        ok = codec_json_next(p, &tok) == CODEC_JSON_OBJECT;
-    }
+    codec_json_init(p, json);
+    bool ok = codec_json_next(p, &tok) == CODEC_JSON_OBJECT;
     while (ok && (e = codec_json_next(p, &key)) == CODEC_JSON_KEY) {
         slice text;
         enum codec_json_event first = codec_json_next(p, &tok);
         struct codec_json_token value = tok;
         ok = codec_json_skip(p, first, &tok, &text) && fn(ctx, &key, first, &value, text);
     }
-    ok = ok && e == CODEC_JSON_OBJECT_END && codec_json_next(p, &tok) == CODEC_JSON_END;
-    free(p);
-    return ok;
+    return ok && e == CODEC_JSON_OBJECT_END && codec_json_next(p, &tok) == CODEC_JSON_END;
 }
 
 static bool number_of(enum codec_json_event first, const struct codec_json_token *value, uint64_t *n)

@@ -317,7 +317,7 @@ static bool subscribe(struct system *s)
     return true;
 }
 
-void system_start(struct system *s)
+bool system_start(struct system *s)
 {
     struct client_host *h = s->config.host;
     struct account *a = accounts_system(accounts_now(&h->accounts));
@@ -325,14 +325,16 @@ void system_start(struct system *s)
     s->delivery = delivery_on(h->delivery, s->loop);
     s->account = a == NULL ? NULL : account_ref(a);
     if (s->account == NULL)
-        return;
+        return true;
     internal_sub_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_internal_msg);
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
-    if (!subscribe(s) || !serve_monitor(s))
-        log_err(h->log, "out of memory: some system requests get no reply");
+    bool ok = subscribe(s) && serve_monitor(s);
+    if (!ok)
+        log_at(h->log, LOG_FTL, "out of memory for the system account's subscriptions");
     statsz_begin(s);
     connections_begin(s);
+    return ok;
 }
 
 static void box_gone(struct internal_sub *box)

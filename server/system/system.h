@@ -26,8 +26,9 @@ struct system_config {
 
 /* Creates the service before the loops run. Returns NULL on allocation failure. */
 struct system *system_new(const struct system_config *);
-/* [first loop] Subscribes to the requests, and starts the periodic STATSZ and connection events. */
-void system_start(struct system *);
+/* [first loop] Subscribes to the requests, and starts the periodic STATSZ and connection events. Returns
+ * false after it has logged an allocation failure, which ends the start. */
+bool system_start(struct system *);
 /* [first loop] Unsubscribes and stops the timers. */
 void system_stop(struct system *);
 /* Frees the service after the loops have ended. NULL is allowed. */

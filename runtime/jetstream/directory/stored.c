@@ -120,6 +120,9 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
               read_consumer_document(c, slice_make(file.json.ptr, file.json.len), &why);
     if (!ok && why.error != JS_OK)
         log_wrn(a.log, "JetStream consumer in \"%s\": %s", path, why.text);
+    if (a.no_memory != NULL && !ok)
+        *a.no_memory |=
+            c == NULL || file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     meta_free(&file);
     if (ok)
         return c;
@@ -263,6 +266,8 @@ bool stored_list_dir(struct stored_account a, const char *dir, struct files_list
     enum store_rc rc = files_list_dir(a.root->disk, dir, list);
     if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(a.root->disk, dir)))
         return true;
+    if (a.no_memory != NULL)
+        *a.no_memory |= rc == STORE_NO_MEMORY;
     log_err(a.log, "JetStream could not read the directory \"%s\": %s", dir,
             rc == STORE_NOT_FOUND ? "broken symbolic link" : store_rc_text(rc));
     return false;

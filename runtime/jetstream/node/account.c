@@ -295,13 +295,13 @@ static void apply_config(struct js_account *a)
         log_err(n->options.log, "out of memory for JetStream");
 }
 
-void js_accounts_apply_config(struct js_node *n)
+bool js_accounts_apply_config(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
     const struct accounts *t = accounts_now(n->options.accounts);
     bool ok = true;
     if (n->api_shard->stopped)
-        return;
+        return true;
     for (struct js_account *a = n->accounts; a != NULL; a = a->next) {
         if (js_node_is_off(n) || accounts_find(t, a->account->name) == NULL)
             ok = follow(a, NULL, NULL) && ok;
@@ -315,6 +315,7 @@ void js_accounts_apply_config(struct js_node *n)
     }
     if (!ok)
         log_err(n->options.log, "out of memory for JetStream");
+    return ok;
 }
 
 /* ---- the end ---- */

@@ -54,8 +54,8 @@ struct js_account {
 };
 
 /* Enables, limits or disables JetStream for every account, as the current table of accounts says. Loading
- * and closing continue in later turns. An allocation failure is logged. */
-void js_accounts_apply_config(struct js_node *);
+ * and closing continue in later turns. An allocation failure is logged, and makes the call return false. */
+bool js_accounts_apply_config(struct js_node *);
 /* Switches the account on after its stored streams were read. */
 void js_account_loaded(struct js_account *);
 /* Returns the record of an account, or NULL if this server has never had one of that name. */

@@ -103,11 +103,10 @@ static void api_log(void *ctx, int level, const char *line)
 static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct js_node *n = CONTAINER_OF(task, struct js_node, start);
-    char err[JS_NODE_ERROR_MAX];
+    char err[JS_NODE_ERROR_MAX] = "out of memory";
     (void)l;
     js_start_begin(n);
-    js_accounts_apply_config(n);
-    if (n->cluster != NULL && !js_clustered_start(n, err)) {
+    if (!js_accounts_apply_config(n) || (n->cluster != NULL && !js_clustered_start(n, err))) {
         n->off = true;
         js_accounts_apply_config(n);
         js_start_fail(n, err);

@@ -111,7 +111,7 @@ static enum store_rc settle_meta(struct unpacker *s)
     const struct hash_key key = hash_key_of(o->store.name);
     struct meta_file file;
     struct stream_config old;
-    struct js_failure why;
+    struct js_failure why = {0};
     int64_t created;
     enum store_rc rc = STORE_CORRUPT;
     if (meta_read(s->host.disk, s->place, &key, true, &o->store.keys, o->store.name, &file) == META_GOOD &&
@@ -123,13 +123,17 @@ static enum store_rc settle_meta(struct unpacker *s)
         if (stream_meta_read(codec_out_slice(&s->meta), false, &(int64_t){0}, &next, &why)) {
             stream_meta_write(&meta, s->created, &next);
             stream_config_free(&next);
-            rc = STORE_OK;
+            rc = codec_out_ok(&meta) ? STORE_OK : STORE_NO_MEMORY;
         }
         if (rc == STORE_OK && !slice_eq(codec_out_slice(&meta), buf_view(&file.json)))
             rc = meta_write(s->host.disk, s->place, &key, file.encrypted ? &file.key : NULL, s->host.random,
                             s->host.random_ctx, codec_out_slice(&meta));
         free(meta.ptr);
     }
+    if (files_trouble(file.fault_rc))
+        rc = file.fault_rc;
+    else if (rc == STORE_CORRUPT && why.error == JS_ERR_INSUFFICIENT_RESOURCES)
+        rc = STORE_NO_MEMORY;
     meta_free(&file);
     return rc;
 }
@@ -144,8 +148,8 @@ static void work(void *ctx)
         s->rc = restore_feed(s->restore, buf_view(&r->working.data));
     if (s->rc == STORE_OK && r->finish)
         s->rc = restore_finish(s->restore);
-    if (s->rc == STORE_OK && r->finish)
-        s->rc = settle_meta(s);
+    if (s->rc == STORE_OK && r->finish && (s->rc = settle_meta(s)) != STORE_OK)
+        (void)files_remove_tree(s->host.disk, s->place); /* restore_finish has moved the stream there. */
     if (s->rc == STORE_OK)
         s->has_positions = restore_has_sources(s->restore);
     if (s->rc != STORE_OK && s->why[0] == 0)
@@ -160,7 +164,8 @@ static void clean(void *ctx)
 {
     struct js_restore *r = ctx;
     close_unpacker(&r->unpacker);
-    files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
+    if (r->unpacker.host.disk != NULL) /* It is NULL if `prepare` has failed. */
+        files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
 }
 
 /* [job] Is there room for so much? */
@@ -291,8 +296,9 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
         files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
-    } else if (r->node->clustered != NULL) {
-        js_clustered_restored(r->node->clustered, r->account, slice_str(r->name), consumers);
+    } else if (r->node->clustered != NULL &&
+               !js_clustered_restored(r->node->clustered, r->account, slice_str(r->name), consumers)) {
+        js_fail(&r->failure, JS_ERR_INSUFFICIENT_RESOURCES); /* The meta leader deletes the stream. */
     }
     end(r, answer->state);
 }
@@ -468,10 +474,12 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
         buf_u32(&r->waiting.replies, (uint32_t)l->reply.len);
         buf_slice(&r->waiting.replies, l->reply);
     }
-    if (r->waiting.data.failed || r->waiting.replies.failed)
-        give_up(r, "needs more memory than there is", false);
-    else if (!r->busy)
+    if (r->waiting.data.failed || r->waiting.replies.failed || !codec_out_ok(&r->last_reply)) {
+        r->last_reply.len = 0;
+        give_up(r, "is out of memory", false);
+    } else if (!r->busy) {
         begin_job(r);
+    }
     return true;
 }
 

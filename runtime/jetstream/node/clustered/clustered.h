@@ -480,8 +480,9 @@ void js_converge_free(struct js_clustered *);
 /* The subject on which the meta leader receives those requests. */
 #define CLUSTERED_CREATE_CONSUMER "$SYS.JSC.CONSUMER.ASSIGNMENT.CREATE"
 
-/* Lets a restored, open stream join its Raft group, and requests its consumers. The caller keeps the list. */
-void js_clustered_restored(struct js_clustered *, struct js_account *, slice stream,
+/* Lets a restored, open stream join its Raft group, and requests its consumers. The caller keeps the list.
+ * Returns false on allocation failure. */
+bool js_clustered_restored(struct js_clustered *, struct js_account *, slice stream,
                            const struct found_consumer *);
 /* Takes every change of a consumer. Returns true if a restore refuses that consumer; the caller must then not
  * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion

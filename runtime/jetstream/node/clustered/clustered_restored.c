@@ -136,10 +136,10 @@ static bool remember(struct js_clustered *c, const struct asset_stream *s, const
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
     if (*at == NULL)
         return false;
-    bool with_state = group_has_log(&s->now->group), whole = !with_state || codec_out_ok(&k->state);
-    slice state = with_state && whole ? codec_out_slice(&k->state) : SLICE_EMPTY;
+    bool with_state = group_has_log(&s->now->group);
+    slice state = with_state ? codec_out_slice(&k->state) : SLICE_EMPTY;
     meta_consumer_request_write(&(*at)->request, s, k->name, k->created, &k->config, state);
-    if (whole && codec_out_ok(&(*at)->request))
+    if (codec_out_ok(&(*at)->request))
         return true;
     drop(at);
     return false;
@@ -165,25 +165,25 @@ static void settle_early_consumers(struct js_clustered *c, const struct asset_st
     }
 }
 
-void js_clustered_restored(struct js_clustered *c, struct js_account *a, slice name,
+bool js_clustered_restored(struct js_clustered *c, struct js_account *a, slice name,
                            const struct found_consumer *consumers)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
     if (s == NULL || s->now == NULL)
-        return; /* its removal is on its way */
+        return true; /* The stream is being removed. */
+    for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
+        if (!remember(c, s, f))
+            return false;
+    }
     const struct meta_change change = {
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
     if (group_has_log(&s->now->group))
         js_replicas_stream(c, &change, JS_REMOVAL_REQUESTED);
     meta_engine_note_restored(c->table, s->account, name);
-    for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
-        if (!remember(c, s, f))
-            log_err(c->node->options.log, "out of memory: the cluster is not notified of consumer '%.*s'",
-                    LOG_SLICE(f->name));
-    }
     settle_early_consumers(c, s);
     ask(c);
+    return true;
 }
 
 /* ---- assignments that wait for their name ---- */

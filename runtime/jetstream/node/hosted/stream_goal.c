@@ -59,8 +59,7 @@ static bool open_all(struct js_goal *g)
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (g->restored != NULL && !hosted_source_track(h)) /* while the backup's files are there */
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    js_load_open_consumers(h, g->consumers);
-    return true;
+    return js_load_open_consumers(h, g->consumers, &g->failure);
 }
 
 bool stream_goal_reach(struct js_goal *g)

@@ -17,6 +17,7 @@ struct js_loader {
     size_t next;
     bool incomplete;                   /* a consumer of the last stream could not be read */
     bool unreadable;                   /* and it is more than the remains of an interrupted creation */
+    bool no_memory;                    /* for one of its consumers; the stream then stays unrecovered */
     char unsupported[JS_NAME_MAX + 1]; /* a consumer that cannot run here: its name; empty: none */
 };
 
@@ -107,33 +108,37 @@ static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
 }
 
 /* Records the consumer's state, from which its other replicas start. */
-static void note_state(struct found_consumer *c, const struct hosted_consumer *opened)
+static bool note_state(struct found_consumer *c, const struct hosted_consumer *opened)
 {
     c->state = js_out();
     struct codec_json_writer w = codec_json_writer_on(&c->state);
-    if (!consumer_state_put_json(&w, consumer_store_state(consumer_state_store(opened->engine))))
-        c->state.len = c->state.cap + 1;
+    return consumer_state_put_json(&w, consumer_store_state(consumer_state_store(opened->engine))) &&
+           codec_out_ok(&c->state);
 }
 
-void js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c)
+bool js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct js_failure why = {0};
     for (; c != NULL; c = c->next) {
         struct hosted_consumer *opened =
-            hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, &why);
+            hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, why);
         /* A restore may have changed the replicas (fit_replicas). */
         bool saves =
             opened != NULL && opened->engine != NULL && h->restored != NULL && c->config.num_replicas > 0;
-        if (opened == NULL || (saves && !hosted_consumer_save_config(opened, &c->config, &why)))
-            warn(h, c->name, why.text);
+        if (opened == NULL || (saves && !hosted_consumer_save_config(opened, &c->config, why))) {
+            if (h->restored != NULL || js_failure_is_memory(why))
+                return false;
+            warn(h, c->name, why->text);
+        }
         if (opened != NULL && opened->engine != NULL)
             follow_stream(h, opened->engine);
         if (opened != NULL && opened->engine != NULL && h->restored != NULL)
             keep_passed_jobs(h, opened->engine);
-        if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL)
-            note_state(c, opened);
+        if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&
+            !note_state(c, opened))
+            return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
+    return true;
 }
 
 /* As the Go server tells it: 1,234,567. */
@@ -214,13 +219,16 @@ static void run_open(struct net_task *task, struct net_loop *l)
 
 /* ---- metadata, on the API loop ---- */
 
-/* Adds a consumer from this server's own store to the catalog, without validation. */
-static void take_known(struct meta_stream *m, const struct found_consumer *c)
+/* Adds a consumer from this server's own store to the catalog, without validation. Returns false on
+ * allocation failure. */
+static bool take_known(struct meta_stream *m, const struct found_consumer *c)
 {
     struct consumer_config known;
     if (consumer_config_copy(&known, &c->config) &&
-        meta_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) == NULL)
-        consumer_config_free(&known);
+        meta_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) != NULL)
+        return true;
+    consumer_config_free(&known);
+    return false;
 }
 
 /* A restore may lower the stream's replicas, and no consumer can have more. */
@@ -268,11 +276,14 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     struct files_list list = {0};
     struct found_consumer *all = NULL;
     snprintf(name, sizeof name, "%.*s", LOG_SLICE(m->name));
-    bool listed = files_path(obs, dir, "obs") && stored_list_dir(js_stored(l->account), obs, &list);
+    struct stored_account account = js_stored(l->account);
+    account.no_memory = &l->no_memory;
+    l->no_memory = false;
+    bool listed = files_path(obs, dir, "obs") && stored_list_dir(account, obs, &list);
     l->incomplete = l->unreadable = !listed;
     for (size_t i = 0; listed && i < list.count && (why == NULL || why->error == JS_OK); i++) {
         struct found_consumer *c =
-            list.is_dir[i] ? stored_read_consumer(js_stored(l->account), obs, name, list.names[i]) : NULL;
+            list.is_dir[i] ? stored_read_consumer(account, obs, name, list.names[i]) : NULL;
         l->incomplete |= c == NULL && list.is_dir[i];
         l->unreadable |=
             c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, slice_str(list.names[i]));
@@ -285,7 +296,7 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
             snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
         }
         if (why == NULL)
-            take_known(m, c);
+            l->no_memory |= !take_known(m, c);
         else
             take_new(m, c, slice_str(list.names[i]), why);
     }
@@ -298,20 +309,30 @@ struct found_consumer *js_load_restored_consumers(struct js_account *a, struct m
 {
     JS_ASSERT_API_LOOP(a->node);
     struct js_loader l = {.node = a->node, .account = a};
-    return read_consumers(&l, m, dir, why);
+    struct found_consumer *all = read_consumers(&l, m, dir, why);
+    if (l.no_memory)
+        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (l.unreadable && why->error == JS_OK)
+        js_fail_text(why, JS_ERR_STREAM_RESTORE, "%s",
+                     "a consumer could not be read; the server's log says why");
+    return all;
 }
 
 static void recovery(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)
 {
     struct recovery *t = calloc(1, sizeof *t);
-    struct hosted_stream *h =
-        t == NULL ? NULL : hosted_stream_new(js_node_next_shard(l->node), l->account, m->name);
-    if (h == NULL || !names_put(&l->account->streams, slice_str(h->name), h) ||
-        !stream_config_copy(&t->start.config, &m->config)) {
-        free(t); /* the stream that was made stays without messages */
+    bool ok = t != NULL && !l->no_memory && names_reserve(&l->account->streams) &&
+              stream_config_copy(&t->start.config, &m->config);
+    struct hosted_stream *h = ok ? hosted_stream_new(js_node_next_shard(l->node), l->account, m->name) : NULL;
+    if (h == NULL) { /* The stream stays unrecovered. */
+        log_err(l->node->options.log, "out of memory for stream '%.*s'", LOG_SLICE(m->name));
+        if (ok)
+            stream_config_free(&t->start.config);
+        free(t);
         stored_free_consumers(consumers);
         return;
     }
+    (void)names_put(&l->account->streams, slice_str(h->name), h); /* The room is reserved. */
     t->start.open = run_open;
     t->node = l->node;
     t->account = l->account;
@@ -343,6 +364,7 @@ static void read_stream(struct js_loader *l, const char *name)
                                              created, offline[0] != 0 ? offline : NULL);
     if (m == NULL) {
         log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
+        stream_config_free(&config);
         return;
     }
     l->unsupported[0] = 0;

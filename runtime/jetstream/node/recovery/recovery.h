@@ -85,7 +85,7 @@ void js_load_mark_recovered(struct js_account *, slice name);
 /* Returns the account as the functions of stored.h take it. */
 static inline struct stored_account js_stored(const struct js_account *a)
 {
-    return (struct stored_account){&a->node->root, a->node->options.log, a->account->name};
+    return (struct stored_account){&a->node->root, a->node->options.log, a->account->name, NULL};
 }
 
 /* Reads the consumers of a backup that was unpacked into `dir`, validates each like a new one, and adds it to
@@ -94,8 +94,8 @@ static inline struct stored_account js_stored(const struct js_account *a)
 struct found_consumer *js_load_restored_consumers(struct js_account *, struct meta_stream *, const char *dir,
                                                   struct js_failure *);
 /* [stream's loop] Opens each consumer of the list on an open stream, and logs those that fail. The caller
- * keeps the list. */
-void js_load_open_consumers(struct hosted_stream *, struct found_consumer *);
+ * keeps the list. Returns false on allocation failure, and in a restore on any failure. */
+bool js_load_open_consumers(struct hosted_stream *, struct found_consumer *, struct js_failure *);
 
 /* ==== early.c: subscribes for a member's stored R1 streams before the meta group has confirmed them.
  *
