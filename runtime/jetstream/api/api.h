@@ -116,8 +116,9 @@ struct js_task {
     struct consumer_config consumer_config;
     int64_t created;
     bool unanswered; /* no client waits for the reply: the task replays an entry of the meta group's log */
-    bool quiet;      /* a stream's consumers go without advisories: it moves, or the deletion is an old one */
-    bool moves;      /* only this copy of the stream is deleted, so its tier stays */
+    bool replayed; /* its assignment may have run before this start, so a failure must not delete the asset */
+    bool quiet;    /* a stream's consumers go without advisories: it moves, or the deletion is an old one */
+    bool moves;    /* only this copy of the stream is deleted, so its tier stays */
     union {
         struct js_info_request info;
         struct js_purge_request purge;

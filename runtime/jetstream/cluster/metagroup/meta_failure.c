@@ -47,7 +47,7 @@ static void consumer_failed(struct meta_lead *l, const struct asset_stream *s, c
     if (a->reply.len > 0)
         reply(ctx, a->reply, r->response);
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
-    if (is_young(a->created, now))
+    if (!r->is_update && is_young(a->created, now))
         meta_lead_delete_consumer(l, &ask, r->stream, r->consumer, &why);
 }
 
@@ -103,7 +103,7 @@ void meta_failure_write(struct codec_out *out, const struct js_task *t, const st
     codec_json_key(&w, SLICE_LIT("error"));
     js_failure_write(&w, why);
     codec_json_object_end(&w);
-    if (t->kind == JS_STREAM_UPDATE)
+    if (t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE || t->replayed)
         codec_json_put_bool(&w, "is_update", true);
     codec_json_object_end(&w);
 }

@@ -52,6 +52,8 @@ static struct js_task *task_new(enum js_task_kind kind, const struct meta_change
                               .reply = bytes_keep(&to, reply),
                               .group = bytes_keep(&to, group),
                               .created = js_time_ns(k != NULL ? k->created : s->created),
+                              .replayed =
+                                  !is_requested(m) || (k != NULL ? k->predates_start : s->predates_start),
                               .unanswered = !is_requested(m) || reply.len == 0};
     }
     free(client.ptr);
