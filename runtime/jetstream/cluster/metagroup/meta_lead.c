@@ -40,8 +40,8 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, struct js_fail
     bool ok = codec_out_ok(entry) && l->options.propose(l->options.ctx, codec_out_slice(entry));
     if (!ok)
         js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    else
-        ok = meta_engine_apply(l->ahead, codec_out_slice(entry), f);
+    else if (!(ok = meta_engine_apply(l->ahead, codec_out_slice(entry), f)) && l->options.failed != NULL)
+        l->options.failed(l->options.ctx);
     free(entry->ptr);
     return ok;
 }

@@ -30,6 +30,8 @@ struct meta_lead_options {
     /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
      * private table is wrong, and the owner must free the engine. */
     bool (*propose)(void *ctx, slice entry);
+    /* Optional. The leader's table lacks a proposal after a failed allocation, so its lead must end. */
+    void (*failed)(void *ctx);
     struct meta_sink follow; /* receives the changes of the private table; may be zeroed */
 };
 

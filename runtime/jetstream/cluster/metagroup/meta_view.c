@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-static void show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
+static bool show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
 {
     struct meta_stream *m = meta_stream(a, s->config.name);
     int64_t created = js_time_ns(s->created);
@@ -15,12 +15,14 @@ static void show_stream(struct meta_account *a, const struct stream_assignment *
         m = NULL;
     }
     if (!stream_config_copy(&config, &s->config))
-        return;
-    if (m != NULL ? !meta_stream_follow(m, &config) : meta_stream_load(a, &config, created, stopped) == NULL)
-        stream_config_free(&config);
+        return false;
+    if (m != NULL ? meta_stream_follow(m, &config) : meta_stream_load(a, &config, created, stopped) != NULL)
+        return true;
+    stream_config_free(&config);
+    return false;
 }
 
-static void show_consumer(const struct meta_account *a, const struct consumer_assignment *c,
+static bool show_consumer(const struct meta_account *a, const struct consumer_assignment *c,
                           const char *stopped)
 {
     struct meta_stream *s = meta_stream(a, c->stream_name);
@@ -32,11 +34,12 @@ static void show_consumer(const struct meta_account *a, const struct consumer_as
         m = NULL;
     }
     if (s == NULL || !consumer_config_copy(&config, &c->config))
-        return;
+        return s == NULL;
     if (m != NULL)
         meta_consumer_follow(m, &config);
-    else if (meta_consumer_load(s, c->name, &config, created, stopped) == NULL)
+    else if ((m = meta_consumer_load(s, c->name, &config, created, stopped)) == NULL)
         consumer_config_free(&config);
+    return m != NULL;
 }
 
 static void hide(const struct meta_account *a, const struct meta_change *c)
@@ -50,18 +53,17 @@ static void hide(const struct meta_account *a, const struct meta_change *c)
         meta_stream_drop(s);
 }
 
-void meta_view_update(struct meta *view, const struct meta_change *c)
+bool meta_view_update(struct meta *view, const struct meta_change *c)
 {
     struct meta_account *a = meta_account(view, c->account);
     const char *stopped = c->member ? c->stopped : NULL;
     if (a == NULL)
-        return;
-    if (c->effect == META_REMOVED)
-        hide(a, c);
-    else if (c->consumer != NULL)
-        show_consumer(a, c->consumer, stopped);
-    else
-        show_stream(a, c->stream, stopped);
+        return true;
+    if (c->effect != META_REMOVED)
+        return c->consumer != NULL ? show_consumer(a, c->consumer, stopped)
+                                   : show_stream(a, c->stream, stopped);
+    hide(a, c);
+    return true;
 }
 
 /* Direct consumers stay, because only their own server knows them. */
@@ -80,21 +82,23 @@ static void hide_unknown(struct meta_account *a, const struct meta_engine *table
     }
 }
 
-void meta_view_rebuild(struct meta_account *a, const struct meta_engine *table)
+bool meta_view_rebuild(struct meta_account *a, const struct meta_engine *table)
 {
     const struct names *streams = meta_engine_streams(table, a->name);
+    bool ok = true;
     hide_unknown(a, table);
     for (size_t i = 0; streams != NULL && i < streams->count; i++) {
         const struct asset_stream *s = streams->items[i].value;
         if (s->now == NULL)
             continue;
-        show_stream(a, s->now, s->stopped);
+        ok &= show_stream(a, s->now, s->stopped);
         for (size_t j = 0; j < s->consumers.count; j++) {
             const struct asset_consumer *c = s->consumers.items[j].value;
             if (c->now != NULL)
-                show_consumer(a, c->now, c->stopped);
+                ok &= show_consumer(a, c->now, c->stopped);
         }
     }
+    return ok;
 }
 
 /* ---- alternates ---- */

@@ -10,10 +10,10 @@
 #include "jetstream/cluster/metagroup/meta_engine.h"
 #include "jetstream/meta/meta.h"
 
-/* Applies one change of the table to the view. */
-void meta_view_update(struct meta *, const struct meta_change *);
+/* Applies one change of the table to the view. Returns false on allocation failure, like the next call. */
+bool meta_view_update(struct meta *, const struct meta_change *);
 /* Makes the view of an account equal to the table. Direct consumers, which no table has, stay. */
-void meta_view_rebuild(struct meta_account *, const struct meta_engine *);
+bool meta_view_rebuild(struct meta_account *, const struct meta_engine *);
 /* Writes the field `alternates` of a stream's info, or nothing if the stream has no mirror among the
  * account's `streams`, which may be NULL. `asker` is the client's info as JSON, and the streams in its
  * cluster come first. */

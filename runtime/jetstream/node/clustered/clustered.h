@@ -153,6 +153,9 @@ extern const struct js_meta_upper js_clustered_upper;
 bool js_clustered_open_table(struct js_clustered *);
 /* Stops the snapshots and frees the leader's state. The table stays until js_clustered_free. */
 void js_clustered_close_table(struct js_clustered *);
+/* Records that this server had no memory for a committed change. Until its restart it fails the health check,
+ * and neither leads the meta group nor saves a snapshot of it. Any callback may call this. */
+void js_clustered_out_of_memory(struct js_clustered *);
 /* On the meta leader, gives groups that lack peers the servers that have become available since the last
  * call. Call it periodically. */
 void js_clustered_use_new_servers(struct js_clustered *);

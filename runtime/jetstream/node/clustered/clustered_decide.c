@@ -118,6 +118,8 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         ask_for(t, &client, &ask, &subject);
     bool ok = decide(c, t, &ask, &why);
     free(subject.ptr);
+    if (removes && why.error == JS_ERR_INSUFFICIENT_RESOURCES) /* The API has taken it out of the catalog. */
+        js_clustered_rebuild_view(c, js_clustered_table(c));
     if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_await_servers(c, t))
         return;
     if (removes &&

@@ -19,7 +19,7 @@ static void save_now(struct js_clustered *c, bool force)
     uint8_t *block;
     size_t len;
     enum raft_rc rc = RAFT_NO_MEMORY;
-    if (g == NULL || !c->settled)
+    if (g == NULL || !c->settled || c->failed)
         return;
     js_deleted_save(c);
     if (meta_engine_save(c->table, &block, &len)) {
@@ -79,7 +79,7 @@ static void look(void *ctx, struct placement_state *out)
 static bool propose(void *ctx, slice entry)
 {
     struct js_clustered *c = ctx;
-    bool queued = raft_group_propose(js_cluster_meta(c->node->cluster), entry);
+    bool queued = !c->failed && raft_group_propose(js_cluster_meta(c->node->cluster), entry);
     c->proposed += queued;
     return queued;
 }
@@ -119,12 +119,18 @@ void js_clustered_use_new_servers(struct js_clustered *c)
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
 }
 
+static void lead_failed(void *ctx)
+{
+    js_clustered_out_of_memory(ctx);
+}
+
 static void lead(struct js_clustered *c)
 {
     const struct meta_lead_options o = {.table = c->table,
                                         .ctx = c,
                                         .look = look,
                                         .propose = propose,
+                                        .failed = lead_failed,
                                         .follow = {c, js_clustered_update_view, NULL}};
     struct js_failure why = {0};
     meta_lead_free(c->lead);
@@ -135,6 +141,8 @@ static void lead(struct js_clustered *c)
     if (c->lead == NULL || !meta_lead_rename_clusters(c->lead, &why) ||
         !meta_lead_repair(c->lead, NULL, js_node_wall(c->node), &why))
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
+    if (c->lead == NULL)
+        js_clustered_out_of_memory(c);
     meet(c, &(struct peer_set){0});
     if (is_long(c))
         save_now(c, false);
@@ -163,6 +171,8 @@ struct queued_note {
     raft_id peer;
 };
 
+static void resign(void *ctx);
+
 static void run_note(struct net_task *t, struct net_loop *l)
 {
     struct queued_note *n = (struct queued_note *)t;
@@ -170,7 +180,9 @@ static void run_note(struct net_task *t, struct net_loop *l)
     (void)l;
     if (js_cluster_meta(c->node->cluster) != NULL && !c->ended) {
         const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-        if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
+        if (n->note == RAFT_NOTE_LEADER && s.leading && c->failed)
+            resign(c);
+        else if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
             lead(c);
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
             save_now(c, true);
@@ -188,18 +200,40 @@ static void run_note(struct net_task *t, struct net_loop *l)
 static void later(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
     struct queued_note *n = malloc(sizeof(*n));
-    if (n == NULL)
+    if (n == NULL) {
+        js_clustered_out_of_memory(c);
         return;
+    }
     *n = (struct queued_note){.post = {.fn = run_note}, .clustered = c, .note = note, .peer = peer};
     net_post(c->node->api_loop, &n->post);
 }
 
-/* This server would have another table than the others: it says so, and leads no more. */
+static void resign(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    follow(c);
+    if (g == NULL)
+        return;
+    js_group_step_down(c->node->cluster, g, 0);
+    js_group_event(g, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+}
+
+/* This server's table, or what it runs, now differs from the log. A restart applies the log again. */
 static void fail(struct js_clustered *c, const struct js_failure *why)
 {
+    if (c->ended)
+        return;
     log_err(c->node->options.log, "JetStream cluster could not apply meta entries: %s", why->text);
     c->failed = true;
-    follow(c);
+    js_node_arm(c->node, &c->snapshot, 0, resign, c); /* No snapshot needs this timer any more. */
+}
+
+void js_clustered_out_of_memory(struct js_clustered *c)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    if (!c->failed)
+        fail(c, &(struct js_failure){.text = "out of memory; restart this server"});
 }
 
 static void publish_index(struct js_clustered *c)

@@ -71,7 +71,7 @@ static void order_reached(struct js_goal *g, enum js_goal_result result)
                 result == JS_GOAL_FAILED ? "update" : "create", LOG_SLICE(h->account->name), h->name,
                 g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer), g->failure.text);
     reply_to_client(o, result);
-    if (result == JS_GOAL_NOT_OPENED && g->replica != NULL)
+    if ((result == JS_GOAL_NOT_OPENED || result == JS_GOAL_FAILED) && g->replica != NULL)
         js_replicas_reopen(h);
     h->orders_done++;
     if (o->replica.meta_index > h->orders_index)
@@ -88,7 +88,7 @@ static void give(struct order *o, struct js_account *a)
     if (o == NULL || js_goal_post(&o->goal, a))
         return;
     if (o->goal.want == JS_WANT_RUNNING && o->goal.consumer.len == 0)
-        log_err(o->node->options.log, "out of memory for stream '%.*s'", LOG_SLICE(o->goal.name));
+        js_clustered_out_of_memory(o->node->clustered);
     free_order(o);
 }
 
@@ -111,7 +111,7 @@ static struct order *new_order(struct js_node *n, enum js_want want, slice strea
         arena_free(o->arena);
     }
     free(o);
-    log_err(n->options.log, "out of memory for this server's assignments");
+    js_clustered_out_of_memory(n->clustered);
     return NULL;
 }
 
@@ -199,6 +199,7 @@ static void order_stream(struct js_node *n, struct js_account *a, const struct s
                           old == NULL && s->restore_state.len > 0 && !s->group.has_desired)) {
         log_err(n->options.log, "the assignment of stream '%.*s' cannot be applied",
                 LOG_SLICE(s->config.name));
+        js_clustered_out_of_memory(n->clustered);
         free_order(o);
         return;
     }
@@ -258,14 +259,14 @@ static void order_consumer(struct js_clustered *c, const struct meta_change *m, 
     if (fresh && !step && (make || m->effect == META_REMOVED))
         o->replica.waiter = asker(n, m->account, &k->client, k->subject, k->reply, k->name);
     o->goal.advises = o->replica.waiter != NULL;
+    o->goal.state = o->replica.state = arena_copy(o->arena, k->state);
     if (arena_failed(o->arena) ||
         (make && (!consumer_config_copy(&o->consumer, &k->config) ||
                   !describe_replica(o, &k->group, SLICE_EMPTY, fresh, k->predates_start, false)))) {
-        log_err(n->options.log, "out of memory for consumer '%.*s'", LOG_SLICE(k->name));
+        js_clustered_out_of_memory(c);
         free_order(o);
         return;
     }
-    o->goal.state = o->replica.state = arena_copy(o->arena, k->state);
     o->goal.founds |= k->state.len > 0; /* Every replica begins with that state. */
     give(o, a);
 }

@@ -7,7 +7,8 @@
 
 void js_clustered_update_view(void *clustered, const struct meta_change *m)
 {
-    meta_view_update(((struct js_clustered *)clustered)->node->meta, m);
+    if (!meta_view_update(((struct js_clustered *)clustered)->node->meta, m))
+        js_clustered_out_of_memory(clustered);
 }
 
 void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine *table)
@@ -15,8 +16,8 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
     JS_ASSERT_API_LOOP(c->node);
     for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
         struct meta_account *m = meta_account(c->node->meta, a->account->name);
-        if (m != NULL)
-            meta_view_rebuild(m, table);
+        if (m != NULL && !meta_view_rebuild(m, table))
+            js_clustered_out_of_memory(c);
     }
 }
 
@@ -74,6 +75,16 @@ void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const 
                       &out);
 }
 
+/* Returns true if the table keeps a change for which this server had no memory. The meta leader takes back
+ * only a creation. */
+static bool leaves_change_undone(const struct js_task *t, const struct js_task_result *answer)
+{
+    bool creates =
+        t->kind == JS_STREAM_CREATE || t->kind == JS_STREAM_RESTORE || t->kind == JS_CONSUMER_CREATE;
+    return answer->failure != NULL && !answer->elsewhere && (!creates || t->replayed) &&
+           js_failure_is_memory(answer->failure);
+}
+
 void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
 {
     JS_ASSERT_API_LOOP(n);
@@ -86,14 +97,16 @@ void js_clustered_done(struct js_node *n, struct js_task *t, const struct js_tas
                                      .client = t->client};
     told.known = t->kind == JS_STREAM_UPDATE;
     told.cluster = slice_make(n->clustered->r1_info, n->clustered->r1_info_len);
+    if (leaves_change_undone(t, answer))
+        js_clustered_out_of_memory(n->clustered);
     if (answer->failure != NULL && answer->elsewhere) {
-        /* The server is stopping, which is no failure of the assignment. */
+        /* The server is stopping or has no memory for the reply, which is no failure of the assignment. */
     } else if (answer->failure != NULL && !removal) {
         log_wrn(n->options.log, "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(t->account),
                 LOG_SLICE(t->stream), t->consumer.len > 0 ? " > " : "", (int)t->consumer.len,
                 (const char *)slice_ptr(t->consumer), answer->failure->text);
         js_clustered_failed(n->clustered, t, answer->failure);
-    } else if (!t->unanswered) {
+    } else if (!t->unanswered && !n->clustered->failed) {
         js_api_reply_applied(n->api, &r, t->consumer, &told, js_node_wall(n));
     } else if (t->kind == JS_STREAM_DELETE && answer->failure == NULL && !t->quiet) {
         js_api_stream_deleted(n->api, t->account, t->stream, js_node_wall(n));
@@ -109,7 +122,7 @@ static void run_task(struct js_clustered *c, struct js_task *o, bool complete)
 {
     const struct js_failure why = {.error = JS_ERR_INSUFFICIENT_RESOURCES, .text = "insufficient resources"};
     if (o == NULL)
-        log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
+        js_clustered_out_of_memory(c);
     else if (complete)
         js_task_run(c->node, o);
     else
@@ -284,7 +297,7 @@ void js_clustered_run(void *ctx, const struct meta_change *m)
     struct hosted_stream *h =
         lingers && m->consumer == NULL ? js_node_hosted(c->node, m->account, m->stream->config.name) : NULL;
     if (h != NULL && !js_call_stream(h->shard, h, note_lingering, (struct js_args){.in_order = true}))
-        log_err(c->node->options.log, "out of memory for a JetStream cluster assignment");
+        js_clustered_out_of_memory(c);
     js_converge_on_change(c, m);
 }
 
@@ -321,8 +334,9 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     if (!c->settled && n->api_loop->now - n->began < JS_EARLY_NS)
         js_early_begin(a);
     js_stored_wake(c);
-    if (c->lead != NULL && shown != NULL) /* requests to a leader see its proposals, too */
-        meta_view_rebuild(shown, js_clustered_table(c));
+    /* Requests to a leader see its proposals, too. */
+    if (c->lead != NULL && shown != NULL && !meta_view_rebuild(shown, js_clustered_table(c)))
+        js_clustered_out_of_memory(c);
     for (size_t i = 0; streams != NULL && i < streams->count; i++)
         js_clustered_run_with_consumers(c, streams->items[i].value);
 }

@@ -38,7 +38,8 @@ static void run_tell(struct net_task *task, struct net_loop *l)
 {
     struct js_waiter *a = (struct js_waiter *)task;
     const struct js_task_result answer = {.failure = a->failed ? &a->failure : NULL, .count = a->count};
-    if (!a->node->clustered->ended)
+    if (!a->node->clustered->ended &&
+        (a->answered || !a->node->clustered->failed)) /* An info needs the catalog. */
         js_api_reply_applied(a->node->api, &a->r, a->consumer, a->answered ? &answer : NULL,
                              env_wall_ns(l->env));
     free(a);
