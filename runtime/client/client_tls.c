@@ -257,7 +257,7 @@ void client_begin_transport(struct client *c)
     client_make_nonce(c);
     if (!is_tls_first(c))
         client_send_info(c, INFO_FIRST);
-    if (!reserve_place(c))
+    if (c->conn.closing || !reserve_place(c))
         return;
     if (proxied)
         client_begin_proxy(c);
@@ -271,7 +271,7 @@ void client_begin_upgraded(struct client *c)
     client_make_nonce(c);
     if (c->kind == CLIENT_WEBSOCKET)
         client_send_info(c, INFO_FIRST);
-    if (!reserve_place(c))
+    if (c->conn.closing || !reserve_place(c))
         return;
     if (!client_check_pin(c)) {
         client_log(c, LOG_ERR, "TLS handshake error: certificate not pinned");

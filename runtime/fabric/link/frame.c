@@ -26,12 +26,17 @@ static char *join(slice first, const slice *names, size_t count, size_t *len)
     return text;
 }
 
+static bool has_other_subject(const struct message *m)
+{
+    return m->shown.len > 0 && !slice_eq(m->shown, m->subject);
+}
+
 /* A delivery of a consumer keeps the subject that clients are to see behind its reply. */
 static slice reply_for(const struct message *m, char **made)
 {
     slice reply = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply;
     *made = NULL;
-    if (m->shown.len == 0 || slice_eq(m->shown, m->subject))
+    if (!has_other_subject(m))
         return reply;
     char *text = *made = malloc(reply.len + 1 + m->shown.len);
     if (text == NULL)
@@ -57,7 +62,7 @@ bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const s
     e->msg.queue_count = count;
     e->msg.size = (uint32_t)message_size(m);
     e->msg.hdr_size = (uint32_t)m->hdr.len;
-    return texts->queues != NULL || count == 0;
+    return (texts->queues != NULL || count == 0) && (texts->reply != NULL || !has_other_subject(m));
 }
 
 void frame_texts_free(struct frame_texts *texts)

@@ -24,6 +24,17 @@ static void write_line(struct route *r, struct touched *t, const struct account 
     outbox_unlock(o);
 }
 
+/* Makes the route's own loop close it. The next connection advertises all interest again. */
+static void fail_outbox(struct outbox *o, struct touched *t)
+{
+    outbox_lock(o);
+    if (o->state == OUTBOX_OPEN) {
+        o->state = OUTBOX_NO_MEMORY;
+        outbox_touch(o, t);
+    }
+    outbox_unlock(o);
+}
+
 /* Tell what differs from what the peer was told, or `again` all that is wanted: what is not to be imported
  * counts as not wanted. The lock of the account's sublist is held. */
 static void tell(struct route *r, struct touched *t, const struct account *a, const struct adverts_key *key,
@@ -33,8 +44,9 @@ static void tell(struct route *r, struct touched *t, const struct account *a, co
     if (!route_may(route_permissions_of(fabric_of(r))->import, key->subject))
         now = 0;
     pthread_mutex_lock(&r->lock);
-    if (r->advertising && adverts_set(&r->adverts, key, now, &before) &&
-        (before != now || (again && now > 0)))
+    if (r->advertising && !adverts_set(&r->adverts, key, now, &before))
+        fail_outbox(&r->link.conn.out, t);
+    else if (r->advertising && (before != now || (again && now > 0)))
         write_line(r, t, a, key, now);
     pthread_mutex_unlock(&r->lock);
 }

@@ -69,15 +69,19 @@ static void remove_sub(struct route *r, struct route_account *a, struct sub *sub
 }
 
 /* `known` is the same interest with another weight, or NULL. It is removed last: leaf nodes and other
- * clusters must not hear in between that no member is left. */
-static void add_sub(struct route *r, struct route_account *a, struct sub *sub, struct sub *known)
+ * clusters must not hear in between that no member is left. Returns false on allocation failure. */
+static bool add_sub(struct route *r, struct route_account *a, struct sub *sub, struct sub *known)
 {
-    if (sub == NULL || !place(r, a, sub))
-        return;
+    if (sub == NULL)
+        return false;
+    if (!place(r, a, sub))
+        return a->account == NULL; /* held_add records what it could not hold. */
     if (known != NULL)
         remove_sub(r, a, known);
-    if (!sid_map_insert(&a->subs, sub))
-        release(r, a, sub);
+    if (sid_map_insert(&a->subs, sub))
+        return true;
+    release(r, a, sub);
+    return false;
 }
 
 /* ---- accounts ---- */
@@ -201,13 +205,16 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
     interest_key_make(&made, CODEC_ROUTE, &in);
     const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&a->subs, key);
+    bool ok = true;
     if (known != NULL && !gained)
         remove_sub(r, a, known);
     else if (key.len > 0 && gained && (known == NULL || in.queue.len > 0))
-        add_sub(r, a, make_sub(r, in.subject, in.queue, key, in.weight), known);
+        ok = add_sub(r, a, make_sub(r, in.subject, in.queue, key, in.weight), known);
     interest_key_free(&made);
     if (a->account == NULL && a->subs.count == 0 && !a->held.incomplete)
         remove_account(r, a);
+    if (!ok) /* The next connection brings all interest again. */
+        link_close(l, "Out Of Memory");
 }
 
 void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *said)
