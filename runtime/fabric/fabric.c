@@ -43,19 +43,32 @@ static void free_set(struct epoch_node *n)
     free(n);
 }
 
-static struct route_set *set_with(const struct route_set *old, struct route *add, const struct route *without)
+static struct route_set *set_with(const struct route_set *old, struct route *add)
 {
-    size_t count = old == NULL ? 0 : old->count;
-    struct route_set *set = malloc(sizeof *set + (count + 1) * sizeof(struct route *));
-    if (set == NULL)
+    size_t count = old == NULL ? 0 : old->count, size = sizeof *old + count * sizeof(struct route *);
+    struct route_set *set = malloc(size + sizeof(struct route *)), *spare = malloc(size);
+    if (set == NULL || spare == NULL) {
+        free(set);
+        free(spare);
         return NULL;
+    }
+    spare->spare = old == NULL ? NULL : old->spare;
+    set->spare = spare;
+    for (set->count = 0; set->count < count; set->count++)
+        set->routes[set->count] = old->routes[set->count];
+    set->routes[set->count++] = add;
+    return set;
+}
+
+/* The route must be in the old set. */
+static struct route_set *set_without(const struct route_set *old, const struct route *r)
+{
+    struct route_set *set = old->spare;
     set->count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (old->routes[i] != without)
+    for (size_t i = 0; i < old->count; i++) {
+        if (old->routes[i] != r)
             set->routes[set->count++] = old->routes[i];
     }
-    if (add != NULL)
-        set->routes[set->count++] = add;
     return set;
 }
 
@@ -248,7 +261,7 @@ bool fabric_register(struct route *r)
     if (same != NULL)
         atomic_store(&same->duplicated_at, r->link.conn.loop->now);
     bool known = (slotted && r->slot >= r->slots) || same != NULL;
-    struct route_set *set = known ? NULL : set_with(old, r, NULL);
+    struct route_set *set = known ? NULL : set_with(old, r);
     if (set != NULL) {
         route_send_deferred_info(r); /* once the others see the route, they write to it */
         publish(f, set, reader);
@@ -268,14 +281,13 @@ void fabric_unregister(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     pthread_mutex_lock(&f->lock);
-    struct route_set *set = set_with(atomic_load_explicit(&f->routes, memory_order_relaxed), NULL, r);
-    if (set != NULL)
-        publish(f, set, &r->link.conn.loop->reader);
-    if (set != NULL && !r->link.conn.loop->stopping)
+    struct route_set *set = set_without(atomic_load_explicit(&f->routes, memory_order_relaxed), r);
+    publish(f, set, &r->link.conn.loop->reader);
+    if (!r->link.conn.loop->stopping)
         tell_linked(f, set, r, false);
     tell_clients(f, &r->link.conn.loop->reader);
     r->registered = false;
-    bool last = set != NULL && connections_to(set, r) == 0;
+    bool last = connections_to(set, r) == 0;
     pthread_mutex_unlock(&f->lock);
     if (last && !r->link.conn.loop->stopping)
         tell_others(r, false);
@@ -381,8 +393,9 @@ static void follow_accounts(struct net_loop *l, void *ctx)
     }
 }
 
-void fabric_accounts_changed(struct fabric *f)
+bool fabric_accounts_changed(struct fabric *f)
 {
+    bool ok = true;
     const struct accounts *t = accounts_now(f->options.params.accounts);
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
@@ -390,8 +403,10 @@ void fabric_accounts_changed(struct fabric *f)
         struct account_link *link = atomic_load(&a->link);
         if (link != NULL)
             watch_for_leafs(link);
-        if (link != NULL || (link = malloc(sizeof *link)) == NULL)
+        if (link != NULL || (link = malloc(sizeof *link)) == NULL) {
+            ok &= link != NULL;
             continue;
+        }
         *link = (struct account_link){.next = f->links, .fabric = f, .account = account_ref(a)};
         atomic_init(&link->dedicated, pool_is_dedicated(f, a->name));
         atomic_init(&link->slot, pool_slot(f, a->name));
@@ -401,11 +416,13 @@ void fabric_accounts_changed(struct fabric *f)
     }
     bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);
-    if (routes && net_gather(f->options.params.loops, follow_accounts, NULL, f) < 0)
+    ok &= !routes || net_gather(f->options.params.loops, follow_accounts, NULL, f) >= 0;
+    if (!ok)
         log_err(f->options.params.log,
                 "out of memory: interest of other servers in new accounts is not served");
     if (f->gateways != NULL)
         gateways_accounts_changed(f->gateways);
+    return ok;
 }
 
 /* ---- life ---- */
@@ -451,7 +468,8 @@ int fabric_start(struct fabric *f, const struct client_places *urls)
     struct env_addr addr, bound;
     f->options.info.connect_urls = urls->plain;
     f->options.info.ws_connect_urls = urls->websocket;
-    fabric_accounts_changed(f);
+    if (!fabric_accounts_changed(f))
+        return -ENOMEM;
     pthread_mutex_lock(&f->lock);
     tell_clients(f, &o->params.loops->loops[0].reader);
     pthread_mutex_unlock(&f->lock);
@@ -680,7 +698,10 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
         net_tls_context_drop(t->params.tls);
         free(t);
     }
-    free(atomic_load(&f->routes));
+    for (struct route_set *set = atomic_load(&f->routes), *spare; set != NULL; set = spare) {
+        spare = set->spare;
+        free(set);
+    }
     free(f->login);
     free(atomic_load(&f->permissions));
     free(atomic_load(&f->own));

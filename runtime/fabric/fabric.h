@@ -61,8 +61,9 @@ void fabric_stop(struct fabric *);
  * allowed. */
 void fabric_free(struct fabric *, struct epoch_reader *r);
 
-/* [any, online] Starts to advertise and serve the interest of accounts that have been added. */
-void fabric_accounts_changed(struct fabric *);
+/* [any, online] Starts to advertise and serve the interest of accounts that have been added. Logs an
+ * allocation failure, and returns false then. */
+bool fabric_accounts_changed(struct fabric *);
 
 /* [first loop] Replaces the configured route URLs. Does nothing after fabric_stop. */
 void fabric_set_urls(struct fabric *, const struct fabric_url *urls, size_t count);

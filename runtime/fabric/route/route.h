@@ -98,6 +98,9 @@ struct peer_permissions {
 /* All registered routes: immutable, replaced as a whole. */
 struct route_set {
     struct epoch_node dead;
+    /* Memory for the set with one route less, which has a spare of its own. So a removal cannot fail. The
+     * current set owns this chain, under the fabric's lock. */
+    struct route_set *spare;
     size_t count;
     struct route *routes[];
 };
