@@ -260,6 +260,10 @@ enum store_rc fs_purge_all_next(struct file_store *fs, size_t budget, struct sto
     if (c->work->subjects != NULL && !subject_index_free_some(c->work->subjects, &budget))
         return STORE_MORE;
     c->work->subjects = NULL;
+    /* Consumers skip the messages when the purge ends, so no rollback may bring them back. A log repeats it.
+     */
+    if (fs_is_async(fs) && !fs->repair.has_peers && fs->durable < c->work->mark)
+        return STORE_AGAIN;
     work_end(&fs->works, c);
     return STORE_OK;
 }
