@@ -16,6 +16,11 @@ endforeach()
 midge_warnings_for(test_failed_allocations.c)
 midge_test(test_failed_allocations test_failed_allocations.c)
 target_link_libraries(test_failed_allocations PRIVATE midge-sim-alloc)
+file(GLOB sweep_sources CONFIGURE_DEPENDS test_allocation_sweep.c sweep/*.c)
+midge_warnings_for(${sweep_sources})
+midge_test(test_allocation_sweep ${sweep_sources})
+target_link_libraries(test_allocation_sweep PRIVATE midge-sim-alloc)
+target_compile_definitions(test_allocation_sweep PRIVATE SWEEP_THINNING=$<IF:$<BOOL:${MIDGE_SANITIZE}>,10,1>)
 
 # raft-sim: the raft cluster that everything goes wrong with; raft-sim-bugs: the same with deliberate mistakes
 # in the engine, to see that they would be found.

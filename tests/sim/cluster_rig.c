@@ -98,6 +98,13 @@ void rig_start(struct cluster_rig *r, unsigned server)
     sim_server_again(r->servers[server], config_of(r, server, text));
 }
 
+bool rig_try_start(struct cluster_rig *r, unsigned server)
+{
+    char text[CONFIG_MAX], refusal[SIM_REFUSAL_MAX];
+    r->clients[server][0] = r->clients[server][1] = NULL;
+    return sim_server_try(r->servers[server], config_of(r, server, text), refusal);
+}
+
 bool rig_reload(struct cluster_rig *r, unsigned server)
 {
     char text[CONFIG_MAX];

@@ -48,6 +48,8 @@ void rig_stop(struct cluster_rig *, unsigned server);
 void rig_kill(struct cluster_rig *, unsigned server);
 /* Starts a server that was stopped or killed, with its disk. */
 void rig_start(struct cluster_rig *, unsigned server);
+/* Does the same with a start that may be refused. Returns false then. */
+bool rig_try_start(struct cluster_rig *, unsigned server);
 /* Reloads a server's configuration, after a change of `jetstream`. */
 bool rig_reload(struct cluster_rig *, unsigned server);
 /* Cuts or restores the links between a server and all others. */

@@ -159,6 +159,7 @@ static void wait_for_port(struct sim_server *s)
 /* Nothing that is left of the process reaches anybody. */
 static void cut_off(struct sim_server *s, enum sim_end how)
 {
+    s->env->is_server = false;
     sim_host_power(s->host, false);
     if (s->disk == NULL)
         return;
