@@ -66,6 +66,8 @@ bool incoming_begin(struct incoming *d)
         d->subject = e->decision.subject;
     else
         d->subject = e->as_stored || e->mirrored ? e->message.subject : map_input(d->s, e->message.subject);
+    if (d->subject.len == 0 && !codec_out_ok(&d->s->subject))
+        return false;
     d->hdr = e->message.hdr;
     d->data = e->message.data;
     if (!e->sourced && !drop_status(d))

@@ -177,6 +177,15 @@ static struct stream_message without_response_topic(struct stream_message m)
     return m;
 }
 
+static bool begin_or_refuse(struct incoming *d)
+{
+    if (incoming_begin(d))
+        return true;
+    refuse_no_memory(d);
+    reply_error(d->s, d->entry->message.reply, d->why, 0);
+    return false;
+}
+
 static bool route_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (s->policy.change.running) /* the append would have to complete that work in one call */
@@ -203,7 +212,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     if (!fast && !batch && s->options.log.propose == NULL)
         return stream_apply(s, &e, now, NULL) != STREAM_LATER;
     stream_roll_back(s, now);
-    if (!incoming_begin(&d))
+    if (!begin_or_refuse(&d))
         return true;
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }
@@ -234,7 +243,7 @@ bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t no
     if (s->policy.change.running)
         return false;
     stream_roll_back(s, now);
-    if (!incoming_begin(&d))
+    if (!begin_or_refuse(&d))
         return true;
     if (is_replicated(s))
         return propose(&d);

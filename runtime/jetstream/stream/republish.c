@@ -42,14 +42,15 @@ static uint64_t chance_of(struct stream *s)
     return hash_fold(0, st.last + (s->options.log.decides ? s->inflight.msgs : 0));
 }
 
-/* What a transform makes of a subject, in `out`; as it is when it does not match. */
+/* Returns the transformed subject, which lies in `out`, or the subject itself if the transform does not
+ * match. The result is empty on allocation failure. */
 static slice map(struct stream *s, const struct transform *t, slice subject, struct codec_out *out)
 {
     if (t == NULL || !transform_matches(t, subject))
         return subject;
     out->len = 0;
     transform_apply(t, subject, chance_of(s), out);
-    return codec_out_ok(out) ? codec_out_slice(out) : subject;
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
 slice map_input(struct stream *s, slice subject)
