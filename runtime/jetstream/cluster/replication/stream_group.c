@@ -163,7 +163,7 @@ static bool out_begin(struct stream_group *g, size_t *at)
         g->out_from = g->next;
     *at = g->out.len;
     buf_u32(&g->out, 0);
-    return !g->out.failed;
+    return true; /* out_end deals with a failed allocation. */
 }
 
 static bool out_end(struct stream_group *g, size_t at)
@@ -307,6 +307,8 @@ static void propose_all(struct stream_group *g)
     g->out.len = 0;
     if (g->out.cap > OUT_KEPT)
         buf_free(&g->out);
+    if (rc == RAFT_NO_MEMORY) /* Sources and retention repeat lost proposals only under a new leader. */
+        g->sink.step_down(g->sink.ctx);
 }
 
 /* ---- who leads ---- */
