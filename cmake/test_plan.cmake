@@ -5,7 +5,7 @@
 
 # Tests that only the soak run plays: repetitions of the scenarios, real faults, packages, and the Go server's timing.
 set(MIDGE_SOAK_TESTS
-    "scenarios_(1loop|go)" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*"
+    "scenarios_(1loop|go)" "matrix_sample" "fabric_(midge|go)_first" "with_go_.*" "allocations_.*"
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)"
     "differential_(client_lines|json_texts|permissions)"
     "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard)" "client_browser"

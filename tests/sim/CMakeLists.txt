@@ -20,7 +20,16 @@ file(GLOB sweep_sources CONFIGURE_DEPENDS test_allocation_sweep.c sweep/*.c)
 midge_warnings_for(${sweep_sources})
 midge_test(test_allocation_sweep ${sweep_sources})
 target_link_libraries(test_allocation_sweep PRIVATE midge-sim-alloc)
-target_compile_definitions(test_allocation_sweep PRIVATE SWEEP_THINNING=$<IF:$<BOOL:${MIDGE_SANITIZE}>,10,1>)
+target_compile_definitions(test_allocation_sweep PRIVATE SWEEP_THINNING=$<IF:$<BOOL:${MIDGE_SANITIZE}>,5,1>)
+foreach(part one_server one_replica_in_a_cluster three_replicas)
+    if(NOT MIDGE_SANITIZE OR (MIDGE_SANITIZE STREQUAL "address" AND part STREQUAL "one_server"))
+        midge_add_test(allocations_${part} test_allocation_sweep ${part})
+        set_property(TEST allocations_${part} APPEND PROPERTY ENVIRONMENT_MODIFICATION SWEEP_STEP=set:1)
+        set_tests_properties(allocations_${part} PROPERTIES TIMEOUT 3600)
+    endif()
+endforeach()
+midge_warnings_for(test_failed_reads.c)
+midge_test(test_failed_reads test_failed_reads.c)
 
 # raft-sim: the raft cluster that everything goes wrong with; raft-sim-bugs: the same with deliberate mistakes
 # in the engine, to see that they would be found.

@@ -19,7 +19,9 @@ static void sweep(unsigned servers, unsigned replicas, uint64_t usual_step)
         plan.step = 0;
     if (plan.servers != servers || plan.replicas != replicas)
         return;
-    for (size_t i = 0; i < sweep_operation_count; i++) {
+    /* A sample under a sanitizer has only some operations, and others for each deployment. */
+    size_t apart = step == NULL && selection == NULL ? SWEEP_THINNING : 1;
+    for (size_t i = (servers + replicas) % apart; i < sweep_operation_count; i += apart) {
         if (plan.step > 0) /* The first allocations of most operations are alike. */
             plan.first = 1 + 7 * i % plan.step;
         if (name[0] == 0 || strcmp(name, sweep_operations[i].name) == 0)
@@ -33,17 +35,17 @@ static void sweep(unsigned servers, unsigned replicas, uint64_t usual_step)
 
 static void one_server(void)
 {
-    sweep(1, 1, 3 * SWEEP_THINNING);
+    sweep(1, 1, 7);
 }
 
 static void one_replica_in_a_cluster(void)
 {
-    sweep(3, 1, 101 * SWEEP_THINNING);
+    sweep(3, 1, 307);
 }
 
 static void three_replicas(void)
 {
-    sweep(3, 3, 101 * SWEEP_THINNING);
+    sweep(3, 3, 307);
 }
 
 static const struct unit_test tests[] = {

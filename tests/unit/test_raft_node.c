@@ -87,7 +87,7 @@ static void on_want_sync(void *ctx)
 
 static const char id[] = "nodenode", leader_id[] = "leaderaa";
 
-static void host_start(struct host *h, bool meta, bool in_memory)
+static int host_open(struct host *h, bool meta, bool in_memory)
 {
     static const struct raft_host callbacks = {.subscribe = on_subscribe,
                                                .send = on_send,
@@ -115,7 +115,12 @@ static void host_start(struct host *h, bool meta, bool in_memory)
     h->applied = h->entries = h->sends = 0;
     h->in_turn = true;
     h->wants_sync = false;
-    CU_ASSERT_EQUAL_FATAL(raft_node_open(&c, h->now, SIM_EPOCH_NS, &h->node), 0);
+    return raft_node_open(&c, h->now, SIM_EPOCH_NS, &h->node);
+}
+
+static void host_start(struct host *h, bool meta, bool in_memory)
+{
+    CU_ASSERT_EQUAL_FATAL(host_open(h, meta, in_memory), 0);
     raft_node_start(h->node, h->now);
 }
 
@@ -581,6 +586,26 @@ static void a_reopened_node_has_the_settings_that_came_while_it_was_closed(void)
     }
 }
 
+static void a_failed_read_at_the_start_does_not_cut_the_log(void)
+{
+    for (uint64_t n = 0; n < 12; n++) {
+        struct host *h = host_new();
+        host_start(h, true, false);
+        lead(h);
+        propose(h, SLICE_LIT("kept"));
+        uint64_t last = status(h).pindex;
+        host_kill(h);
+        sim_disk_fail(h->disk, (struct sim_disk_rule){
+                                   .ops = SIM_OP(SIM_READ), .after = n, .times = 1, .error = -ENOMEM});
+        if (host_open(h, true, false) == 0)
+            host_kill(h);
+        sim_disk_heal(h->disk);
+        host_start(h, true, false);
+        CU_ASSERT_EQUAL(status(h).pindex, last);
+        host_free(h);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_reopened_node_has_the_settings_that_came_while_it_was_closed),
     UNIT_TEST(a_forwarded_proposal_is_answered_when_it_is_in_the_log),
@@ -595,5 +620,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_draft_takes_the_place_of_the_log_when_the_storage_has_written_it),
     UNIT_TEST(a_draft_that_fails_or_is_overtaken_changes_nothing),
     UNIT_TEST(a_power_cut_leaves_the_draft_or_the_log),
+    UNIT_TEST(a_failed_read_at_the_start_does_not_cut_the_log),
 };
 UNIT_MAIN("raft_node", tests)

@@ -37,6 +37,11 @@ static void publish_fast_batch(struct sweep *s, struct transcript *t)
     sweep_play(s, "", t);
 }
 
+static void publish_once(struct sweep *s)
+{
+    sweep_play(s, "t.1 0\n", &(struct transcript){""});
+}
+
 static void count_once(struct sweep *s)
 {
     sweep_play(s, "t.1|Nats-Incr:+2\n", &(struct transcript){""});
@@ -203,6 +208,12 @@ const struct sweep_operation sweep_operations[] = {
     {"publish", .script = "s.4|Nats-Msg-Id:4|Nats-Expected-Last-Subject-Sequence:0 4\n"},
     {"publish_memory", .script = "t.1|Nats-Msg-Id:1 1\n",
      .preparation = CREATE_T(ON_T ",\"storage\":\"memory\"")},
+    {"publish_transformed", .script = "t.2 1\n",
+     .preparation = CREATE_T(ON_T ",\"subject_transform\":{\"src\":\"t.2\",\"dest\":\"t.1\"}")},
+    {"batch_memory",
+     .script = "t.2" IN_BATCH(1) " 1\nt.1" IN_BATCH(2) "|Nats-Rollup:sub|Nats-Batch-Commit:1 2\n",
+     .preparation = CREATE_T(ON_T ",\"storage\":\"memory\",\"allow_atomic\":true,\"allow_rollup_hdrs\":true"),
+     .prepare = publish_once},
     {"rollup", .script = "s.1|Nats-Rollup:sub 4\n"},
     {"atomic_batch", .script = "s.4" IN_BATCH(1) "|Nats-Msg-Id:4 4\ns.2" IN_BATCH(
                          2) "|Nats-Rollup:sub 5\n"
@@ -219,6 +230,9 @@ const struct sweep_operation sweep_operations[] = {
     {"pull", .script = PULL(3)},
     {"push", .run = receive_pushed, .preparation = SWEEP_CONSUMER("P", ",\"deliver_subject\":\"pushed\"")},
     {"ack", .run = acknowledge, .prepare = pull_one},
+    {"ack_interest", .run = acknowledge, .prepare = pull_one,
+     .preparation =
+         "$JS.API.STREAM.UPDATE.S {\"subjects\":[\"s.>\"],\"retention\":\"interest\"," SWEEP_STREAM "}\n"},
     {"source", .run = create_source},
     {"mirror", .run = create_mirror},
     {"backup", .run = back_up, .prepare = acknowledge_one},
