@@ -323,18 +323,21 @@ void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t ter
     g->sink.wake(g->sink.ctx);
 }
 
-/* The stream had messages before it had this log: the others have to ask us for them. */
-static void found(struct stream_group *g, int64_t now)
+/* The stream had messages before it had this log: the others have to ask us for them. Returns false on
+ * allocation failure. */
+static bool found(struct stream_group *g, int64_t now)
 {
     uint8_t *state = NULL;
     size_t len = 0;
     assert(g->leads && !g->alone);
-    if (group_encode(g, &state, &len) == STORE_OK) {
+    enum store_rc rc = group_encode(g, &state, &len);
+    if (rc == STORE_OK) {
         const struct raft_entry e = {RAFT_SNAPSHOT, slice_make(state, len)};
         (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
     }
     free(state);
-    g->has_state = group_save(g, now);
+    g->has_state = rc != STORE_NO_MEMORY && group_save(g, now);
+    return rc != STORE_NO_MEMORY;
 }
 
 /* All before our first entry is applied, and nobody else proposes: the numbers go on from here. */
@@ -367,8 +370,12 @@ static void take_lead(struct stream_group *g, int64_t now)
     if (!g->decides)
         group_follow_configuration(g);
     group_resume(g);
-    if (beyond_log)
-        found(g, now);
+    if (beyond_log && !found(g, now)) { /* The next turn tries again. */
+        g->leads = false;
+        g->changed = true;
+        stream_set_leader(g->stream, false, now);
+        return;
+    }
     group_policy_restart(g);
     group_propose_policy(g, now);
 }

@@ -71,7 +71,8 @@ static void order_reached(struct js_goal *g, enum js_goal_result result)
                 result == JS_GOAL_FAILED ? "update" : "create", LOG_SLICE(h->account->name), h->name,
                 g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer), g->failure.text);
     reply_to_client(o, result);
-    if ((result == JS_GOAL_NOT_OPENED || result == JS_GOAL_FAILED) && g->replica != NULL)
+    bool only_copy = g->founds && o->replica.group.memory; /* Closing it would lose its messages. */
+    if ((result == JS_GOAL_NOT_OPENED || (result == JS_GOAL_FAILED && !only_copy)) && g->replica != NULL)
         js_replicas_reopen(h);
     h->orders_done++;
     if (o->replica.meta_index > h->orders_index)

@@ -134,7 +134,7 @@ static void open_stream(struct js_goal *g)
 }
 
 /* Takes an open stream into the wanted Raft group, or out of any. Returns false if it cannot leave its old
- * group yet. */
+ * group or found the new one yet. */
 static bool regroup_stream(const struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
@@ -151,9 +151,11 @@ static bool regroup_stream(const struct js_goal *g)
         return true;
     struct replica_config group = *g->replica;
     group.waiter = NULL; /* The client waits for the update, too. */
-    if (!replica_adopt(h, &group, &why))
+    if (!h->lacks_memory && !replica_adopt(h, &group, &why)) {
         log_regroup(g, "replicate", &why);
-    return true;
+        h->lacks_memory = true; /* It may also be the disk. The next maintenance allows another try. */
+    }
+    return h->replica != NULL;
 }
 
 static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t count)
