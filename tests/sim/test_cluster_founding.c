@@ -632,6 +632,19 @@ static void only_the_restored_copy_leads_after_a_restart(void)
     rig_close(&rig);
 }
 
+static void a_failed_update_spares_a_new_consumer(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    rig_request(&rig, 0, true, "$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT",
+                "{\"account\":\"A\",\"stream\":\"S\",\"consumer\":\"C\",\"response\":{},\"is_update\":true}",
+                RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "[\"C\"]"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_stream_has_a_leader_at_once),
     UNIT_TEST(a_restored_consumer_stays_deleted),
@@ -651,5 +664,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_keeps_a_skipped_job),
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
+    UNIT_TEST(a_failed_update_spares_a_new_consumer),
 };
 UNIT_MAIN("groups with late or dead members", tests)

@@ -6,19 +6,6 @@
 
 static struct cluster_rig rig;
 
-static void fail_on_all(unsigned ops, const char *path, int error)
-{
-    for (unsigned i = 0; i < rig.count; i++)
-        sim_disk_fail(sim_server_disk(rig.servers[i]),
-                      (struct sim_disk_rule){.ops = ops, .path = path, .error = error});
-}
-
-static void heal_all(void)
-{
-    for (unsigned i = 0; i < rig.count; i++)
-        sim_disk_heal(sim_server_disk(rig.servers[i]));
-}
-
 static bool increment(const char *wanted)
 {
     struct sim_client *c = rig_client(&rig, 0, false);
@@ -30,17 +17,22 @@ static void an_unreadable_message_is_not_missing(void)
 {
     rig_open(&rig, 1, 1, "");
     CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S",
-                               "{\"name\":\"S\",\"allow_msg_counter\":true,\"allow_direct\":true}",
+                               "{\"name\":\"S\",\"subjects\":[\"S\",\"T\"],\"max_bytes\":100000,"
+                               "\"allow_msg_counter\":true,\"allow_direct\":true}",
                                "did_create"));
     CU_ASSERT(increment("\"val\":\"1\""));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned i = 0; i < 1000; i++) /* The last block stays in the cache, so these fill the first. */
+        sim_client_send(c, "HPUB T 27 27\r\nNATS/1.0\r\nNats-Incr: +1\r\n\r\n\r\n");
     rig_run(&rig, 200 * RIG_SECOND); /* After the duplicate window, a start reads no messages. */
     rig_stop(&rig, 0);
     rig_start(&rig, 0);
     rig_run(&rig, 200 * RIG_SECOND);
-    fail_on_all(SIM_OP(SIM_READ), ".blk", -ENOMEM);
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_READ), .path = "*.blk", .error = -ENOMEM});
     CU_ASSERT(rig_expect(&rig, 0, "$JS.API.DIRECT.GET.S.S", "", "NATS/1.0 500 "));
     CU_ASSERT(increment("\"error\""));
-    heal_all();
+    sim_disk_heal(disk);
     CU_ASSERT(increment("\"val\":\"2\""));
     rig_close(&rig);
 }
@@ -54,10 +46,12 @@ static void a_failed_opening_keeps_a_new_stream(void)
     rig_replicas(&rig, 0, order);
     CU_ASSERT(rig_lead_meta(&rig, order[1]));
     sim_server_end(rig.servers[order[0]], SIM_END_STOP);
-    fail_on_all(SIM_OP(SIM_OPEN), "streams/S/msgs", -EMFILE);
+    struct sim_disk *disk = sim_server_disk(rig.servers[order[0]]);
+    sim_disk_fail(
+        disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*streams/S/msgs*", .error = -EMFILE});
     rig_start(&rig, order[0]);
     rig_run(&rig, 10 * RIG_SECOND);
-    heal_all();
+    sim_disk_heal(disk);
     rig_stop(&rig, order[0]);
     rig_start(&rig, order[0]);
     CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
