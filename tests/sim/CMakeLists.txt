@@ -31,6 +31,13 @@ endforeach()
 midge_warnings_for(test_failed_reads.c)
 midge_test(test_failed_reads test_failed_reads.c)
 
+# The program that runs the seeds of a simulation. Raft and the histories have their own, which also shrink.
+midge_warnings_for(main_simulate.c)
+add_executable(simulate main_simulate.c)
+target_link_libraries(simulate PRIVATE midge-tier-sim)
+target_link_options(simulate PRIVATE -Wl,--wrap=file_store_block_size)
+set_target_properties(simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
 # raft-sim: the raft cluster that everything goes wrong with; raft-sim-bugs: the same with deliberate mistakes
 # in the engine, to see that they would be found.
 set(raft_sim_sources raft_world.c raft_net.c raft_nemesis.c raft_strange.c raft_load.c raft_check.c raft_plan.c)
@@ -66,16 +73,14 @@ foreach(function delivery_mapped import_answer delivery_publish_inside shadows_f
 endforeach()
 
 # MQTT sessions.
-midge_warnings_for(main_mqtt_sim.c test_mqtt_sim.c)
-add_executable(mqtt-sim main_mqtt_sim.c)
-target_link_libraries(mqtt-sim PRIVATE midge-sim)
-set_target_properties(mqtt-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_mqtt_sim.c)
 midge_warnings_for(test_mqtt_cases.c)
 midge_test(test_mqtt_cases test_mqtt_cases.c)
 target_link_libraries(test_mqtt_cases PRIVATE midge-sim-alloc)
 midge_test(test_mqtt_sim test_mqtt_sim.c)
 target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
-                    -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own)
+                    -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own
+                    -Wl,--wrap=mqtt_parse_response)
 
 # The planted bugs of store-crash, whose other tests are in tests/unit/test_store_crash.c.
 midge_warnings_for(test_store_crash_bugs.c)
@@ -174,10 +179,7 @@ if(NOT MIDGE_SANITIZE)
 endif()
 
 # A stream with three replicas.
-midge_warnings_for(main_group_sim.c test_group_sim.c test_group_sim_bugs.c)
-add_executable(group-sim main_group_sim.c)
-target_link_libraries(group-sim PRIVATE midge-sim)
-set_target_properties(group-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_group_sim.c test_group_sim_bugs.c)
 midge_test(test_group_sim test_group_sim.c)
 midge_test(test_group_sim_bugs test_group_sim_bugs.c)
 foreach(function file_store_open stream_trim entry_read_state consumer_group_new stream_check_interest)
@@ -185,7 +187,7 @@ foreach(function file_store_open stream_trim entry_read_state consumer_group_new
 endforeach()
 
 # Servers that belong together.
-midge_warnings_for(main_fabric_sim.c test_fabric_sim.c test_fabric_sim_bugs.c test_fabric_times.c)
+midge_warnings_for(test_fabric_sim.c test_fabric_sim_bugs.c test_fabric_times.c)
 midge_test(test_fabric_times test_fabric_times.c)
 midge_warnings_for(test_leaf_isolation.c)
 midge_test(test_leaf_isolation test_leaf_isolation.c)
@@ -201,9 +203,6 @@ midge_warnings_for(test_rate_limits.c)
 midge_test(test_rate_limits test_rate_limits.c)
 midge_warnings_for(test_dial_names.c)
 midge_test(test_dial_names test_dial_names.c)
-add_executable(fabric-sim main_fabric_sim.c)
-target_link_libraries(fabric-sim PRIVATE midge-sim)
-set_target_properties(fabric-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_fabric_sim test_fabric_sim.c)
 midge_test(test_fabric_sim_bugs test_fabric_sim_bugs.c)
 foreach(function route_on_interest gateway_remote_changed peers_may)
@@ -211,7 +210,7 @@ foreach(function route_on_interest gateway_remote_changed peers_may)
 endforeach()
 
 # A cluster with JetStream.
-midge_warnings_for(main_cluster_sim.c test_cluster_sim.c test_cluster_sim_bugs.c test_cluster_times.c
+midge_warnings_for(test_cluster_sim.c test_cluster_sim_bugs.c test_cluster_times.c
     test_cluster_outage.c test_cluster_consumers.c test_large_start.c)
 midge_test(test_cluster_times test_cluster_times.c)
 midge_warnings_for(test_lame_duck.c)
@@ -252,9 +251,6 @@ target_link_options(test_large_start PRIVATE -Wl,--wrap=mailbox_again -Wl,--wrap
 midge_warnings_for(test_many_groups.c)
 midge_test(test_many_groups test_many_groups.c)
 midge_test(test_cluster_consumers test_cluster_consumers.c)
-add_executable(cluster-sim main_cluster_sim.c)
-target_link_libraries(cluster-sim PRIVATE midge-sim)
-set_target_properties(cluster-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 midge_test(test_cluster_sim test_cluster_sim.c)
 midge_test(test_cluster_sim_bugs test_cluster_sim_bugs.c)
 foreach(function msg_ids_add consumer_state_decode stream_group_committed)
@@ -262,10 +258,7 @@ foreach(function msg_ids_add consumer_state_decode stream_group_committed)
 endforeach()
 
 # A cluster that must keep serving beside wrong clocks, new disks, narrow links and stalled disks.
-midge_warnings_for(main_liveness_sim.c test_liveness_sim.c)
-add_executable(liveness-sim main_liveness_sim.c)
-target_link_libraries(liveness-sim PRIVATE midge-sim)
-set_target_properties(liveness-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_liveness_sim.c)
 midge_test(test_liveness_sim test_liveness_sim.c)
 target_compile_definitions(test_liveness_sim PRIVATE LIVENESS_SEEDS=${share})
 foreach(function js_cluster_quorum_agrees_on_time raft_doubt_cleared ack_window_size read_index_turn
@@ -274,10 +267,7 @@ foreach(function js_cluster_quorum_agrees_on_time raft_doubt_cleared ack_window_
 endforeach()
 
 # Ordering by key and dead letters, in histories and in a cluster.
-midge_warnings_for(main_keys_sim.c test_keys_sim.c)
-add_executable(keys-sim main_keys_sim.c)
-target_link_libraries(keys-sim PRIVATE midge-sim)
-set_target_properties(keys-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_keys_sim.c)
 midge_test(test_keys_sim test_keys_sim.c)
 target_link_libraries(test_keys_sim PRIVATE midge-history)
 target_compile_definitions(test_keys_sim PRIVATE KEYS_SHARE=$<IF:$<BOOL:${MIDGE_SANITIZE}>,1,4>)
@@ -286,10 +276,7 @@ foreach(function key_index_is_free key_index_remove consumer_state_decode dead_c
 endforeach()
 
 # Mirrors, sources, a work queue and redrives, on a hub with a leaf node.
-midge_warnings_for(main_pipeline_sim.c test_pipeline_sim.c)
-add_executable(pipeline-sim main_pipeline_sim.c)
-target_link_libraries(pipeline-sim PRIVATE midge-sim)
-set_target_properties(pipeline-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_pipeline_sim.c)
 midge_test(test_pipeline_sim test_pipeline_sim.c)
 target_compile_definitions(test_pipeline_sim PRIVATE PIPELINE_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,4,16>)
 foreach(function verify_begin sourcing_update admit_mirrored sourcing_caught_up consumer_policy_of
@@ -298,11 +285,7 @@ foreach(function verify_begin sourcing_update admit_mirrored sourcing_caught_up 
 endforeach()
 
 # Replicas whose message files are damaged.
-midge_warnings_for(main_repair_sim.c test_repair_sim.c)
-add_executable(repair-sim main_repair_sim.c)
-target_link_libraries(repair-sim PRIVATE midge-sim)
-target_link_options(repair-sim PRIVATE -Wl,--wrap=file_store_block_size)
-set_target_properties(repair-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_repair_sim.c)
 midge_test(test_repair_sim test_repair_sim.c)
 if(MIDGE_SANITIZE)
     target_compile_definitions(test_repair_sim PRIVATE REPAIR_SEEDS=4)
@@ -314,35 +297,26 @@ foreach(function file_store_block_size store_repair_status store_repair_wanted)
 endforeach()
 
 # Replicas stay equal while everything about a stream changes.
-midge_warnings_for(main_apply_sim.c test_apply_sim.c)
-add_executable(apply-sim main_apply_sim.c)
-target_link_libraries(apply-sim PRIVATE midge-sim)
-set_target_properties(apply-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_apply_sim.c)
 midge_test(test_apply_sim test_apply_sim.c)
 target_compile_definitions(test_apply_sim PRIVATE APPLY_SIM_SEEDS=${share})
 foreach(function stream_replay rule_expected_last_id stream_history_read stream_set_policy stream_restore_position)
     target_link_options(test_apply_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
-foreach(program apply-sim test_apply_sim)
+foreach(program simulate test_apply_sim)
     foreach(function stream_group_new stream_group_join stream_group_turn stream_group_free)
         target_link_options(${program} PRIVATE -Wl,--wrap=${function})
     endforeach()
 endforeach()
 
 # A stream that is scaled and moved beside crashes.
-midge_warnings_for(main_resize_sim.c test_resize_sim.c)
-add_executable(resize-sim main_resize_sim.c)
-target_link_libraries(resize-sim PRIVATE midge-sim)
-set_target_properties(resize-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_resize_sim.c)
 midge_test(test_resize_sim test_resize_sim.c)
 target_link_options(test_resize_sim PRIVATE -Wl,--wrap=converge_next -Wl,--wrap=consumer_state_decode)
 target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})
 
 # An operator changes names, accounts, cluster blocks and volumes between starts.
-midge_warnings_for(main_operator_sim.c test_operator_sim.c test_store_owner.c test_cluster_meeting.c)
-add_executable(operator-sim main_operator_sim.c)
-target_link_libraries(operator-sim PRIVATE midge-sim)
-set_target_properties(operator-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+midge_warnings_for(test_operator_sim.c test_store_owner.c test_cluster_meeting.c)
 midge_test(test_cluster_meeting test_cluster_meeting.c)
 midge_test(test_store_owner test_store_owner.c)
 midge_test(test_operator_sim test_operator_sim.c)

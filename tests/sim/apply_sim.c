@@ -234,3 +234,13 @@ void apply_sim(uint64_t seed, struct apply_result *out, FILE *log)
     memcpy(out->violation, g->w.violation, sizeof out->violation);
     free(g);
 }
+
+const char *apply_sim_run(uint64_t seed, FILE *log)
+{
+    static struct apply_result r;
+    apply_sim(seed, &r, log);
+    if (log != NULL)
+        fprintf(log, "%u steps, %u PubAcks, %u sourced, %u digests compared, %u restarts, %u wipes\n",
+                r.steps, r.acked, r.sourced, r.compared, r.restarts, r.wipes);
+    return r.failed ? r.violation : NULL;
+}

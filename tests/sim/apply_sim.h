@@ -12,6 +12,8 @@
 #ifndef SIM_APPLY_SIM_H
 #define SIM_APPLY_SIM_H
 
+#include "sim/sim_seeds.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -29,5 +31,7 @@ struct apply_result {
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void apply_sim(uint64_t seed, struct apply_result *out, FILE *log);
+/* Does the same, and returns only the violation. */
+sim_run_fn apply_sim_run;
 
 #endif

@@ -14,6 +14,7 @@
 #ifndef SIM_CLUSTER_SIM_H
 #define SIM_CLUSTER_SIM_H
 
+#include "sim/sim_seeds.h"
 #include "sim/cluster_world.h"
 
 struct cluster_result {
@@ -28,5 +29,7 @@ struct cluster_result {
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void cluster_sim(uint64_t seed, struct cluster_result *out, FILE *log);
+/* Does the same, and returns only the violation. */
+sim_run_fn cluster_sim_run;
 
 #endif

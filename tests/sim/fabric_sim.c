@@ -492,3 +492,16 @@ void fabric_sim(uint64_t seed, enum fabric_shape shape, struct fabric_result *ou
     out->digest = sim_server_free(g->servers[0]);
     free(g);
 }
+
+const char *fabric_sim_run(uint64_t seed, FILE *log)
+{
+    static struct fabric_result r;
+    fabric_sim(seed, (enum fabric_shape)(seed % 4), &r, log);
+    if (log != NULL)
+        fprintf(log,
+                "%u messages, %u deliveries, %u answers, %u refusals; %u cuts, %u delays, %u resets, %u "
+                "lives, %u jumps\n",
+                r.messages, r.deliveries, r.answers, r.refusals, r.cuts, r.delays, r.resets, r.lives,
+                r.jumps);
+    return r.failed ? r.violation : NULL;
+}

@@ -11,6 +11,7 @@
 #ifndef SIM_FABRIC_SIM_H
 #define SIM_FABRIC_SIM_H
 
+#include "sim/sim_seeds.h"
 #include "sim/fabric_plan.h"
 
 #include <stdio.h>
@@ -26,5 +27,7 @@ struct fabric_result {
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void fabric_sim(uint64_t seed, enum fabric_shape shape, struct fabric_result *out, FILE *log);
+/* Does the same, and returns only the violation. */
+sim_run_fn fabric_sim_run;
 
 #endif

@@ -532,3 +532,13 @@ void group_sim(uint64_t seed, struct group_result *out, FILE *trace)
     group_readers_free(g->readers);
     free(g);
 }
+
+const char *group_sim_run(uint64_t seed, FILE *log)
+{
+    static struct group_result r;
+    group_sim(seed, &r, log);
+    if (log != NULL)
+        fprintf(log, "%u published, %u acknowledged, %u removed, %u batches, %u lives ended, %u leaders\n",
+                r.published, r.acked, r.removed, r.batches, r.crashes, r.leaders);
+    return r.failed ? r.violation : NULL;
+}

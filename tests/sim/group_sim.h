@@ -14,6 +14,8 @@
 #ifndef SIM_GROUP_SIM_H
 #define SIM_GROUP_SIM_H
 
+#include "sim/sim_seeds.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -26,5 +28,7 @@ struct group_result {
 
 /* Runs one seed and fills the result. `trace`, unless NULL, gets a line for each event. */
 void group_sim(uint64_t seed, struct group_result *, FILE *trace);
+/* Does the same, and returns only the violation. */
+sim_run_fn group_sim_run;
 
 #endif

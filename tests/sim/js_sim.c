@@ -369,3 +369,11 @@ void js_sim(uint64_t seed, struct js_result *out)
     sim_server_free(g->server);
     free(g);
 }
+
+const char *js_sim_run(uint64_t seed, FILE *log)
+{
+    static struct js_result r;
+    (void)log;
+    js_sim(seed, &r);
+    return r.failed ? r.violation : NULL;
+}

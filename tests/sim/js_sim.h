@@ -10,6 +10,8 @@
 #ifndef SIM_JS_SIM_H
 #define SIM_JS_SIM_H
 
+#include "sim/sim_seeds.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -22,5 +24,7 @@ struct js_result {
 
 /* Runs one seed and fills *out. */
 void js_sim(uint64_t seed, struct js_result *out);
+/* Does the same, and returns only the violation. */
+sim_run_fn js_sim_run;
 
 #endif

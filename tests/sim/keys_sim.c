@@ -318,3 +318,15 @@ void keys_sim(uint64_t seed, struct keys_result *out, FILE *log)
     (void)sim_server_free(g->w.servers[0]);
     free(g);
 }
+
+const char *keys_sim_run(uint64_t seed, FILE *log)
+{
+    static struct keys_result r;
+    keys_sim(seed, &r, log);
+    if (log != NULL)
+        fprintf(log,
+                "%u stored, %u deliveries, %u dead letters; %u cuts, %u stops, %u kills, %u power cuts\n",
+                r.stored, r.delivered, r.dead, r.faults.cuts, r.faults.stops, r.faults.kills,
+                r.faults.power_cuts);
+    return r.failed ? r.violation : NULL;
+}

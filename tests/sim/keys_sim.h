@@ -16,6 +16,7 @@
 #ifndef SIM_KEYS_SIM_H
 #define SIM_KEYS_SIM_H
 
+#include "sim/sim_seeds.h"
 #include "sim/cluster_world.h"
 
 struct keys_result {
@@ -27,5 +28,7 @@ struct keys_result {
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */
 void keys_sim(uint64_t seed, struct keys_result *out, FILE *log);
+/* Does the same, and returns only the violation. */
+sim_run_fn keys_sim_run;
 
 #endif

@@ -12,7 +12,8 @@ run_seed() {
     case $1 in
     raft) "$build/raft-sim" --seed "$2" ;;
     store-crash) SEEDS=$2 "$build/tests/test_store_crash" ;;
-    *) "$build/$1-sim" "$2" ;;
+    history) "$build/history-sim" "$2" ;;
+    *) "$build/simulate" "$1" "$2" ;;
     esac
 }
 

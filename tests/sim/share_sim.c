@@ -382,3 +382,11 @@ void share_sim(uint64_t seed, struct share_result *out)
     sim_server_free(g->server);
     free(g);
 }
+
+const char *share_sim_run(uint64_t seed, FILE *log)
+{
+    static struct share_result r;
+    (void)log;
+    share_sim(seed, &r);
+    return r.failed ? r.violation : NULL;
+}

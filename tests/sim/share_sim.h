@@ -7,6 +7,8 @@
 #ifndef SIM_SHARE_SIM_H
 #define SIM_SHARE_SIM_H
 
+#include "sim/sim_seeds.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -19,5 +21,7 @@ struct share_result {
 
 /* Runs one seed and fills *out. */
 void share_sim(uint64_t seed, struct share_result *out);
+/* Does the same, and returns only the violation. */
+sim_run_fn share_sim_run;
 
 #endif

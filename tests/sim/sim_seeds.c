@@ -1,6 +1,5 @@
 #include "sim/sim_seeds.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 static bool is_lost(uint64_t seed, sim_run_fn *play, FILE *log)
@@ -30,6 +29,16 @@ uint64_t sim_seeds_find(uint64_t most, sim_run_fn *play)
             return seed;
     }
     return 0;
+}
+
+bool sim_seeds_find_bug(unsigned *bug, unsigned which, uint64_t most, sim_run_fn *play)
+{
+    *bug = which;
+    uint64_t seed = sim_seeds_find(most, play);
+    *bug = 0;
+    if (seed == 0)
+        printf("no seed finds bug %u\n", which);
+    return seed != 0 && !is_lost(seed, play, NULL);
 }
 
 int sim_seeds_main(int argc, char **argv, sim_run_fn *play)

@@ -3,6 +3,7 @@
 #ifndef SIM_SEEDS_H
 #define SIM_SEEDS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -16,6 +17,10 @@ unsigned sim_seeds_run(uint64_t usual, sim_run_fn *play);
 
 /* Returns the first seed up to `most` that fails, and prints its violation. Returns 0 if all pass. */
 uint64_t sim_seeds_find(uint64_t most, sim_run_fn *play);
+
+/* Plants a bug by setting the test's enum `*bug`, whose value 0 means none, and takes it out again. Returns
+ * true if a seed up to `most` fails with the bug and passes without it. */
+bool sim_seeds_find_bug(unsigned *bug, unsigned which, uint64_t most, sim_run_fn *play);
 
 /* The main function of a program with the arguments FIRST [LAST]. A single seed is traced to stdout. Returns
  * 1 if a seed failed, and otherwise 0. */

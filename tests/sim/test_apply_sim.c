@@ -91,32 +91,24 @@ static void test_seeds(void)
     CU_ASSERT(compared > 0 && sourced > 0 && wipes > 0);
 }
 
-static void is_found(enum bug which)
-{
-    bug = which;
-    uint64_t seed = sim_seeds_find(SEARCHED_SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
-}
-
 static void test_replay_decides_again(void)
 {
-    is_found(REPLAY_DECIDES_AGAIN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, REPLAY_DECIDES_AGAIN, SEARCHED_SEEDS, play));
 }
 
 static void test_each_checks_the_id(void)
 {
-    is_found(EACH_CHECKS_THE_ID);
+    CU_ASSERT(sim_seeds_find_bug(&bug, EACH_CHECKS_THE_ID, SEARCHED_SEEDS, play));
 }
 
 static void test_limits_from_config(void)
 {
-    is_found(LIMITS_FROM_CONFIG);
+    CU_ASSERT(sim_seeds_find_bug(&bug, LIMITS_FROM_CONFIG, SEARCHED_SEEDS, play));
 }
 
 static void test_positions_forgotten(void)
 {
-    is_found(POSITIONS_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, POSITIONS_FORGOTTEN, SEARCHED_SEEDS, play));
 }
 
 static const struct unit_test tests[] = {

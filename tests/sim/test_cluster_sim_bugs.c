@@ -45,34 +45,19 @@ void __wrap_stream_group_committed(struct stream_group *g, uint64_t index, const
     __real_stream_group_committed(g, index, entries, missed ? count - 1 : count);
 }
 
-static const char *play(uint64_t seed, FILE *log)
-{
-    static struct cluster_result r;
-    cluster_sim(seed, &r, log);
-    return r.failed ? r.violation : NULL;
-}
-
-static void is_found(int which)
-{
-    bug = (unsigned)which;
-    uint64_t seed = sim_seeds_find(SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
-}
-
 static void test_ids_forgotten(void)
 {
-    is_found(IDS_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_FORGOTTEN, SEEDS, cluster_sim_run));
 }
 
 static void test_pending_lost(void)
 {
-    is_found(PENDING_LOST);
+    CU_ASSERT(sim_seeds_find_bug(&bug, PENDING_LOST, SEEDS, cluster_sim_run));
 }
 
 static void test_entry_missed(void)
 {
-    is_found(ENTRY_MISSED);
+    CU_ASSERT(sim_seeds_find_bug(&bug, ENTRY_MISSED, SEEDS, cluster_sim_run));
 }
 
 static const struct unit_test tests[] = {

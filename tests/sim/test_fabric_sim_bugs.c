@@ -51,13 +51,10 @@ static const char *play(uint64_t seed, FILE *log)
     return r.failed ? r.violation : NULL;
 }
 
-static void is_found(int which, enum fabric_shape where)
+static void is_found(unsigned which, enum fabric_shape where)
 {
-    bug = (unsigned)which;
     shape = where;
-    uint64_t seed = sim_seeds_find(SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
+    CU_ASSERT(sim_seeds_find_bug(&bug, which, SEEDS, play));
 }
 
 static void test_route_keeps(void)

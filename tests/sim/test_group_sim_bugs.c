@@ -79,44 +79,29 @@ void __wrap_stream_check_interest(struct stream *s)
         __real_stream_check_interest(s);
 }
 
-static const char *play(uint64_t seed, FILE *log)
-{
-    static struct group_result r;
-    group_sim(seed, &r, log);
-    return r.failed ? r.violation : NULL;
-}
-
-static void is_found(int which)
-{
-    bug = (unsigned)which;
-    uint64_t seed = sim_seeds_find(SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
-}
-
 static void test_not_synced(void)
 {
-    is_found(NOT_SYNCED);
+    CU_ASSERT(sim_seeds_find_bug(&bug, NOT_SYNCED, SEEDS, group_sim_run));
 }
 
 static void test_deletes_ignored(void)
 {
-    is_found(DELETES_IGNORED);
+    CU_ASSERT(sim_seeds_find_bug(&bug, DELETES_IGNORED, SEEDS, group_sim_run));
 }
 
 static void test_failed_forgotten(void)
 {
-    is_found(FAILED_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, FAILED_FORGOTTEN, SEEDS, group_sim_run));
 }
 
 static void test_told_early(void)
 {
-    is_found(TOLD_EARLY);
+    CU_ASSERT(sim_seeds_find_bug(&bug, TOLD_EARLY, SEEDS, group_sim_run));
 }
 
 static void test_not_looked_at(void)
 {
-    is_found(NOT_LOOKED_AT);
+    CU_ASSERT(sim_seeds_find_bug(&bug, NOT_LOOKED_AT, SEEDS, group_sim_run));
 }
 
 static const struct unit_test tests[] = {

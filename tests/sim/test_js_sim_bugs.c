@@ -66,40 +66,24 @@ bool __wrap_msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
     return (bug == IDS_FORGOTTEN && seq % 10 == 0) || __real_msg_ids_add(t, id, seq, ts);
 }
 
-static const char *play(uint64_t seed, FILE *log)
-{
-    static struct js_result r;
-    (void)log;
-    js_sim(seed, &r);
-    return r.failed ? r.violation : NULL;
-}
-
-static void is_found(int which)
-{
-    bug = (unsigned)which;
-    uint64_t seed = sim_seeds_find(SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
-}
-
 static void test_told_at_once(void)
 {
-    is_found(TOLD_AT_ONCE);
+    CU_ASSERT(sim_seeds_find_bug(&bug, TOLD_AT_ONCE, SEEDS, js_sim_run));
 }
 
 static void test_failures_hidden(void)
 {
-    is_found(FAILURES_HIDDEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, FAILURES_HIDDEN, SEEDS, js_sim_run));
 }
 
 static void test_ids_of_the_lost_kept(void)
 {
-    is_found(IDS_OF_THE_LOST_KEPT);
+    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_OF_THE_LOST_KEPT, SEEDS, js_sim_run));
 }
 
 static void test_ids_forgotten(void)
 {
-    is_found(IDS_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_FORGOTTEN, SEEDS, js_sim_run));
 }
 
 static const struct unit_test tests[] = {

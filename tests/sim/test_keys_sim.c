@@ -105,10 +105,7 @@ static void a_cluster_keeps_order_and_dead_letters(void)
 /* Some seed fails with the fault, and passes without it. */
 static void find(enum fault which, sim_run_fn *play, uint64_t seeds)
 {
-    fault = which;
-    uint64_t seed = sim_seeds_find(seeds, play);
-    fault = NO_FAULT;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
+    CU_ASSERT(sim_seeds_find_bug(&fault, which, seeds, play));
 }
 
 static void the_model_finds_planted_faults(void)

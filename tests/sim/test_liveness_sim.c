@@ -74,10 +74,7 @@ static void seeds_are_clean(void)
 static void planted_bugs_are_found(void)
 {
     for (enum bug which = OWN_CLOCK; which <= READ_BY_SEQUENCE; which++) {
-        bug = which;
-        uint64_t seed = sim_seeds_find(100, liveness_sim);
-        bug = NO_BUG;
-        CU_ASSERT(seed != 0 && liveness_sim(seed, NULL) == NULL);
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, 100, liveness_sim));
     }
 }
 

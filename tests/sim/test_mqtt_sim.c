@@ -15,7 +15,17 @@ static enum bug {
     POSITION_LOST,  /* entries and conversions carry no positions, so a queue starts at the stream's end */
     ENTRIES_STAY,   /* entries that are out of date are not removed */
     RESTORED_EMPTY, /* a queue whose entry was lost starts at the stream's end */
+    FAILURE_MEANS_STAGED, /* every failure of a store reads like the refusal of a second copy */
 } bug;
+
+__typeof__(mqtt_parse_response) __real_mqtt_parse_response, __wrap_mqtt_parse_response;
+bool __wrap_mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
+{
+    bool ok = __real_mqtt_parse_response(r, a);
+    if (bug == FAILURE_MEANS_STAGED && !ok)
+        a->error.description = SLICE_LIT("maximum messages per subject exceeded");
+    return ok;
+}
 
 void __real_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack);
 void __wrap_queue_ack_write(struct byte_buf *b, const struct queue_ack *ack);
@@ -70,30 +80,27 @@ static void test_histories(void)
               sum.refusals > 0);
 }
 
-static void is_found(enum bug which)
-{
-    bug = which;
-    uint64_t seed = sim_seeds_find(SEARCHED_SEEDS, mqtt_sim);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && mqtt_sim(seed, NULL) == NULL);
-}
-
 static void forgotten_messages_in_flight_are_found(void)
 {
-    is_found(IN_FLIGHT_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, IN_FLIGHT_FORGOTTEN, SEARCHED_SEEDS, mqtt_sim));
 }
 
 static void a_missing_pubrel_is_found(void)
 {
-    is_found(PUBREC_COMPLETES);
+    CU_ASSERT(sim_seeds_find_bug(&bug, PUBREC_COMPLETES, SEARCHED_SEEDS, mqtt_sim));
 }
 
 static void faults_of_queues_are_found(void)
 {
-    is_found(ACK_TOO_FAR);
-    is_found(POSITION_LOST);
-    is_found(ENTRIES_STAY);
-    is_found(RESTORED_EMPTY);
+    CU_ASSERT(sim_seeds_find_bug(&bug, ACK_TOO_FAR, SEARCHED_SEEDS, mqtt_sim));
+    CU_ASSERT(sim_seeds_find_bug(&bug, POSITION_LOST, SEARCHED_SEEDS, mqtt_sim));
+    CU_ASSERT(sim_seeds_find_bug(&bug, ENTRIES_STAY, SEARCHED_SEEDS, mqtt_sim));
+    CU_ASSERT(sim_seeds_find_bug(&bug, RESTORED_EMPTY, SEARCHED_SEEDS, mqtt_sim));
+}
+
+static void a_misread_error_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, FAILURE_MEANS_STAGED, SEARCHED_SEEDS, mqtt_sim));
 }
 
 static const struct unit_test tests[] = {
@@ -101,5 +108,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),
     UNIT_TEST(faults_of_queues_are_found),
+    UNIT_TEST(a_misread_error_is_found),
 };
 UNIT_MAIN("MQTT sessions, simulated", tests)

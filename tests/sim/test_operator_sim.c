@@ -46,14 +46,13 @@ bool __wrap_announcements_have_stream(const struct announcements *all, slice acc
 
 static void nothing_is_lost(void)
 {
-    bug = NO_BUG;
     CU_ASSERT_EQUAL(sim_seeds_run(OPERATOR_SIM_SEEDS, operator_sim), 0);
 }
 
 static void planted_bugs_are_found(void)
 {
-    for (bug = ANY_SERVER_STARTS; bug <= NOTHING_IS_ANNOUNCED; bug++)
-        CU_ASSERT_NOT_EQUAL(sim_seeds_find(60, operator_sim), 0);
+    for (unsigned which = ANY_SERVER_STARTS; which <= NOTHING_IS_ANNOUNCED; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, 60, operator_sim));
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(nothing_is_lost), UNIT_TEST(planted_bugs_are_found)};

@@ -94,10 +94,7 @@ static const char *play_on_one_server(uint64_t seed, FILE *log)
 static void the_model_finds_planted_faults(void)
 {
     for (enum fault which = NO_FAULT + 1; which < FAULTS; which++) {
-        fault = which;
-        uint64_t seed = sim_seeds_find(SEEDS_TO_FIND, play_on_one_server);
-        fault = NO_FAULT;
-        CU_ASSERT(seed != 0 && play_on_one_server(seed, NULL) == NULL);
+        CU_ASSERT(sim_seeds_find_bug(&fault, which, SEEDS_TO_FIND, play_on_one_server));
     }
 }
 

@@ -63,17 +63,13 @@ static void a_seed_that_found_a_fault(void)
 
 static void the_game_finds_ignored_damage(void)
 {
-    mistake = IGNORE_DAMAGE;
-    CU_ASSERT(sim_seeds_find(10, repair_sim_run) != 0);
-    mistake = NO_MISTAKE;
+    CU_ASSERT(sim_seeds_find_bug(&mistake, IGNORE_DAMAGE, 10, repair_sim_run));
 }
 
 /* A block file that is missing after a crash leaves no trace in the store. */
 static void the_game_finds_an_unchecked_restart(void)
 {
-    mistake = TRUST_AFTER_CRASH;
-    CU_ASSERT(sim_seeds_find(60, repair_sim_run) != 0);
-    mistake = NO_MISTAKE;
+    CU_ASSERT(sim_seeds_find_bug(&mistake, TRUST_AFTER_CRASH, 60, repair_sim_run));
 }
 
 /* The first server leads. No message has an id, and without a duplicate window a start reads none of them. */

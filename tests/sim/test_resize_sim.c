@@ -37,22 +37,14 @@ static void nothing_is_lost_and_every_change_ends(void)
     CU_ASSERT_EQUAL(sim_seeds_run(RESIZE_SIM_SEEDS, resize_sim), 0);
 }
 
-static void is_found(enum bug which)
-{
-    bug = which;
-    uint64_t seed = sim_seeds_find(SEARCHED_SEEDS, resize_sim);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && resize_sim(seed, NULL) == NULL);
-}
-
 static void a_move_that_never_ends_is_found(void)
 {
-    is_found(LEADER_STAYS);
+    CU_ASSERT(sim_seeds_find_bug(&bug, LEADER_STAYS, SEARCHED_SEEDS, resize_sim));
 }
 
 static void forgotten_acks_are_found(void)
 {
-    is_found(ACKS_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, ACKS_FORGOTTEN, SEARCHED_SEEDS, resize_sim));
 }
 
 static const struct unit_test tests[] = {

@@ -73,50 +73,34 @@ int __wrap_sublist_match(struct sublist *l, slice subject, struct sublist_scratc
     return rc;
 }
 
-static const char *play(uint64_t seed, FILE *log)
-{
-    static struct share_result r;
-    (void)log;
-    share_sim(seed, &r);
-    return r.failed ? r.violation : NULL;
-}
-
-static void is_found(int which)
-{
-    bug = (unsigned)which;
-    uint64_t seed = sim_seeds_find(SEEDS, play);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && play(seed, NULL) == NULL);
-}
-
 static void test_mappings_forgotten(void)
 {
-    is_found(MAPPINGS_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, MAPPINGS_FORGOTTEN, SEEDS, share_sim_run));
 }
 
 static void test_answers_doubled(void)
 {
-    is_found(ANSWERS_DOUBLED);
+    CU_ASSERT(sim_seeds_find_bug(&bug, ANSWERS_DOUBLED, SEEDS, share_sim_run));
 }
 
 static void test_requests_told_on(void)
 {
-    is_found(REQUESTS_TOLD_ON);
+    CU_ASSERT(sim_seeds_find_bug(&bug, REQUESTS_TOLD_ON, SEEDS, share_sim_run));
 }
 
 static void test_requests_stay_too(void)
 {
-    is_found(REQUESTS_STAY_TOO);
+    CU_ASSERT(sim_seeds_find_bug(&bug, REQUESTS_STAY_TOO, SEEDS, share_sim_run));
 }
 
 static void test_reload_not_followed(void)
 {
-    is_found(RELOAD_NOT_FOLLOWED);
+    CU_ASSERT(sim_seeds_find_bug(&bug, RELOAD_NOT_FOLLOWED, SEEDS, share_sim_run));
 }
 
 static void test_subscriber_forgotten(void)
 {
-    is_found(SUBSCRIBER_FORGOTTEN);
+    CU_ASSERT(sim_seeds_find_bug(&bug, SUBSCRIBER_FORGOTTEN, SEEDS, share_sim_run));
 }
 
 static const struct unit_test tests[] = {

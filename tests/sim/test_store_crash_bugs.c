@@ -89,10 +89,7 @@ static const char *run_bit_rot(uint64_t seed, FILE *log)
 
 static void is_found(enum bug which, sim_run_fn *run)
 {
-    bug = which;
-    uint64_t seed = sim_seeds_find(SEARCHED_SEEDS, run);
-    bug = NO_BUG;
-    CU_ASSERT(seed != 0 && run(seed, NULL) == NULL);
+    CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED_SEEDS, run));
 }
 
 static void an_ack_before_the_fsync_is_found(void)

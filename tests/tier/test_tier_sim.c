@@ -19,7 +19,7 @@ static enum bug {
     NO_MANIFEST,       /* a Raft snapshot lacks the manifest */
     NOT_ENCRYPTED,     /* checkpoints are written without the key */
     BUGS
-} bug;
+} bug, sought;
 
 #define WRAP(type, name, ...)        \
     type __real_##name(__VA_ARGS__); \
@@ -70,7 +70,7 @@ WRAP(bool, service_remove, struct tier_service *s, const char *key, struct bucke
 
 WRAP(void, stream_tier_encode, const struct stream *s, struct byte_buf *out)
 {
-    if (bug != NO_MANIFEST)
+    if (sought != NO_MANIFEST)
         __real_stream_tier_encode(s, out);
 }
 
@@ -87,9 +87,8 @@ static const char *play_suitable(uint64_t seed, FILE *log)
 
 static void planted_bugs_are_found(void)
 {
-    for (bug = NO_BUG + 1; bug < BUGS; bug++)
-        CU_ASSERT_NOT_EQUAL(sim_seeds_find(SEEDS_TO_FIND, play_suitable), 0);
-    bug = NO_BUG;
+    for (sought = NO_BUG + 1; sought < BUGS; sought++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, sought, SEEDS_TO_FIND, play_suitable));
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(the_invariants_hold), UNIT_TEST(planted_bugs_are_found)};

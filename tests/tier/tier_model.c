@@ -34,7 +34,7 @@ bool matches(const struct tier_run *r, unsigned seq, const char *filter)
     return filter[0] == '>' || fnmatch(filter, subject_of(r->messages[seq].subject), 0) == 0;
 }
 
-unsigned model_count(const struct tier_run *r, const char *filter, unsigned from, unsigned below)
+unsigned model_live_count(const struct tier_run *r, const char *filter, unsigned from, unsigned below)
 {
     unsigned count = 0;
     for (unsigned seq = from; seq < below && seq <= r->last; seq++)
@@ -44,7 +44,7 @@ unsigned model_count(const struct tier_run *r, const char *filter, unsigned from
 
 unsigned model_remove(struct tier_run *r, const char *filter, unsigned from, unsigned below)
 {
-    unsigned count = model_count(r, filter, from, below);
+    unsigned count = model_live_count(r, filter, from, below);
     for (unsigned seq = from; seq < below; seq++) {
         if (r->messages[seq].fate == LIVE && matches(r, seq, filter))
             r->messages[seq].fate = REMOVED;
@@ -52,7 +52,7 @@ unsigned model_remove(struct tier_run *r, const char *filter, unsigned from, uns
     return count;
 }
 
-unsigned model_bytes(const struct tier_run *r)
+unsigned model_live_bytes(const struct tier_run *r)
 {
     unsigned bytes = 0;
     for (unsigned seq = 1; seq <= r->last; seq++)
@@ -70,8 +70,8 @@ static unsigned model_first(const struct tier_run *r)
 
 void model_enforce_limits(struct tier_run *r)
 {
-    while ((r->max_msgs > 0 && model_count(r, ">", 1, MESSAGES_MAX) > r->max_msgs) ||
-           (r->max_bytes > 0 && model_bytes(r) > r->max_bytes))
+    while ((r->max_msgs > 0 && model_live_count(r, ">", 1, MESSAGES_MAX) > r->max_msgs) ||
+           (r->max_bytes > 0 && model_live_bytes(r) > r->max_bytes))
         r->messages[model_first(r)].fate = EXCESS;
 }
 
@@ -86,7 +86,7 @@ bool model_has_excess(const struct tier_run *r)
 const char *model_state(const struct tier_run *r)
 {
     return text("\"state\":{\"messages\":%u,\"bytes\":%u,\"first_seq\":%u,",
-                model_count(r, ">", 1, MESSAGES_MAX), model_bytes(r), model_first(r));
+                model_live_count(r, ">", 1, MESSAGES_MAX), model_live_bytes(r), model_first(r));
 }
 
 /* ---- the stream's info ---- */
@@ -95,7 +95,7 @@ static void check_subjects(struct tier_run *r)
 {
     unsigned subjects = 0;
     for (unsigned i = 0; i < SUBJECTS; i++) {
-        unsigned count = model_count(r, subject_of(i), 1, MESSAGES_MAX);
+        unsigned count = model_live_count(r, subject_of(i), 1, MESSAGES_MAX);
         subjects += count > 0;
         if (number_after(r->reply, text("\"%s\":", subject_of(i))) != count)
             violation(r, "1: %s should have %u messages: %s", subject_of(i), count, r->reply);
@@ -160,7 +160,7 @@ static void check_message(struct tier_run *r, unsigned seq, const char *filter)
 
 static void check_none_between(struct tier_run *r, const char *filter, unsigned from, unsigned below)
 {
-    if (model_count(r, filter, from, below) > 0)
+    if (model_live_count(r, filter, from, below) > 0)
         violation(r, "5: a read of %s skips a message from %u to below %u", filter, from, below);
 }
 
@@ -231,7 +231,7 @@ static unsigned consume(struct tier_run *r, const char *filter, unsigned from)
                              "{\"batch\":2000,\"expires\":4000000000}");
     for (unsigned delivery = 1; goes_on && r->ack[0] != '\0' && ack_token(r->ack, 6) == delivery;
          delivery++) {
-        unsigned seq = ack_token(r->ack, 5), left = model_count(r, filter, seq + 1, MESSAGES_MAX);
+        unsigned seq = ack_token(r->ack, 5), left = model_live_count(r, filter, seq + 1, MESSAGES_MAX);
         check_message(r, seq >= from ? seq : 0, filter);
         check_none_between(r, filter, from, seq);
         if (r->rig.count == 1 && ack_token(r->ack, 8) != left && !model_has_excess(r))
@@ -244,7 +244,7 @@ static unsigned consume(struct tier_run *r, const char *filter, unsigned from)
 
 void check_replay(struct tier_run *r, const char *filter, unsigned from)
 {
-    for (unsigned attempt = 1; !r->failed && model_count(r, filter, from, MESSAGES_MAX) > 0; attempt++) {
+    for (unsigned attempt = 1; !r->failed && model_live_count(r, filter, from, MESSAGES_MAX) > 0; attempt++) {
         if (attempt == 2)
             heal_servers(r);
         if (attempt == 4)

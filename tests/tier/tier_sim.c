@@ -46,7 +46,7 @@ static void settle_limits(struct tier_run *r)
 
 static void purge_below(struct tier_run *r, const char *filter, unsigned below, bool by_keep)
 {
-    unsigned keep = by_keep ? model_count(r, filter, below, MESSAGES_MAX) : 0;
+    unsigned keep = by_keep ? model_live_count(r, filter, below, MESSAGES_MAX) : 0;
     (void)model_remove(r, filter, 1, below);
     (void)ask(
         r, API "STREAM.PURGE.S", "",
@@ -58,7 +58,7 @@ static void purge(struct tier_run *r)
 {
     const char *filter = any_filter(r);
     unsigned below = draw(r, 6) == 0 ? r->last + 1 : 1 + draw(r, r->last + 1),
-             count = model_count(r, filter, 1, below);
+             count = model_live_count(r, filter, 1, below);
     bool counts = r->rig.count == 1 && draw(r, 2) == 0;
     settle_limits(r);
     if (counts) {
@@ -221,8 +221,8 @@ static const char *replicas_differ(struct tier_run *r)
         if (r->tier_on && (local > r->local_bytes || used < local || (used - local) % DISK_PAGE != 0 ||
                            used - local > number_after(r->jetstream, "cache: ")))
             return text("10: server %u counts %u bytes, and has %u", i + 1, used, local);
-        if (r->rig.count == 1 && number_after(account, "\"storage\":") != model_bytes(r))
-            return text("10: the account should use %u bytes: %.600s", model_bytes(r), account);
+        if (r->rig.count == 1 && number_after(account, "\"storage\":") != model_live_bytes(r))
+            return text("10: the account should use %u bytes: %.600s", model_live_bytes(r), account);
     }
     return copies == r->replicas ? NULL : text("4: only %u replicas have %s", copies, model_state(r));
 }

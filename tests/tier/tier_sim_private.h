@@ -87,9 +87,9 @@ const char *body_of(const struct tier_run *, unsigned seq);
 const char *any_filter(const struct tier_run *);
 bool matches(const struct tier_run *, unsigned seq, const char *filter);
 /* Both return the number of live matches in from..below-1. The second removes them. */
-unsigned model_count(const struct tier_run *, const char *filter, unsigned from, unsigned below);
+unsigned model_live_count(const struct tier_run *, const char *filter, unsigned from, unsigned below);
 unsigned model_remove(struct tier_run *, const char *filter, unsigned from, unsigned below);
-unsigned model_bytes(const struct tier_run *);
+unsigned model_live_bytes(const struct tier_run *);
 void model_enforce_limits(struct tier_run *);
 bool model_has_excess(const struct tier_run *);
 /* Returns the start of the stream's `state` as JSON. */
