@@ -229,8 +229,7 @@ void apply_sim(uint64_t seed, struct apply_result *out, FILE *log)
     sim_server_free(g->w.servers[0]);
     out->compared = replica_watch_end();
     out->failed = g->w.failed;
-    out->restarts = g->w.faults.stops + g->w.faults.kills + g->w.faults.power_cuts;
-    out->wipes = g->w.faults.wipes;
+    out->wipes = g->w.site.applied[EVENT_NEW_DISK];
     memcpy(out->violation, g->w.violation, sizeof out->violation);
     free(g);
 }
@@ -240,7 +239,7 @@ const char *apply_sim_run(uint64_t seed, FILE *log)
     static struct apply_result r;
     apply_sim(seed, &r, log);
     if (log != NULL)
-        fprintf(log, "%u steps, %u PubAcks, %u sourced, %u digests compared, %u restarts, %u wipes\n",
-                r.steps, r.acked, r.sourced, r.compared, r.restarts, r.wipes);
+        fprintf(log, "%u steps, %u PubAcks, %u sourced, %u digests compared, %u wipes\n", r.steps, r.acked,
+                r.sourced, r.compared, r.wipes);
     return r.failed ? r.violation : NULL;
 }

@@ -25,8 +25,7 @@ struct apply_result {
     unsigned acked;    /* in all streams */
     unsigned sourced;  /* into Q */
     unsigned compared; /* digests */
-    unsigned restarts;
-    unsigned wipes; /* restarts with an empty disk */
+    unsigned wipes;    /* restarts with an empty disk */
 };
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */

@@ -1,5 +1,7 @@
 #include "sim/cluster_rig.h"
 
+#include "sim/events.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,6 +64,26 @@ void rig_open_with(struct cluster_rig *r, uint64_t seed, unsigned count, const c
     for (unsigned i = 0; i < count; i++)
         rig_await_monitor(r, i, "HEALTHZ", "\"status\":\"ok\"");
     rig_run(r, 2 * RIG_SECOND);
+}
+
+/* The rig connects again after a start or a reload. */
+static const char *config_for_site(void *rig, unsigned server)
+{
+    static char text[CONFIG_MAX];
+    struct cluster_rig *r = rig;
+    r->clients[server][0] = r->clients[server][1] = NULL;
+    return config_of(r, server, text);
+}
+
+void rig_site(struct cluster_rig *r, struct event_site *site, FILE *log)
+{
+    *site = (struct event_site){.servers = r->servers,
+                                .count = r->count,
+                                .account = "A",
+                                .skew_s = 3600,
+                                .log = log,
+                                .ctx = r,
+                                .config = config_for_site};
 }
 
 void rig_close(struct cluster_rig *r)

@@ -36,6 +36,9 @@ void rig_open(struct cluster_rig *, uint64_t seed, unsigned count, const char *j
 /* Does the same with more keys for the cluster block. */
 void rig_open_with(struct cluster_rig *, uint64_t seed, unsigned count, const char *jetstream,
                    const char *cluster);
+/* Fills in a site for the events of events.h. The rig is its `ctx`. */
+struct event_site;
+void rig_site(struct cluster_rig *, struct event_site *, FILE *log);
 /* Frees the servers and their clients. */
 void rig_close(struct cluster_rig *);
 /* Advances virtual time by `ns`. */

@@ -391,7 +391,6 @@ void cluster_sim(uint64_t seed, struct cluster_result *out, FILE *log)
         audit(g, i);
     out->failed = g->w.failed;
     memcpy(out->violation, g->w.violation, sizeof out->violation);
-    out->faults = g->w.faults;
     out->digest = sim_server_free(g->w.servers[0]);
     free(g);
 }
@@ -402,10 +401,9 @@ const char *cluster_sim_run(uint64_t seed, FILE *log)
     cluster_sim(seed, &r, log);
     if (log != NULL)
         fprintf(log,
-                "%u published, %u acknowledged, %u duplicates, %u refused, %u delivered, %u confirmed; %u "
-                "cuts, %u resets, %u stops, %u kills, %u power cuts, %u conditions in %lld s\n",
-                r.published, r.acked, r.duplicates, r.refused, r.delivered, r.confirmed, r.faults.cuts,
-                r.faults.resets, r.faults.stops, r.faults.kills, r.faults.power_cuts, r.faults.conditions,
+                "%u published, %u acknowledged, %u duplicates, %u refused, %u delivered, %u confirmed in "
+                "%lld s\n",
+                r.published, r.acked, r.duplicates, r.refused, r.delivered, r.confirmed,
                 (long long)(r.span / 1000000000));
     return r.failed ? r.violation : NULL;
 }

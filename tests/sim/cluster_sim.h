@@ -21,7 +21,6 @@ struct cluster_result {
     bool failed;
     char violation[1024];
     unsigned published, acked, duplicates, refused, delivered, confirmed; /* what the clients observed */
-    struct cluster_faults faults;
     unsigned moves;
     int64_t span; /* virtual ns */
     uint64_t digest;

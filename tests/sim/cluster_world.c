@@ -85,23 +85,14 @@ static void poll_health(struct cluster_world *w)
     sim_client_consume(w->admin, strlen(text));
     sim_client_send(w->admin,
                     "PONG\r\nPUB $SYS.REQ.SERVER.PING.HEALTHZ _H.%u 20\r\n{\"server_name\":\"s%u\"}\r\n",
-                    w->faults.wipes, w->wiped);
+                    w->site.applied[EVENT_NEW_DISK], w->wiped);
 }
 
 static void open_admin(struct cluster_world *w, unsigned server)
 {
     w->admin = sim_client_new(w->servers[server], false);
     sim_client_send(w->admin, "CONNECT {\"verbose\":false,\"user\":\"s\",\"pass\":\"s\"}\r\nSUB _H.%u 1\r\n",
-                    w->faults.wipes);
-}
-
-void world_wipe(struct cluster_world *w, unsigned server)
-{
-    cluster_trace(w, "server %u loses its disk", server + 1);
-    sim_server_wipe(w->servers[server]);
-    close_admin(w);
-    w->wiped = server + 1;
-    w->faults.wipes++;
+                    w->site.applied[EVENT_NEW_DISK]);
 }
 
 void world_pass_time(struct cluster_world *w, int64_t ns)
@@ -123,46 +114,35 @@ static void meet(struct cluster_world *w, unsigned server)
     w->clients[server] = c;
 }
 
-void world_start(struct cluster_world *w, unsigned server)
+static const char *config_of(void *world, unsigned server)
 {
-    if (!w->down[server])
-        return;
-    cluster_trace(w, "server %u comes again", server + 1);
-    sim_server_again(w->servers[server], w->configs[server]);
-    w->down[server] = false;
-    meet(w, server);
-    if (w->wiped == server + 1)
-        open_admin(w, server);
+    return ((struct cluster_world *)world)->configs[server];
 }
 
-void world_end(struct cluster_world *w, unsigned server, enum sim_end how)
+static void follow_server(void *world, unsigned server, bool up)
 {
-    static const char *const names[] = {"stops", "dies", "loses power"};
-    cluster_trace(w, "server %u %s", server + 1, names[how]);
-    sim_server_end(w->servers[server], how);
-    listen_to_all(w); /* what had left before */
+    struct cluster_world *w = world;
+    if (up) {
+        meet(w, server);
+        if (w->wiped == server + 1)
+            open_admin(w, server);
+        return;
+    }
+    listen_to_all(w); /* The clients still get what the server has sent. */
     sim_client_close(w->clients[server]);
     w->clients[server] = NULL;
-    w->down[server] = true;
-    w->died[server] = w->died[server] || how != SIM_END_STOP;
-    w->faults.stops += how == SIM_END_STOP;
-    w->faults.kills += how == SIM_END_KILL;
-    w->faults.power_cuts += how == SIM_END_POWER;
     if (w->wiped == server + 1)
         close_admin(w);
 }
 
-static void end_at_random(struct cluster_world *w, unsigned server)
+void world_end(struct cluster_world *w, unsigned server, uint32_t kinds)
 {
-    struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
-    world_end(w, server, (enum sim_end)rng_below(faults, 3));
-    if (w->wipes && (w->wiped == 0 || w->wiped == server + 1) && rng_below(faults, 4) == 0)
-        world_wipe(w, server);
-}
-
-static struct sim_host *host(struct cluster_world *w, unsigned server)
-{
-    return sim_server_host(w->servers[server]);
+    struct event e = event_draw(&w->site, kinds, NULL);
+    e.server = server;
+    w->died[server] |= e.kind != EVENT_STOP && e.kind != EVENT_LAME_DUCK;
+    if (e.kind == EVENT_NEW_DISK)
+        w->wiped = server + 1;
+    (void)event_apply(&w->site, e);
 }
 
 bool world_fault_is_due(struct cluster_world *w, unsigned n)
@@ -173,47 +153,25 @@ bool world_fault_is_due(struct cluster_world *w, unsigned n)
 void world_inject_fault(struct cluster_world *w)
 {
     struct rng *faults = sched_rng(w->sched, RNG_FAULTS);
-    unsigned a = (unsigned)rng_below(faults, w->size),
-             b = (a + 1 + (unsigned)rng_below(faults, w->size - 1)) % w->size;
-    bool cut = rng_below(faults, 2) == 0, both = rng_below(faults, 2) == 0;
-    switch (rng_below(faults, 9)) {
-    case 0:
-    case 1:
-        cluster_trace(w, "%s from %u to %u%s", cut ? "cut" : "way free", a + 1, b + 1,
-                      both ? " and back" : "");
-        sim_cut(host(w, a), host(w, b), cut);
-        if (both)
-            sim_cut(host(w, b), host(w, a), cut);
-        w->faults.cuts += cut;
-        break;
-    case 2:
-        cluster_trace(w, "connections of %u and %u break", a + 1, b + 1);
-        sim_reset(host(w, a), host(w, b));
-        w->faults.resets++;
-        break;
-    case 3:
-    case 4:
-    case 5:
-        conditions_change(w->servers, w->size, w->skew_s > 0 ? w->skew_s : 3600, w->log);
-        w->faults.conditions++;
-        break;
-    default:
-        if (w->down[a])
-            world_start(w, a);
-        else
-            end_at_random(w, a);
-    }
+    unsigned server = (unsigned)rng_below(faults, w->size), what = (unsigned)rng_below(faults, 9);
+    bool may_wipe = w->wipes && (w->wiped == 0 || w->wiped == server + 1);
+    if (what == 0)
+        site_isolate(&w->site, server, false);
+    else if (what < 3)
+        (void)event_apply_any(&w->site, EVENT_BIT(EVENT_CUT_LINK) | EVENT_BIT(EVENT_RESET_LINK), server,
+                              NULL);
+    else if (what < 6)
+        (void)event_apply_any(&w->site, EVENT_BIT(EVENT_CONDITION), server, NULL);
+    else if (site_is_up(&w->site, server))
+        world_end(w, server, EVENT_ENDS | (may_wipe ? EVENT_BIT(EVENT_NEW_DISK) : 0));
+    else
+        site_start(&w->site, server);
 }
 
 void world_restore(struct cluster_world *w)
 {
     cluster_trace(w, "calm");
-    for (unsigned a = 0; a < w->size; a++) {
-        for (unsigned b = 0; b < w->size; b++)
-            sim_cut(host(w, a), host(w, b), false);
-        world_start(w, a);
-    }
-    conditions_clear(w->servers, w->size);
+    events_end(&w->site);
 }
 
 void world_recover(struct cluster_world *w)
@@ -247,6 +205,15 @@ void world_open(struct cluster_world *w, uint64_t seed)
         if (i == 0)
             sim_server_log(w->servers[0], w->log);
     }
+    w->site = (struct event_site){.servers = w->servers,
+                                  .count = w->size,
+                                  .account = "$G",
+                                  .skew_s = 3600,
+                                  .timeout = 20 * MS,
+                                  .log = w->log,
+                                  .ctx = w,
+                                  .config = config_of,
+                                  .changed = follow_server};
     w->sched = sim_server_sched(w->servers[0]);
     for (unsigned i = 0; i < w->size; i++)
         meet(w, i);
@@ -255,10 +222,11 @@ void world_open(struct cluster_world *w, uint64_t seed)
 void world_stop(struct cluster_world *w)
 {
     for (unsigned i = 0; i < w->size; i++) {
-        world_start(w, i);
+        site_start(&w->site, i);
         sim_client_close(w->clients[i]);
     }
     close_admin(w);
+    site_disconnect(&w->site);
     for (unsigned i = 0; i < w->size; i++)
         sim_server_end(w->servers[i], SIM_END_STOP);
 }

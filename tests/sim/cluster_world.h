@@ -7,36 +7,30 @@
 #ifndef SIM_CLUSTER_WORLD_H
 #define SIM_CLUSTER_WORLD_H
 
+#include "sim/events.h"
 #include "sim/sim_frame.h"
-#include "sim/sim_server.h"
 
 #define MS     INT64_C(1000000)
 #define SECOND INT64_C(1000000000)
 
 enum { WORLD_SERVERS = 5 /* at most */ };
 
-struct cluster_faults {
-    unsigned cuts, resets, stops, kills, power_cuts, conditions, wipes;
-};
-
 struct cluster_world {
-    /* The caller sets the first five fields before world_open, and zeroes the rest. */
+    /* The caller sets the first four fields before world_open, and zeroes the rest. */
     unsigned size;
     FILE *log; /* NULL: none */
     /* A server that ends may lose its disk. No other one does until its health check has passed. */
     bool wipes;
-    int64_t skew_s; /* the most by which a clock is wrong; 0: an hour */
     void (*take)(struct cluster_world *, struct sim_client *, const struct sim_frame *);
 
     struct sched *sched;
     struct sim_server *servers[WORLD_SERVERS];
     struct sim_client *clients[WORLD_SERVERS]; /* NULL: the server is down */
     char configs[WORLD_SERVERS][1024];
-    bool down[WORLD_SERVERS];
     bool died[WORLD_SERVERS]; /* it has been killed or lost power at least once */
     unsigned wiped;           /* the server that has lost its disk and is not healthy yet, from 1; 0: none */
     struct sim_client *admin; /* polls that server's health; NULL while it is down */
-    struct cluster_faults faults;
+    struct event_site site;
     bool failed;
     char violation[1024];
 };
@@ -58,15 +52,10 @@ unsigned world_index_of(const struct cluster_world *, const struct sim_client *)
 /* Returns a random client whose server is up. At least one must be. */
 struct sim_client *world_any_client(struct cluster_world *);
 
-/* Ends a running server. */
-void world_end(struct cluster_world *, unsigned server, enum sim_end how);
-/* Gives a server that is down an empty disk. */
-void world_wipe(struct cluster_world *, unsigned server);
-/* Starts a server, unless it is running. */
-void world_start(struct cluster_world *, unsigned server);
+/* Ends a running server by one of these events (events.h). site_start starts it again. */
+void world_end(struct cluster_world *, unsigned server, uint32_t kinds);
 
-/* Injects or ends one random fault: it cuts, resets or restores a link, changes a condition
- * (conditions.h), ends a server, perhaps with the loss of its disk, or starts one. */
+/* Applies one random event to a server or its links, or ends one. */
 void world_inject_fault(struct cluster_world *);
 /* Draws from RNG_FAULTS, and returns true in one of n calls. */
 bool world_fault_is_due(struct cluster_world *, unsigned n);

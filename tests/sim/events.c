@@ -44,17 +44,29 @@ struct event event_draw(const struct event_site *s, uint32_t allowed, const char
     return e;
 }
 
+static void trace(const struct event_site *s, const char *what, unsigned server, const char *stream)
+{
+    if (s->log != NULL)
+        fprintf(s->log, "%11.6f - %s s%u %s\n", (double)sched_now(sim_server_sched(s->servers[0])) / 1e9,
+                what, server + 1, stream);
+}
+
 enum event_result event_apply(struct event_site *s, struct event e)
 {
     bool of_stream = event_has(e.kind, EVENT_OF_STREAM);
     if ((event_has(e.kind, EVENT_CLUSTERED) && s->count == 1) || (!of_stream && !site_is_up(s, e.server)))
         return EVENT_SKIPPED;
-    if (s->log != NULL)
-        fprintf(s->log, "%11.6f - %s s%u %s\n", (double)sched_now(sim_server_sched(s->servers[0])) / 1e9,
-                event_name(e.kind), e.server + 1, of_stream ? e.stream : "");
+    trace(s, event_name(e.kind), e.server, of_stream ? e.stream : "");
     enum event_result result = kinds[e.kind].apply(s, e);
     s->applied[e.kind] += result == EVENT_APPLIED;
     return result;
+}
+
+enum event_result event_apply_any(struct event_site *s, uint32_t allowed, unsigned server, const char *stream)
+{
+    struct event e = event_draw(s, allowed, stream);
+    e.server = server;
+    return event_apply(s, e);
 }
 
 enum event_result event_fail(struct event_site *s, const char *why)
@@ -114,13 +126,31 @@ void site_start(struct event_site *s, unsigned server)
         s->changed(s->ctx, server, true);
 }
 
+void site_collect_crashed(struct event_site *s)
+{
+    for (unsigned i = 0; i < s->count; i++) {
+        if (sim_server_is_cut_off(s->servers[i]))
+            (void)end_server(s, i, SIM_END_KILL);
+    }
+}
+
+void site_isolate(struct event_site *s, unsigned server, bool cut)
+{
+    trace(s, cut ? "isolate" : "restore the links of", server, "");
+    for (unsigned i = 0; i < s->count; i++) {
+        sim_cut(sim_server_host(s->servers[server]), sim_server_host(s->servers[i]), cut && i != server);
+        sim_cut(sim_server_host(s->servers[i]), sim_server_host(s->servers[server]), cut && i != server);
+    }
+}
+
 void events_end(struct event_site *s)
 {
     cancel_failed_allocation(s);
     conditions_clear(s->servers, s->count);
     for (unsigned a = 0; a < s->count; a++) {
         s->servers[a]->end_in = 0;
-        sim_disk_limit(sim_server_disk(s->servers[a]), 0, 0);
+        if (sim_server_disk(s->servers[a]) != NULL)
+            sim_disk_limit(sim_server_disk(s->servers[a]), 0, 0);
         for (unsigned b = 0; b < s->count; b++)
             sim_cut(sim_server_host(s->servers[a]), sim_server_host(s->servers[b]), false);
     }
@@ -182,16 +212,21 @@ static unsigned countdown(unsigned dice, unsigned most)
     return 1 + dice / 4 % (most >> (dice % 4));
 }
 
+static unsigned writes_until_crash(const struct event_site *s, struct event e)
+{
+    return s->writes > 0 ? 1 + e.dice % s->writes : countdown(e.dice, 24);
+}
+
 /* The server is killed in one of its next calls that change the disk. */
 enum event_result event_apply_kill_in_write(struct event_site *s, struct event e)
 {
-    sim_server_end_at(s->servers[e.server], SIM_END_KILL, countdown(e.dice, 24));
+    sim_server_end_at(s->servers[e.server], SIM_END_KILL, writes_until_crash(s, e));
     return EVENT_APPLIED;
 }
 
 enum event_result event_apply_power_cut_in_write(struct event_site *s, struct event e)
 {
-    sim_server_end_at(s->servers[e.server], SIM_END_POWER, countdown(e.dice, 24));
+    sim_server_end_at(s->servers[e.server], SIM_END_POWER, writes_until_crash(s, e));
     return EVENT_APPLIED;
 }
 

@@ -1,8 +1,9 @@
 /* events.h: the one set of events that simulations apply to JetStream servers.
  *
- * A site is one server, or a cluster of servers named s1, s2, ..., with their stores in /data. The system
- * account has the user s with the password s, and a client without a user belongs to the account of the
- * streams. EVENT_MOVE needs each server's name as its tag.
+ * Events that end a server or change a link work on any servers. For the others, a site is one server, or a
+ * cluster of servers named s1, s2, ..., with their stores in /data. The system account has the user s with
+ * the password s, and a client without a user belongs to the account of the streams. EVENT_MOVE needs each
+ * server's name as its tag.
  *
  * event_apply begins an event and does not wait for the servers to recover. An event with the trait
  * EVENT_LASTS goes on until events_end. The simulation decides which events its guarantees allow at a time,
@@ -83,6 +84,8 @@ struct event_site {
     unsigned count;
     const char *account; /* of the streams */
     int64_t skew_s;      /* the most by which a clock is wrong */
+    int64_t timeout;     /* of an API request; 0: five seconds */
+    unsigned writes;     /* a crash in a write comes within so many calls that change the disk; 0: 24 */
     FILE *log;           /* NULL: none */
     void *ctx;
     /* Returns the configuration for a start or a reload. */
@@ -105,16 +108,25 @@ enum event_kind event_named(const char *name);
 bool event_has(enum event_kind, unsigned traits);
 
 #define EVENT_BIT(kind) (UINT32_C(1) << (kind))
+#define EVENT_ENDS \
+    (EVENT_BIT(EVENT_STOP) | EVENT_BIT(EVENT_KILL) | EVENT_BIT(EVENT_POWER_CUT) | EVENT_BIT(EVENT_LAME_DUCK))
 /* Draws an event from RNG_FAULTS. `kinds` is a set of EVENT_BITs that is not empty. */
 struct event event_draw(const struct event_site *, uint32_t kinds, const char *stream);
 /* Virtual time passes: a second for the end of a server, and up to five for each request. */
 enum event_result event_apply(struct event_site *, struct event);
+/* Draws one of the kinds for this server, and applies it. `stream` is needed for the trait EVENT_OF_STREAM.
+ */
+enum event_result event_apply_any(struct event_site *, uint32_t kinds, unsigned server, const char *stream);
 /* Ends all lasting events: restores links, clocks, disks and memory, and starts every server. */
 void events_end(struct event_site *);
 
 bool site_is_up(const struct event_site *, unsigned server);
 /* Starts a server, unless it is running. */
 void site_start(struct event_site *, unsigned server);
+/* Completes the end of each server that has crashed in a write. */
+void site_collect_crashed(struct event_site *);
+/* Cuts or restores all links of a server, in both directions. */
+void site_isolate(struct event_site *, unsigned server, bool cut);
 /* Returns a connection to a running server, in the account of the streams or the system account. */
 struct sim_conn *site_conn(struct event_site *, bool system);
 /* Closes those connections. Call it before sim_server_free. */

@@ -17,15 +17,21 @@ static bool succeeded(struct event_site *s, const char *what, struct json *reply
     return good;
 }
 
+static struct json *call(struct event_site *s, bool system, const char *endpoint, const char *body)
+{
+    struct sim_conn *c = site_conn(s, system);
+    return s->timeout == 0 ? sim_conn_api(c, endpoint, body)
+                           : sim_conn_take_json(c, sim_conn_send_api(c, endpoint, body), s->timeout);
+}
+
 static enum event_result request(struct event_site *s, bool system, const char *endpoint, const char *body)
 {
-    return succeeded(s, endpoint, sim_conn_api(site_conn(s, system), endpoint, body)) ? EVENT_APPLIED
-                                                                                      : EVENT_SKIPPED;
+    return succeeded(s, endpoint, call(s, system, endpoint, body)) ? EVENT_APPLIED : EVENT_SKIPPED;
 }
 
 static struct json *about_stream(struct event_site *s, const char *verb, struct event e, const char *body)
 {
-    return sim_conn_api(site_conn(s, false), text_of("%s.%s", verb, e.stream), body);
+    return call(s, false, text_of("%s.%s", verb, e.stream), body);
 }
 
 /* Returns the stream's configuration, which the caller frees, or NULL. */

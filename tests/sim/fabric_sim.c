@@ -2,7 +2,7 @@
 
 #include "sim/share_plan.h"
 #include "sim/sim_frame.h"
-#include "sim/sim_server.h"
+#include "sim/events.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ struct sim_message {
 struct simulation {
     struct fabric_plan plan;
     struct sim_server *servers[FABRIC_SERVERS];
-    bool down[FABRIC_SERVERS];
+    struct event_site site;
     unsigned broken[FABRIC_SERVERS]; /* messages that there were when one of its links last broke */
     struct sched *sched;
     struct player players[PLAYERS];
@@ -274,25 +274,18 @@ static struct sim_host *host(struct simulation *g, unsigned server)
     return sim_server_host(g->servers[server]);
 }
 
-static void begin_life(struct simulation *g, unsigned server)
+static const char *config_of(void *simulation, unsigned server)
 {
-    if (!g->down[server])
-        return;
-    say(g, "server %u comes again", server + 1);
-    sim_server_again(g->servers[server], g->plan.sites[server].config);
-    g->down[server] = false;
+    return ((struct simulation *)simulation)->plan.sites[server].config;
 }
 
-static void end_life(struct simulation *g, unsigned server)
+static void end_server(struct simulation *g, unsigned server)
 {
-    enum sim_end how = rng_below(sched_rng(g->sched, RNG_FAULTS), 2) == 0 ? SIM_END_STOP : SIM_END_KILL;
-    say(g, "server %u %s", server + 1, how == SIM_END_STOP ? "stops" : "dies");
     for (unsigned i = 0; i < g->player_count; i++) {
         if (server_of(g, &g->players[i]) == server && g->players[i].client != NULL)
             leave(g, &g->players[i]);
     }
-    sim_server_end(g->servers[server], how);
-    g->down[server] = true;
+    (void)event_apply_any(&g->site, EVENT_ENDS, server, NULL);
     for (unsigned i = 0; i < g->plan.count; i++)
         g->broken[i] = g->message_count;
     g->result->lives++;
@@ -330,17 +323,17 @@ static void disturb(struct simulation *g)
         g->result->resets++;
         break;
     case 5:
-        if (g->down[a])
+        if (!site_is_up(&g->site, a))
             break;
         say(g, "the clock of %u jumps", a + 1);
         sim_env_skew(sim_server_env(g->servers[a]), rng_between(faults, -3600 * SECOND, 3600 * SECOND));
         g->result->jumps++;
         break;
     default:
-        if (g->down[a])
-            begin_life(g, a);
+        if (!site_is_up(&g->site, a))
+            site_start(&g->site, a);
         else
-            end_life(g, a);
+            end_server(g, a);
     }
 }
 
@@ -349,7 +342,7 @@ static void change(struct simulation *g)
     struct player *p = &g->players[sched_below(g->sched, g->player_count)];
     uint64_t what = sched_below(g->sched, 20);
     if (p->client == NULL) {
-        if (!g->down[server_of(g, p)])
+        if (site_is_up(&g->site, server_of(g, p)))
             join(g, p);
     } else if (what < 7) {
         subscribe(g, p);
@@ -365,13 +358,7 @@ static void change(struct simulation *g)
 static void calm(struct simulation *g)
 {
     say(g, "calm");
-    for (unsigned a = 0; a < g->plan.count; a++) {
-        for (unsigned b = 0; b < g->plan.count; b++) {
-            sim_cut(host(g, a), host(g, b), false);
-            sim_delay(host(g, a), host(g, b), 0);
-        }
-        begin_life(g, a);
-    }
+    events_end(&g->site);
     for (unsigned i = 0; i < g->player_count; i++) {
         if (g->players[i].client == NULL)
             join(g, &g->players[i]);
@@ -463,6 +450,8 @@ static void open_servers(struct simulation *g, uint64_t seed)
         strcat(sites[i].config, "debug: true\ntrace: true\n"); /* there is room, and nothing else changes */
     g->servers[0] = sim_server_new(seed, sites[0].loops, sites[0].config);
     sim_server_log(g->servers[0], g->log);
+    g->site = (struct event_site){
+        .servers = g->servers, .count = g->plan.count, .log = g->log, .ctx = g, .config = config_of};
     g->sched = sim_server_sched(g->servers[0]);
     for (unsigned i = 1; i < g->plan.count; i++)
         g->servers[i] = sim_server_beside(g->servers[0], sites[i].loops, sites[i].config);
@@ -488,7 +477,7 @@ void fabric_sim(uint64_t seed, enum fabric_shape shape, struct fabric_result *ou
     for (unsigned round = 0; round < ROUNDS && !out->failed; round++)
         play_round(g);
     for (unsigned i = 0; i < g->plan.count; i++)
-        begin_life(g, i);
+        site_start(&g->site, i);
     out->digest = sim_server_free(g->servers[0]);
     free(g);
 }

@@ -174,10 +174,10 @@ static void operate(struct simulation *g, struct sim_client *c)
     unsigned what = below(g, g->w.size > 3 ? 9 : 8);
     cluster_trace(&g->w, "operation %u", what);
     if (what < 2)
-        send_to(c, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.c", "_X", "");
+        (void)event_apply_any(&g->w.site, EVENT_BIT(EVENT_CONSUMER_STEP_DOWN), below(g, g->w.size), "S");
     else if (what == 2)
-        send_to(c, below(g, 2) == 0 ? "$JS.API.STREAM.LEADER.STEPDOWN.S" : "$JS.API.STREAM.LEADER.STEPDOWN.D",
-                "_X", "");
+        (void)event_apply_any(&g->w.site, EVENT_BIT(EVENT_STEP_DOWN), below(g, g->w.size),
+                              g->count % 2 == 0 ? "S" : "D");
     else if (what < 8)
         send_to(c, "$JS.API.STREAM.UPDATE.D", "_X",
                 dead_stream(what < 6    ? TAKES
@@ -314,7 +314,6 @@ void keys_sim(uint64_t seed, struct keys_result *out, FILE *log)
         judge(g);
     out->failed = g->w.failed;
     memcpy(out->violation, g->w.violation, sizeof out->violation);
-    out->faults = g->w.faults;
     (void)sim_server_free(g->w.servers[0]);
     free(g);
 }
@@ -324,9 +323,6 @@ const char *keys_sim_run(uint64_t seed, FILE *log)
     static struct keys_result r;
     keys_sim(seed, &r, log);
     if (log != NULL)
-        fprintf(log,
-                "%u stored, %u deliveries, %u dead letters; %u cuts, %u stops, %u kills, %u power cuts\n",
-                r.stored, r.delivered, r.dead, r.faults.cuts, r.faults.stops, r.faults.kills,
-                r.faults.power_cuts);
+        fprintf(log, "%u stored, %u deliveries, %u dead letters\n", r.stored, r.delivered, r.dead);
     return r.failed ? r.violation : NULL;
 }

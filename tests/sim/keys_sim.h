@@ -23,7 +23,6 @@ struct keys_result {
     bool failed;
     char violation[1024];
     unsigned stored, delivered, dead;
-    struct cluster_faults faults;
 };
 
 /* Runs one seed and fills *out. `log`, unless NULL, gets a trace and the servers' logs. */

@@ -97,7 +97,7 @@ static void take(struct cluster_world *w, struct sim_client *c, const struct sim
 static bool any_is_up(void)
 {
     unsigned i = 0;
-    while (i < g.w.size && g.w.down[i])
+    while (i < g.w.size && !site_is_up(&g.w.site, i))
         i++;
     return i < g.w.size;
 }
@@ -186,7 +186,7 @@ static unsigned leader_or_any(void)
 
 static void end_server(unsigned server)
 {
-    world_end(&g.w, server, (enum sim_end)below(3));
+    world_end(&g.w, server, EVENT_ENDS);
 }
 
 static void wrong_clock(void)
@@ -197,7 +197,7 @@ static void wrong_clock(void)
         unsigned other = below(2) == 0 ? server : below(g.w.size);
         run_load(below(3) * SECOND);
         end_server(other);
-        world_start(&g.w, other);
+        site_start(&g.w.site, other);
     }
     await_health(server, "system clock");
     for (int64_t since = now(); leader() == server && may_wait(since, SERVE_S, "a leader with a good clock");)
@@ -210,9 +210,8 @@ static void new_disk(void)
     unsigned dead = leader_or_any(), replaced = (dead + 1) % g.w.size;
     end_server(dead);
     run_load(below(5) * SECOND);
-    end_server(replaced);
-    world_wipe(&g.w, replaced);
-    world_start(&g.w, replaced);
+    world_end(&g.w, replaced, EVENT_BIT(EVENT_NEW_DISK));
+    site_start(&g.w.site, replaced);
     if (g.w.size == 3) {
         run_load(10 * SECOND);
         if (health_has(replaced, "\"ok\""))
@@ -230,8 +229,8 @@ static void restart_all_but(unsigned server)
 {
     for (unsigned i = 0; i < g.w.size; i++) {
         if (i != server) {
-            world_end(&g.w, i, SIM_END_STOP);
-            world_start(&g.w, i);
+            world_end(&g.w, i, EVENT_BIT(EVENT_STOP));
+            site_start(&g.w.site, i);
         }
     }
 }
@@ -247,7 +246,7 @@ static void stall_links_to(unsigned server, bool on)
 static void narrow_link(void)
 {
     unsigned behind = below(g.w.size), backlog = 30 + below(30), rate = (32 + below(64)) << 10;
-    world_end(&g.w, behind, SIM_END_STOP);
+    world_end(&g.w, behind, EVENT_BIT(EVENT_STOP));
     for (unsigned i = 0; i < backlog; i++)
         await_pub_ack(LARGE);
     await_pub_ack(16);
@@ -256,7 +255,7 @@ static void narrow_link(void)
     unsigned feeder = leader();
     for (unsigned i = 0; i < g.w.size; i++)
         sim_narrow(host(i), host(behind), i == behind ? 0 : rate);
-    world_start(&g.w, behind);
+    site_start(&g.w.site, behind);
     int64_t since = now(), limit = SERVE_S + 2 * backlog * LARGE / rate;
     for (unsigned stalls = below(3);
          !health_has(behind, "\"ok\"") && may_wait(since, limit, "the catch-up");) {

@@ -1,7 +1,7 @@
 #include "sim/mqtt_sim.h"
 
+#include "sim/events.h"
 #include "sim/sim_bytes.h"
-#include "sim/sim_disk.h"
 #include "sim/sim_frame.h"
 
 #include <midge/mqtt.h>
@@ -48,6 +48,7 @@ struct simulation {
     struct sched *sched;
     FILE *log;
     struct sim_server *servers[SERVERS];
+    struct event_site site;
     char configs[SERVERS][512];
     struct sim_client *refuser; /* gets the requests that a mapping diverts; or NULL */
     uint64_t seed;
@@ -419,14 +420,19 @@ static void configure(struct simulation *g, unsigned i, bool consumers)
                  i + 1);
 }
 
-static void restart(struct simulation *g, unsigned server, enum sim_end how)
+static const char *next_config(void *simulation, unsigned server)
 {
-    note(g, NULL, "restarts", server + 1, how);
+    struct simulation *g = simulation;
+    configure(g, server, g->converts && sched_chance(g->sched, 0.5));
+    return g->configs[server];
+}
+
+static void restart(struct simulation *g, unsigned server, uint32_t ends)
+{
     sum.restarts++;
     g->failures++;
-    sim_server_end(g->servers[server], how);
-    configure(g, server, g->converts && sched_chance(g->sched, 0.5));
-    sim_server_again(g->servers[server], g->configs[server]);
+    (void)event_apply_any(&g->site, ends, server, NULL);
+    site_start(&g->site, server);
     for (unsigned i = 0; i < PEERS; i++) {
         read_all(g, &g->peers[i]);
         if (g->peers[i].server == server)
@@ -437,13 +443,7 @@ static void restart(struct simulation *g, unsigned server, enum sim_end how)
 static void cut_off(struct simulation *g, unsigned server)
 {
     for (int cut = 1; cut >= 0; cut--) {
-        note(g, NULL, "cut", server + 1, (unsigned)cut);
-        for (unsigned i = 0; i < g->server_count; i++) {
-            if (i == server)
-                continue;
-            sim_cut(sim_server_host(g->servers[server]), sim_server_host(g->servers[i]), cut);
-            sim_cut(sim_server_host(g->servers[i]), sim_server_host(g->servers[server]), cut);
-        }
+        site_isolate(&g->site, server, cut);
         g->failures++;
         for (uint64_t n = cut ? 1 + rng_below(sched_rng(g->sched, RNG_FAULTS), 80) : 0; n > 0; n--)
             run(g, 100 * MS);
@@ -499,19 +499,14 @@ static void endure(struct simulation *g)
     }
 }
 
-/* Another program takes the free space of all disks, or leaves too little for publishes. */
-static void fill_disks(struct simulation *g, bool completely)
+static void fill_disks(struct simulation *g)
 {
-    note(g, NULL, "fills the disks", completely, 0);
     sum.full_disks++;
-    for (unsigned i = 0; i < g->server_count; i++) {
-        struct sim_disk *d = sim_server_disk(g->servers[i]);
-        sim_disk_limit(d, sim_disk_used(d) + (completely ? 0 : sim_disk_used(d) / 16), 0);
-    }
+    for (unsigned i = 0; i < g->server_count; i++)
+        (void)event_apply_any(&g->site, EVENT_BIT(EVENT_FULL_DISK), i, NULL);
     endure(g);
     note(g, NULL, "frees the disks", 0, 0);
-    for (unsigned i = 0; i < g->server_count; i++)
-        sim_disk_limit(sim_server_disk(g->servers[i]), 0, 0);
+    events_end(&g->site);
     endure(g);
 }
 
@@ -546,13 +541,13 @@ static void inject_fault(struct simulation *g)
     if (g->seed % 13 < 4 && !g->converts)
         evict_entries(g);
     if (rng_chance(faults, 0.2))
-        fill_disks(g, rng_chance(faults, 0.5));
+        fill_disks(g);
     else if (rng_chance(faults, 0.3))
         refuse_requests(g, server);
     else if (rng_chance(faults, 0.3) && g->server_count > 1)
         cut_off(g, server);
     else
-        restart(g, server, (enum sim_end)rng_below(faults, SIM_END_POWER + 1));
+        restart(g, server, EVENT_ENDS);
     recover(g);
 }
 
@@ -697,7 +692,7 @@ static void check_nothing_is_left(struct simulation *g, bool crash)
     check_will_precedes_clean_start(g);
     check_each_shared_filter_gets_a_copy(g);
     if (crash)
-        restart(g, any_server(g), SIM_END_KILL);
+        restart(g, any_server(g), EVENT_BIT(EVENT_KILL));
     for (unsigned i = 0; i < PEERS; i++)
         hang_up(&g->peers[i]);
     run(g, 15 * SECOND);
@@ -731,6 +726,8 @@ static void open_world(struct simulation *g, uint64_t seed)
         g->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, g->configs[i])
                                : sim_server_beside(g->servers[0], loops, g->configs[i]);
     }
+    g->site = (struct event_site){
+        .servers = g->servers, .count = g->server_count, .log = g->log, .ctx = g, .config = next_config};
     g->sched = sim_server_sched(g->servers[0]);
     if (g->log != NULL)
         sim_server_log(g->servers[0], g->log);

@@ -18,11 +18,13 @@ static void toggle_leaf(struct pipeline *p)
 
 static void step_down(struct pipeline *p)
 {
-    static const char *const subjects[] = {
-        "$JS.API.STREAM.LEADER.STEPDOWN.O", "$JS.API.STREAM.LEADER.STEPDOWN.T",
-        "$JS.API.STREAM.LEADER.STEPDOWN.Q", "$JS.API.CONSUMER.LEADER.STEPDOWN.Q.w"};
-    if (p->hubs > 1)
-        (void)pipe_request(p, HUB, subjects[pipe_below(p, 4)], 0, SLICE_EMPTY); /* any outcome will do */
+    static const char *const streams[] = {"O", "T", "Q", "Q"};
+    if (p->hubs == 1)
+        return;
+    unsigned i = pipe_below(p, 4);
+    (void)event_apply_any(&p->site, EVENT_BIT(i < 3 ? EVENT_STEP_DOWN : EVENT_CONSUMER_STEP_DOWN),
+                          pipe_below(p, p->hubs), streams[i]);
+    site_disconnect(&p->site);
 }
 
 static const struct {

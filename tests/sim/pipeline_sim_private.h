@@ -8,6 +8,7 @@
 #ifndef SIM_PIPELINE_SIM_PRIVATE_H
 #define SIM_PIPELINE_SIM_PRIVATE_H
 
+#include "sim/events.h"
 #include "sim/pipeline_sim.h"
 #include "sim/sim_bytes.h"
 #include "sim/sim_server.h"
@@ -56,6 +57,7 @@ struct queue {
 struct pipeline {
     struct sim_server *servers[4]; /* the hub's, and then the leaf node */
     struct sim_client *clients[2]; /* by site; NULL: not connected */
+    struct event_site site;        /* of all servers */
     unsigned hubs, requests;
     bool cut;
     FILE *log;

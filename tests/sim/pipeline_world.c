@@ -43,8 +43,10 @@ void pipe_wait(struct pipeline *p, int64_t ns)
 
 /* ---- servers ---- */
 
-static const char *config_of(const struct pipeline *p, unsigned server, char text[CONFIG_MAX])
+static const char *config_of(void *pipeline, unsigned server)
 {
+    const struct pipeline *p = pipeline;
+    static char text[CONFIG_MAX];
     unsigned n = server + 1;
     bool edge = server == p->hubs;
     int at = snprintf(text, CONFIG_MAX,
@@ -68,25 +70,23 @@ static const char *config_of(const struct pipeline *p, unsigned server, char tex
 
 void pipe_open(struct pipeline *p, uint64_t seed)
 {
-    char text[CONFIG_MAX];
     p->hubs = seed % 2 == 1 ? 1 : 3;
-    p->servers[0] = sim_server_with_disk(seed, 1, config_of(p, 0, text));
+    p->servers[0] = sim_server_with_disk(seed, 1, config_of(p, 0));
     if (p->log != NULL)
         sim_server_log(p->servers[0], p->log);
     for (unsigned i = 1; i <= p->hubs; i++)
-        p->servers[i] = sim_server_beside(p->servers[0], 1, config_of(p, i, text));
+        p->servers[i] = sim_server_beside(p->servers[0], 1, config_of(p, i));
+    p->site = (struct event_site){
+        .servers = p->servers, .count = p->hubs + 1, .log = p->log, .ctx = p, .config = config_of};
     pipe_wait(p, 2 * PIPE_SECOND);
 }
 
 bool pipe_restart(struct pipeline *p)
 {
-    char text[CONFIG_MAX];
     unsigned server = pipe_below(p, p->hubs + 1);
-    enum sim_end how = (enum sim_end)pipe_below(p, 3);
-    pipe_trace(p, "s%u ends in way %d", server + 1, (int)how);
-    sim_server_end(p->servers[server], how);
+    (void)event_apply_any(&p->site, EVENT_ENDS, server, NULL);
     pipe_wait(p, pipe_below(p, 3) * PIPE_SECOND);
-    sim_server_again(p->servers[server], config_of(p, server, text));
+    site_start(&p->site, server);
     if (server == 0 || server == p->hubs)
         p->clients[server == 0 ? HUB : EDGE] = NULL;
     return server < p->hubs;
@@ -94,14 +94,8 @@ bool pipe_restart(struct pipeline *p)
 
 void pipe_cut(struct pipeline *p, bool cut)
 {
-    struct sim_host *edge = sim_server_host(p->servers[p->hubs]);
-    if (cut != p->cut)
-        pipe_trace(p, cut ? "the leaf connection is cut" : "the leaf connection is restored");
     p->cut = cut;
-    for (unsigned i = 0; i < p->hubs; i++) {
-        sim_cut(edge, sim_server_host(p->servers[i]), cut);
-        sim_cut(sim_server_host(p->servers[i]), edge, cut);
-    }
+    site_isolate(&p->site, p->hubs, cut);
 }
 
 /* ---- requests ---- */

@@ -2,6 +2,7 @@
 
 #include "sim/cluster_rig.h"
 #include "sim/conditions.h"
+#include "sim/events.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -18,7 +19,7 @@ enum { SERVERS = 5, STEPS = 150, SEQS = STEPS + 2 };
 static struct game {
     struct cluster_rig rig;
     FILE *log;
-    bool down[SERVERS];
+    struct event_site site;
     const char *retention;
     bool single; /* the stream may have one replica */
     unsigned published, last_acked;
@@ -70,7 +71,7 @@ __attribute__((format(printf, 1, 2))) static void violation(const char *format, 
 static const char *request(bool system, const char *subject, const char *body)
 {
     unsigned server = below(SERVERS);
-    if (g.down[server])
+    if (!site_is_up(&g.site, server))
         return "";
     trace("s%u %s %s", server + 1, subject, body);
     const char *reply = rig_request(&g.rig, server, system, subject, body, TIMEOUT);
@@ -145,57 +146,47 @@ static const char *configure(const char *subject)
     return request(false, subject, body);
 }
 
+static void apply(uint32_t kinds)
+{
+    g.site.gateway = fault_below(SERVERS);
+    if (site_is_up(&g.site, g.site.gateway) || kinds == EVENT_ENDS)
+        (void)event_apply_any(&g.site, kinds, fault_below(SERVERS), "S");
+    site_disconnect(&g.site);
+}
+
 static void change(void)
 {
-    char body[32];
-    unsigned what = below(12);
-    snprintf(body, sizeof body, "{\"%s\":\"s%u\"}", what == 9 ? "server" : "peer", 1 + below(SERVERS));
+    unsigned what = below(13);
     if (what < 5)
         configure("$JS.API.STREAM.UPDATE.S");
-    else if (what < 8)
-        request(false, "$JS.API.STREAM.PEER.REMOVE.S", body);
-    else if (what == 8)
-        request(false, "$JS.API.STREAM.PEER.EVACUATE.S", body);
-    else if (what == 9)
-        request(true, "$JS.API.ACCOUNT.STREAM.MOVE.A.S", body);
-    else if (what == 10)
+    else if (what < 9)
+        apply(EVENT_BIT(EVENT_REPLACE_PEER));
+    else if (what == 9) /* It may meet any change, and not only the move that EVENT_CANCEL_MOVE begins. */
         request(false, "$JS.API.STREAM.CANCEL_MOVE.S", "");
     else
-        request(false, "$JS.API.STREAM.LEADER.STEPDOWN.S", "");
+        apply(EVENT_BIT(EVENT_MOVE) | EVENT_BIT(EVENT_STEP_DOWN) | EVENT_BIT(EVENT_CONSUMER_STEP_DOWN));
 }
 
-static void start(unsigned server)
+/* The peers of a server that ends notice that at once, or only by their pings. */
+static void reset_links_at_times(void *rig, unsigned server, bool up)
 {
-    trace("s%u starts", server + 1);
-    rig_start(&g.rig, server);
-    g.down[server] = false;
-}
-
-static void fault(void)
-{
-    static const char *const ends[] = {"stops", "is killed", "loses power"};
-    unsigned server = fault_below(SERVERS), how = fault_below(3);
-    trace("s%u %s", server + 1, g.down[server] ? "is down already" : ends[how]);
-    if (g.down[server])
+    (void)rig;
+    if (up || fault_below(2) == 0)
         return;
-    g.down[server] = true;
-    if (how == 0)
-        rig_stop(&g.rig, server);
-    else if (how == 1)
-        rig_kill(&g.rig, server);
-    else
-        sim_server_end(g.rig.servers[server], SIM_END_POWER);
+    for (unsigned i = 1; i < SERVERS; i++)
+        sim_reset(sim_server_host(g.rig.servers[server]),
+                  sim_server_host(g.rig.servers[(server + i) % SERVERS]));
 }
 
 static void step(void)
 {
     unsigned what = below(18), server = fault_below(SERVERS);
     if (fault_below(15) == 0)
-        conditions_change(g.rig.servers, SERVERS, 3600, g.log);
+        apply(EVENT_BIT(EVENT_CONDITION));
     else if (fault_below(40) == 0)
         conditions_clear(g.rig.servers, SERVERS);
     if (fault_below(10) == 0)
-        fault();
+        apply(EVENT_ENDS);
     else if (what < 7)
         publish();
     else if (what < 11)
@@ -204,8 +195,8 @@ static void step(void)
         change();
     else
         rig_run(&g.rig, (int64_t)below(3000) * RIG_MS);
-    if (g.down[server] && fault_below(2) == 0)
-        start(server);
+    if (fault_below(2) == 0)
+        site_start(&g.site, server);
 }
 
 /* ---- after the faults ---- */
@@ -265,11 +256,7 @@ static void await(bool (*holds)(void), const char *what)
 
 static void check(void)
 {
-    for (unsigned i = 0; i < SERVERS; i++) {
-        if (g.down[i])
-            start(i);
-    }
-    conditions_clear(g.rig.servers, SERVERS);
+    events_end(&g.site);
     await(is_settled, "the stream and its consumer on their targets");
     await(has_recovered, "the health of all servers");
     await(publish, "a PubAck");
@@ -301,6 +288,9 @@ const char *resize_sim(uint64_t seed, FILE *log)
     g = (struct game){.log = log, .retention = retentions[seed % 4], .single = seed % 3 != 0};
     rig_open(&g.rig, seed, SERVERS, "");
     sim_server_log(g.rig.servers[0], log);
+    rig_site(&g.rig, &g.site, log);
+    g.site.timeout = TIMEOUT;
+    g.site.changed = reset_links_at_times;
     await(is_created, "the stream");
     await(has_consumer, "the consumer");
     for (unsigned i = 0; i < STEPS && g.violation[0] == '\0'; i++)

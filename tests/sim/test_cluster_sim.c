@@ -14,15 +14,14 @@ static const char *play(uint64_t seed, FILE *log)
     sum.acked += r.acked;
     sum.duplicates += r.duplicates;
     sum.confirmed += r.confirmed;
-    sum.faults.power_cuts += r.faults.power_cuts;
     return r.failed ? r.violation : NULL;
 }
 
 static void test_seeds(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(8, play), 0);
-    printf("%u acknowledged, %u duplicates, %u confirmed by consumers, %u power cuts\n", sum.acked,
-           sum.duplicates, sum.confirmed, sum.faults.power_cuts);
+    printf("%u acknowledged, %u duplicates, %u confirmed by consumers\n", sum.acked, sum.duplicates,
+           sum.confirmed);
     CU_ASSERT(sum.acked > 0 && sum.confirmed > 0);
 }
 

@@ -233,12 +233,6 @@ static const char *objects_remain(struct tier_run *r)
     return left > 0 || r->bucket->late != NULL ? text("8: %u objects stay in the bucket", left) : NULL;
 }
 
-static void end_all(struct tier_run *r, enum sim_end how)
-{
-    for (unsigned i = 0; i < r->rig.count; i++)
-        end_server(r, i, how);
-}
-
 static void check_downloads(struct tier_run *r, uint64_t before, const char *what)
 {
     if (ask(r, INFO, "", "", model_state(r)) && r->bucket->segment_gets != before)
@@ -249,7 +243,7 @@ static void end_with_restart_and_purge(struct tier_run *r)
 {
     pass_time(r, 31 * RIG_SECOND); /* A merge that has failed is repeated by then. */
     uint64_t gets = r->bucket->segment_gets;
-    end_all(r, SIM_END_STOP);
+    end_all(r, EVENT_STOP);
     heal_servers(r);
     check_downloads(r, gets, "a start");
     purge_below(r, ">", r->last + 1, false);
@@ -265,7 +259,7 @@ static void end_with_recall(struct tier_run *r)
     heal_servers(r);
     heal_bucket(r);
     eventually(r, objects_remain);
-    end_all(r, SIM_END_POWER);
+    end_all(r, EVENT_POWER_CUT);
     heal_servers(r);
     check_replay(r, ">", 1);
     eventually(r, replicas_differ);
@@ -278,7 +272,7 @@ static void end_with_recovery(struct tier_run *r)
     settle_limits(r);
     pass_time(r, 31 * RIG_SECOND);
     eventually(r, unsettled);
-    end_all(r, SIM_END_POWER);
+    end_all(r, EVENT_POWER_CUT);
     for (unsigned i = 0; i < r->rig.count; i++)
         sim_server_wipe(r->rig.servers[i]);
     heal_servers(r);
@@ -321,7 +315,7 @@ static void finish(struct tier_run *r)
     inject_fault(r);
     (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
     if (draw(r, 2) == 0)
-        end_all(r, SIM_END_POWER);
+        end_all(r, EVENT_POWER_CUT);
     heal_servers(r);
     heal_bucket(r);
     eventually(r, objects_remain);
@@ -343,6 +337,9 @@ const char *tier_sim(uint64_t seed, FILE *log)
              "stale_reads: false, tier { url: \"file:///tier\", cache: %d }%s%s", seed % 5 < 2 ? 20000 : 0,
              r->encrypted ? ", key: \"" KEY "\"" : "", seed % 9 == 0 ? ", cipher: aes" : "");
     rig_open(&r->rig, seed, sizes[seed % 4], r->jetstream);
+    rig_site(&r->rig, &r->site, log);
+    r->site.writes = 80;
+    r->site.changed = follow_server;
     sim_server_log(r->rig.servers[0], log);
     r->sched = sim_server_sched(r->rig.servers[0]);
     r->bucket = sim_server_bucket(r->rig.servers[0]);
@@ -363,6 +360,7 @@ const char *tier_sim(uint64_t seed, FILE *log)
         trace(r, "server %u: %s", i + 1, rig_monitor(&r->rig, i, "JSZ"));
     for (const struct sim_object *o = r->bucket->objects; o != NULL; o = o->next)
         trace(r, "in the bucket: %s", o->key);
+    site_disconnect(&r->site);
     rig_close(&r->rig);
     return r->failed ? r->violation : NULL;
 }

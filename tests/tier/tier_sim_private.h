@@ -4,6 +4,7 @@
 #define TIER_SIM_PRIVATE_H
 
 #include "sim/cluster_rig.h"
+#include "sim/events.h"
 #include "sim/sim_bucket.h"
 
 #include <string.h>
@@ -26,13 +27,13 @@ struct model_message {
 };
 
 struct tier_run {
-    struct cluster_rig rig;
+    struct cluster_rig rig; /* first, so that the site's callback can find the run */
     struct sched *sched;
     struct sim_bucket *bucket;
     FILE *log;
     char jetstream[160];
     bool encrypted, compressed, late_puts;
-    bool down[RIG_SERVERS_MAX];
+    struct event_site site;
     unsigned isolated; /* a server, or NOBODY */
 
     /* The stream's configuration and messages. */
@@ -60,7 +61,9 @@ __attribute__((format(printf, 2, 3))) void trace(const struct tier_run *, const 
 __attribute__((format(printf, 1, 2))) const char *text(const char *format, ...);
 unsigned draw(const struct tier_run *, unsigned below);
 void pass_time(struct tier_run *, int64_t ns);
-void end_server(struct tier_run *, unsigned server, enum sim_end);
+/* The site's `changed` callback. */
+void follow_server(void *run, unsigned server, bool up);
+void end_all(struct tier_run *, enum event_kind);
 void inject_fault(struct tier_run *);
 /* Ends the faults of the servers and their links, or those of the bucket. */
 void heal_servers(struct tier_run *);

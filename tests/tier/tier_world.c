@@ -58,28 +58,30 @@ unsigned number_after(const char *document, const char *key)
 
 /* ---- servers ---- */
 
-void end_server(struct tier_run *r, unsigned server, enum sim_end how)
+void follow_server(void *run, unsigned server, bool up)
 {
-    static const char *const names[] = {"stops", "dies", "loses power"};
-    if (r->down[server])
+    struct tier_run *r = run;
+    if (up)
         return;
-    trace(r, "server %u %s", server + 1,
-          sim_server_is_cut_off(r->rig.servers[server]) ? "has crashed" : names[how]);
-    sim_server_end(r->rig.servers[server], how);
     sim_disk_heal(sim_server_disk(r->rig.servers[server]));
     if (r->clients[server] != NULL)
         sim_client_close(r->clients[server]);
     r->client = r->client == r->clients[server] ? NULL : r->client;
     r->clients[server] = NULL;
-    r->down[server] = true;
+}
+
+void end_all(struct tier_run *r, enum event_kind kind)
+{
+    for (unsigned i = 0; i < r->rig.count; i++)
+        (void)event_apply(&r->site, (struct event){.kind = kind, .server = i});
+    site_collect_crashed(&r->site);
 }
 
 void pass_time(struct tier_run *r, int64_t ns)
 {
     rig_run(&r->rig, ns);
+    site_collect_crashed(&r->site);
     for (unsigned i = 0; i < r->rig.count; i++) {
-        if (sim_server_is_cut_off(r->rig.servers[i]))
-            end_server(r, i, SIM_END_KILL);
         if (r->clients[i] != NULL && ns >= RIG_SECOND)
             sim_client_send(r->clients[i], "PONG\r\n");
     }
@@ -87,19 +89,10 @@ void pass_time(struct tier_run *r, int64_t ns)
 
 void heal_servers(struct tier_run *r)
 {
-    for (unsigned i = 0; i < r->rig.count; i++) {
-        sim_server_end_at(r->rig.servers[i], SIM_END_KILL, 0);
+    for (unsigned i = 0; i < r->rig.count; i++)
         sim_disk_heal(sim_server_disk(r->rig.servers[i]));
-    }
-    pass_time(r, RIG_MS);
-    if (r->isolated != NOBODY)
-        rig_isolate(&r->rig, r->isolated, false);
     r->isolated = NOBODY;
-    for (unsigned i = 0; i < r->rig.count; i++) {
-        if (r->down[i])
-            rig_start(&r->rig, i);
-        r->down[i] = false;
-    }
+    events_end(&r->site);
 }
 
 void heal_bucket(struct tier_run *r)
@@ -120,9 +113,7 @@ static void await_health(struct tier_run *r)
 static void wipe(struct tier_run *r, unsigned server)
 {
     await_health(r);
-    end_server(r, server, SIM_END_POWER);
-    trace(r, "server %u loses its disk", server + 1);
-    sim_server_wipe(r->rig.servers[server]);
+    (void)event_apply_any(&r->site, EVENT_BIT(EVENT_NEW_DISK), server, NULL);
     await_health(r);
 }
 
@@ -141,18 +132,17 @@ void inject_fault(struct tier_run *r)
 {
     unsigned server = draw(r, r->rig.count), kind = draw(r, 16);
     struct sim_server *s = r->rig.servers[server];
-    enum sim_end crash = draw(r, 2) == 0 ? SIM_END_KILL : SIM_END_POWER;
     if (kind < 5) {
         change_bucket(r);
-    } else if (r->down[server] || r->isolated != NOBODY) {
+    } else if (!site_is_up(&r->site, server) || r->isolated != NOBODY) {
         heal_servers(r);
     } else if (kind < 7) {
-        end_server(r, server, (enum sim_end)draw(r, 3));
+        (void)event_apply_any(&r->site, EVENT_ENDS, server, NULL);
     } else if (kind < 10) {
-        sim_server_end_at(s, crash, 1 + draw(r, 80));
+        (void)event_apply_any(&r->site, EVENT_BIT(EVENT_KILL_IN_WRITE) | EVENT_BIT(EVENT_POWER_CUT_IN_WRITE),
+                              server, NULL);
     } else if (kind == 10) {
-        for (unsigned i = 0; i < r->rig.count; i++)
-            end_server(r, i, SIM_END_POWER);
+        end_all(r, EVENT_POWER_CUT);
     } else if (kind == 11) {
         trace(r, "tier.db of server %u fails", server + 1);
         sim_disk_heal(sim_server_disk(s));
@@ -164,10 +154,9 @@ void inject_fault(struct tier_run *r)
     } else if (kind == 12) {
         wipe(r, server);
     } else if (kind == 13) {
-        trace(r, "server %u is cut off", server + 1);
-        rig_isolate(&r->rig, r->isolated = server, true);
+        site_isolate(&r->site, r->isolated = server, true);
     } else {
-        (void)send_once(r, API "STREAM.LEADER.STEPDOWN.S", "", "");
+        (void)event_apply_any(&r->site, EVENT_BIT(EVENT_STEP_DOWN), server, "S");
     }
 }
 
@@ -177,7 +166,8 @@ static struct sim_client *any_client(struct tier_run *r)
 {
     unsigned server = draw(r, r->rig.count);
     pass_time(r, 1);
-    for (unsigned tried = 1; r->down[server] || server == r->isolated; server = (server + 1) % r->rig.count) {
+    for (unsigned tried = 1; !site_is_up(&r->site, server) || server == r->isolated;
+         server = (server + 1) % r->rig.count) {
         if (tried++ == r->rig.count)
             heal_servers(r);
     }
