@@ -8,7 +8,7 @@
 
 #define SECOND    INT64_C(1000000000)
 #define NEED      CU_ASSERT_TRUE_FATAL
-#define JETSTREAM "jetstream { store_dir: \"/data\", domain: hub }\n"
+#define JETSTREAM "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: hub }\n"
 
 enum { SERVERS_MAX = 4, MQTT_PORT = 1883 };
 
