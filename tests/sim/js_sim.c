@@ -1,5 +1,6 @@
 #include "sim/js_sim.h"
 
+#include "sim/events.h"
 #include "sim/sim_frame.h"
 #include "sim/sim_server.h"
 
@@ -31,6 +32,7 @@ struct sim_message {
 
 struct simulation {
     struct sim_server *server;
+    struct event_site site;
     struct sim_disk *disk;
     struct sched *sched;
     struct sim_client *publisher, *reader;
@@ -278,7 +280,7 @@ static void trouble(struct simulation *g)
         sim_disk_heal(g->disk);
         sim_disk_limit(g->disk, 0, 0);
     } else if (rng_below(faults, 4) == 0) {
-        sim_disk_limit(g->disk, sim_disk_used(g->disk) + rng_below(faults, 5000), 0);
+        (void)event_apply_any(&g->site, EVENT_BIT(EVENT_FULL_DISK), 0, NULL);
     } else {
         sim_disk_fail(g->disk, rules[rng_below(faults, sizeof rules / sizeof rules[0])]);
     }
@@ -308,8 +310,8 @@ static void live(struct simulation *g)
 {
     struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
     if (rng_below(faults, 3) != 0) {
-        enum sim_end how = rng_below(faults, 2) == 0 ? SIM_END_POWER : SIM_END_KILL;
-        sim_server_end_at(g->server, how, 1 + rng_below(faults, 200));
+        (void)event_apply_any(&g->site, EVENT_BIT(EVENT_KILL_IN_WRITE) | EVENT_BIT(EVENT_POWER_CUT_IN_WRITE),
+                              0, NULL);
     }
     for (unsigned i = 0; i < STEPS && !sim_disk_is_off(g->disk); i++) {
         publish_some(g);
@@ -328,19 +330,22 @@ static void live(struct simulation *g)
 
 static void end_life(struct simulation *g)
 {
-    enum sim_end end =
-        sim_disk_is_off(g->disk) ? SIM_END_KILL : (enum sim_end)rng_below(sched_rng(g->sched, RNG_FAULTS), 3);
-    g->result->cuts += end == SIM_END_POWER;
-    g->result->kills += end == SIM_END_KILL;
-    g->result->stops += end == SIM_END_STOP;
-    sim_server_end(g->server, end);
+    site_collect_crashed(&g->site);
+    (void)event_apply_any(&g->site, EVENT_ENDS, 0, NULL);
     listen_to(g, g->publisher); /* what had left before */
     listen_to(g, g->reader);
     sim_client_close(g->publisher);
     sim_client_close(g->reader);
     if (g->faulty)
         trouble(g);
-    sim_server_again(g->server, config);
+    site_start(&g->site, 0);
+}
+
+static const char *config_of(void *ctx, unsigned server)
+{
+    (void)ctx;
+    (void)server;
+    return config;
 }
 
 void js_sim(uint64_t seed, struct js_result *out)
@@ -351,6 +356,7 @@ void js_sim(uint64_t seed, struct js_result *out)
     *out = (struct js_result){.failed = false};
     g->result = out;
     g->server = sim_server_with_disk(seed, 1 + (unsigned)(seed % 4), config);
+    g->site = (struct event_site){.servers = &g->server, .count = 1, .writes = 200, .config = config_of};
     g->sched = sim_server_sched(g->server);
     g->disk = sim_server_disk(g->server);
     g->streams = 1 + (unsigned)sched_below(g->sched, STREAMS);

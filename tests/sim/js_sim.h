@@ -19,7 +19,7 @@ struct js_result {
     bool failed;
     char violation[1024];
     /* Counts of what happened. A run in which they are 0 proves nothing. */
-    unsigned published, acked, duplicates, refused, delivered, cuts, kills, stops, faults;
+    unsigned published, acked, duplicates, refused, delivered, faults;
 };
 
 /* Runs one seed and fills *out. */

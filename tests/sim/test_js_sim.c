@@ -17,9 +17,6 @@ static const char *play(uint64_t seed, FILE *log)
     sum.duplicates += r.duplicates;
     sum.refused += r.refused;
     sum.delivered += r.delivered;
-    sum.cuts += r.cuts;
-    sum.kills += r.kills;
-    sum.stops += r.stops;
     sum.faults += r.faults;
     return r.failed ? r.violation : NULL;
 }
@@ -27,10 +24,8 @@ static const char *play(uint64_t seed, FILE *log)
 static void test_seeds(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(12, play), 0);
-    printf("%u published: %u acknowledged, %u duplicates, %u refused; %u delivered; %u power cuts, %u kills, "
-           "%u stops, %u faults\n",
-           sum.published, sum.acked, sum.duplicates, sum.refused, sum.delivered, sum.cuts, sum.kills,
-           sum.stops, sum.faults);
+    printf("%u published: %u acknowledged, %u duplicates, %u refused; %u delivered; %u faults\n",
+           sum.published, sum.acked, sum.duplicates, sum.refused, sum.delivered, sum.faults);
     CU_ASSERT(sum.acked > 0 && sum.duplicates > 0 && sum.refused > 0 && sum.delivered > 0);
 }
 
