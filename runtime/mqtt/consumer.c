@@ -119,6 +119,10 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
         f->consumer.start = f->was_lost ? 0 : f->consumer.start;
     } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer.max_pending > 1) {
         f->consumer.max_pending /= 2; /* until the limit of the account or the server allows it */
+    } else if (f->shared && f->fresh && !f->was_lost && answer->has_error && answer->error.err_code == 0) {
+        /* A cluster does not reply if a member that is leaving deletes the consumer before it has a leader.
+         */
+        f->was_lost = true;
     } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;

@@ -14,6 +14,7 @@ enum { SERVERS_MAX = 4, MQTT_PORT = 1883 };
 
 static struct sim_server *servers[SERVERS_MAX];
 static unsigned count;
+static char config[1024]; /* of the last server */
 static FILE *log_file;
 static char *logged;
 static size_t log_size;
@@ -21,7 +22,6 @@ static size_t log_size;
 /* Starts the next server, with more keys for its mqtt block and more configuration. */
 __attribute__((format(printf, 2, 3))) static void add_server(const char *mqtt, const char *format, ...)
 {
-    char config[1024];
     unsigned n = count + 1;
     va_list args;
     int at = snprintf(config, sizeof config,
@@ -209,6 +209,19 @@ static void a_late_transfer_keeps_the_newer_session(void)
     end();
 }
 
+/* The mapping loses the first request, as a cluster does when the last member's deletion overtakes it. */
+static void a_member_asks_again_for_the_consumer_of_its_group(void)
+{
+    add_server("", JETSTREAM "mappings { \"$JS.API.CONSUMER.DURABLE.CREATE.*.*\": lost }");
+    struct sim_client *c = log_in(0, 's', false);
+    sim_client_put(c, SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1"));
+    sim_server_run(servers[0], SECOND);
+    *strstr(config, "mappings") = '#';
+    NEED(sim_client_received(c).len == 0 && sim_server_reload(servers[0], config));
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x90\3\0\1\1")));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(three_servers_survive_each_one),
     UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
@@ -216,5 +229,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_full_disk_acknowledges_no_qos2_message),
     UNIT_TEST(no_failed_allocation_loses_a_qos2_message),
     UNIT_TEST(a_late_transfer_keeps_the_newer_session),
+    UNIT_TEST(a_member_asks_again_for_the_consumer_of_its_group),
 };
 UNIT_MAIN("MQTT, scripted cases", tests)
