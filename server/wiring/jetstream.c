@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define MEMORY_UNKNOWN (INT64_C(256) << 20)
@@ -44,12 +43,12 @@ static int add_size(const char *path, const struct stat *st, int type, struct FT
 
 /* Three quarters of the disk's free space and of what the streams occupy already, so that a restart does not
  * lower the limit. The nearest directory that exists counts. */
-static int64_t storage_for_streams(const char *dir)
+static int64_t storage_for_streams(struct disk *disk, const char *dir)
 {
     char path[DISK_PATH_MAX];
-    struct statvfs fs;
+    uint64_t free_bytes, total;
     snprintf(path, sizeof path, "%s", dir);
-    while (statvfs(path, &fs) != 0) {
+    while (disk_space(disk, path, &free_bytes, &total) != 0) {
         char *slash = strrchr(path, '/');
         if (strcmp(path, ".") == 0 || strcmp(path, "/") == 0)
             return INT64_MAX;
@@ -61,7 +60,7 @@ static int64_t storage_for_streams(const char *dir)
     taken = 0;
     if (strcmp(path, dir) == 0)
         nftw(dir, add_size, 16, FTW_PHYS);
-    return ((int64_t)(fs.f_bavail * fs.f_frsize) + taken) / 4 * 3;
+    return ((int64_t)free_bytes + taken) / 4 * 3;
 }
 
 /* Go's rule for those who name none. */
@@ -178,8 +177,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .accounts = &h->accounts,
         .dir = dir,
         .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : memory_for_streams(h->log),
-        .max_storage =
-            js->has_max_storage && js->max_storage >= 0 ? js->max_storage : storage_for_streams(dir),
+        .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage
+                                                                   : storage_for_streams(h->env->disk, dir),
         .sync = js->sync == OPT_SYNC_INTERVAL ? STORE_SYNC_INTERVAL : STORE_SYNC_ALWAYS,
         .sync_interval_ns = js->sync == OPT_SYNC_INTERVAL ? js->sync_interval_ns : SYNC_INTERVAL,
         .keys = {.key = js->key,

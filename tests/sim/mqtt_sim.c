@@ -407,7 +407,7 @@ static void configure(struct simulation *g, unsigned i, bool consumers)
         "mqtt { listen: \"10.0.0.%u:%d\", max_ack_pending: %d, ack_wait: \"%ds\", session_form: %s %s}\n",
         i + 1, i + 1, i + 1, MQTT_PORT, g->seed % 3 == 0 ? 4 : 1024, g->seed % 5 == 0 ? 2 : 30,
         consumers ? "consumers" : "queues", is_leaf ? ", js_domain: hub " : "");
-    if (!is_leaf) /* The default limits would come from the real machine. */
+    if (!is_leaf) /* The default of max_mem would come from the real machine. */
         n += snprintf(out + n, room - (size_t)n,
                       "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: 1G %s}\n",
                       g->leaves ? ", domain: hub " : "");
