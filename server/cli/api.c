@@ -115,18 +115,18 @@ slice api_list(slice what, slice suffix, slice body, const char *member)
     struct codec_json_writer all = codec_json_writer_on(&out);
     int64_t offset = 0, total = 1;
     codec_json_array(&all);
-    while (offset < total) {
+    for (int64_t limit = 1; limit > 0 && offset < total;) {
         slice page = api_call(what, suffix, json_set(body, "offset", json_of_int(offset)));
         slice missing = json_get_list(page, "missing");
-        int64_t limit = json_get_int(page, "limit");
+        limit = json_get_int(page, "limit");
         for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w);) {
             if (!is_missing(page, w.value))
                 codec_json_raw(&all, w.value);
         }
         if (missing.len > 0)
             cli_note("offline, and not listed: %.*s", CLI_S(missing));
-        total = limit > 0 ? json_get_int(page, "total") : 0;
-        offset += limit;
+        total = json_get_int(page, "total");
+        offset = api_sum(offset, limit);
     }
     codec_json_array_end(&all);
     return codec_out_slice(&out);

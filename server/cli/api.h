@@ -35,4 +35,11 @@ void api_print_metadata(slice config);
 /* Returns whether two configurations differ, and says on stderr in which members. */
 bool api_print_changes(slice before, slice after);
 
+/* Adds numbers from a server's replies. A sum that does not fit is clamped. */
+static inline int64_t api_sum(int64_t a, int64_t b)
+{
+    int64_t sum;
+    return !__builtin_add_overflow(a, b, &sum) ? sum : b < 0 ? INT64_MIN : INT64_MAX;
+}
+
 #endif

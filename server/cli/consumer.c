@@ -394,12 +394,12 @@ static void run_redrive(void)
         slice reply =
             api_try(cli_format("CONSUMER.REDRIVE.%s.%s", operand(0), operand(1)),
                     flag_given("count") ? json_set(request, "max", json_of_int(most - redriven)) : request);
-        redriven += json_get_int(reply, "redriven");
+        redriven = api_sum(redriven, json_get_int(reply, "redriven"));
         bool unnamed = json_get(reply, "stream").len > 0 && json_get_text(reply, "stream").len == 0;
         api_check(reply,
                   unnamed ? cli_format("%.*s, without --from-stream (see also --from-domain)", CLI_S(named()))
                           : cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
-        left += json_get_int(reply, "left");
+        left = api_sum(left, json_get_int(reply, "left"));
         reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
         more = json_get_bool(reply, "more");
         request = json_set(request, "start_seq", json_get(reply, "next_seq"));
@@ -423,7 +423,7 @@ static void run_release(void)
     output_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
     for (bool more = true; more;) {
         slice reply = call("RELEASE", request);
-        released += json_get_int(reply, "released");
+        released = api_sum(released, json_get_int(reply, "released"));
         more = json_get_bool(reply, "more");
     }
     output_line("Messages released by %s > %s: %lld", operand(0), operand(1), (long long)released);

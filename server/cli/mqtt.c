@@ -23,9 +23,9 @@ struct stored {
 /* Moves `m` to the next message that matches the filter. Returns false at the end. */
 static bool next_in(const char *stream, slice filter, struct stored *m)
 {
-    slice reply = api_try(
-        cli_format("STREAM.MSG.GET.%s", stream),
-        json_set(cli_format("{\"seq\":%lld}", (long long)m->seq + 1), "next_by_subj", json_of_text(filter)));
+    slice reply = api_try(cli_format("STREAM.MSG.GET.%s", stream),
+                          json_set(cli_format("{\"seq\":%lld}", (long long)api_sum(m->seq, 1)),
+                                   "next_by_subj", json_of_text(filter)));
     if (api_error(reply) == API_NO_MESSAGE || api_error(reply) == API_STREAM_NOT_FOUND)
         return false;
     m->seq = json_get_int(api_check(reply, SLICE_LIT("MQTT sessions")), "message.seq");
@@ -126,7 +126,7 @@ static int64_t queued_in(slice consumer)
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
         return 0;
     api_check(info, SLICE_LIT("an MQTT session"));
-    return json_get_int(info, "num_pending") + json_get_int(info, "num_ack_pending");
+    return api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending"));
 }
 
 /* Counts the messages in the session's consumers and in those of its groups. */
@@ -134,9 +134,9 @@ static int64_t queued_for(const struct stored *session)
 {
     int64_t queued = 0;
     for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
-        queued += queued_in(json_get_text(w.value, "durable_name"));
+        queued = api_sum(queued, queued_in(json_get_text(w.value, "durable_name")));
     for (struct stored membership = {0}; next_membership(session, &membership);)
-        queued += queued_in(consumer_of(&membership));
+        queued = api_sum(queued, queued_in(consumer_of(&membership)));
     return queued;
 }
 
@@ -192,7 +192,7 @@ static void list_session(slice *address, const struct stored *session, const cha
     if (id.len == 0)
         return;
     slice queue = ask_queue(address, record, "queue", "info");
-    int64_t queued = queued_for(session) + json_get_int(queue, "num_pending"),
+    int64_t queued = api_sum(queued_for(session), json_get_int(queue, "num_pending")),
             dropped = json_get_int(queue, "dropped");
     output_table_add(t, (slice[]){id, output_count(queued), output_count(dropped), slice_str(form),
                                   json_get_list(filters, "")});

@@ -321,7 +321,7 @@ static void run_view(void)
                                   : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
         more = api_error(reply) != API_NO_MESSAGE;
         if (more) {
-            seq = json_get_int(api_check(reply, named(name)), "message.seq") + 1;
+            seq = api_sum(json_get_int(api_check(reply, named(name)), "message.seq"), 1);
             more = shown++ != count;
             if (more)
                 print_stored(json_get(reply, "message"));
