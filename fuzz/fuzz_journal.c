@@ -19,6 +19,9 @@ enum {
 };
 enum { RECORDS_MAX = 64, FILE_MAX = 1 << 16, CONTINUED = 0x80 };
 
+/* A gap between two valid records of a block costs a bit for each sequence (docs/limits.md). */
+enum { SEQUENCES = 1 << 20 };
+
 static const char *const paths[] = {"ONE",          "ONE/msgs",  "ONE/msgs/1.blk",  "ONE/msgs/index.db",
                                     "ONE/meta.inf", "ONE/obs/C", "ONE/obs/C/o.log", "TWO",
                                     "/other/x",     ""};
@@ -36,7 +39,7 @@ static void add_entry(struct journal *j, struct fuzz_record r)
     e.offset = take_uv(&in);
     if (e.kind == JOURNAL_WRITE)
         e.offset %= FILE_MAX; /* The simulated disk has no sparse files. */
-    uint64_t seq = r.kind == MESSAGE ? take_uv(&in) % STORE_SEQUENCE_MAX : 0;
+    uint64_t seq = r.kind == MESSAGE ? take_uv(&in) % SEQUENCES : 0;
     e.bytes = take_bytes(&in, reader_left(&in));
     if (r.kind == MESSAGE) {
         const struct hash_key key = hash_key_block(SLICE_LIT("ONE"), e.block);
