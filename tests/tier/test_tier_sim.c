@@ -19,7 +19,8 @@ static enum bug {
     NO_MANIFEST,       /* a Raft snapshot lacks the manifest */
     NOT_ENCRYPTED,     /* checkpoints are written without the key */
     BUGS
-} bug, sought;
+} bug;
+static unsigned sought; /* the bug of the search, also while it is taken out */
 
 #define WRAP(type, name, ...)        \
     type __real_##name(__VA_ARGS__); \
