@@ -200,8 +200,8 @@ void output_progress(uint64_t done, uint64_t total)
     drawn = now;
     bar_shown = true;
     double share = total == 0 ? 0 : done >= total ? 1 : (double)done / (double)total;
-    fprintf(stderr, "\r[%-*.*s] %3.0f%% %10.1f MiB", BAR_WIDTH, (int)(share * BAR_WIDTH), full, share * 100,
-            (double)done / (1 << 20));
+    fprintf(stderr, "\r[%-*.*s] %3.0f%% %10.1f MiB", BAR_WIDTH, (int)(share * (double)BAR_WIDTH), full,
+            share * 100, (double)done / (1 << 20));
 }
 
 void output_progress_end(void)
