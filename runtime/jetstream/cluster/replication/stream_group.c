@@ -323,6 +323,19 @@ void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t ter
     g->sink.wake(g->sink.ctx);
 }
 
+/* Returns whether the stream has anything that a new replica lacks. A tier has a manifest before the stream
+ * has a message. */
+static bool has_contents(const struct stream_group *g)
+{
+    struct byte_buf manifest = {0};
+    if (group_state(g).last > 0)
+        return true;
+    stream_tier_encode(g->stream, &manifest);
+    bool has_manifest = manifest.len > 0 || manifest.failed;
+    buf_free(&manifest);
+    return has_manifest;
+}
+
 /* The stream had messages before it had this log: the others have to ask us for them. Returns false on
  * allocation failure. */
 static bool found(struct stream_group *g, int64_t now)
@@ -364,7 +377,7 @@ static void take_lead(struct stream_group *g, int64_t now)
         stream_set_leader(g->stream, g->leads, now);
     if (!g->leads)
         return;
-    bool beyond_log = group_is_replaying(g) || (!g->has_state && group_state(g).last > 0);
+    bool beyond_log = group_is_replaying(g) || (!g->has_state && has_contents(g));
     group_advance(g, group_state(g).last);
     g->ahead_through = 0;
     if (!g->decides)
