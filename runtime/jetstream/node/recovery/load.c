@@ -350,6 +350,15 @@ static bool stream_dir(const struct js_account *a, const char *stream, char dir[
     return root_path(&a->node->root, dir, "%.*s/streams/%s", LOG_SLICE(a->account->name), stream);
 }
 
+/* A creation makes the stream's directory before its journal entry, so a crash can leave an empty one. */
+static void remove_if_empty(struct js_account *a, const char *name, const char *dir)
+{
+    if (disk_rmdir(a->node->options.env->disk, dir) != 0)
+        return;
+    log_wrn(a->node->options.log, "  Removed the empty stream directory \"%s\"", dir);
+    js_load_mark_recovered(a, slice_str(name));
+}
+
 /* A stream that cannot be read stays unrecovered. */
 static void read_stream(struct js_loader *l, const char *name)
 {
@@ -357,9 +366,12 @@ static void read_stream(struct js_loader *l, const char *name)
     struct js_node *n = l->node;
     struct stream_config config;
     int64_t created;
-    if (!stream_dir(l->account, name, dir) ||
-        !stored_read_config(js_stored(l->account), dir, name, &created, &config, offline))
+    if (!stream_dir(l->account, name, dir))
         return;
+    if (!stored_read_config(js_stored(l->account), dir, name, &created, &config, offline)) {
+        remove_if_empty(l->account, name, dir);
+        return;
+    }
     struct meta_stream *m = meta_stream_load(meta_account(n->meta, l->account->account->name), &config,
                                              created, offline[0] != 0 ? offline : NULL);
     if (m == NULL) {
