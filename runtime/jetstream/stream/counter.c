@@ -200,10 +200,11 @@ static enum verdict count_source(struct incoming *d, struct origins *o, struct c
     n.total = codec_out_ok(&text) ? arena_copy(o->arena, codec_out_slice(&text)) : SLICE_EMPTY;
     free(text.ptr);
     decimal_add(incr, total, decimal_negated(before));
-    if (n.total.len == 0 || !codec_out_ok(incr) || !set_origin(o, n) ||
-        !incoming_set_header(d, HEADER_INCR, codec_out_slice(incr)))
+    if (n.total.len == 0 || !codec_out_ok(incr))
+        return refuse_no_memory(d);
+    if (!set_origin(o, n))
         return refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
-    return VERDICT_PASS;
+    return incoming_set_header(d, HEADER_INCR, codec_out_slice(incr)) ? VERDICT_PASS : refuse_no_memory(d);
 }
 
 /* The new payload, {"val":"N"}, in the stream's buffer. */
@@ -217,7 +218,7 @@ static enum verdict write_total(struct incoming *d, struct decimal last, struct 
     size_t end = out->len;
     codec_out_put(out, SLICE_LIT("\"}"));
     if (!codec_out_ok(out))
-        return refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
+        return refuse_no_memory(d);
     d->data = codec_out_slice(out);
     d->total = slice_make(out->ptr + at, end - at);
     return d->hdr.len + d->data.len > (size_t)d->s->options.max_payload
