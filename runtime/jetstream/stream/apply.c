@@ -263,6 +263,8 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
         return not_stored(s, d, rc);
     accepted(s, d, *seq);
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
+    if (s->tier != NULL && is_replicated(s))
+        registry_assume_stored(&s->consumer_registry, *seq - 1);
     registry_stored(&s->consumer_registry, *seq, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     rc = roll_up(s, d, *seq);

@@ -293,10 +293,20 @@ static void note_all(struct with_matches *n)
         note_new(n, n->consumer_registry->list[i]);
 }
 
+void registry_assume_stored(struct consumer_registry *m, uint64_t last)
+{
+    if (last > m->noted_through) {
+        note_all(&(struct with_matches){m, m->noted_through + 1});
+        note_all(&(struct with_matches){m, last});
+    }
+    m->noted_through = last;
+}
+
 void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
 {
     struct with_matches n = {m, seq};
     bool failed = false;
+    m->noted_through = seq;
     if (m->holder != NULL)
         m->holder->stored(m->holder, seq, subject);
     if (m->count > 0)
@@ -448,6 +458,8 @@ void registry_notify(struct stream *s, int64_t now)
     stream_report_removals(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
     s->view.visible = s->ready ? stream_visible(s) : 0;
+    if (s->tier != NULL && is_replicated(s))
+        registry_assume_stored(&s->consumer_registry, s->view.visible);
     if (s->consumer_registry.with_matches != NULL)
         wake(&s->consumer_registry, s->view.visible);
 }

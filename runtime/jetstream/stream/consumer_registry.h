@@ -38,6 +38,7 @@ struct consumer_registry {
     bool migrating; /* see stream_set_migrating */
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;
+    uint64_t noted_through;                    /* the last sequence that was recorded as stored */
     struct stream_consumer *with_dead_letters; /* the consumers that have midge.dead_letter */
     struct byte_buf gone;                      /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
@@ -59,6 +60,9 @@ void registry_free(struct consumer_registry *);
 void registry_fetched(const struct consumer_registry *);
 /* Records a stored message for the consumers whose filters match. registry_notify wakes them. */
 void registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
+/* Records every sequence after the last recorded one, through `last`, as a possible match of all consumers. A
+ * replica's catch-up skips the messages in the tier, which it gets only through the manifest. */
+void registry_assume_stored(struct consumer_registry *, uint64_t last);
 /* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal. */
 void registry_removed(struct consumer_registry *, uint64_t seq, slice subject);
 /* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
