@@ -158,8 +158,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     uint64_t unneeded = consumer_needs_none_through(c);
     *at = seq > 0 ? seq : consumer_floor(c) + 1;
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
-    if (!decide(c, &e, now))
-        return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
+    bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     c->next = *at;
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
@@ -172,7 +171,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
     count_restart(c);
     make_ready(c);
-    if (c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
+    if (written && c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
         c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */
-    return true;
+    return written || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
 }
