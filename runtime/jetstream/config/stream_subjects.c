@@ -126,6 +126,8 @@ bool check_republish(struct stream_check *k)
             return refuse(k, "stream configuration for republish destination forms a cycle");
     }
     struct transform *t = transform_new(r->src, r->dest, TRANSFORM_ANY, why, sizeof(why));
+    if (t == NULL && strcmp(why, "out of memory") == 0)
+        return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     transform_free(t);
     return t != NULL ||
            js_fail_text(k->failure, JS_ERR_STREAM_INVALID_CONFIG,
