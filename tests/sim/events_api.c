@@ -231,7 +231,13 @@ enum event_result event_apply_recreate(struct event_site *s, struct event e)
     struct json *config = config_of(s, e);
     if (config == NULL)
         return EVENT_SKIPPED;
-    json_assign(config, "sealed", "false");
+    if (json_get(config, "mirror") == NULL) /* a promoted mirror keeps this field */
+        json_assign(config, "mirror_direct", "false");
+    if (json_true_at(config, "sealed")) { /* a seal also sets the discard policy */
+        json_assign(config, "sealed", "false");
+        json_assign(config, "discard", "\"old\"");
+        json_assign(config, "discard_new_per_subject", "false");
+    }
     if (e.dice % 3 != 0)
         change_replicas(s, e, config);
     struct sim_conn *c = site_conn(s, false);

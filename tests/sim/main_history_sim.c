@@ -14,6 +14,9 @@
 #include "sim/sim_seeds.h"
 #include "unit/json_lite.h"
 
+#include <signal.h>
+#include <unistd.h>
+
 enum { EXEMPTIONS_MAX = 128 };
 
 static bool exemptions;
@@ -22,6 +25,16 @@ static struct {
     unsigned exempted[EXEMPTIONS_MAX];
     uint64_t example[EXEMPTIONS_MAX];
 } totals;
+
+static char crash_line[64];
+
+static void name_crashed_seed(int number)
+{
+    ssize_t written = write(STDOUT_FILENO, crash_line, strlen(crash_line));
+    (void)written;
+    signal(number, SIG_DFL);
+    raise(number);
+}
 
 static void add_to_totals(uint64_t seed, const struct program_result *r)
 {
@@ -56,6 +69,7 @@ static void print_shrunk(const char *program, FILE *out)
 static const char *play_program(uint64_t seed, bool clustered, FILE *log)
 {
     static struct program_result result;
+    snprintf(crash_line, sizeof crash_line, "seed %llu: the program has crashed\n", (unsigned long long)seed);
     char *program = program_generate(seed, clustered);
     result = program_play(program, exemptions, NULL);
     add_to_totals(seed, &result);
@@ -118,6 +132,8 @@ int main(int argc, char **argv)
     }
     if (strcmp(command, "single") != 0 && strcmp(command, "cluster") != 0)
         return sim_seeds_main(argc, argv, play_both);
+    signal(SIGABRT, name_crashed_seed);
+    signal(SIGSEGV, name_crashed_seed);
     int status = sim_seeds_main(argc - 1, argv + 1, command[0] == 's' ? play_single : play_cluster);
     print_totals();
     return status;

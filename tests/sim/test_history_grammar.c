@@ -9,7 +9,7 @@
 #include <fnmatch.h>
 #include <glob.h>
 
-enum { SEEDS_TO_DRAW_ALL = 3000 };
+enum { WHOLE_PROGRAMS = 60, SEEDS_TO_DRAW_ALL = 10000 };
 
 /* The rows of the server's tables that no program draws, as shell patterns. */
 static const struct {
@@ -121,19 +121,50 @@ static bool is_exempt(const struct json *row)
     return false;
 }
 
-/* Returns the number of rows that are still missing. With a program, it counts those that its text names. */
-static unsigned missing_rows(const char *program)
+static bool needs_cluster(const char *line)
 {
-    unsigned count = 0;
-    JSON_EACH (row, rows) {
-        if (!row->truth && !is_exempt(row))
-            count += program == NULL || strstr(program, strrchr(row->key, ' ') + 1) != NULL;
-    }
-    return count;
+    char name[32];
+    return sscanf(line, "event %*s %31s", name) == 1 && event_has(event_named(name), EVENT_CLUSTERED);
 }
 
-/* Rows count when a program really sends them. To save time, only promising programs are played: on a cluster
- * those that move streams, and none that fails an allocation, which could be one of this test. */
+/* Returns whether a row is still missing. With a line of a program, it must be one that the line may send. */
+static bool misses_a_row(const char *line)
+{
+    JSON_EACH (row, rows) {
+        if (row->truth || is_exempt(row))
+            continue;
+        bool of_event = strncmp(row->key, "request", 7) == 0 || strstr(row->key, "Move") != NULL;
+        if (line == NULL || strstr(line, text_of("\"%s\"", strrchr(row->key, ' ') + 1)) != NULL ||
+            (of_event && needs_cluster(line)))
+            return true;
+    }
+    return false;
+}
+
+/* Plays a seed's program without its failed allocations, which could hit this test. To save time, a later
+ * seed plays only the steps that create something or may send a missing row. */
+static void play(uint64_t seed)
+{
+    struct byte_buf kept = {0};
+    char *program = program_generate(seed, seed % 4 == 0), *rest = program, event[32];
+    bool promising = false;
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        if (sscanf(line, "event %*s %31s", event) == 1)
+            note_row("event", event, true);
+        bool wanted =
+            (seed <= WHOLE_PROGRAMS || misses_a_row(line)) && strstr(line, "failed_allocation") == NULL;
+        promising |= wanted;
+        if (wanted || strncmp(line, "servers", 7) == 0 || strncmp(line, "stream", 6) == 0 ||
+            strncmp(line, "consumer", 8) == 0)
+            text_append(&kept, "%s\n", line);
+    }
+    if (promising)
+        (void)program_play(text_append(&kept, "%s", ""), true, NULL);
+    buf_free(&kept);
+    free(program);
+}
+
+/* A row counts when a program really sends it. */
 static void programs_draw_every_row(void)
 {
     const struct route *route;
@@ -146,18 +177,9 @@ static void programs_draw_every_row(void)
     for (unsigned kind = 0; kind < EVENT_KINDS; kind++)
         note_row("event", event_name((enum event_kind)kind), false);
     sim_conn_observer = observe;
-    unsigned played = 0;
-    for (uint64_t seed = 1; seed <= SEEDS_TO_DRAW_ALL && missing_rows(NULL) > 0; seed++) {
-        char *program = program_generate(seed, seed % 4 == 0);
-        for (unsigned kind = 0; kind < EVENT_KINDS; kind++) {
-            const char *name = event_name((enum event_kind)kind);
-            note_row("event", name, strstr(program, text_of(" %s {", name)) != NULL);
-        }
-        if (strstr(program, "failed_allocation") == NULL &&
-            (seed % 4 == 0 ? strstr(program, " moves") != NULL : missing_rows(program) > 0))
-            played += program_play(program, true, NULL).steps > 0;
-        free(program);
-    }
+    uint64_t seed = 0;
+    while (seed < SEEDS_TO_DRAW_ALL && (seed < WHOLE_PROGRAMS || misses_a_row(NULL)))
+        play(++seed);
     sim_conn_observer = NULL;
     JSON_EACH (row, rows) {
         if (row->truth == is_exempt(row))
@@ -165,7 +187,7 @@ static void programs_draw_every_row(void)
                    row->truth ? "is drawn, and needs no exemption" : "is missing in grammar.c");
         CU_ASSERT(row->truth != is_exempt(row));
     }
-    printf("%u rows, %u programs\n", json_count(rows), played);
+    printf("%u rows, %u programs\n", json_count(rows), (unsigned)seed);
     json_free(rows);
 }
 

@@ -11,7 +11,7 @@
 
 #define SCRIPTS "tests/sim/history/scripts/"
 
-enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, SCHEDULES_TO_SHOW = 20 };
+enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, ATTEMPTS_TO_SHOW = 400 };
 
 static const char *play(uint64_t seed, bool clustered)
 {
@@ -46,17 +46,26 @@ static void programs_pass_on_clusters(void)
 
 /* ---- scripts ---- */
 
-/* Plays a script. Each schedule above 0 gives it another seed, so that it does not depend on one timing. */
-static struct program_result play_script(const char *path, unsigned schedule, bool exemptions)
+/* Returns the script with another value for the last member of that name, unless the value is 0. */
+static const char *with_number(const char *script, const char *member, unsigned value)
+{
+    const char *at = NULL;
+    for (const char *next = script; (next = strstr(next, member)) != NULL;)
+        at = next += strlen(member);
+    if (at == NULL || value == 0)
+        return script;
+    return text_of("%.*s%u%s", (int)(at - script), script, value, at + strspn(at, "0123456789"));
+}
+
+/* Plays a script, with its own seed and dice where these are 0. */
+static struct program_result play_script(const char *path, unsigned seed, unsigned dice, bool exemptions)
 {
     size_t size;
     char *script = json_read_file(path, &size);
-    const char *seed = script != NULL ? strstr(script, "\"seed\":") : NULL;
-    if (seed == NULL)
-        return (struct program_result){.failure = "the script is missing, or has no seed"};
-    seed += strlen("\"seed\":");
-    struct program_result r =
-        program_play(text_of("%.*s%.0u%s", (int)(seed - script), script, schedule, seed), exemptions, NULL);
+    if (script == NULL)
+        return (struct program_result){.failure = "the script is missing"};
+    struct program_result r = program_play(
+        with_number(with_number(script, "\"seed\":", seed), "\"dice\":", dice), exemptions, NULL);
     free(script);
     return r;
 }
@@ -67,7 +76,7 @@ static void saved_scripts_pass(void)
     CU_ASSERT_FATAL(glob(SCRIPTS "*.txt", 0, NULL, &files) == 0);
     for (size_t i = 0; i < files.gl_pathc * SCHEDULES; i++) {
         const struct program_result r =
-            play_script(files.gl_pathv[i / SCHEDULES], (unsigned)(i % SCHEDULES), false);
+            play_script(files.gl_pathv[i / SCHEDULES], (unsigned)(i % SCHEDULES), 0, false);
         if (r.failure[0] != '\0')
             printf("%s, schedule %zu: %s\n", files.gl_pathv[i / SCHEDULES], i % SCHEDULES, r.failure);
         CU_ASSERT(r.failure[0] == '\0' && r.steps > 0);
@@ -75,14 +84,23 @@ static void saved_scripts_pass(void)
     globfree(&files);
 }
 
+/* Returns whether a defect's script shows it. Any change of the server moves the write or allocation that an
+ * event hits, so later attempts also give the last event other dice. */
+static bool shows_defect(const char *name)
+{
+    bool shown = false;
+    for (unsigned n = 0; n < ATTEMPTS_TO_SHOW && !shown; n++)
+        shown = play_script(text_of(SCRIPTS "defects/%s.txt", name), n, n < 20 ? 0 : 4 * n, true).exemption ==
+                name;
+    return shown;
+}
+
 static void each_exempt_defect_still_exists(void)
 {
     const char *name;
     bool defect;
     for (unsigned n = 0; (name = program_exemption(n, &defect)) != NULL; n++) {
-        bool shown = !defect;
-        for (unsigned schedule = 0; schedule < SCHEDULES_TO_SHOW && !shown; schedule++)
-            shown = play_script(text_of(SCRIPTS "defects/%s.txt", name), schedule, true).exemption == name;
+        bool shown = !defect || shows_defect(name);
         if (!shown)
             printf("defects/%s.txt does not show its defect. If that is fixed, delete the exemption and move "
                    "the script up.\n",

@@ -23,6 +23,8 @@ static const char *const uncompared[] = {
     "*/delivered/stream_seq", "*/ack_floor/stream_seq", "*/reset_seq", "*/midge_ordering", "*/midge_blocked_keys",
     /* The bytes of a torn record are reported as lost, although it was never acknowledged. */
     "*/state/lost",
+    /* The views compare each stream, and know what a mirror may skip. */
+    "/0/streams/*/state",
     /* A trace counts the servers that a message passes. */
     "*Nats-Trace-Hop",
     /* A mirror may reply to a direct get in place of its origin. */

@@ -9,10 +9,21 @@ enum { FEATURES_MAX = 96, PRODUCTIONS_MAX = 512, STEPS = 40, GENERATOR_STREAM = 
 struct generator {
     struct rng rng;
     bool on[FEATURES_MAX];
-    bool enabled[PRODUCTIONS_MAX];
+    unsigned factor[PRODUCTIONS_MAX]; /* of the weight; 0: the production is not enabled */
     unsigned counter;
     struct byte_buf line, program;
 };
+
+/* Returns the feature's first row. */
+static size_t feature_named(slice name)
+{
+    size_t f = 0;
+    while (!slice_eq_str(name, program_features[f].name)) {
+        if (program_features[++f].name == NULL)
+            json_die(text_of("the grammar names an unknown feature: %s", name.ptr));
+    }
+    return f;
+}
 
 static bool holds(const struct generator *g, const char *when)
 {
@@ -20,13 +31,7 @@ static bool holds(const struct generator *g, const char *when)
         bool wanted = *when != '!';
         when += !wanted;
         len = strcspn(when, " ");
-        size_t f = 0;
-        while (program_features[f].name != NULL &&
-               !slice_eq_str(slice_make(when, len), program_features[f].name))
-            f++;
-        if (program_features[f].name == NULL)
-            json_die(text_of("the grammar names an unknown feature: %s", when));
-        if (g->on[f] != wanted)
+        if (g->on[feature_named(slice_make(when, len))] != wanted)
             return false;
     }
     return true;
@@ -54,7 +59,7 @@ static void expand(struct generator *, slice text);
 
 static bool offers(const struct generator *g, size_t row, slice symbol)
 {
-    return g->enabled[row] && program_grammar[row].symbol[0] == (char)symbol.ptr[0] &&
+    return g->factor[row] > 0 && program_grammar[row].symbol[0] == (char)symbol.ptr[0] &&
            slice_eq_str(symbol, program_grammar[row].symbol);
 }
 
@@ -65,8 +70,9 @@ static void expand_one(struct generator *g, slice symbol)
     for (size_t row = 0; program_grammar[row].symbol != NULL; row++) {
         if (!offers(g, row, symbol))
             continue;
-        total += program_grammar[row].weight;
-        if (rng_below(&g->rng, total) < program_grammar[row].weight)
+        unsigned weight = g->factor[row] * program_grammar[row].weight;
+        total += weight;
+        if (rng_below(&g->rng, total) < weight)
             chosen = program_grammar[row].text;
     }
     expand(g, slice_str(chosen));
@@ -147,14 +153,18 @@ char *program_generate(uint64_t seed, bool clustered)
     text_append(&g.program, "# Features:");
     for (size_t f = 1; program_features[f].name != NULL; f++) {
         assert(f < FEATURES_MAX);
-        g.on[f] = rng_below(&g.rng, 100) < program_features[f].percent && holds(&g, program_features[f].when);
-        if (g.on[f])
-            text_append(&g.program, " %s", program_features[f].name);
+        bool *on = &g.on[feature_named(slice_str(program_features[f].name))];
+        if (*on || rng_below(&g.rng, 100) >= program_features[f].percent ||
+            !holds(&g, program_features[f].when))
+            continue;
+        *on = true;
+        text_append(&g.program, " %s", program_features[f].name);
     }
     text_append(&g.program, "\n");
     for (size_t row = 0; program_grammar[row].symbol != NULL; row++) {
         assert(row < PRODUCTIONS_MAX);
-        g.enabled[row] = holds(&g, program_grammar[row].when);
+        if (holds(&g, program_grammar[row].when))
+            g.factor[row] = rng_below(&g.rng, 7) == 0 ? 4 : 1;
     }
     expand(&g, SLICE_LIT("&opening"));
     for (unsigned i = 0; i < STEPS; i++)

@@ -7,6 +7,7 @@
  *    ^        the name of the line's stream in lower case, which begins its subjects
  *    '  ;     a double quote; the end of a line
  *
+ * Each seed also makes a few productions four times as likely.
  * Surplus commas are dropped. steps.c lists the verbs, and the <placeholders> that a play replaces.
  *
  * A duration either outlasts the program or needs the feature "timers". The steps of such a program happen in
@@ -20,7 +21,6 @@
 /* clang-format off */
 const struct feature program_features[] = {
     {"cluster", 0, ""}, /* set by the caller */
-    {"timers", 40, ""},
     {"invalid", 30, ""},
 
     /* Streams */
@@ -32,6 +32,9 @@ const struct feature program_features[] = {
     {"ttl", 45, "!tier !counter"},
     {"markers", 50, "ttl"},
     {"schedules", 40, "!tier !counter"},
+    {"timers", 20, ""},
+    {"timers", 60, "schedules"},
+    {"timers", 20, "ttl"},
     {"rollup", 35, "!counter"},
     {"atomic", 50, ""},
     {"fast", 30, ""},
@@ -46,7 +49,8 @@ const struct feature program_features[] = {
     {"mirror", 25, ""},
     {"source", 30, ""},
     {"second_origin", 40, "source"},
-    {"chain", 40, "source"},
+    {"chain", 50, "source"},
+    {"ids", 50, "source"},
     {"own_feeder", 15, "source"},
     {"locks", 12, ""},
     {"update", 50, ""},
@@ -115,6 +119,7 @@ const struct production program_grammar[] = {
     {"step", 36, "", "~change"},
     {"step", 7, "", "publish ~inlet pipelined [~messages]"},
     {"step", 1, "!counter", "publish ~inlet pipelined [{'subject':'~subject','data':'r%','times':(4|9|40)}]"},
+    {"step", 2, "", "publish ~inlet pipelined [{~content,'times':(2|6)}]"},
     {"step", 4, "fast", "publish ~inlet fast(|_strict)(||_eob|_gap) [~messages]"},
     {"step", 14, "", "fetch ~who - {&pull}"},
     {"step", 8, "", "ack ~who ~verdict {'first':(0|0|?),'count':(1|2|99)}"},
@@ -122,7 +127,7 @@ const struct production program_grammar[] = {
     {"step", 3, "dead", "api ~who CONSUMER.(REDRIVE|REDRIVE|RELEASE).@ {&redrive}"},
     {"step", 7, "queries", "~query"},
     {"step", 3, "invalid", "~invalid"},
-    {"step", 4, "timers", "tick S - {};(|~event)"},
+    {"step", 4, "timers", "tick S - {};(|~event|~event)"},
     {"step", 4, "tier", "sleep S - {'ms':700}"},
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
@@ -131,7 +136,7 @@ const struct production program_grammar[] = {
 
     /* A change is one request, which takes effect whole or not at all. */
     {"change", 30, "", "publish ~inlet each [{~content,&expectation}]"},
-    {"change", 10, "atomic", "publish ~inlet (atomic|atomic|atomic_eob) [~messages]"},
+    {"change", 15, "atomic", "publish ~inlet (atomic|atomic|atomic_eob) [~messages]"},
     {"change", 12, "", "ack ~who ~verdict {'first':(0|?)}"},
     {"change", 8, "", "consumer ~who (durable|durable|durable|named|legacy|filtered|create) {&consumer}"},
     {"change", 2, "", "drop ~who - {}"},
@@ -157,7 +162,7 @@ const struct production program_grammar[] = {
     {"replicas", 1, "new_disks", "3"},
     {"inlet", 6, "", "S"},
     {"inlet", 2, "second_origin", "T"},
-    {"inlet", 2, "chain", "G"},
+    {"inlet", 4, "chain", "G"},
     {"stream", 6, "", "~inlet"},
     {"stream", 2, "mirror", "M"},
     {"stream", 2, "source", "G"},
@@ -251,7 +256,7 @@ const struct production program_grammar[] = {
     {"message", 1, "", "{~content}"},
     {"content", 20, "!counter", "'subject':'~subject','data':'m%',&header,&lifetime"},
     {"content", 20, "counter", "'subject':'~subject','Nats-Incr':'(+1|+?|-?|+99999999999999999999)',&header"},
-    {"content", 3, "schedules", "'subject':'^.t.(0|1|2)','data':'m%','Nats-Schedule-Target':'~subject',~due,&schedule"},
+    {"content", 5, "schedules", "'subject':'^.t.(0|1|2)','data':'m%','Nats-Schedule-Target':'~subject',~due,&schedule"},
     {"content", 1, "schedules", "'subject':'~subject','Nats-Schedule-Next':'purge','Nats-Scheduler':'^.t.(0|1|2)'"},
 
     {"header", 50, "ids", "'Nats-Msg-Id':'id(0|1|2|3|%|%)'"},
@@ -295,6 +300,7 @@ const struct production program_grammar[] = {
     {"consumer", 10, "", "'sample_freq':'(100|50)'"},
     {"consumer", 10, "", "'description':'d%','replay_policy':'instant'"},
     {"consumer", 10, "", "'inactive_threshold':" HOUR},
+    {"consumer", 8, "timers", "'inactive_threshold':36" SECONDS},
     {"consumer", 10, "!new_disks !interest !workqueue", "'num_replicas':1"},
     {"consumer", 40, "memory", "'mem_storage':true"},
     {"consumer", 15, "pause", "~pause"},
@@ -386,7 +392,7 @@ const struct production program_grammar[] = {
     {"bad_stream", 1, "", "'metadata':{'midge.(tier.local_bytes|tier.recover|tier.take_over|tier.x|order_by)':'x'}"},
     {"bad_consumer", 1, "", "('ack_policy':'x'|'opt_start_seq':3|'max_waiting':-1|'flow_control':true|'max_batch':-1)"},
     {"bad_consumer", 1, "", "('filter_subjects':['s.>','s.a.x']|'deliver_subject':'a.*'|'priority_groups':['a b'])"},
-    {"bad_consumer", 1, "", "('direct':true|'direct':true,'sourcing':true|'num_replicas':-1|'sample_freq':'x')"},
+    {"bad_consumer", 1, "", "('direct':true|'sourcing':true,'max_batch':-1,'max_waiting':-1|'num_replicas':-1|'sample_freq':'x')"},
     {"bad_consumer", 1, "", "'metadata':{'midge.(order_by|look_ahead|dead_letter|stop_key|expire_after|x)':'*'}"},
     {"bad_header", 1, "", "'Nats-(TTL|Rollup|Incr|Schedule|Schedule-Next|Scheduler|Expected-Last-Sequence)':'x'"},
     {"bad_header", 1, "", "'Nats-Schedule':'@daily','Nats-Schedule-(Target|Source|TTL|Rollup|Time-Zone)':'*'"},

@@ -118,7 +118,8 @@ static bool was_consumed(const struct absence *a)
     bool passed = false, awaited = false;
     bool subject_known = a->message->digest != 0 || json_get(a->config, "subject_transform") == NULL;
     JSON_EACH (consumer, a->stream->consumers) {
-        bool beyond = json_u64(json_at(consumer, "delivered.stream_seq")) >= a->message->seq;
+        bool beyond = json_u64(json_at(consumer, "delivered.stream_seq")) >= a->message->seq ||
+                      json_u64(json_at(consumer, "config.opt_start_seq")) > a->message->seq;
         passed |= beyond;
         awaited |= !beyond && subject_known && consumer_matches(a, consumer);
     }
@@ -136,9 +137,9 @@ static bool (*const causes[])(const struct absence *) = {
 
 static void report(struct world *w, const struct stream_view *s, const char *kind, const struct stored *m)
 {
-    run_report(w->run, s->name, kind,
-               text_of("message %llu %s in the %s", (unsigned long long)m->seq, json_show(m->shown),
-                       w == &w->run->subject ? "subject" : "reference"));
+    run_report(
+        w->run, s->name, kind,
+        text_of("message %llu %s in the %s", (unsigned long long)m->seq, json_show(m->shown), world_name(w)));
 }
 
 static void explain_absence(struct world *w, const struct stream_view *s, struct stored *m)
@@ -210,6 +211,8 @@ void ledger_served(struct world *w, const struct stream_view *s, struct stored *
     if (digest == m->digest)
         return;
     struct json *shown = message_decoded(message);
+    if (json_get(shown, "Nats-Marker-Reason") != NULL)
+        run_remark(w->run, text_of("%s has new markers", s->name));
     const char *published = json_text_at(m->shown, "data"); /* a counter is published without data */
     if (m->digest != 0 || (published[0] != '\0' && !json_is_at(shown, "data", published)) ||
         !js_time_read(slice_str(json_text_at(message, "time")), &time))

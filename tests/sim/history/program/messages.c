@@ -172,7 +172,8 @@ static void hold(struct world *w, const char *consumer, const char *reply, uint6
     unsigned i = 0;
     while (i < w->held_count && (w->held[i].seq != seq || strcmp(w->held[i].consumer, consumer) != 0))
         i++;
-    if (i == HELD_MAX || json_is_at(world_consumer(w, consumer), "config.ack_policy", "none"))
+    if (i == HELD_MAX || json_is_at(world_consumer(w, consumer), "config.ack_policy", "none") ||
+        json_is_at(world_consumer(w, consumer), "config.ack_policy", "flow_control"))
         return;
     w->held_count += i == w->held_count;
     w->held[i].seq = seq;
@@ -202,6 +203,8 @@ static bool collect(struct world *w, unsigned inbox, int64_t most, int64_t timeo
             json_assign(shown, "delivery",
                         text_of("{\"seq\":%llu,\"count\":%llu,\"number\":%llu}", seq, count, consumer_seq));
             hold(w, target, m->reply, seq);
+            if (count > 1)
+                run_remark(w->run, text_of("%s redelivers", world_name(w)));
         }
         if (m->status >= 500)
             json_assign(shown, "error", text_of("{\"err_code\":%u}", m->status));

@@ -10,8 +10,6 @@
 #define DIFFERENCE_TIMEOUT (1500 * MS)
 /* Work that is not done after this time is blocked, as a dead letter is without its stream. */
 #define WORK_TIMEOUT (2200 * MS)
-/* A mirror or source that has not found its origin so long after a disturbance is stopped. */
-#define ATTACH_TIMEOUT (25 * SECOND)
 /* With timers, a step begins within the first time of a tick, and timers fire after the second. */
 #define STEPS_BEGIN_BY   (10 * SECOND)
 #define TIMERS_FIRE_FROM (13 * SECOND)
@@ -96,7 +94,8 @@ static bool await_agreement(struct run *run, struct finding *f)
     int64_t ready = world_now(&run->subject);
     for (int64_t pause = AFTERMATH; !run->ended; pause += pause < SECOND ? 3 * pause : 0) {
         run_sleep(run, pause);
-        bool at_rest = await_rest(&run->subject, &ready) == AT_REST;
+        /* Work that only the subject has not done is a finding, unless a trouble has made it start again. */
+        bool at_rest = await_rest(&run->subject, &ready) == AT_REST || !run->has_trouble;
         if (run->comparing)
             at_rest &= await_rest(&run->reference, &ready) == AT_REST;
         note_overrun(run, ready);
@@ -111,8 +110,16 @@ static bool await_agreement(struct run *run, struct finding *f)
 void run_converge(struct run *run)
 {
     struct finding f;
-    if (!await_agreement(run, &f))
+    if (!await_agreement(run, &f)) {
+        if (world_stream(&run->subject, f.target)->count > world_stream(&run->reference, f.target)->count)
+            run_remark(run, "subject has more");
+        if (world_stream(&run->subject, f.target)->seen_through ==
+            world_stream(&run->reference, f.target)->seen_through)
+            run_remark(run, "same last sequence");
         run_report(run, f.target, "state", f.details);
+    }
+    if (divergence_take_count() > 0)
+        run_report(run, run->step.target, "diverged", "a server has deleted its replica of a stream");
 }
 
 /* ---- requests ---- */
@@ -138,9 +145,16 @@ static bool lacks_a_reply(const struct json *replies)
  * Any other reply is an answer, and must be the right one. */
 static bool is_inconclusive(const struct json *replies)
 {
-    static const char *const causes[] = {
-        "memory",  "no space left",       "insufficient",      "temporarily unavailable",
-        "offline", "batch is incomplete", "too many inflight", "cannot check"};
+    static const char *const causes[] = {"memory",
+                                         "no space left",
+                                         "insufficient",
+                                         "temporarily unavailable",
+                                         "offline",
+                                         "batch is incomplete",
+                                         "too many inflight",
+                                         "cannot check",
+                                         "could not be written",
+                                         "earlier write failed"};
     JSON_EACH (reply, replies) {
         for (size_t i = 0; i < COUNT(causes); i++) {
             if (strstr(json_text_at(reply, "error.description"), causes[i]) != NULL)
@@ -200,6 +214,8 @@ static void play_with_trouble(struct run *run)
     bool of_stream = strcmp(run->step.verb, "stream") == 0 || strcmp(run->step.verb, "delete") == 0;
     disturb_end(run, of_stream ? run->step.target : "");
     if (!await_agreement(run, &f)) {
+        if (run->log != NULL)
+            fprintf(run->log, "            it has had an effect: %s %s\n", f.target, f.details);
         json_free(perform(&run->reference));
     } else if (run->comparing) {
         begin_attempt(run);
@@ -265,13 +281,13 @@ static void play_request(struct run *run, const struct verb *verb)
     begin_step(run);
     if (run->has_trouble && (verb->traits & VERB_SILENT) == 0) {
         play_with_trouble(run);
-        run->has_trouble = false;
     } else {
         struct json *found = perform(&run->subject);
         run->scope = scope_of(run, verb, found);
         check_replies(run, found);
     }
     run_converge(run);
+    run->has_trouble = run->has_trouble && (verb->traits & VERB_SILENT) != 0;
 }
 
 static void play_step(struct run *run, struct step step)
@@ -335,6 +351,7 @@ struct program_result program_play(const char *program, bool exemptions, FILE *l
     world_check_replicas(&run.subject);
     world_destroy(&run.subject);
     world_destroy(&run.reference);
+    (void)divergence_take_count(); /* the next run begins at 0 */
     buf_free(&run.trace);
     free(copy);
     return run.result;

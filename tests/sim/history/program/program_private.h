@@ -4,6 +4,7 @@
  *    generate.c    expands that grammar for a seed
  *    play.c        plays each step in both worlds, and waits until they agree
  *    world.c       the servers of a world, their health and their replicas
+ *    divergence.c  notices a replica that its server replaces
  *    steps.c       the table of verbs, and the steps that are API requests
  *    messages.c    the steps that publish, fetch and acknowledge
  *    disturb.c     applies events (sim/events.h) to the subject
@@ -24,6 +25,8 @@
 
 #define REPLY_TIMEOUT (4 * SECOND)
 #define TICK          (60 * SECOND)
+/* A mirror or source finds its origin within this time after a disturbance. */
+#define ATTACH_TIMEOUT (25 * SECOND)
 
 /* A stream is named by one of these letters, and comes after the streams that feed it. */
 #define STREAM_NAMES "STMGHRD"
@@ -31,7 +34,8 @@ enum { STREAMS = sizeof STREAM_NAMES - 1, ALL_STREAMS = (1 << STREAMS) - 1, HELD
 
 /* ---- grammar.c ---- */
 
-/* `when` is a list of features that must be on, or with "!" off. */
+/* A feature is on if any of its rows is drawn. `when` is a list of features that must be on, or with "!" off.
+ */
 struct feature {
     const char *name;
     unsigned percent; /* of the seeds that meet `when` */
@@ -128,6 +132,7 @@ void run_converge(struct run *);
 /* The world takes over `settings`. */
 void world_create(struct world *, struct run *, struct json *settings, uint64_t seed);
 void world_destroy(struct world *);
+const char *world_name(const struct world *);
 int64_t world_now(const struct world *);
 void world_sleep(struct world *, int64_t ns);
 struct sim_conn *world_conn(struct world *);
@@ -141,6 +146,10 @@ bool world_is_whole(const struct world *);
 void world_await_health(struct world *, const char *uncertain);
 /* Checks that the replicas of each stream and consumer report the same state. */
 void world_check_replicas(struct world *);
+
+/* ---- divergence.c ---- */
+/* Returns how many replicas have diverged since the last call. */
+unsigned divergence_take_count(void);
 
 /* ---- steps.c and messages.c ---- */
 enum verb_trait {

@@ -154,7 +154,8 @@ static void perform_drop(struct world *w, const struct step *step, struct json *
 static void perform_api(struct world *w, const struct step *step, struct json *replies)
 {
     int len = (int)strcspn(step->word, "@");
-    if (strstr(step->word, "RESET") != NULL)
+    if (strstr(step->word, "RESET") != NULL ||
+        strstr(step->word, "REDRIVE") != NULL) /* their acks may get no reply */
         forget_deliveries(w, step->target);
     (void)call(w, text_of("%.*s%s", len, step->word, step->word[len] == '@' ? step->target : ""),
                w->request->first != NULL ? json_show(w->request) : "", replies);

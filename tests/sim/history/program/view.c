@@ -119,24 +119,30 @@ static enum unrest worse(enum unrest a, enum unrest b)
 /* `feed` is the info of a mirror or a source. */
 static enum unrest unrest_of_feed(struct world *w, const struct stream_view *s, const struct json *feed)
 {
-    if (feed == NULL || !world_stream(w, json_text_at(feed, "name"))->exists ||
-        json_true_at(s->info, "config.sealed"))
+    if (feed == NULL || json_true_at(s->info, "config.sealed"))
         return AT_REST;
+    if (!world_stream(w, json_text_at(feed, "name"))->exists) {
+        run_remark(w->run, text_of("%s lacks its origin", s->name));
+        return AT_REST;
+    }
     if (sim_error_of(feed) == 10225) {
         run_remark(w->run, text_of("%s stopped", s->name));
         return AT_REST;
     }
     int64_t silent = json_int_at(feed, "active");
-    if (silent < 0 || silent > world_now(w) - w->disturbed_at)
+    if (silent < 0 || silent > world_now(w) - w->disturbed_at) {
+        if (world_now(w) - w->disturbed_at >= ATTACH_TIMEOUT)
+            run_remark(w->run, text_of("%s is detached", s->name));
         return UNREST_DETACHED;
+    }
     return json_get(feed, "midge_problem") != NULL || json_get(feed, "error") != NULL ? UNREST_WORKING
                                                                                       : AT_REST;
 }
 
 static enum unrest unrest_of_consumer(const struct world *w, const struct json *info)
 {
-    if (json_int_at(info, "num_ack_pending") > 0 && json_int_at(info, "config.ack_wait") < world_now(w) &&
-        world_now(w) - w->disturbed_at < LEADER_WARM_UP)
+    if (json_int_at(info, "num_ack_pending") > 0 && world_now(w) > TICK &&
+        json_true_at(w->settings, "timers") && world_now(w) - w->disturbed_at < LEADER_WARM_UP)
         return UNREST_WORKING;
     bool copying = strncmp(info->key, "JS_", 3) == 0 && json_int_at(info, "num_ack_pending") > 0;
     return copying || json_int_at(info, "midge_dead_letter.pending") > 0 ? UNREST_WORKING : AT_REST;

@@ -78,6 +78,11 @@ void world_destroy(struct world *w)
     json_free(w->request);
 }
 
+const char *world_name(const struct world *w)
+{
+    return w == &w->run->subject ? "subject" : "reference";
+}
+
 int64_t world_now(const struct world *w)
 {
     return sched_now(sim_server_sched(w->servers[0]));
