@@ -112,8 +112,9 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
     char path[DISK_PATH_MAX], context[2 * JS_NAME_MAX + 2];
     struct meta_file file = {0};
     struct js_failure why = {0};
-    struct found_consumer *c = calloc(1, sizeof *c);
-    struct hash_key key = hash_key_consumer(slice_str(stream), slice_str(name));
+    const slice directory = slice_str(name);
+    struct found_consumer *c = calloc(1, sizeof *c + directory.len);
+    struct hash_key key = hash_key_consumer(slice_str(stream), directory);
     int n = snprintf(context, sizeof context, "%s.%s", stream, name);
     bool ok = c != NULL && files_path(path, dir, name) && n < (int)sizeof context &&
               load_document(a, path, &key, slice_make(context, (size_t)n), false, &file) &&
@@ -124,6 +125,9 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
         *a.no_memory |=
             c == NULL || file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     meta_free(&file);
+    /* The Go server drops the name from the file of an ephemeral consumer that it has recovered. */
+    if (ok && c->name.len == 0)
+        c->name = slice_make(memcpy(c + 1, name, directory.len), directory.len);
     if (ok)
         return c;
     free(c);

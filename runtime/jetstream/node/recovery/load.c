@@ -289,6 +289,11 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
             c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, slice_str(list.names[i]));
         if (c == NULL)
             continue;
+        if (why == NULL && meta_consumer(m, c->name) != NULL) {
+            log_wrn(account.log, "Consumer '%.*s' has a second directory in \"%s\"", LOG_SLICE(c->name), obs);
+            stored_free_consumers(c);
+            continue;
+        }
         c->next = all;
         all = c;
         if (why == NULL && c->offline[0] != 0) {
