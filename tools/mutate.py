@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""mutate.py [--seed N] [--count N] [--type release|asan] [--only N,N...]: how many small faults does the gate catch?
+"""mutate.py [OPTION...]: how many small faults does the gate catch?
 
 Draws mutations in the parts that hold or guard users' data: an `if` with its condition negated, or a call that is
 dropped. All are compiled into one copy of HEAD in build/mutate, and the variable MUTANTS switches them on.
 
 A first run of the gate, with none on, records which test reaches which mutation. Then each test, the quickest first,
 runs with all surviving mutations that it reaches. After a failure the set is halved, so a mutation counts as caught
-only if a test fails with that one alone. The log names the test, and ends with the survivors.
+only if a test fails with that one alone. The log names the test, and ends with the survivors. A test that takes
+four times as long as in the first run counts as hanging, so the machine's load must not rise meanwhile.
 """
 import argparse
 import concurrent.futures
@@ -96,8 +97,9 @@ class Trial:
         self.reached: dict[str, set[int]] = {}
         self.seconds: dict[str, float] = {}
 
-    def tests(self) -> list[str]:
-        listing = subprocess.check_output([*self.ctest, "-N", "-LE", "soak", "-E", BLIND_TESTS], text=True)
+    def tests(self, pattern: str) -> list[str]:
+        command = [*self.ctest, "-N", "-LE", "soak", "-R", pattern, "-E", BLIND_TESTS]
+        listing = subprocess.check_output(command, text=True)
         return re.findall(r"Test +#\d+: (\S+)$", listing, re.M)
 
     def passes(self, test: str, seconds: float, **env: str) -> bool:
@@ -132,6 +134,7 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=100, choices=range(1, 1001), metavar="1..1000")
     parser.add_argument("--type", default="release", choices=("release", "asan"), help="only asan notices every leak")
     parser.add_argument("--only", help="try only the mutations with these numbers")
+    parser.add_argument("--tests", default=".", help="run only the tests whose name matches")
     options = parser.parse_args()
     subprocess.run([TOP / "tests/prepare.sh", "gate"], check=True)
     os.environ.setdefault("NATS_SERVER", str(TOP / "build/peer/nats-server"))
@@ -139,7 +142,7 @@ def main() -> None:
     tried = {int(number) for number in options.only.split(",")} if options.only else set(range(options.count))
     trial = Trial(options.type, mutations, set(tried))
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        list(pool.map(trial.survey, trial.tests()))
+        list(pool.map(trial.survey, trial.tests(options.tests)))
         quickest_first = sorted(trial.seconds, key=lambda test: trial.seconds[test])
         list(pool.map(lambda test: trial.hunt(test, trial.reached[test]), quickest_first))
     for number in sorted(trial.alive):
