@@ -248,15 +248,24 @@ static bool is_in_chain(STACK_OF(X509) * chain, const X509 *x)
     return false;
 }
 
+/* Returns whether the issuer's path length allows the intermediates of the chain. As in Go, those with their
+ * issuer's name count too. OpenSSL skips them. */
+static bool allows_path(X509 *issuer, STACK_OF(X509) * chain)
+{
+    long most = X509_get_pathlen(issuer);
+    return most < 0 || sk_X509_num(chain) - 1 <= most;
+}
+
 /* Appends x and its signers up to a trusted one, each with a reference. Returns false, with the chain
  * unchanged, if it finds no such path among the peer's certificates within `*budget` signature checks. */
 static bool extend_chain(X509_STORE_CTX *store, STACK_OF(X509) * chain, X509 *x, int *budget)
 {
     STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(store);
     X509 *trusted;
-    if (sk_X509_num(chain) == CHAIN_MAX || X509_add_cert(chain, x, X509_ADD_FLAG_UP_REF) != 1)
+    if (sk_X509_num(chain) == CHAIN_MAX || !allows_path(x, chain) ||
+        X509_add_cert(chain, x, X509_ADD_FLAG_UP_REF) != 1)
         return false;
-    if (find_issuer(&trusted, store, x) && sk_X509_push(chain, trusted) > 0)
+    if (find_issuer(&trusted, store, x) && allows_path(trusted, chain) && sk_X509_push(chain, trusted) > 0)
         return true;
     X509_free(trusted);
     for (int i = 0; i < sk_X509_num(sent) && *budget > 0; i++) {

@@ -168,6 +168,10 @@ static void signatures_decide_the_chain_and_not_names(void)
         {REFUSED, {{"a", "a", 1, 2, NO_CA}, {"a", "a", 2, 3, CA}, {"a", "a", 3, 2, CA}}},
         {REFUSED,
          {{"c", "c", 1, 2, NO_CA}, {"c", "b", 2, 3, CA}, {"b", "a", 3, 0, "CA:TRUE,pathlen:0", LATE_END}}},
+        {REFUSED,
+         {{"c", "b", 1, 2, NO_CA}, {"b", "b", 2, 3, CA}, {"b", "a", 3, 0, "CA:TRUE,pathlen:0", LATE_END}}},
+        {FULL,
+         {{"c", "b", 1, 2, NO_CA}, {"b", "b", 2, 3, CA}, {"b", "a", 3, 0, "CA:TRUE,pathlen:1", LATE_END}}},
     };
     EVP_PKEY *keys[4];
     for (int i = 0; i < 4; i++)
