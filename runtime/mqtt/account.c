@@ -4,6 +4,7 @@
 #include "mqtt/reaper.h"
 #include "mqtt/retained.h"
 
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -127,6 +128,45 @@ static void log_creating(const struct mqtt_account *a, int64_t replicas)
             LOG_SLICE(a->account->name), domain);
 }
 
+struct stream_info {
+    struct stream_subjects {
+        struct codec_json_strings subjects;
+    } config;
+    bool has_config;
+};
+static const struct codec_json_field subjects_fields[] = {
+    CODEC_JSON_FIELD(struct stream_subjects, subjects, "subjects", CODEC_JSON_T_STRINGS, 0),
+};
+static const struct codec_json_table subjects_table =
+    CODEC_JSON_TABLE("server.StreamConfig", struct stream_subjects, subjects_fields);
+static const struct codec_json_field info_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct stream_info, config, has_config, "config", 0, &subjects_table),
+};
+static const struct codec_json_table info_table =
+    CODEC_JSON_TABLE("server.StreamInfo", struct stream_info, info_fields);
+
+/* The stream of the sessions takes only the subjects of the domain in which it was created, so the records
+ * keep that name after a change of the domain. No session exists yet; takeover.c reads the token under the
+ * lock. */
+static void adopt_token(struct mqtt_account *a, slice json)
+{
+    uint8_t room[4 * MQTT_NAME];
+    struct codec_arena arena = codec_arena_on(room, sizeof room);
+    const struct codec_json_options options = {.arena = &arena};
+    struct codec_json_error error;
+    struct stream_info info = {.has_config = false};
+    if (!codec_json_read(&info_table, &info, json, &options, &error) || info.config.subjects.count != 1)
+        return;
+    slice subject = info.config.subjects.items[0], rest = slice_from(subject, strlen(specs[0].subjects)),
+          domain;
+    if (!slice_starts(subject, slice_str(specs[0].subjects)) || !codec_subject_token(&rest, &domain) ||
+        !slice_eq_str(rest, ">") || codec_subject_has_wildcard(domain))
+        return;
+    pthread_mutex_lock(&a->lock);
+    snprintf(a->token, sizeof a->token, "%.*s.", LOG_SLICE(domain));
+    pthread_mutex_unlock(&a->lock);
+}
+
 static void on_retained_stream(struct mqtt_account *a, const char *error)
 {
     if (error != NULL)
@@ -157,6 +197,8 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
                  mqtt_error_text(&answer.error, why));
     if (ok)
         compare_replicas(a, &specs[b->at], answer.config.replicas);
+    if (ok && b->at == 0)
+        adopt_token(a, r->data);
     if (ok && answer.state.messages > 0) {
         a->had_records = a->had_records || strcmp(specs[b->at].name, "$MQTT_sess") == 0;
         a->had_staged = a->had_staged || strcmp(specs[b->at].name, "$MQTT_qos2in") == 0;

@@ -198,6 +198,15 @@ static void send_reply(void *ctx)
     free(r);
 }
 
+/* A request can arrive while another loop is opening the account, which may change the token. */
+static bool is_our_token(struct mqtt_account *a, slice token)
+{
+    pthread_mutex_lock(&a->lock);
+    bool same = slice_eq_str(token, a->token);
+    pthread_mutex_unlock(&a->lock);
+    return same;
+}
+
 bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m)
 {
     if (m->subject.len < sizeof PREFIX + MQTT_HASH + 3 || !slice_starts(m->reply, SLICE_LIT(PREFIX)))
@@ -213,10 +222,10 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
     memcpy(r->subject, m->reply.ptr, m->reply.len);
     if (slice_eq_str(request, "PR.verify"))
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
-    if (slice_starts(request, SLICE_LIT(WILL_REQUEST)) && slice_eq_str(m->data, a->token) &&
+    if (slice_starts(request, SLICE_LIT(WILL_REQUEST)) && is_our_token(a, m->data) &&
         mqtt_reaper_end_delay(a->reaper, slice_from(request, sizeof WILL_REQUEST - 1), &r->waiter))
         return true;
-    if (!handover || !slice_eq_str(m->data, a->token) ||
+    if (!handover || !is_our_token(a, m->data) ||
         !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter)) {
         r->was_not_open = handover;
         mqtt_wake(&r->waiter);
@@ -228,8 +237,8 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
 
 static bool is_our_domain(const struct mqtt_account *a, slice domain)
 {
-    size_t n = strlen(a->token);
-    return slice_eq(domain, slice_make(a->token, n > 0 ? n - 1 : 0)); /* without its dot */
+    return slice_eq(domain,
+                    a->has_domain ? slice_str(a->domain) : client_settings(a->host->clients)->info.domain);
 }
 
 /* [any loop] $MQTT.JSA.<node>.SP.<hash>.<token> */

@@ -733,6 +733,28 @@ def test_mqtt_sessions(p):
     assert p.json("stream", "info", "$MQTT_msgs")["state"]["midge_queues"]["count"] == 0
 
 
+def subscribed_device(port, present=0):
+    """Connects the lasting session d1, which has a filter with QoS 1."""
+    s = socket.create_connection(("127.0.0.1", port), timeout=60)
+    s.sendall(b"\x10\x0e\0\x04MQTT\x04\0\0\0\0\x02d1")
+    assert s.recv(4, socket.MSG_WAITALL) == b"\x20\x02" + bytes([present, 0])
+    s.sendall(b"\x82\x08\0\x01\0\x03a/b\x01")
+    assert s.recv(5) == b"\x90\x03\0\x01\x01"
+    return s
+
+
+def test_mqtt_session_outlasts_its_domain(p):
+    if p.program == GO:  # The Go server refuses logins after such a change.
+        return
+    port = p.port()
+    for present, domain in (0, ", domain: a"), (1, ", domain: b"), (1, ""):
+        server, _ = p.serve(f"jetstream {{ store_dir: js{domain} }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
+        subscribed_device(port, present).close()
+        assert [s["id"] for s in p.json("mqtt", "ls")] == ["d1"]
+        server.terminate()
+        assert server.wait() == 0
+
+
 def test_mqtt_groups(p):
     if p.program == GO:  # The Go server has no shared subscriptions.
         return

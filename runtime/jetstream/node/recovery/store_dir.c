@@ -146,7 +146,7 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
     if (found->recorded && found->owner.server.len > 0 && !slice_eq(found->owner.domain, self.domain))
         log_wrn(n->options.log,
                 "The JetStream domain has changed from \"%.*s\" to \"%.*s\". Streams and consumers stay, but "
-                "MQTT clients start new sessions",
+                "MQTT clients start new sessions if their streams were created without a domain",
                 LOG_SLICE(found->owner.domain), LOG_SLICE(self.domain));
     storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
     enum store_rc rc =
