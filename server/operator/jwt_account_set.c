@@ -159,6 +159,8 @@ static const char *load_one(struct jwt_account_set *s, struct resolver *r, slice
     if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT) || account.len != CODEC_NKEY_PUBLIC)
         return "will only fetch valid account keys";
     struct jwt *t = resolver_load(r, account, now, err);
+    if (t == NULL && strcmp(err, RESOLVER_MISSING) != 0)
+        log_limited(s->log, LOG_WRN, "Account [%.*s] cannot be used: %s", LOG_SLICE(account), err);
     if (t == NULL)
         return err;
     const char *why = take(s, t, account, now);

@@ -126,21 +126,59 @@ static void path_of(const struct resolver *r, slice name, const char *end, char 
     snprintf(path, DISK_PATH_MAX, "%s/%.*s%s", r->dir, (int)name.len, (const char *)name.ptr, end);
 }
 
-static uint8_t *read_file(struct disk *disk, const char *path, uint64_t most, size_t *len)
+/* Returns 0, or a negative errno with *text NULL. The caller frees *text. */
+static int read_file(struct disk *disk, const char *path, uint64_t most, uint8_t **text, size_t *len)
 {
     struct disk_file *f;
     struct disk_stat st;
-    if (disk_open(disk, path, DISK_READ, &f) < 0)
-        return NULL;
-    uint8_t *text = disk_file_stat(f, &st) == 0 && st.size <= most ? malloc((size_t)st.size + 1) : NULL;
-    ssize_t n = text == NULL ? -1 : disk_pread(f, text, (size_t)st.size, 0);
+    *text = NULL;
+    int rc = disk_open(disk, path, DISK_READ, &f);
+    if (rc < 0)
+        return rc;
+    ssize_t n = disk_file_stat(f, &st);
+    if (n == 0 && st.size > most)
+        n = -EFBIG;
+    uint8_t *bytes = n == 0 ? malloc((size_t)st.size + 1) : NULL;
+    if (n == 0)
+        n = bytes == NULL ? -ENOMEM : disk_pread(f, bytes, (size_t)st.size, 0);
     disk_close(f);
     if (n < 0) {
-        free(text);
-        return NULL;
+        free(bytes);
+        return (int)n;
     }
+    *text = bytes;
     *len = (size_t)n;
-    return text;
+    return 0;
+}
+
+/* Like read_file, but returns 0 with *text NULL if the account has no file that can hold a JWT. */
+static int read_account(const struct resolver *r, slice account, uint8_t **text, size_t *len)
+{
+    char path[DISK_PATH_MAX];
+    *text = NULL;
+    if (!is_dir_resolver(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
+        account.len != CODEC_NKEY_PUBLIC)
+        return 0;
+    path_of(r, account, ".jwt", path);
+    int rc = read_file(r->disk, path, JWT_MAX, text, len);
+    return rc == -ENOENT || rc == -EFBIG ? 0 : rc;
+}
+
+/* [any thread] Sets *out to the JWT in the account's file, or to NULL if that holds none of this account.
+ * Returns false if the file could not be read. */
+static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
+{
+    char err[JWT_ERROR_MAX] = "";
+    uint8_t *text;
+    size_t len = 0;
+    int rc = read_account(r, account, &text, &len);
+    *out = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
+    free(text);
+    if (*out != NULL && !slice_eq((*out)->subject, account)) {
+        jwt_unref(*out);
+        *out = NULL;
+    }
+    return rc == 0 && strcmp(err, "out of memory") != 0;
 }
 
 /* Whole or not at all: under another name first. */
@@ -194,6 +232,16 @@ bool resolver_keeps(const struct resolver *r, const struct jwt *t)
     return k != NULL && memcmp(k->hash, t->hash, sizeof k->hash) == 0;
 }
 
+/* Indexes the account's file if the start could not read it. Returns false if it is still unreadable. It may
+ * hold newer revocations, so only a push may replace it. */
+static bool index_file(struct resolver *r, slice account, int64_t now)
+{
+    struct jwt *t = NULL;
+    bool ok = find(r, account) != NULL || (read_jwt(r, account, &t) && (t == NULL || note(r, t, NULL, now)));
+    jwt_unref(t);
+    return ok;
+}
+
 /* `kept` is the text where somebody has it already; or NULL. */
 static const char *save(struct resolver *r, slice text, struct jwt_text *kept, const struct jwt *t,
                         bool merge, int64_t now)
@@ -215,6 +263,8 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
 
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now)
 {
+    if (merge && !index_file(r, t->subject, now))
+        return "the stored JWT could not be read";
     return save(r, text, NULL, t, merge, now);
 }
 
@@ -283,9 +333,10 @@ static int read_deletions(struct resolver *r)
     int rc = disk_stat(r->disk, path, &st);
     if (rc < 0)
         return rc == -ENOENT ? 0 : rc;
-    uint8_t *text = read_file(r->disk, path, DELETIONS_FILE_MAX, &len);
-    if (text == NULL)
-        return -EIO;
+    uint8_t *text;
+    rc = read_file(r->disk, path, DELETIONS_FILE_MAX, &text, &len);
+    if (rc < 0)
+        return rc;
     for (slice rest = slice_make(text, len); rc == 0 && rest.len > 0;) {
         const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
         slice line = end == NULL ? rest : slice_first(rest, (size_t)(end - rest.ptr));
@@ -329,23 +380,17 @@ static int on_file(void *ctx, const char *name, bool is_dir)
     return 0;
 }
 
-/* [any thread] What is no token of the account that names it loses its name. */
+/* [any thread] Completes the entry from its file, or clears its account if the file yields no JWT. */
 static void look_into(void *ctx, size_t i)
 {
     struct resolver *r = ctx;
     struct kept *k = &r->list[i];
-    slice account = slice_make(k->account, CODEC_NKEY_PUBLIC);
-    char path[DISK_PATH_MAX], err[JWT_ERROR_MAX];
-    size_t len = 0;
-    path_of(r, account, ".jwt", path);
-    uint8_t *text = read_file(r->disk, path, JWT_MAX, &len);
-    struct jwt *t = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
-    if (t != NULL && slice_eq(t->subject, account))
+    struct jwt *t;
+    if (read_jwt(r, slice_make(k->account, CODEC_NKEY_PUBLIC), &t) && t != NULL)
         describe(k, t);
     else
         k->account[0] = '\0';
     jwt_unref(t);
-    free(text);
 }
 
 static int read_folder(struct resolver *r, int64_t now)
@@ -390,6 +435,8 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
 {
     struct jwt t = {.subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
     memcpy(t.hash, p->hash, sizeof t.hash);
+    if (p->is_for_account && !index_file(r, t.subject, now))
+        return NULL; /* The other accounts can serve, and resolver_load reports this one. */
     if (p->is_for_account && is_dir_resolver(r) && resolver_has(r, t.subject) &&
         resolver_issued(r, t.subject) == t.issued)
         return NULL; /* The file may have been pushed within the same second. */
@@ -443,19 +490,15 @@ enum opt_resolver_kind resolver_kind(const struct resolver *r)
 
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
 {
-    char path[DISK_PATH_MAX];
-    if (!is_dir_resolver(r) || !codec_nkey_is(account, CODEC_NKEY_ACCOUNT) ||
-        account.len != CODEC_NKEY_PUBLIC)
-        return NULL;
-    path_of(r, account, ".jwt", path);
-    return read_file(r->disk, path, JWT_MAX, len);
+    uint8_t *text;
+    return read_account(r, account, &text, len) == 0 ? text : NULL;
 }
 
 struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
 {
     struct kept *k = find(r, account);
     size_t len = 0;
-    snprintf(err, RESOLVER_ERROR_MAX, "account missing");
+    snprintf(err, RESOLVER_ERROR_MAX, RESOLVER_MISSING);
     if (k != NULL)
         k->used = now;
     if (!is_dir_resolver(r)) {
@@ -464,7 +507,11 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
             snprintf(err, RESOLVER_ERROR_MAX, "out of memory");
         return t;
     }
-    uint8_t *text = resolver_text(r, account, &len); /* it may have been put there by hand */
+    char why[ERRTEXT_MAX];
+    uint8_t *text;
+    int rc = read_account(r, account, &text, &len); /* The index lacks a file that was added by hand. */
+    if (rc < 0)
+        snprintf(err, RESOLVER_ERROR_MAX, "cannot read the account's file: %s", errtext(rc, why));
     struct jwt *t = text == NULL ? NULL : jwt_read_kind(slice_make(text, len), JWT_ACCOUNT, err);
     free(text);
     return t;

@@ -16,6 +16,7 @@
 #include "server/operator/deletions.h"
 
 enum { RESOLVER_ERROR_MAX = JWT_ERROR_MAX };
+#define RESOLVER_MISSING "account missing" /* resolver_load's error if nothing is stored */
 
 struct resolver;
 

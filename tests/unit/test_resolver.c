@@ -135,6 +135,45 @@ static void test_of_one_second(void)
     jwt_unref(all[1].token);
 }
 
+static int open_without_reads(struct disk *d, const char *path, int flags, struct disk_file **out)
+{
+    (void)d;
+    return flags & DISK_WRITE ? disk_open(disk_posix(), path, flags, out) : -EIO;
+}
+
+static void test_only_a_push_replaces_an_unreadable_file(void)
+{
+    char dir[] = "/tmp/midge-resolver.XXXXXX", err[RESOLVER_ERROR_MAX];
+    struct made all[] = {make_named(1, 0, "pushed"), make_named(1, 0, "preloaded")};
+    struct opt_preload preload = {.account = all[1].token->subject, .text = jwt_text_new(whole(&all[1]))};
+    struct disk_ops ops = *disk_posix()->ops;
+    struct disk disk = {&ops};
+    CU_ASSERT_FATAL(mkdtemp(dir) != NULL && opt_preload_read(&preload));
+    const struct opt_operator o = {.resolver = {.kind = OPT_RESOLVER_FULL, .dir = slice_str(dir)},
+                                   .preloads = &preload,
+                                   .preload_count = 1};
+    ops.open = open_without_reads;
+    for (int start = 0; start < 2; start++) {
+        struct resolver *r = resolver_open(&o, start == 0 ? disk_posix() : &disk, 1000, err);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(r);
+        CU_ASSERT_EQUAL(resolver_keeps(r, all[1].token), start == 0);
+        CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
+        resolver_close(r);
+    }
+    struct resolver *r = resolver_open(&o, &disk, 1000, err);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(r);
+    CU_ASSERT_PTR_NOT_NULL(resolver_save(r, whole(&all[1]), all[1].token, true, 1000));
+    CU_ASSERT_PTR_NULL(resolver_load(r, preload.account, 1000, err));
+    CU_ASSERT_PTR_NOT_NULL(strstr(err, "cannot read"));
+    ops.open = disk_posix()->ops->open;
+    all[1].token->issued--;
+    CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[1]), all[1].token, true, 1000));
+    CU_ASSERT(resolver_keeps(r, all[0].token));
+    resolver_close(r);
+    jwt_text_unref(preload.text);
+    clean(dir, all, 2);
+}
+
 /* The more accounts are in use, the more come along with those that are wanted. */
 static void test_ahead(void)
 {
@@ -261,6 +300,7 @@ static void test_activations_are_read_once(void)
 static const struct unit_test tests[] = {UNIT_TEST(test_deletions_converge),
                                          UNIT_TEST(test_activations_are_read_once),
                                          UNIT_TEST(test_ahead),
+                                         UNIT_TEST(test_only_a_push_replaces_an_unreadable_file),
                                          UNIT_TEST(test_expired),
                                          UNIT_TEST(test_cache),
                                          UNIT_TEST(test_of_one_second),
