@@ -8,6 +8,7 @@
 
 #include "jetstream/queues/wire.h"
 #include "mqtt/topic.h"
+#include "store/format/hash.h"
 
 #define SESSIONS "$MQTT_sess"
 
@@ -231,19 +232,47 @@ static void run_ls(void)
         output_table_print(&t, "No sessions");
 }
 
-/* Asks the servers for the account's connections with this client ID. */
-static bool is_connected(slice id)
+/* Fails unless this reply to CONNZ lists no connection. Returns whether it is from the server `origin`. */
+static bool check_connections(slice reply, slice origin)
 {
-    slice inbox = connection_inbox();
+    char hash[8];
+    if (json_get_int(api_check(reply, SLICE_LIT("the list of connections")), "data.num_connections") > 0)
+        cli_fail(CLI_FAILED, "the client %s is connected; its session can be ended after it has left",
+                 operand(0));
+    hash_name8(json_get_text(reply, "server.name"), hash);
+    return slice_eq(origin, slice_make(hash, sizeof hash));
+}
+
+/* Returns false for "no responders". Fails after the timeout. */
+static bool await_connections(slice inbox, struct nats_message *m)
+{
+    if (!connection_await(inbox, m, connection_deadline()))
+        cli_fail(CLI_NO_REPLY, "the client %s may be connected: its server does not reply", operand(0));
+    return m->status != STATUS_NO_RESPONDERS;
+}
+
+/* Asks the servers for the account's connections with this client ID. If the record shows no disconnect, the
+ * server that wrote it must reply, or be gone. */
+static void need_disconnected(slice id, slice record)
+{
+    slice inbox = connection_inbox(), origin = json_get_text(record, "origin");
+    bool settled = json_get_int(record, "connected") == 0 || json_get_int(record, "left") != 0;
     struct nats_message m;
     connection_publish(SLICE_LIT("$SYS.REQ.ACCOUNT.PING.CONNZ"), inbox, SLICE_EMPTY,
                        json_set(SLICE_LIT("{}"), "mqtt_client", json_of_text(id)));
-    for (int64_t deadline = connection_deadline(); connection_await(inbox, &m, deadline) && m.status == 0;
-         deadline = cli_now() + CLI_SECOND / 2) {
-        if (json_get_int(m.payload, "data.num_connections") > 0)
-            return true;
+    if (!await_connections(inbox, &m)) {
+        cli_note("a server without a system account does not report whether the client is connected");
+        return;
     }
-    return false;
+    do
+        settled |= check_connections(m.payload, origin);
+    while (connection_await(inbox, &m, cli_now() + CLI_SECOND / 2));
+    if (!settled) /* A running server subscribes to this subject, and ignores the request of a client. */
+        connection_publish(
+            connection_subject(cli_str(cli_format("$MQTT.JSA.%.*s.PR.alive", CLI_S(origin))), false), inbox,
+            SLICE_EMPTY, SLICE_EMPTY);
+    while (!settled && await_connections(inbox, &m))
+        settled = check_connections(m.payload, origin);
 }
 
 static void delete_consumer(const char *stream, slice name)
@@ -309,9 +338,7 @@ static void run_rm(void)
     const struct stored session = find_session(id);
     slice record = session.json, address = SLICE_EMPTY;
     output_confirm("end the MQTT session %s, with its queued messages", operand(0));
-    if (is_connected(id))
-        cli_fail(CLI_FAILED, "the client %s is connected; its session can be ended after it has left",
-                 operand(0));
+    need_disconnected(id, record);
     for (struct json_walk w = json_walk_of(json_get(record, "cons")); json_next(&w);)
         delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));
     for (struct stored membership = {0}; next_membership(&session, &membership);)

@@ -755,6 +755,30 @@ def test_mqtt_session_outlasts_its_domain(p):
         assert server.wait() == 0
 
 
+def test_mqtt_rm_needs_a_reply_of_the_clients_server(p):
+    if p.program == GO:
+        return
+    port, leaf_port = p.port(), p.port()
+    _, hub = p.serve(f"jetstream {{ store_dir: js, domain: hub }}\nleafnodes {{ listen: 127.0.0.1:{leaf_port} }}")
+    edge, _ = p.serve(f"mqtt {{ listen: 127.0.0.1:{port}, js_domain: hub }}\n"
+                      f'leafnodes {{ remotes: [{{url: "nats://127.0.0.1:{leaf_port}"}}] }}', "edge")
+
+    def succeeds(*args):
+        return subprocess.run([MIDGE, *args, "--timeout", "2s"], env=p.env, capture_output=True).returncode == 0
+    while not succeeds("stream", "ls", "--js-domain", "hub"):
+        time.sleep(0.1)
+    p.env["NATS_URL"] = f"127.0.0.1:{hub}"
+    with subscribed_device(port):
+        edge.send_signal(signal.SIGSTOP)
+        p.run("mqtt", "rm", "d1", "-f", "--timeout", "2s", code=NO_REPLY)
+        assert [s["id"] for s in p.json("mqtt", "ls")] == ["d1"]
+        edge.kill()
+        edge.wait()
+    while p.json("mqtt", "ls") and not succeeds("mqtt", "rm", "d1", "-f"):
+        time.sleep(0.1)
+    assert p.json("mqtt", "ls") == []
+
+
 def test_mqtt_groups(p):
     if p.program == GO:  # The Go server has no shared subscriptions.
         return
