@@ -4,6 +4,7 @@
 
 #include "base/s2.h"
 #include "store/consumer_store.h"
+#include "store/file/span.h"
 #include "store/files.h"
 #include "store/meta_file.h"
 #include "store/msg_ttl.h"
@@ -462,7 +463,11 @@ static enum store_rc check_tar(struct restore *r)
     struct file_store_options o = r->opt.store;
     o.dir = r->opt.staging;
     o.hooks = (struct store_hooks){0};
-    enum store_rc rc = file_store_open(&o, &r->store); /* encrypts it where that is wanted */
+    enum store_rc rc = span_check(r->disk, o.dir, name);
+    if (rc == STORE_TOO_MANY)
+        return fail(r, rc, "message blocks span too many sequences");
+    if (rc == STORE_OK)
+        rc = file_store_open(&o, &r->store); /* encrypts it where that is wanted */
     struct store_lost lost[1];
     size_t count = 0;
     uint64_t bytes = 0;

@@ -1,6 +1,7 @@
 /* Restores of what anybody may have made: nothing but a whole stream comes of them, in its place or not at
  * all. */
 #include "restore_rig.h"
+#include "store/format/record.h"
 
 /* covers: ST-234 */
 static void test_extended_headers(void)
@@ -254,11 +255,42 @@ static void test_parts_of_a_consumer(void)
     stop(&r);
 }
 
+/* Makes a tar backup whose block has message 1, and a record of that kind at `last`. */
+static void backup_with_gap(struct byte_buf *b, enum record_kind kind, uint64_t last)
+{
+    uint8_t block[128];
+    const slice name = SLICE_LIT("S");
+    const struct hash_key key = hash_key_block(name, 1);
+    size_t len = record_encode_message(block, &key, 1, NOW, name, SLICE_EMPTY, name);
+    len += kind == RECORD_MESSAGE
+               ? record_encode_message(block + len, &key, last, NOW, name, SLICE_EMPTY, name)
+               : record_encode_mark(block + len, &key, kind, last, NOW);
+    pax_meta(b, "", "{\"name\":\"S\"}", hash_key_of(name));
+    pax_entry(b, "msgs/1.blk", slice_make(block, len));
+    tar_end(b);
+}
+
+static void test_gap_within_a_block(void)
+{
+    for (enum record_kind kind = RECORD_MESSAGE; kind <= RECORD_TOMBSTONE; kind++) {
+        struct rig r;
+        struct byte_buf huge = {0}, large = {0};
+        start(&r, 1);
+        backup_with_gap(&huge, kind, 1100000000);
+        check_refused(&r, &huge, "message blocks span too many sequences");
+        backup_with_gap(&large, kind, 5000000);
+        CU_ASSERT_EQUAL(restore(&r, &large), STORE_OK);
+        buf_free(&large);
+        stop(&r);
+    }
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_extended_headers), UNIT_TEST(test_bad_extended_headers),
-    UNIT_TEST(test_sizes_that_lie),   UNIT_TEST(test_subjects_that_cannot_be),
-    UNIT_TEST(test_far_sequences),    UNIT_TEST(test_names_in_a_configuration),
-    UNIT_TEST(test_any_bytes),        UNIT_TEST(test_parts_of_a_consumer),
+    UNIT_TEST(test_extended_headers),   UNIT_TEST(test_bad_extended_headers),
+    UNIT_TEST(test_sizes_that_lie),     UNIT_TEST(test_subjects_that_cannot_be),
+    UNIT_TEST(test_far_sequences),      UNIT_TEST(test_names_in_a_configuration),
+    UNIT_TEST(test_any_bytes),          UNIT_TEST(test_parts_of_a_consumer),
+    UNIT_TEST(test_gap_within_a_block),
 };
 
 UNIT_MAIN("store restore", tests)
