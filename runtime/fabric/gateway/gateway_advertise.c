@@ -5,6 +5,7 @@
  * servers and leaf nodes; not what other clusters want. */
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/gateway/gateway_view.h"
+#include "fabric/link/interest_line.h"
 
 #include <stdlib.h>
 
@@ -34,16 +35,6 @@ static bool set_stage(struct gateway *g, const struct account_link *at, enum sta
 
 /* ---- lines ---- */
 
-static void write_event(struct gateway *g, struct touched *t, const struct codec_fabric_event *e, size_t room)
-{
-    struct outbox *o = &g->link.conn.out;
-    outbox_lock(o);
-    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
-    if (at != NULL)
-        outbox_put(o, codec_fabric_encode(CODEC_GATEWAY, e, at, room), t);
-    outbox_unlock(o);
-}
-
 static void write_interest(struct gateway *g, struct touched *t, slice account, slice subject, slice queue,
                            bool wanted)
 {
@@ -51,7 +42,7 @@ static void write_interest(struct gateway *g, struct touched *t, slice account, 
         .kind = wanted ? CODEC_FABRIC_SUB : CODEC_FABRIC_UNSUB,
         .verb = wanted ? CODEC_VERB_RS_ADD : CODEC_VERB_RS_DEL,
         .interest = {.account = account, .subject = subject, .queue = queue, .weight = 1}};
-    write_event(g, t, &e, account.len + subject.len + queue.len + 32);
+    interest_line_write(&g->link, t, &e, account.len + subject.len + queue.len);
 }
 
 static void write_account(struct gateway *g, struct touched *t, slice account, bool wanted)
@@ -59,7 +50,7 @@ static void write_account(struct gateway *g, struct touched *t, slice account, b
     const struct codec_fabric_event e = {.kind = wanted ? CODEC_FABRIC_ACCOUNT_ADD : CODEC_FABRIC_ACCOUNT_DEL,
                                          .verb = wanted ? CODEC_VERB_A_ADD : CODEC_VERB_A_DEL,
                                          .text = account};
-    write_event(g, t, &e, account.len + 32);
+    interest_line_write(&g->link, t, &e, account.len);
 }
 
 static void write_command(struct gateway *g, struct touched *t, slice account, uint8_t command)

@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "fabric/link/interest_key.h"
+#include "fabric/link/interest_line.h"
 
 #include <assert.h>
 #include <midge/subject.h>
@@ -348,13 +349,7 @@ static void write_line(struct leaf *f, struct touched *t, slice subject, slice q
         .interest = {.subject = subject,
                      .queue = queue,
                      .weight = number > UINT32_MAX ? UINT32_MAX : (uint32_t)number}};
-    struct outbox *o = &f->link.conn.out;
-    size_t room = subject.len + queue.len + 32;
-    outbox_lock(o);
-    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
-    if (at != NULL)
-        outbox_put(o, codec_fabric_encode(CODEC_LEAF, &e, at, room), t);
-    outbox_unlock(o);
+    interest_line_write(&f->link, t, &e, subject.len + queue.len);
 }
 
 /* Advertises what differs from what the connection has received. The caller holds a->lock. */

@@ -1,5 +1,6 @@
 /* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
 #include "fabric/leaf/leaf_hooks.h"
+#include "fabric/link/interest_line.h"
 
 static void write_line(struct route *r, struct touched *t, const struct account *a,
                        const struct adverts_key *k, uint64_t number)
@@ -15,13 +16,7 @@ static void write_line(struct route *r, struct touched *t, const struct account 
                      .subject = k->subject,
                      .queue = k->queue,
                      .weight = number > UINT32_MAX ? UINT32_MAX : (uint32_t)number}};
-    struct outbox *o = &r->link.conn.out;
-    size_t room = k->origin.len + a->name.len + k->subject.len + k->queue.len + 32;
-    outbox_lock(o);
-    uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
-    if (at != NULL)
-        outbox_put(o, codec_fabric_encode(CODEC_ROUTE, &e, at, room), t);
-    outbox_unlock(o);
+    interest_line_write(&r->link, t, &e, k->origin.len + a->name.len + k->subject.len + k->queue.len);
 }
 
 /* Makes the route's own loop close it. The next connection advertises all interest again. */
