@@ -25,6 +25,11 @@ enum store_rc store_list_subjects(struct store *s, slice filter, struct subject_
                                   subject_index_fn fn, void *ctx)
 {
     struct subject_index *x = s->ops->index(s);
+    struct store_state st = {0};
+    if (x == NULL)
+        store_state(s, &st);
+    if (st.num_subjects > 0) /* A tier allocates its index on demand. */
+        return STORE_NO_MEMORY;
     bool done = x == NULL || subject_index_walk(x, filter, w, budget, fn, ctx);
     spend(budget, FILTER_COST);
     return w->at.failed ? STORE_NO_MEMORY : done ? STORE_OK : STORE_MORE;
