@@ -473,6 +473,12 @@ void call_reply(struct js_call *call, struct codec_out *out)
 
 void call_refuse(struct js_call *call)
 {
+    /* The requester of js_api_describe would list an error as an info. Without a reply it lists the asset as
+     * missing. */
+    if (call->route->type[0] == '\0') {
+        call_drop(call);
+        return;
+    }
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
