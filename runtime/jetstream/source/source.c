@@ -327,11 +327,13 @@ static bool find_shared_origins(struct sourcing *s, int64_t now)
 bool sourcing_update(struct sourcing *s, int64_t now)
 {
     struct stream_config *old = s->config, *config = copy_config(s->options.stream);
+    if (config == NULL)
+        return false;
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL)
             s->slots[i]->wanted = false;
     }
-    bool ok = config != NULL && want_all(s, config);
+    bool ok = want_all(s, config);
     bool changed = ok && drop_unwanted(s, old);
     ok = ok && find_shared_origins(s, now);
     for (size_t i = 0; !ok && i < s->count; i++)
