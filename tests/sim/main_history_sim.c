@@ -42,8 +42,11 @@ static void add_to_totals(uint64_t seed, const struct program_result *r)
     totals.steps += r->steps;
     totals.compared += r->compared;
     for (unsigned n = 0; n < EXEMPTIONS_MAX && r->exemption != NULL; n++) {
-        if (program_exemption(n, &defect) == r->exemption && totals.exempted[n]++ == 0)
+        if (strcmp(program_exemption(n, &defect), r->exemption) != 0)
+            continue;
+        if (totals.exempted[n]++ == 0)
             totals.example[n] = seed;
+        break;
     }
 }
 

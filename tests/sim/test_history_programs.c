@@ -89,9 +89,11 @@ static void saved_scripts_pass(void)
 static bool shows_defect(const char *name)
 {
     bool shown = false;
-    for (unsigned n = 0; n < ATTEMPTS_TO_SHOW && !shown; n++)
-        shown = play_script(text_of(SCRIPTS "defects/%s.txt", name), n, n < 20 ? 0 : 4 * n, true).exemption ==
-                name;
+    for (unsigned n = 0; n < ATTEMPTS_TO_SHOW && !shown; n++) {
+        const char *found =
+            play_script(text_of(SCRIPTS "defects/%s.txt", name), n, n < 20 ? 0 : 4 * n, true).exemption;
+        shown = found != NULL && strcmp(found, name) == 0;
+    }
     return shown;
 }
 

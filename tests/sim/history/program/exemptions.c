@@ -23,88 +23,152 @@ struct exemption {
     const char *needs[4]; /* each matches that step or an earlier one that was not refused or skipped */
 };
 
-#define DIFFERS " (reply|state): "
-#define CRASH   "(^event . |during )(kill|power_cut)"
-#define EVENT   "^event . [a-z_]+ |during "
-#define COPIED  "^(stream|update) [MGH] .*'name':'<S>'"
-#define CLUSTER "^servers.*'count'"
-#define EVICTS  "'(max_msgs|max_bytes|max_msgs_per_subject|max_age)':[1-9]|Rollup|Schedule|TTL"
+#define DIFFERS    " (reply|state): "
+#define CRASH      "(^event . |during )(kill|power_cut)"
+#define EVENT      "^event . [a-z_]+ |during "
+#define COPIED     "^(stream|update) [MGH] .*'name':'<S>'"
+#define CLUSTER    "^servers.*'count'"
+#define INACTIVITY "'inactive_threshold':36000000000[,}]"
+#define EVICTS     "'(max_msgs|max_bytes|max_msgs_per_subject|max_age)':[1-9]|Rollup|Schedule|TTL"
 
 /* clang-format off */
 static const struct exemption exemptions[] = {
     /* A timer that is due while its server is away fires late, and perhaps after a later one. */
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
     /* A mirror or source skips what its origin removes before it is copied. */
-    {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)", "\\[[STG] removed a new message]", {EVICTS}},
+    {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
+     "\\[[STG] removed a new message]", {EVICTS}},
     /* The messages of two origins have no order among each other. */
-    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|event G recreate|tick)", {"^stream T"}},
+    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|event G recreate|tick)",
+     {"^stream T"}},
     /* A backup holds messages, and not the IDs of removed ones. */
-    {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)", "^event <S> restore"}},
-    /* As in the Go server, one replica checks a publish's other headers first, and several check its ID first. */
-    {"order-of-publish-checks", ALLOWED, "^. reply: .*'duplicate':true.*not .*err_code", "^publish.*Msg-Id", {CLUSTER}},
+    {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
+     "^event <S> restore"}},
+    /* As in the Go server, one replica checks a publish's other headers first, and several check its ID
+     * first. */
+    {"order-of-publish-checks", ALLOWED, "^. reply: .*'duplicate':true.*not .*err_code", "^publish.*Msg-Id",
+     {CLUSTER}},
     /* A republished message is sent once, without an ack. */
     {"republish-during-trouble", ALLOWED, "^R state: ", "during", {NULL}},
     /* Several requests, or a purge, may be partly done when trouble cuts them short. */
-    {"partly-done", ALLOWED, DIFFERS, "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*'count'|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive", {NULL}},
+    {"partly-done", ALLOWED, DIFFERS,
+     "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
+     {NULL}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)", {NULL}},
-    /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their removals. */
-    {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER, "^(stream|update) <S> .*'discard':'new'"}},
+    /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
+     * removals. */
+    {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
+     "^(stream|update) <S> .*'discard':'new'"}},
     /* Overdue messages go out by their timeouts, but under a new leader by their sequences. */
-    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|delivery/seq)", 
+    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|delivery/seq)",
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
     /* As in the Go server, each update of a mirror takes this field from its origin. */
-    {"mirror-direct-follows-the-origin", ALLOWED, "^M state: /config/mirror_direct", "^event M (restore|scale|move|cancel_move)", {NULL}},
-    /* As in the Go server, a cluster checks a request in another order, and also the replicas of a consumer. */
-    {"two-reasons-to-refuse", ALLOWED, "^. reply: .*err_code.*, not .*err_code", "^publish.*'Nats-.*'Nats-|^publish.*'Nats-TTL':'x'", {CLUSTER}},
+    {"mirror-direct-follows-the-origin", ALLOWED, "^M state: /config/mirror_direct",
+     "^event M (restore|scale|move|cancel_move)", {NULL}},
+    /* As in the Go server, a cluster checks a request in another order, and also the replicas of a
+     * consumer. */
+    {"two-reasons-to-refuse", ALLOWED, "^. reply: .*err_code.*, not .*err_code",
+     "^publish.*'Nats-.*'Nats-|^publish.*'Nats-TTL':'x'", {CLUSTER}},
     {"consumer-replicas-match-the-stream", ALLOWED, " reply: .*10134", "", {"^consumer .*'num_replicas':1"}},
     /* A tiered stream enforces its limits just after a publish. */
-    {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish", {"midge.tier", EVICTS}},
+    {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
+     {"midge.tier", EVICTS}},
     /* Messages that expire together get their markers in any order. */
-    {"order-of-markers", ALLOWED, "^[ST] state: /message/(subject|seq)", "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
-    /* As in the Go server, a full replicated stream needs room for a value beside the one that it replaces. */
-    {"full-stream-refuses-overwrites", ALLOWED, "^. reply: [^ ]* is [^}]*10077", "^publish",
-     {CLUSTER, "<S> .*'discard':'new'", "per_subject':[1-9]|Rollup"}},
-    /* Without memory, a server omits an annotation, and keeps a message that it is not sure about until its next sweep. */
-    {"annotation-without-memory", ALLOWED, " state: /message/.*(Dead-Letter-Detail|Trace-Dest)", "", {"during failed_allocation"}},
-    {"message-kept-without-memory", ALLOWED, "^. state: /message", "during failed_allocation.*\\[subject has more]", {"^(stream|update) <S> .*'(interest|workqueue)'"}},
+    {"order-of-markers", ALLOWED, "^[ST] state: /message/(subject|seq)",
+     "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
+    /* As in the Go server, a full replicated stream needs room for a value beside the one that it
+     * replaces. */
+    {"full-stream-refuses-overwrites", ALLOWED, "^. reply: [^ ]* is [^}]*10077", "^publish", {CLUSTER,
+     "<S> .*'discard':'new'", "per_subject':[1-9]|Rollup"}},
+    /* Without memory, a server omits an annotation, and keeps a message that it is not sure about until its
+     * next sweep. */
+    {"annotation-without-memory", ALLOWED, " state: /message/.*(Dead-Letter-Detail|Trace-Dest)", "",
+     {"during failed_allocation"}},
+    {"message-kept-without-memory", ALLOWED, "^. state: /message",
+     "during failed_allocation.*\\[subject has more]", {"^(stream|update) <S> .*'(interest|workqueue)'"}},
     /* The time without a reader begins anew with each leader, and has a random margin. */
-    {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*'inactive_threshold':36000000000[,}]", "^tick", "^fetch <C>"}},
-    /*ALLOWED*/
+    {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*" INACTIVITY, "^tick",
+     "^fetch <C>|expire_after"}},
+    {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
+    /* A mirror, which may reply to a direct get, stores a message without these headers. */
+    {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
+    /* A mirror need not have passed the sequences that it does not store, so its last one may differ. */
+    {"last-sequence-of-a-mirror", ALLOWED, "^M" DIFFERS, "^(update|api|direct) M.*(last>|'mirror':null|INFO)",
+     {NULL}},
+    /* Core NATS may drop one of several replies. */
+    {"reply-dropped-without-memory", ALLOWED, " reply: ",
+     "^(direct.*(batch|multi_last)|fetch).*during failed_allocation", {NULL}},
+    /* A progress report after the ack wait does not take back a redelivery that this leader has queued. */
+    {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]", {"^tick",
+     "^ack <C> \\+WPI", EVENT}},
+    /* The view cannot list a gap of billions of sequences. */
+    {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
+     {"'first_seq':5000000000"}},
+    /* A consumer that is not durable ends when its only replica is removed. */
+    {"ephemeral-ends-with-its-peer", ALLOWED, "^..C. state:  is null", "^event . (replace_|evacuate)",
+     {"^consumer <C> named"}},
 
+    /* The script of each defect describes it. */
     {"crash-forgets-removed-ids", DEFECT, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)", CRASH}},
-    {"nak-is-forgotten", DEFECT, "^..C. reply: ", "^fetch", {"^ack <C> -NAK |^edit <C> .*deliver_subject", EVENT}},
+    {"source-forgets-dropped-duplicates", DEFECT, "^[GH] state: (/message is .*Msg-Id|/message/|/state)",
+     EVENT, {"^stream <S> .*duplicate_window", "^publish [GT].*Msg-Id|'duplicate_window':31",
+     "^tick|midge.tier|\\[<S> removed"}},
+    {"blocked-source-skips-its-backlog", DEFECT, "^[GH] state: /message", "",
+     {"^stream <S> .*('max_msg_size':[1-9]|'discard':'new')", "^api <S> STREAM.(PURGE|MSG.DEL)", EVENT}},
+    {"nak-is-forgotten", DEFECT, "^..C." DIFFERS, "^(fetch|tick|edit)",
+     {"^ack <C> -NAK |^edit <C> .*deliver_subject", EVENT}},
     {"filter-update-depends-on-restarts", DEFECT, "^..C." DIFFERS, "", {"^edit <C> .*filter_subject", EVENT}},
+    {"filter-update-depends-on-restarts", DEFECT, "^. (lost: |state: /message)", "",
+     {"^edit <S>.*filter_subject", "^(stream|update) <S> .*'interest'"}},
     {"copied-queue-drops-its-backlog", DEFECT, "^. state: /message", EVENT "|^(edit|drop)",
-     {"^stream <S> .*workqueue", COPIED, "^(drop <S>|edit <S>.*filter_subject)"}},
-    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] state: ", "", {"^update [STG] .*retention", "^stream [MGH]"}},
-    {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct",
-     {"^(stream|update) M", "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
+     {"^stream <S> .*workqueue", COPIED, "^(drop <S>|edit <S>.*filter_subject)|" INACTIVITY}},
+    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] (state|lost): ", "", {"^update [STG] .*retention",
+     "^stream [MGH]"}},
+    {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct", {"^(stream|update) M",
+     "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
     {"redriven-message-expires-again", DEFECT, "^(..C.|D|S) state: ", EVENT, {"expire_after", "REDRIVE"}},
-    {"crash-forgets-tiered-ids", DEFECT, "^." DIFFERS, "Msg-Id", {"^(stream|update) <S> .*midge.tier.local", "power_cut"}},
-    {"crash-repeats-a-schedule", DEFECT, "^[ST] state: ", "^(event|tick)|during", {"^publish <S> .*'Nats-Schedule'", "^tick", CRASH}},
-    {"restart-lists-last-messages-anew", DEFECT, "^..C. state: /num_pending", EVENT, {"^consumer <C> .*last_per_subject"}},
-    {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message", EVENT "|^(consumer|edit|drop|ack|fetch)",
-     {"'interest'", "^(stream|update) [MG].*(opt_start_seq|mirror_resume)|last_per_subject"}},
-    {"counter-ignores-removals-in-flight", DEFECT, "^." DIFFERS ".*val", "^publish . (pipelined|fast)", {CLUSTER, "'max_(msgs|bytes)':[1-9]"}},
-    {"ack-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "", 
-     {"^consumer <C> .*'ack_policy':'all'|order_by", "PURGE|MSG.DEL|" EVICTS}},
-    {"rollup-is-not-atomic", DEFECT, "^. state: /message", "^publish.*(Rollup|Schedule).*during (kill|power)", {NULL}},
-    {"mirror-forgets-its-origin", DEFECT, "^[MS] state: /message", "", {"^(event S recreate|delete S)", "\\[M stopped]"}},
-    {"mirror-stops-after-a-restore", DEFECT, "^[MS] state: /message", "", {"^event S restore", "\\[M stopped]"}},
+    {"crash-forgets-tiered-ids", DEFECT, "^." DIFFERS, "Msg-Id", {"^(stream|update) <S> .*midge.tier.local",
+     "power_cut"}},
+    {"crash-repeats-a-schedule", DEFECT, "^[ST] state: ", "^(event|tick)|during",
+     {"^publish <S> .*'Nats-Schedule'", "^tick", CRASH "|^event <S> restore"}},
+    {"restart-lists-last-messages-anew", DEFECT, "^..C. state: /num_pending", EVENT,
+     {"^consumer <C> .*last_per_subject"}},
+    {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message",
+     EVENT "|^(consumer|edit|drop|ack|fetch)", {"'interest'",
+     "^(stream|update) [MG].*(opt_start_seq|mirror_resume)|last_per_subject"}},
+    {"counter-ignores-removals-in-flight", DEFECT, "^." DIFFERS ".*val", "^publish . (pipelined|fast)",
+     {CLUSTER, "'max_(msgs|bytes)':[1-9]"}},
+    {"ack-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "",
+     {"^consumer <C> .*'ack_policy':'all'|order_by|midge.tier", "PURGE|MSG.DEL|" EVICTS}},
+    {"rollup-is-not-atomic", DEFECT, "^. state: /message", "^publish.*(Rollup|Schedule).*during (kill|power)",
+     {NULL}},
+    {"mirror-forgets-its-origin", DEFECT, "^[MS] state: /message", "", {"^(event S recreate|delete S)",
+     "\\[M stopped]"}},
+    {"mirror-forgets-its-origin", DEFECT, "^S lost: ", "", {"^(event S recreate|delete S)", "\\[M stopped]",
+     "'interest'"}},
+    {"mirror-stops-after-a-restore", DEFECT, "^[MS] state: /message", "", {"^event S restore",
+     "\\[M stopped]"}},
     {"dead-letter-outlasts-its-ack", DEFECT, "^D state: /message", "^(ack|tick)", {"REDRIVE", EVICTS, EVENT}},
     {"changed-source-forgets-its-position", DEFECT, "^[SG] state: ", "", {"^update G .*'sources'", EVENT}},
-    {"replicas-refuse-a-marker", DEFECT, "^[ST] state: ", "^tick", {CLUSTER, "marker_ttl", "'discard':'new'"}},
-    {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "", {"^(edit|update) <S>"}},
-    {"assignment-without-memory", DEFECT, "unhealthy: .*meta layer apply error", "", {"during failed_allocation"}},
-    {"reset-estimates-num-pending", DEFECT, "^..C. reply: /0/num_pending", "CONSUMER.RESET", {"filter_subject"}},
-    {"consumer-delete-is-not-atomic", DEFECT, "^. (lost: |state: /message)", "^drop.*during (kill|power).*inconclusive", {"'interest'"}},
-    {"restart-forgets-the-last-id", DEFECT, "^. reply: .*10070", "Expected-Last-Msg-Id", {"midge.tier.local|\\[<S> removed", EVENT}},
-    {"delete-without-memory-is-undone", DEFECT, "^..C. state:  is \\{|^. unhealthy: the list", EVENT, {"^(drop|delete) <C> .*during failed_allocation"}},
-    {"refused-delete-reaches-consumers", DEFECT, "^. state: /message", "MSG.DELETE.*during (failed|full).*inconclusive.*subject has more", {NULL}},
-    /*DEFECT*/
+    {"replicas-refuse-a-marker", DEFECT, "^[ST] state: ", "^tick", {CLUSTER, "marker_ttl",
+     "'discard':'new'"}},
+    {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
+     {"^(edit|update) <S>"}},
+    {"assignment-without-memory", DEFECT, "unhealthy: .*meta layer apply error", "",
+     {"during failed_allocation"}},
+    {"reset-estimates-num-pending", DEFECT, "^..C. reply: /0/num_pending", "CONSUMER.RESET",
+     {"filter_subject"}},
+    {"consumer-delete-is-not-atomic", DEFECT, " (lost|state): ", "^drop.*during (kill|power).*inconclusive",
+     {"'interest'"}},
+    {"restart-forgets-the-last-id", DEFECT, "^. reply: .*10070", "Expected-Last-Msg-Id",
+     {"midge.tier.local|\\[<S> removed", EVENT}},
+    {"delete-without-memory-is-undone", DEFECT, " state: |^. unhealthy: the list",
+     EVENT "|^(stream|consumer) <C> ", {"^(drop|delete) <C> .*during failed_allocation"}},
+    {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
+     "^(publish|api.*MSG.DELETE).*during (failed|full).*\\[it has changed ..C.]", {NULL}},
 };
 /* clang-format on */
 

@@ -115,13 +115,17 @@ static bool consumer_matches(const struct absence *a, const struct json *consume
  * it. Before the first read, a transform leaves the message's subject unknown. */
 static bool was_consumed(const struct absence *a)
 {
-    bool passed = false, awaited = false;
+    /* During a tick, a consumer can move a job to its dead letters and then end for inactivity. */
+    bool passed =
+        strcmp(a->step->verb, "tick") == 0 && json_count(a->stream->consumers) < a->stream->consumers_before;
+    bool awaited = false;
     bool subject_known = a->message->digest != 0 || json_get(a->config, "subject_transform") == NULL;
     JSON_EACH (consumer, a->stream->consumers) {
         bool beyond = json_u64(json_at(consumer, "delivered.stream_seq")) >= a->message->seq ||
                       json_u64(json_at(consumer, "config.opt_start_seq")) > a->message->seq;
         passed |= beyond;
-        awaited |= !beyond && subject_known && consumer_matches(a, consumer);
+        awaited |= !beyond && !json_is_at(consumer, "config.deliver_policy", "last_per_subject") &&
+                   subject_known && consumer_matches(a, consumer);
     }
     return json_is_at(a->config, "retention", "workqueue")
                ? passed

@@ -214,8 +214,7 @@ static void play_with_trouble(struct run *run)
     bool of_stream = strcmp(run->step.verb, "stream") == 0 || strcmp(run->step.verb, "delete") == 0;
     disturb_end(run, of_stream ? run->step.target : "");
     if (!await_agreement(run, &f)) {
-        if (run->log != NULL)
-            fprintf(run->log, "            it has had an effect: %s %s\n", f.target, f.details);
+        run_remark(run, text_of("it has changed %s", f.target));
         json_free(perform(&run->reference));
     } else if (run->comparing) {
         begin_attempt(run);
@@ -253,10 +252,8 @@ static void begin_step(struct run *run)
     if (run->log != NULL)
         fprintf(run->log, "%11.6f %s %s %s %s\n", (double)run->step_began / 1e9, step->verb, step->target,
                 step->word, step->body);
-    for (unsigned i = 0; i < STREAMS; i++) {
-        run->subject.streams[i].last_before = run->subject.streams[i].seen_through;
-        run->reference.streams[i].last_before = run->reference.streams[i].seen_through;
-    }
+    view_begin_step(&run->subject);
+    view_begin_step(&run->reference);
     run->scope = ALL_STREAMS;
     run->result.steps++;
     run->result.compared += run->comparing;

@@ -29,8 +29,8 @@ struct program_result program_play(const char *program, bool exemptions, FILE *l
  * result. */
 char *program_shrink(const char *program, bool exemptions);
 
-/* Returns the name of the n-th exemption, or NULL after the last. *defect says whether it stands for a defect
- * of the server, and not for a freedom that the guarantees leave. */
+/* Returns the name in the n-th row of exemptions, or NULL after the last. Rows may share a name. *defect says
+ * whether it stands for a defect of the server, and not for a freedom that the guarantees leave. */
 const char *program_exemption(unsigned n, bool *defect);
 
 #endif

@@ -78,9 +78,10 @@ struct stream_view {
     struct json *consumers; /* an object with the info of each */
     struct stored *messages;
     unsigned count;
-    uint64_t seen_through; /* its last sequence in the latest view */
-    uint64_t last_before;  /* the same when the step began */
-    bool reread;           /* the next view reads every message again */
+    uint64_t seen_through;     /* its last sequence in the latest view */
+    uint64_t last_before;      /* the same when the step began */
+    unsigned consumers_before; /* their number when the step began */
+    bool reread;               /* the next view reads every message again */
 };
 
 /* A delivery that the client has not settled. */
@@ -190,6 +191,8 @@ struct finding {
 };
 /* Reads every stream, consumer and new message. Fills *why for UNREST_UNAVAILABLE. */
 enum unrest view_read(struct world *, struct finding *why);
+/* Notes the state at the start of a step, with which the ledger compares. */
+void view_begin_step(struct world *);
 /* Forgets all about a stream except whether it exists. */
 void view_forget(struct world *, struct stream_view *);
 /* Returns a message as an object with its subject, data and headers. The caller frees it. */

@@ -210,6 +210,14 @@ enum unrest view_read(struct world *w, struct finding *why)
     return unrest;
 }
 
+void view_begin_step(struct world *w)
+{
+    for (struct stream_view *s = w->streams; s < w->streams + STREAMS; s++) {
+        s->last_before = s->seen_through;
+        s->consumers_before = json_count(s->consumers);
+    }
+}
+
 void view_forget(struct world *w, struct stream_view *s)
 {
     for (unsigned i = 0; i < s->count; i++)
