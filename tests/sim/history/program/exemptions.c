@@ -71,13 +71,13 @@ static const struct exemption exemptions[] = {
     /* As in the Go server, a cluster checks a request in another order, and also the replicas of a
      * consumer. */
     {"two-reasons-to-refuse", ALLOWED, "^. reply: .*err_code.*, not .*err_code",
-     "^publish.*'Nats-.*'Nats-|^publish.*'Nats-TTL':'x'", {CLUSTER}},
+     "^publish.*('Nats-.*'Nats-|Nats-Expected)|^publish.*'Nats-TTL':'x'", {CLUSTER}},
     {"consumer-replicas-match-the-stream", ALLOWED, " reply: .*10134", "", {"^consumer .*'num_replicas':1"}},
     /* A tiered stream enforces its limits just after a publish. */
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
      {"midge.tier", EVICTS}},
     /* Messages that expire together get their markers in any order. */
-    {"order-of-markers", ALLOWED, "^[ST] state: /message/(subject|seq)",
+    {"order-of-markers", ALLOWED, "^[STR] state: /message/(subject|seq|Nats-Last-Sequence)",
      "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
     /* As in the Go server, a full replicated stream needs room for a value beside the one that it
      * replaces. */
@@ -104,6 +104,13 @@ static const struct exemption exemptions[] = {
     /* A progress report after the ack wait does not take back a redelivery that this leader has queued. */
     {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]", {"^tick",
      "^ack <C> \\+WPI", EVENT}},
+    /* The hop of a trace is a header, which counts against max_bytes. */
+    {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update)",
+     {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':1500"}},
+    /* Removals by a copy's acks or by a tier's limits follow a publish, and race with the next one. */
+    {"removal-races-with-a-pipeline", ALLOWED, "^[STR] state: /message",
+     "^publish . (pipelined|fast).*\\[[ST] removed a new message]",
+     {"^stream [MG]|midge.tier", "'(interest|workqueue)'|midge.tier", "republish|'max_(msgs|bytes)"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
@@ -125,7 +132,7 @@ static const struct exemption exemptions[] = {
      {"^edit <S>.*filter_subject", "^(stream|update) <S> .*'interest'"}},
     {"copied-queue-drops-its-backlog", DEFECT, "^. state: /message", EVENT "|^(edit|drop)",
      {"^stream <S> .*workqueue", COPIED, "^(drop <S>|edit <S>.*filter_subject)|" INACTIVITY}},
-    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] (state|lost): ", "", {"^update [STG] .*retention",
+    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] (state|lost): |^. reply: /0/(offset|consumers)", "", {"^update [STG] .*retention",
      "^stream [MGH]"}},
     {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct", {"^(stream|update) M",
      "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
@@ -137,12 +144,24 @@ static const struct exemption exemptions[] = {
     {"restart-lists-last-messages-anew", DEFECT, "^..C. state: /num_pending", EVENT,
      {"^consumer <C> .*last_per_subject"}},
     {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message",
-     EVENT "|^(consumer|edit|drop|ack|fetch)", {"'interest'",
+     EVENT "|^(consumer|edit|drop|ack|fetch|api.*RESET)", {"'interest'",
      "^(stream|update) [MG].*(opt_start_seq|mirror_resume)|last_per_subject"}},
     {"counter-ignores-removals-in-flight", DEFECT, "^." DIFFERS ".*val", "^publish . (pipelined|fast)",
      {CLUSTER, "'max_(msgs|bytes)':[1-9]"}},
     {"ack-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "",
      {"^consumer <C> .*'ack_policy':'all'|order_by|midge.tier", "PURGE|MSG.DEL|" EVICTS}},
+    {"removed-peer-takes-the-only-state", DEFECT, "^..C. state: ",
+     "^event <S> replace_consumer_peer .*'dice':[0-9]*[02468][,}]",
+     {"^consumer <C> .*('num_replicas':1|named)"}},
+    {"filter-update-depends-on-restarts", DEFECT, "^[SD] state: ", "^edit.*filter_subject|it has changed ..C.",
+     {"^edit.*filter_subject", "expire_after|'interest'", EVENT}},
+    {"restored-source-copies-a-queue-again", DEFECT, "^G state: /message.*Stream-Source", CRASH,
+     {"'workqueue'", "^event [ST] restore", "^event G restore"}},
+    {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
+     {"^update <S> .*max_msg_size"}},
+    {"tiered-delete-without-memory-is-undone", DEFECT, "^. resurrected: ", EVENT,
+     {"midge.tier", "^api <S> STREAM.MSG.DELETE.*during failed_allocation"}},
+    {"count-without-memory", DEFECT, "^..C. state: /num_pending", "during failed_allocation", {"filter_subject"}},
     {"rollup-is-not-atomic", DEFECT, "^. state: /message", "^publish.*(Rollup|Schedule).*during (kill|power)",
      {NULL}},
     {"mirror-forgets-its-origin", DEFECT, "^[MS] state: /message", "", {"^(event S recreate|delete S)",

@@ -41,6 +41,7 @@ void run_report(struct run *run, const char *target, const char *kind, const cha
                  text_append(&run->trace, "%s", "") + run->remarks_at);
     else if (run->result.exemption == NULL)
         run->result.exemption = exemption;
+    forget_deliveries(&run->subject, target); /* the consumer may not know them any more */
     run->comparing = false;
     run->ended = exemption == NULL || (strcmp(kind, "reply") != 0 && strcmp(kind, "state") != 0);
 }
