@@ -146,7 +146,7 @@ struct json *json_copy(const struct json *v)
     return copy;
 }
 
-struct json *json_of_text(slice text)
+struct json *json_from_text(slice text)
 {
     struct json *v = json_parse("null");
     v->type = JSON_STRING;

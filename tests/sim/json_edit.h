@@ -31,7 +31,7 @@ unsigned json_count(const struct json *);
 
 /* These return a new value, which the caller owns. */
 struct json *json_copy(const struct json *);
-struct json *json_of_text(slice);
+struct json *json_from_text(slice);
 
 /* Appends a value, which the parent then owns. With a key, it replaces the member of that name. */
 void json_put(struct json *parent, const char *key, struct json *value);

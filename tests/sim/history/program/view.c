@@ -16,19 +16,19 @@ enum { SHOWN_DATA_MAX = 48 };
 struct json *message_as_json(const char *subject, slice headers, slice data)
 {
     struct json *shown = json_parse("{}");
-    json_put(shown, "subject", json_of_text(slice_str(subject)));
+    json_put(shown, "subject", json_from_text(slice_str(subject)));
     if (data.len > SHOWN_DATA_MAX)
         data = slice_str(
             text_of("%.6s, %zu bytes, %llx", data.ptr, data.len, (unsigned long long)hash_bytes(data, 0)));
-    json_put(shown, "data", json_of_text(data));
+    json_put(shown, "data", json_from_text(data));
     char *block = strndup((const char *)slice_ptr(headers), headers.len), *rest = NULL;
     for (char *line = strtok_r(block, "\r\n", &rest); line != NULL; line = strtok_r(NULL, "\r\n", &rest)) {
         char *colon = strchr(line, ':');
         if (strncmp(line, "NATS/1.0 ", 9) == 0) {
-            json_put(shown, "status", json_of_text(slice_str(line + 9)));
+            json_put(shown, "status", json_from_text(slice_str(line + 9)));
         } else if (colon != NULL) {
             *colon = '\0';
-            json_put(shown, line, json_of_text(slice_str(colon + 1 + (colon[1] == ' '))));
+            json_put(shown, line, json_from_text(slice_str(colon + 1 + (colon[1] == ' '))));
         }
     }
     free(block);
