@@ -31,7 +31,7 @@ static struct named *name(struct table *t, slice path)
 {
     struct named *n = table_get(t, path);
     if (n == NULL && (n = calloc(1, sizeof *n + path.len + 1)) != NULL) {
-        memcpy(n->path, path.ptr, path.len);
+        memcpy(n->path, slice_ptr(path), path.len);
         table_put(t, &n->item, slice_make(n->path, path.len));
     }
     return n;

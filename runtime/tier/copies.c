@@ -81,11 +81,12 @@ static enum store_rc read_identity(struct look *l)
     enum store_rc rc = files_path(l->path, l->service->dir, IDENTITY)
                            ? files_read(l->service->env->disk, l->path, DISK_PAGE, &bytes)
                            : STORE_INVALID;
-    struct byte_reader r = byte_reader_of(buf_view(&bytes));
+    const slice content = slice_make(slice_ptr(buf_view(&bytes)), bytes.len);
+    struct byte_reader r = byte_reader_of(content);
     l->id = take_u64(&r);
     l->starts = take_u64(&r);
     bool intact = take_u64(&r) == ~(l->id ^ l->starts) && !r.bad;
-    l->is_foreign = slice_eq_str(buf_view(&bytes), FOREIGN);
+    l->is_foreign = slice_eq_str(content, FOREIGN);
     buf_free(&bytes);
     return rc == STORE_OK && !intact ? STORE_CORRUPT : rc;
 }

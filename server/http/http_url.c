@@ -139,7 +139,7 @@ const char *http_url_resolve(struct http_url *url, slice location)
     const struct url u = url_read(location, URL_REFERENCE);
     if (error != NULL || (!u.has_scheme && !u.has_authority && u.target.len == 0))
         return error;
-    slice path = url_read(slice_str(url->target), URL_TARGET).path;
+    slice path = url_read(slice_make(url->target, strlen(url->target)), URL_TARGET).path;
     if (u.has_scheme)
         error = http_url_parse(location, url);
     else if (u.has_authority)
@@ -149,7 +149,7 @@ const char *http_url_resolve(struct http_url *url, slice location)
     else if (u.path.ptr[0] == '/')
         error = set_target(url, SLICE_EMPTY, u.target);
     else
-        error = set_target(url, slice_first(path, last_offset(path, '/') + 1), u.target);
+        error = set_target(url, slice_make(url->target, last_offset(path, '/') + 1), u.target);
     if (error == NULL)
         remove_dot_segments(url->target);
     return error;

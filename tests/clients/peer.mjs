@@ -4,7 +4,7 @@
 // The clients are those that tests/prepare.sh put under build/npm. The last line is "N passed, N failed".
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
+import { randomInt, webcrypto } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,6 +12,9 @@ import { createRequire } from 'node:module';
 import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+
+// The object store's client needs this global, which Node.js 18 of Debian 12 lacks.
+globalThis.crypto ??= webcrypto;
 
 export const WAIT_MS = 10000;
 const TEST_MS = 120000;

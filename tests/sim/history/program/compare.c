@@ -16,7 +16,7 @@ static const char *const uncompared[] = {
     "*/Nats-Pin-Id", "*/_nats.*",
     /* The account's usage counts replicas, and the requests of events. */
     "/*/memory", "/[0-9]/storage", "/*/reserved_*", "/[0-9]/api", "/[0-9]/consumers", "/[0-9]/total",
-    /* The progress of background work, and counters that begin anew with each leader. */
+    /* The progress of background work, and counters that begin again with each leader. */
     "/mirror", "/sources", "/*[0-9]/mirror", "/*[0-9]/sources", "*/midge_tier", "*/state/consumer_count",
     "*/midge_dead_letter/stored", "*/midge_dead_letter/failures", "*/midge_dead_letter/error", "*/midge_problem",
     /* How far a consumer has read past messages that it does not deliver. */

@@ -89,7 +89,7 @@ static const struct exemption exemptions[] = {
      {"during failed_allocation"}},
     {"message-kept-without-memory", ALLOWED, "^. state: /message",
      "during failed_allocation.*\\[subject has more]", {"^(stream|update) <S> .*'(interest|workqueue)'"}},
-    /* The time without a reader begins anew with each leader, and has a random margin. */
+    /* The time without a reader begins again with each leader, and has a random margin. */
     {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*" INACTIVITY, "^tick",
      "^fetch <C>|expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
@@ -141,7 +141,7 @@ static const struct exemption exemptions[] = {
      "power_cut"}},
     {"crash-repeats-a-schedule", DEFECT, "^[ST] state: ", "^(event|tick)|during",
      {"^publish <S> .*'Nats-Schedule'", "^tick", CRASH "|^event <S> restore"}},
-    {"restart-lists-last-messages-anew", DEFECT, "^..C. state: /num_pending", EVENT,
+    {"restart-lists-last-messages-again", DEFECT, "^..C. state: /num_pending", EVENT,
      {"^consumer <C> .*last_per_subject"}},
     {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message",
      EVENT "|^(consumer|edit|drop|ack|fetch|api.*RESET)", {"'interest'",
