@@ -123,8 +123,7 @@ static uint64_t read_stamp(struct look *l)
     enum store_rc rc = files_path(path, l->service->stamp_dir, STAMP)
                            ? files_read(l->service->env->disk, path, DISK_PAGE, &bytes)
                            : STORE_INVALID;
-    struct byte_reader r = byte_reader_of(buf_view(&bytes));
-    uint64_t id = take_u64(&r);
+    uint64_t id = bytes.ptr != NULL && bytes.len >= sizeof id ? get_u64(bytes.ptr) : 0;
     buf_free(&bytes);
     if (rc != STORE_NOT_FOUND)
         check(l, rc, STAMP);

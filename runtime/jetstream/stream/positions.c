@@ -38,8 +38,9 @@ enum store_rc positions_begin(struct stream *s)
     store_state(s->store, &st);
     if (s->sources != NULL && !is_replicated(s) && source_table_rewind(s->sources, st.last))
         return STORE_OK;
+    source_table_free(s->sources); /* Its positions are void, also if no new table can be allocated. */
+    s->sources = NULL;
     bool ok = replace_table(s, &old);
-    source_table_free(old);
     if (s->sources != NULL)
         source_table_begin(s->sources, s->store, SLICE_EMPTY);
     return ok ? STORE_OK : STORE_NO_MEMORY;
