@@ -172,9 +172,9 @@ lines=
     head -c 3000000 /dev/zero | tr '\0' x
     printf '\r\n'
 } >&6
-check 'rewrite: a large message' heard 5 '^xxx'
-check 'rewrite: whole' test "${#REPLY}" = 3000000
-check 'rewrite: with its head' grep -q '^MSG company.team.big 1 3000000$' <<<"$lines"
+check 'rewrite: a large message' heard 5 '^MSG company.team.big 1 3000000$'
+# The shell reads a socket one byte at a time, which on a busy machine makes it a slow consumer.
+check 'rewrite: whole' cmp <(timeout 60 head -c 3000002 <&5) <(bytes 3000000 && printf '\r\n')
 say 6 'PUB ask team.inbox 0\r\n\r\n'
 check 'rewrite: reply subjects, too' heard 5 '^MSG ask 1 company.team.inbox 0$'
 exec 6>&-

@@ -24,7 +24,7 @@
  *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
  *   tail.c           the last message after a start   absence.c     whether "not found" is durable
  *   upkeep.c         fsyncs that run beside the appends
- *   save_meta.c      a new meta.inf beside the appends
+ *   save_meta.c      a new meta.inf beside the appends   span.c  the sequences that blocks span
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
