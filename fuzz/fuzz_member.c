@@ -5,7 +5,7 @@
  * The input is a list of records (records.h). Each replaces one of the `files` during a restart, or is a
  * message on one of the `subjects`. */
 #include "fuzz.h"
-#include "jetstream/cluster/groups/manager_private.h"
+#include "jetstream/raft_groups/manager_private.h"
 #include "jetstream/directory/owner.h"
 #include "records.h"
 #include "sim/sim_bytes.h"

@@ -3,7 +3,7 @@
  *
  * The input is a list of records (records.h). The replica has the odd sequences up to LAST. */
 #include "fuzz.h"
-#include "jetstream/cluster/replication/repair_private.h"
+#include "jetstream/group_log/repair_private.h"
 #include "records.h"
 #include "sim/group_world.h"
 

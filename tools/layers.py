@@ -19,8 +19,8 @@ import sys
 LAYERS = [
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
     "websocket", "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
-    "jetstream/queues", "jetstream/meta", "jetstream/api", "jetstream/directory", "jetstream/cluster",
-    "jetstream/node", "mqtt",
+    "jetstream/mqtt_queues", "jetstream/catalog", "jetstream/api", "jetstream/directory", "jetstream/raft_groups",
+    "jetstream/group_log", "jetstream/assignments", "jetstream/node", "mqtt",
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')
 PRIVATE = "_private.h"

@@ -15,7 +15,7 @@
 #define MQTT_MQTT_PRIVATE_H
 
 #include "client/client_principal.h"
-#include "jetstream/queues/wire.h"
+#include "jetstream/mqtt_queues/wire.h"
 #include "mqtt/alias.h"
 #include "mqtt/fault.h"
 #include "mqtt/mqtt.h"
@@ -149,7 +149,7 @@ struct mqtt_js_response {
         } queues;
         bool has_queues;
     } state;               /* of a stream */
-    uint64_t ticket, link; /* of a queue: jetstream/queues/wire.h */
+    uint64_t ticket, link; /* of a queue: jetstream/mqtt_queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;

@@ -1,5 +1,5 @@
-/* The session's end of its queue in $MQTT_msgs (jetstream/queues/queues.h): one feed for all its filters that
- * are not shared.
+/* The session's end of its queue in $MQTT_msgs (jetstream/mqtt_queues/queues.h): one feed for all its filters
+ * that are not shared.
  *
  * Opening the queue is the answer to everything: a login, a change of filters, a lost delivery, a new leader
  * and an overdue packet. The queue then sends again from its positions, and the session skips what its own

@@ -238,7 +238,7 @@ struct mqtt_reading {
     bool resends;      /* the queue was opened for packets that are overdue */
 };
 
-/* A delivery or a probe: jetstream/queues/wire.h. */
+/* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
 struct mqtt_delivery {
     uint64_t ticket, seq, number, newest;
     struct mqtt_message *message; /* NULL: there is none */

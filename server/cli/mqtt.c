@@ -6,7 +6,7 @@
 #include "server/cli/output.h"
 #include "server/cli/settings.h"
 
-#include "jetstream/queues/wire.h"
+#include "jetstream/mqtt_queues/wire.h"
 #include "mqtt/topic.h"
 #include "store/format/hash.h"
 
@@ -92,8 +92,8 @@ static slice filters_of(slice record)
     return filters;
 }
 
-/* Sends a request about the session's queue (jetstream/queues/wire.h). Returns "{}" if there is no queue.
- * *address caches where the queues listen, and is empty at first. */
+/* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h). Returns "{}" if there is no
+ * queue. *address caches where the queues listen, and is empty at first. */
 static slice ask_queue(slice *address, slice record, const char *member, const char *verb)
 {
     slice name = json_get_text(record, member);

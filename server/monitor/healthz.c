@@ -3,7 +3,7 @@
 
 #include "account/loader.h"
 #include "base/container_of.h"
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/view.h"
 #include "jetstream/stream/tiering.h"
 #include "server/monitor/stall.h"

@@ -2,7 +2,7 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "base/size.h"
 #include "server/monitor/stall.h"
 

@@ -4,7 +4,7 @@
 #include "server/monitor/view_request.h"
 #include "server/monitor/stepper.h"
 
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/stall.h"
 

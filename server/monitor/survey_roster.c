@@ -6,7 +6,7 @@
 
 #include "base/arena.h"
 #include "fabric/view.h"
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "base/time_text.h"
 #include "client/urls.h"
-#include "jetstream/cluster/groups/peers.h"
+#include "jetstream/raft_groups/peers.h"
 #include "server/config/options.h"
 
 enum { WITH_JETSTREAM = 7 }; /* flags: it has JetStream, and can do what came later */

@@ -3,7 +3,7 @@
 #include "base/container_of.h"
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
-#include "jetstream/cluster/groups/peers.h"
+#include "jetstream/raft_groups/peers.h"
 #include "server/config/options.h"
 
 #include <midge/headers.h>

@@ -1,6 +1,6 @@
 #include "server/wiring/tier.h"
 
-#include "jetstream/cluster/groups/peers.h"
+#include "jetstream/raft_groups/peers.h"
 #include "jetstream/directory/owner.h"
 #include "server/s3/s3.h"
 #include "store/files.h"

@@ -8,8 +8,8 @@
 #ifndef SIM_GROUP_WORLD_H
 #define SIM_GROUP_WORLD_H
 
-#include "jetstream/cluster/replication/consumer_group.h"
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/consumer_group.h"
+#include "jetstream/group_log/stream_group.h"
 #include "raft/node.h"
 #include "sim/group_sim.h"
 #include "sim/sim_disk.h"

@@ -1,7 +1,7 @@
 #include "sim/replica_watch.h"
 
 #include "base/hash.h"
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/stream_group.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The game of a cluster with JetStream has teeth: with a mistake in the server it is lost. The linker puts
  * the functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/stream_group.h"
 #include "jetstream/stream/msg_ids.h"
 #include "sim/cluster_sim.h"
 #include "sim/sim_seeds.h"

@@ -1,6 +1,6 @@
 /* What clusters with JetStream do when: patience with silent servers, the way from one leader to the next,
  * how long the table's log grows. In virtual time, which clients can not wait for. */
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/view.h"
 #include "server/server_private.h"
 #include "sim/sim_disk.h"

@@ -1,7 +1,7 @@
 /* The game of a replicated stream has teeth: with a mistake in the group it is lost. The linker puts the
  * functions below in the place of those that it calls (--wrap in CMakeLists.txt). */
-#include "jetstream/cluster/replication/consumer_group.h"
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/consumer_group.h"
+#include "jetstream/group_log/stream_group.h"
 #include "sim/group_sim.h"
 #include "sim/sim_seeds.h"
 #include "store/file_store.h"

@@ -1,8 +1,8 @@
 /* Runs fixed seeds of sim/liveness_sim.h, and plants bugs that it must find. The linker replaces the wrapped
  * functions (--wrap in CMakeLists.txt). */
 #include "base/ack_window.h"
-#include "jetstream/cluster/groups/manager.h"
-#include "jetstream/cluster/replication/read_index.h"
+#include "jetstream/raft_groups/manager.h"
+#include "jetstream/group_log/read_index.h"
 #include "raft/raft_private.h"
 #include "sim/liveness_sim.h"
 #include "unit.h"

@@ -1,6 +1,6 @@
 /* The Go server and midge 0.2.0 let an update raise first_seq above stored messages. A new replica of such a
  * stream must still get all of them, and its consumers must skip none. All times are virtual. */
-#include "jetstream/cluster/replication/repair_private.h"
+#include "jetstream/group_log/repair_private.h"
 #include "jetstream/config/stream_config.h"
 #include "sim/cluster_rig.h"
 #include "store/file_store.h"

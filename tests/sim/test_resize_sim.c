@@ -3,7 +3,7 @@
  * (--wrap in CMakeLists.txt).
  *
  * In the environment, SEEDS sets the number of seeds, and SEED selects one. */
-#include "jetstream/cluster/metagroup/converge.h"
+#include "jetstream/assignments/converge.h"
 #include "sim/resize_sim.h"
 #include "store/consumer/consumer_state.h"
 #include "unit.h"

@@ -2,7 +2,7 @@
 #ifndef TESTS_ENTRY_AGAIN_H
 #define TESTS_ENTRY_AGAIN_H
 
-#include "jetstream/cluster/replication/entry.h"
+#include "jetstream/group_log/entry.h"
 
 static inline void entry_again(const struct entry *e, struct byte_buf *out)
 {

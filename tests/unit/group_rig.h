@@ -3,7 +3,7 @@
 #ifndef TESTS_GROUP_RIG_H
 #define TESTS_GROUP_RIG_H
 
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/stream_group.h"
 #include "stream_rig.h"
 
 #define GROUP_SYNC "$JSC.SYNC.x"

@@ -5,7 +5,7 @@
 #define TESTS_META_CLUSTER_H
 
 #include "delivery/client_info.h"
-#include "jetstream/cluster/metagroup/meta_lead.h"
+#include "jetstream/assignments/meta_lead.h"
 #include "jetstream/config/document.h"
 #include "store/format/hash.h"
 #include "unit.h"

@@ -1,5 +1,5 @@
 /* Which server of a cluster answers a request. covers: JC-83 JC-84 JC-85 JC-86 JC-87 JC-88 */
-#include "jetstream/cluster/metagroup/api_responder.h"
+#include "jetstream/assignments/api_responder.h"
 #include "unit.h"
 
 struct sees {

@@ -1,8 +1,8 @@
 /* What the meta group's entries say: against the recordings of a real cluster, and by hand.
  * covers: JC-12 JC-13 JC-14 JC-15 JC-16 JC-17 JC-161 */
 #include "base/s2.h"
-#include "jetstream/cluster/metagroup/assignment.h"
-#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/assignments/assignment.h"
+#include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/config/document.h"
 #include "meta_recorded.h"
 

@@ -1,6 +1,6 @@
 /* Catch ups, byte for byte as between Go servers (docs/spec/jetstream-cluster.md 9). */
 #include "base/ack_window.h"
-#include "jetstream/cluster/replication/catchup.h"
+#include "jetstream/group_log/catchup.h"
 #include "stream_rig.h"
 
 #define SYNC "$JSC.SYNC.0P5UNlJ8"

@@ -1,8 +1,8 @@
 /* A consumer with several replicas: what its leader tells waits for the log, and the next leader goes on. The
  * log is a list here that gives everything back when the test says so. */
 #include "consumer_rig.h"
-#include "jetstream/cluster/replication/consumer_group.h"
-#include "jetstream/cluster/replication/entry.h"
+#include "jetstream/group_log/consumer_group.h"
+#include "jetstream/group_log/entry.h"
 
 enum { REPLICAS = 3, LOG_MAX = 200 };
 

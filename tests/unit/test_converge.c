@@ -1,5 +1,5 @@
 /* How the leader of a group brings it to where it is to be. covers: JC-110 JC-111 JC-113 JC-114 */
-#include "jetstream/cluster/metagroup/migration.h"
+#include "jetstream/assignments/migration.h"
 #include "unit.h"
 
 /* Servers are letters: "abc". A capital one in `raft` has the log and the data. */

@@ -1,7 +1,7 @@
 /* The state of the meta group: what a real cluster's log makes of it, and that all servers have the same
  * table and run what it says, however they came to it. covers: JC-29 JC-30 JC-31 JC-32 JC-33 JC-34 JC-42
  * JC-155 JC-162 */
-#include "jetstream/cluster/metagroup/meta_engine.h"
+#include "jetstream/assignments/meta_engine.h"
 #include "jetstream/config/document.h"
 #include "meta_recorded.h"
 

@@ -1,6 +1,6 @@
 /* Which servers get a stream, and why others do not. covers: JC-101 JC-102 JC-103 JC-104 JC-105 JC-106 JC-107
  */
-#include "jetstream/cluster/metagroup/placement.h"
+#include "jetstream/assignments/placement.h"
 #include "jetstream/config/document.h"
 #include "unit.h"
 

@@ -1,5 +1,5 @@
 /* How far a replica has to be before it answers who wants a message. */
-#include "jetstream/cluster/replication/read_index.h"
+#include "jetstream/group_log/read_index.h"
 
 #include "unit.h"
 

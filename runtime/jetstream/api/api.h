@@ -1,6 +1,6 @@
 /* api.h: the engine that handles requests on $JS.API.> (docs/spec/jetstream-api.md 1 to 12 and 21).
  *
- * js_api_request parses and validates a request, and meta/meta.h decides whether it is allowed. The
+ * js_api_request parses and validates a request, and catalog/catalog.h decides whether it is allowed. The
  * remaining work becomes a *task*, which the sink runs on the stream's thread. The owner returns the
  * task's result with js_api_done, and the engine then sends the reply. Tasks for the same stream must run
  * in the order in which they were issued.
@@ -17,7 +17,7 @@
 #ifndef JETSTREAM_API_H
 #define JETSTREAM_API_H
 
-#include "jetstream/meta/meta.h"
+#include "jetstream/catalog/catalog.h"
 
 struct js_api;
 

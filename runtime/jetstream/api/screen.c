@@ -10,7 +10,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
-#include "jetstream/queues/wire.h"
+#include "jetstream/mqtt_queues/wire.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>

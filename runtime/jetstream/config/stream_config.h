@@ -165,7 +165,7 @@ struct stream_rules {
 bool stream_config_check(struct stream_config *, const struct stream_rules *, struct js_failure *);
 
 /* Returns true if an update from `old` to `next` is allowed, or false with a failure. Both must be
- * validated. If `next` is sealed, it also sets the fields that sealing implies. meta/meta.h checks the
+ * validated. If `next` is sealed, it also sets the fields that sealing implies. catalog/catalog.h checks the
  * update against other streams, consumers and limits. */
 bool stream_config_check_update(const struct stream_config *old, struct stream_config *next,
                                 struct js_failure *);

@@ -76,7 +76,7 @@ enum store_rc owner_write(const struct store_root *, const struct store_owner *)
 /* Moves the Raft groups from one system account to another. Groups that are there already are set aside. */
 enum store_rc owner_move_groups(const struct store_root *, slice from, slice to, int64_t now);
 
-/* Reads the cluster ID (cluster/groups/cluster_id.c). Its file is in the meta group's directory, so a store
+/* Reads the cluster ID (raft_groups/cluster_id.c). Its file is in the meta group's directory, so a store
  * has it for as long as it has that log. On failure `id` is empty. */
 enum store_rc owner_read_cluster_id(const struct store_root *, slice system_account,
                                     char id[OWNER_CLUSTER_ID_MAX]);

@@ -9,7 +9,7 @@
 
 #include "base/names.h"
 #include "delivery/internal_sub.h"
-#include "jetstream/meta/usage_report.h"
+#include "jetstream/catalog/usage_report.h"
 
 struct js_node;
 struct js_task;

@@ -21,7 +21,7 @@
 #include "base/zone_cache.h"
 #include "codec/bytes.h"
 #include "jetstream/api/api.h"
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/config/document.h"
 #include "jetstream/directory/set_aside.h"
 #include "jetstream/node/account.h"
@@ -96,7 +96,7 @@ struct js_node {
 bool js_node_is_off(const struct js_node *);
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */
 struct js_shard *js_node_next_shard(struct js_node *);
-/* Return the stream of that name that this server hosts, or the one in its catalog (meta/), or NULL. */
+/* Return the stream of that name that this server hosts, or the one in its catalog, or NULL. */
 struct hosted_stream *js_node_hosted(const struct js_node *, slice account, slice stream);
 struct meta_stream *js_node_listed(const struct js_node *, slice account, slice stream);
 /* [any] Returns the system account of the current table of accounts, or NULL. */

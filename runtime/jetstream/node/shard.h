@@ -7,7 +7,7 @@
 #ifndef JETSTREAM_NODE_SHARD_H
 #define JETSTREAM_NODE_SHARD_H
 
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "base/container_of.h"
 #include "base/long_work.h"
 #include "base/names.h"

@@ -1,5 +1,5 @@
-#include "jetstream/cluster/metagroup/assignment.h"
-#include "jetstream/cluster/metagroup/meta_engine.h"
+#include "jetstream/assignments/assignment.h"
+#include "jetstream/assignments/meta_engine.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/policy.h"

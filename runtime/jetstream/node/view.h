@@ -5,7 +5,7 @@
 #ifndef JETSTREAM_NODE_VIEW_H
 #define JETSTREAM_NODE_VIEW_H
 
-#include "jetstream/cluster/groups/manager.h"
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/node.h"
 #include "raft/raft.h"
 

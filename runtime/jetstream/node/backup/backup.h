@@ -50,8 +50,8 @@ void js_snapshots_end(struct hosted_stream *);
  *
  * Owner thread: the API loop, unless a function names another. */
 
-/* Starts the restore of a stream whose name is reserved in meta/. Completes the task before it returns, with
- * the subject for the chunks or with an error. */
+/* Starts the restore of a stream whose name is reserved in catalog/. Completes the task before it returns,
+ * with the subject for the chunks or with an error. */
 void js_restore_begin(struct js_node *, struct js_account *, struct js_task *);
 /* Returns whether that stream is being restored. */
 bool js_restore_is_running(const struct js_node *, slice account, slice stream);

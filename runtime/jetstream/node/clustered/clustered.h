@@ -1,7 +1,7 @@
 /* clustered.h: the state of a server in a JetStream cluster, and the files that work on it.
  *
  * The "table" holds the assignments: which servers run each stream and consumer. It is the state of the meta
- * group, and every server has all of it. The "view" is the copy in meta/ against which the API checks
+ * group, and every server has all of it. The "view" is the copy in catalog/ against which the API checks
  * requests; on the meta leader it includes proposals that are not committed yet. An "asset" is a stream or a
  * consumer.
  *
@@ -27,12 +27,12 @@
 #define JETSTREAM_NODE_CLUSTERED_H
 
 #include "base/table.h"
-#include "jetstream/cluster/metagroup/announcements.h"
-#include "jetstream/cluster/metagroup/api_responder.h"
-#include "jetstream/cluster/metagroup/meta_lead.h"
-#include "jetstream/cluster/metagroup/meta_view.h"
-#include "jetstream/cluster/metagroup/served.h"
-#include "jetstream/cluster/metagroup/tombstones.h"
+#include "jetstream/assignments/announcements.h"
+#include "jetstream/assignments/api_responder.h"
+#include "jetstream/assignments/meta_lead.h"
+#include "jetstream/assignments/meta_view.h"
+#include "jetstream/assignments/served.h"
+#include "jetstream/assignments/tombstones.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -164,7 +164,7 @@ void js_clustered_use_new_servers(struct js_clustered *);
 const struct meta_engine *js_clustered_table(const struct js_clustered *);
 
 /* ==== clustered_api.c: receives API requests and the cluster's internal messages in the system account, and
- * decides whether this server is the one that replies (cluster/metagroup/api_responder.h).
+ * decides whether this server is the one that replies (assignments/api_responder.h).
  *
  * A `void *clustered` is a struct js_clustered, and a `void *node` a struct js_node. */
 
@@ -222,7 +222,7 @@ void js_clustered_accounts_free(struct js_clustered *);
  * were sent after the election, and do not wait.
  *
  * Limits: a request is dropped if its origin is silent for four seconds, or 64 MiB of requests wait. Requests
- * from a server that lacks JS_PEER_PENDING are not checked. metagroup/served.h checks the system account's.
+ * from a server that lacks JS_PEER_PENDING are not checked. assignments/served.h checks the system account's.
  */
 
 /* Returns false if the caller is to serve the request now. Otherwise the request was dropped, or a copy is
@@ -453,7 +453,7 @@ void js_waiters_free(struct js_waiters *);
  * migrations.
  *
  * Every replica tracks the migration, and the group's leader takes the steps that
- * cluster/metagroup/converge.h chooses. */
+ * assignments/converge.h chooses. */
 
 /* Starts, wakes or ends the migration of the asset that a committed change concerns. */
 void js_converge_on_change(struct js_clustered *, const struct meta_change *);
@@ -558,7 +558,7 @@ void js_stored_review_consumer(struct js_clustered *, const struct meta_change *
 /* Returns why a hosted stream has to go after a change that removes it or takes it from this server. */
 enum js_removal_reason js_stored_reason(const struct js_clustered *, const struct meta_change *);
 
-/* ==== clustered_deleted.c: keeps the tombstones (metagroup/tombstones.h) in the file "midge.deleted", and
+/* ==== clustered_deleted.c: keeps the tombstones (assignments/tombstones.h) in the file "midge.deleted", and
  * shares them. A server that lacks one sets the stream aside, queries the others, and discards the item when
  * one of them confirms the delete. Go servers do not reply. */
 

@@ -1,4 +1,4 @@
-#include "jetstream/cluster/metagroup/group_builder.h"
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered.h"
 

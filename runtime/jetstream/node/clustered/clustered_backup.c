@@ -1,4 +1,4 @@
-#include "jetstream/cluster/replication/peer_state.h"
+#include "jetstream/group_log/peer_state.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 

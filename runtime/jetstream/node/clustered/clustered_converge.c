@@ -1,10 +1,10 @@
 /* Each migration has one step in flight at a time. The stream's loop uses its struct only while `away` is
  * set.
  *
- *     [API loop]       timer --> inspect                 decide (cluster/metagroup/converge.h) --> act
+ *     [API loop]       timer --> inspect                 decide (assignments/converge.h) --> act
  *     [stream's loop]               '--> Raft group --'                                     '--> Raft group
  */
-#include "jetstream/cluster/metagroup/migration.h"
+#include "jetstream/assignments/migration.h"
 #include "jetstream/node/replica/replica.h"
 
 #define SOON        (NS_PER_SECOND / 20)

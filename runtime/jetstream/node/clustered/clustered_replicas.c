@@ -1,5 +1,5 @@
 #include "base/arena.h"
-#include "jetstream/cluster/metagroup/group_builder.h"
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/replica/replica.h"
 
 #include "base/sync_exemption.h"

@@ -1,4 +1,4 @@
-#include "jetstream/cluster/metagroup/group_builder.h"
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 

@@ -1,4 +1,4 @@
-#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/stream/policy.h"

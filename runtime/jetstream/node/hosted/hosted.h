@@ -28,8 +28,8 @@ slice hosted_states_find(const struct hosted_stream *, slice consumer, int64_t c
 void hosted_states_forget(struct hosted_stream *, slice consumer);
 void hosted_states_free(struct hosted_stream *);
 
-/* ==== hosted_mqtt.c: runs the queues of MQTT sessions (queues/queues.h) in $MQTT_msgs. For any other stream
- * the functions do nothing and succeed. */
+/* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
+ * stream the functions do nothing and succeed. */
 
 /* Call it for a new engine. It and the next return false on allocation failure. */
 bool hosted_queues_open(struct hosted_stream *);

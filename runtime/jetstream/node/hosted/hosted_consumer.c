@@ -1,5 +1,5 @@
 #include "jetstream/api/reset.h"
-#include "jetstream/cluster/replication/consumer_group.h"
+#include "jetstream/group_log/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/node/replica/replica.h"

@@ -1,9 +1,9 @@
-/* What the streams of MQTT have beyond other streams: the queues of the sessions (queues/queues.h), and a
- * check of the domain of staged QoS 2 messages. */
-#include "jetstream/cluster/groups/manager.h"
+/* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt_queues/queues.h), and
+ * a check of the domain of staged QoS 2 messages. */
+#include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/replica/replica.h"
-#include "jetstream/queues/queues.h"
-#include "jetstream/queues/wire.h"
+#include "jetstream/mqtt_queues/queues.h"
+#include "jetstream/mqtt_queues/wire.h"
 #include "store/format/hash.h"
 
 #include <midge/headers.h>

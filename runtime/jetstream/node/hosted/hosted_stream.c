@@ -446,7 +446,7 @@ uint64_t hosted_block_size(const struct js_node_options *node, const struct stre
     return stream_block_size(c, (int32_t)node->max_payload, node->keys.key.len > 0);
 }
 
-/* A power cut may take messages of a replica from its end alone (cluster/replication/stream_group.h),
+/* A power cut may take messages of a replica from its end alone (group_log/stream_group.h),
  * whatever the configuration says: else the replicas would differ. */
 static enum store_sync sync_of(const struct hosted_stream *h, const struct stream_config *c)
 {

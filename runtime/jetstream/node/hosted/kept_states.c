@@ -1,5 +1,5 @@
 /* Carries the states of consumers with one replica over the deletion of a diverged stream replica. */
-#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/hosted/hosted.h"
 
 struct kept_state {

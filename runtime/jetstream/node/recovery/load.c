@@ -1,4 +1,4 @@
-#include "jetstream/cluster/replication/consumer_state_json.h"
+#include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
 #include "store/storage_edit.h"

@@ -1,4 +1,4 @@
-#include "jetstream/cluster/groups/group_load.h"
+#include "jetstream/raft_groups/group_load.h"
 #include "jetstream/node/replica/replica.h"
 
 #define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* tasks */

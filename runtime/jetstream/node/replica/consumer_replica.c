@@ -1,4 +1,4 @@
-#include "jetstream/cluster/replication/consumer_group.h"
+#include "jetstream/group_log/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/node/replica/replica_private.h"
 

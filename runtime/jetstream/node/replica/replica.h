@@ -1,5 +1,5 @@
 /* replica.h: this server's replica of a replicated stream. It connects the hosted stream to its Raft group,
- * through the engine of cluster/replication/stream_group.h.
+ * through the engine of group_log/stream_group.h.
  *
  * Only the leader subscribes to the stream's subjects, but any replica serves direct gets. The stream owns
  * its replica. A function that takes a stream requires it to have one, unless its comment says otherwise.
@@ -150,7 +150,7 @@ struct stream_log replica_log(struct replica *);
 void replica_put(const struct hosted_stream *, struct codec_json_writer *);
 
 /* ==== consumer_replica.c: this server's replica of a replicated consumer. It connects the consumer to its
- * Raft group, through the engine of cluster/replication/consumer_group.h.
+ * Raft group, through the engine of group_log/consumer_group.h.
  *
  * Every replica owns an instance (consumer_instance.c) with the committed state. While it leads the group, it
  * also runs a hosted consumer, which delivers the messages. The stream owns its consumer replicas.

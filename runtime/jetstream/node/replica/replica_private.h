@@ -4,9 +4,9 @@
 #ifndef JETSTREAM_NODE_REPLICA_PRIVATE_H
 #define JETSTREAM_NODE_REPLICA_PRIVATE_H
 
-#include "jetstream/cluster/replication/read_index.h"
-#include "jetstream/cluster/replication/repair.h"
-#include "jetstream/cluster/replication/stream_group.h"
+#include "jetstream/group_log/read_index.h"
+#include "jetstream/group_log/repair.h"
+#include "jetstream/group_log/stream_group.h"
 #include "jetstream/node/replica/replica.h"
 
 /* ==== group_member.c */
@@ -37,7 +37,7 @@ void group_member_step_down(void *);
 /* ==== term_probe.c: asks the members of a Raft group for their terms.
  *
  * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
- * own term. The replies go to a read point (cluster/replication/read_index.h), which also repeats a probe
+ * own term. The replies go to a read point (group_log/read_index.h), which also repeats a probe
  * that was lost.
  *
  * Zeroed memory with `shard`, `box` and `tag` set is the initial state. */
@@ -60,7 +60,7 @@ void term_probe_receive(const struct term_probe *, const struct internal_msg *, 
 void term_probe_close(struct term_probe *);
 
 /* ==== replica_reads.c: linearizable reads on any replica of a stream, by Raft's ReadIndex
- * (cluster/replication/read_index.h).
+ * (group_log/read_index.h).
  *
  * A direct get, or a request to a consumer, waits here until this replica has applied all that was
  * acknowledged before the request arrived. A replica that lags far behind passes direct gets to the other
@@ -117,7 +117,7 @@ void reads_lead(struct replica_reads *, bool on);
  * otherwise it drops them. */
 void reads_close(struct replica_reads *, bool answer);
 
-/* ==== replica_repair.c: connects a replica with its repair engine (cluster/replication/repair.h), and paces
+/* ==== replica_repair.c: connects a replica with its repair engine (group_log/repair.h), and paces
  * the scrub, a background check of its message files. A replica in memory has no repair engine.
  *
  * While the engine blocks the replica, an election that it wins is not passed on to the stream, its store

@@ -1,5 +1,5 @@
 #include "codec/line_number.h"
-#include "jetstream/cluster/replication/peer_state.h"
+#include "jetstream/group_log/peer_state.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "store/format/bytes.h"
 

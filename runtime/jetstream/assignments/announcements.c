@@ -1,0 +1,68 @@
+#include "jetstream/assignments/announcements.h"
+
+#include "jetstream/raft_groups/peers.h"
+#include "jetstream/directory/root.h"
+
+#include <stdio.h>
+
+#define ANNOUNCEMENT_TTL (3 * RAFT_S)
+#define ID_LEN           8
+
+/* Returns the body, or an empty slice after it has expired. */
+static slice body_of(int64_t now, const struct announcement *a)
+{
+    return a->until > now ? buf_view(&a->body) : SLICE_EMPTY;
+}
+
+void announcements_note(struct announcements *all, slice body, int64_t now)
+{
+    struct announcement *place = NULL;
+    if (body.len <= ID_LEN || body.len > 2 * ANNOUNCEMENT_MAX)
+        return;
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        struct announcement *a = &all->latest[i];
+        slice known = body_of(now, a);
+        if (slice_starts(known, slice_first(body, ID_LEN)) || (place == NULL && known.len == 0))
+            place = a;
+    }
+    if (place == NULL)
+        return;
+    buf_free(&place->body);
+    buf_slice(&place->body, body);
+    place->until = now + ANNOUNCEMENT_TTL;
+}
+
+bool announcements_have_stream(const struct announcements *all, slice account, slice stream, int64_t now)
+{
+    char entry[2 * JS_NAME_MAX + 3] = ""; /* begins with the NUL byte of the entry before */
+    size_t len = 0;
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        slice body = body_of(now, &all->latest[i]);
+        if (body.len <= ID_LEN + 1)
+            continue;
+        if (len == 0) {
+            snprintf(entry + 1, sizeof entry - 1, "%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream));
+            len = 1 + strlen(entry + 1) + 1;
+        }
+        if (memmem(body.ptr, body.len, entry, len) != NULL)
+            return true;
+    }
+    return false;
+}
+
+bool announcements_have_server(const struct announcements *all, slice server, int64_t now)
+{
+    char id[ID_LEN + 1];
+    raft_id_text(js_peer_id(server), id);
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        if (slice_starts(body_of(now, &all->latest[i]), slice_str(id)))
+            return true;
+    }
+    return false;
+}
+
+void announcements_free(struct announcements *all)
+{
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++)
+        buf_free(&all->latest[i].body);
+}

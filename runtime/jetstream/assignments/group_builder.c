@@ -1,0 +1,174 @@
+#include "jetstream/assignments/group_builder.h"
+
+#include <stdio.h>
+
+/* ---- in and out ---- */
+
+static struct peer_set set_of(const struct codec_json_strings *ids)
+{
+    struct peer_set s = {0};
+    peer_set_add_all(&s, ids);
+    return s;
+}
+
+bool regroup_begin(struct group_builder *d, const struct asset_group *g)
+{
+    d->group = *g;
+    d->peers = set_of(&g->peers);
+    d->excluded = set_of(&g->excluded);
+    d->desired = set_of(&g->desired.peers);
+    d->removed = set_of(&g->desired.removed);
+    d->members = set_of(&g->desired.members);
+    d->origin = set_of(&g->desired.origin.peers);
+    return !d->peers.cut && !d->excluded.cut && !d->desired.cut && !d->removed.cut && !d->members.cut &&
+           !d->origin.cut;
+}
+
+const struct asset_group *regroup_done(struct group_builder *d)
+{
+    d->group.peers = peer_set_list(&d->peers);
+    d->group.excluded = peer_set_list(&d->excluded);
+    if (d->group.has_desired) {
+        d->group.desired.peers = peer_set_list(&d->desired);
+        d->group.desired.removed = peer_set_list(&d->removed);
+        d->group.desired.members = peer_set_list(&d->members);
+        d->group.desired.origin.peers = peer_set_list(&d->origin);
+    } else {
+        d->group.desired = (struct group_desired){.term = 0};
+    }
+    return &d->group;
+}
+
+/* ---- names ---- */
+
+slice regroup_random_text(struct placement_state *chance, char *to, size_t len)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    for (size_t i = 0; i < len; i++)
+        to[i] = digits[placement_random(chance, sizeof(digits) - 1)];
+    return slice_make(to, len);
+}
+
+void regroup_name(struct group_builder *d, char kind, size_t replicas, struct placement_state *chance)
+{
+    char random[9] = {0};
+    regroup_random_text(chance, random, 8);
+    int len = snprintf(d->name, sizeof(d->name), "%c-R%zu%c-%s", kind, replicas,
+                       d->group.store == STORE_MEMORY ? 'M' : 'F', random);
+    d->group.name = slice_make(d->name, (size_t)len);
+}
+
+void regroup_step(struct group_builder *d, struct placement_state *chance)
+{
+    d->group.desired.id = regroup_random_text(chance, d->id, sizeof(d->id));
+}
+
+/* ---- changes ---- */
+
+void regroup_target(struct group_builder *d, const struct regroup_target *to, struct placement_state *chance)
+{
+    struct group_desired *desired = &d->group.desired;
+    if (!d->group.has_desired) {
+        *desired = (struct group_desired){.created = js_time_at(to->now)};
+        d->removed = d->origin = (struct peer_set){0};
+        d->members = d->peers; /* who is there has the data */
+    }
+    d->group.has_desired = true;
+    d->desired = *to->peers;
+    desired->cluster = to->cluster;
+    desired->scale_down = desired->cancel_move = false;
+    desired->preferred = SLICE_EMPTY;
+    if (d->peers.count == 1)
+        desired->preferred = d->peers.ids[0]; /* it alone has the data */
+    else if (peer_set_has(&d->desired, to->preferred))
+        desired->preferred = to->preferred;
+    /* A removed server keeps its copy and its vote until it is replaced. If it is chosen again meanwhile, it
+     * must be assigned at once: neither assigned nor removed, it would delete a copy that the quorum still
+     * counts on. */
+    for (size_t i = 0; i < d->desired.count; i++) {
+        if (peer_set_has(&d->removed, d->desired.ids[i]))
+            peer_set_add(&d->peers, d->desired.ids[i]);
+        peer_set_remove(&d->removed, d->desired.ids[i]);
+    }
+    regroup_step(d, chance);
+}
+
+void regroup_drop(struct group_builder *d, const struct peer_set *ids)
+{
+    bool known = d->members.count > 0;
+    for (size_t i = 0; i < ids->count; i++) {
+        peer_set_remove(&d->peers, ids->ids[i]);
+        peer_set_remove(&d->members, ids->ids[i]);
+        if (!peer_set_has(&d->desired, ids->ids[i]))
+            peer_set_add(&d->removed, ids->ids[i]);
+    }
+    if (known && d->members.count == 0)
+        d->members = d->peers;
+}
+
+bool peer_set_equal(const struct peer_set *a, const struct peer_set *b)
+{
+    size_t same = 0;
+    while (same < a->count && same < b->count && slice_eq(a->ids[same], b->ids[same]))
+        same++;
+    return same == a->count && same == b->count;
+}
+
+static void tidy_preferred(const struct group_builder *d, slice *preferred)
+{
+    if (!peer_set_has(&d->peers, *preferred) && !peer_set_has(&d->desired, *preferred))
+        *preferred = SLICE_EMPTY;
+}
+
+void regroup_tidy(struct group_builder *d)
+{
+    tidy_preferred(d, &d->group.preferred);
+    tidy_preferred(d, &d->group.desired.preferred);
+    if (d->peers.count > 0)
+        return;
+    d->peers = d->members = d->desired; /* nobody is left to let them in */
+    d->group.scale_up = false;
+}
+
+/* ---- questions ---- */
+
+const struct codec_json_strings *group_target(const struct asset_group *g)
+{
+    return g->has_desired && !g->desired.scale_down ? &g->desired.peers : &g->peers;
+}
+
+static bool lists(const struct codec_json_strings *ids, slice id)
+{
+    const struct asset_group g = {.peers = *ids};
+    return asset_group_has(&g, id);
+}
+
+bool group_has_log(const struct asset_group *g)
+{
+    return g->peers.count > 1 || g->has_desired;
+}
+
+bool group_founder(const struct asset_group *g, slice id)
+{
+    const struct codec_json_strings *members =
+        g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
+    return group_has_log(g) && members->count == 1 && lists(members, id);
+}
+
+bool group_lingers(const struct asset_group *g, slice id)
+{
+    return g->has_desired && lists(&g->desired.removed, id) && !lists(&g->peers, id);
+}
+
+bool group_learner(const struct asset_group *g, slice id, bool recovered)
+{
+    if (!g->has_desired || g->desired.members.count == 0)
+        return g->scale_up && !recovered && !slice_eq(id, g->preferred);
+    return !lists(&g->desired.members, id);
+}
+
+bool group_touches(const struct asset_group *g, slice id)
+{
+    const struct asset_group there = {.peers = g->desired.peers};
+    return asset_group_has(g, id) || (g->has_desired && asset_group_has(&there, id));
+}

@@ -1,0 +1,219 @@
+/* Moves consumers so that they stay on the servers of their stream. */
+#include "jetstream/assignments/meta_lead_private.h"
+
+struct follow {
+    struct meta_lead *lead;
+    const struct stream_assignment *stream;
+    struct peer_set target; /* where the stream ends up */
+    bool hold;              /* too few of these servers have its data yet */
+};
+
+/* How a consumer stands to that. */
+struct stand {
+    const struct consumer_assignment *consumer;
+    const struct codec_json_strings *goal; /* where it goes */
+    struct peer_set kept;                  /* of these, the stream has */
+    size_t wanted, replicas;
+    bool scaling, lost;
+};
+
+static bool has(const struct codec_json_strings *list, slice id)
+{
+    const struct asset_group g = {.peers = *list};
+    return asset_group_has(&g, id);
+}
+
+/* All its new servers are in the group, and most of them have the data. */
+static bool has_arrived(const struct asset_group *g)
+{
+    const struct group_desired *d = &g->desired;
+    size_t members = 0;
+    for (size_t i = 0; i < d->peers.count; i++) {
+        if (!asset_group_has(g, d->peers.items[i]))
+            return false;
+        members += has(&d->members, d->peers.items[i]);
+    }
+    return members >= d->peers.count / 2 + 1;
+}
+
+/* It is on a server that the stream has lost, or is about to. */
+static bool has_lost(const struct asset_group *stream, const struct asset_group *consumer)
+{
+    for (size_t i = 0; i < consumer->peers.count; i++) {
+        slice id = consumer->peers.items[i];
+        if (!asset_group_has(stream, id) ||
+            (has(&stream->desired.removed, id) && !has(&consumer->desired.removed, id)))
+            return true;
+    }
+    return false;
+}
+
+static struct stand look_at(const struct follow *w, const struct consumer_assignment *c)
+{
+    struct stand s = {.consumer = c, .goal = group_target(&c->group)};
+    int64_t replicas = lead_consumer_replicas(&w->stream->config, &c->config);
+    s.replicas = s.wanted = replicas < 1 ? 1 : (size_t)replicas;
+    if (c->group.has_desired && c->group.desired.scale_down) { /* its leader chooses who stays */
+        s.scaling = true;
+        s.wanted = s.goal->count;
+    }
+    for (size_t i = 0; i < s.goal->count; i++) {
+        if (peer_set_has(&w->target, s.goal->items[i]))
+            peer_set_add(&s.kept, s.goal->items[i]);
+    }
+    s.lost = has_lost(&w->stream->group, &c->group);
+    return s;
+}
+
+static bool is_on_target(const struct follow *w, const struct stand *s)
+{
+    size_t size = s->kept.count, most = w->target.count > size ? w->target.count : size;
+    if (size < s->wanted)
+        size = s->wanted < most ? s->wanted : most;
+    else if (size > s->wanted)
+        size = s->wanted;
+    return s->kept.count == s->goal->count && s->kept.count == size && !s->lost;
+}
+
+/* Those that stay, then others of the stream: who has the data goes first. */
+static struct peer_set new_peers(const struct follow *w, const struct stand *s)
+{
+    struct peer_set home = s->kept, rest = w->target, second = {0};
+    const struct codec_json_strings *members = &w->stream->group.desired.members;
+    if (consumer_needs_midge(&s->consumer->config))
+        placement_keep_midge(&w->lead->placement_view, &rest);
+    while (home.count > s->wanted)
+        home.count--;
+    while (home.count < s->wanted && rest.count > 0) {
+        slice id = rest.ids[placement_random(&w->lead->placement_view, rest.count)];
+        peer_set_remove(&rest, id);
+        if (members->count == 0 || has(members, id))
+            peer_set_add(&home, id);
+        else
+            peer_set_add(&second, id);
+    }
+    for (size_t i = 0; i < second.count && home.count < s->wanted; i++)
+        peer_set_add(&home, second.ids[i]);
+    return home;
+}
+
+static struct peer_set not_in(const struct peer_set *ids, const struct asset_group *g)
+{
+    struct peer_set out = {0};
+    for (size_t i = 0; i < ids->count; i++) {
+        if (!asset_group_has(g, ids->ids[i]))
+            peer_set_add(&out, ids->ids[i]);
+    }
+    return out;
+}
+
+static bool move_consumer(const struct follow *w, const struct stand *s, struct js_failure *f)
+{
+    struct consumer_assignment a = *s->consumer;
+    const struct asset_group *old = &s->consumer->group;
+    struct peer_set home = new_peers(w, s);
+    struct group_builder d;
+    if (home.count == 0 && consumer_needs_midge(&a.config))
+        return placement_refuse_settings(f);
+    if (!regroup_begin(&d, old))
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    bool grows = s->goal->count == 1 && s->kept.count == 1 && home.count > 1;
+    if (old->peers.count == 1 && !old->has_desired)
+        regroup_name(&d, 'C', home.count, &w->lead->placement_view);
+    regroup_target(&d,
+                   &(struct regroup_target){&home, old->cluster, grows ? s->goal->items[0] : SLICE_EMPTY,
+                                            js_time_ns(w->stream->created)},
+                   &w->lead->placement_view);
+    d.group.desired.scale_down =
+        s->scaling || (!w->stream->group.has_desired && s->kept.count > 0 && s->kept.count != s->goal->count);
+    const struct peer_set gone = not_in(&d.peers, &w->stream->group);
+    regroup_drop(&d, &gone);
+    /* A target that the stream has not reached yet may still be a Raft member from earlier. The others can
+     * evict it only while it is listed as removed. */
+    for (size_t i = 0; i < gone.count; i++)
+        peer_set_add(&d.removed, gone.ids[i]);
+    if (d.peers.count == 0 && a.config.durable_name.len == 0)
+        return lead_propose_consumer(w->lead, META_REMOVE_CONSUMER, &a, f);
+    regroup_tidy(&d);
+    for (size_t i = 0; i < d.peers.count; i++) /* the targets are the peers if none was left */
+        peer_set_remove(&d.removed, d.peers.ids[i]);
+    if (a.config.num_replicas != 0 && a.config.num_replicas != (int64_t)s->replicas) {
+        a.config.num_replicas = (int64_t)s->replicas;
+        a.consumer = SLICE_EMPTY; /* it is written from the configuration */
+    }
+    a.group = *regroup_done(&d);
+    return lead_propose_consumer(w->lead, META_ASSIGN_CONSUMER, &a, f);
+}
+
+bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *stream, bool carry_out,
+                         bool *settled, struct js_failure *f)
+{
+    const struct asset_group *g = &stream->group;
+    const struct asset_stream *s =
+        meta_engine_stream(l->ahead, client_info_owner(&stream->client), stream->config.name);
+    struct follow w = {.lead = l, .stream = stream};
+    w.hold = g->has_desired && !g->desired.scale_down && g->desired.members.count > 0 && !has_arrived(g);
+    lead_stream_target(stream, &w.target);
+    *settled = true;
+    for (size_t i = s == NULL ? 0 : s->consumers.count; i-- > 0;) {
+        const struct asset_consumer *c = s->consumers.items[i].value;
+        if (c->stopped != NULL)
+            continue;
+        const struct stand stand = look_at(&w, c->now);
+        *settled = *settled && !c->now->group.has_desired;
+        if (is_on_target(&w, &stand))
+            continue;
+        *settled = false;
+        if (carry_out && (stand.lost || !w.hold) && !move_consumer(&w, &stand, f))
+            return false;
+    }
+    return true;
+}
+
+/* ---- one server of one consumer ---- */
+
+/* Somebody else of the stream's, who is up if anybody is; empty: there is none. */
+static slice successor(struct placement_state *placement_view, const struct stream_assignment *stream,
+                       const struct consumer_config *c, const struct peer_set *stay, slice peer)
+{
+    struct peer_set all, online = {0}, offline = {0};
+    lead_stream_target(stream, &all);
+    if (consumer_needs_midge(c))
+        placement_keep_midge(placement_view, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (!slice_eq(all.ids[i], peer) && !peer_set_has(stay, all.ids[i]))
+            peer_set_add(placement_online(placement_view, all.ids[i]) ? &online : &offline, all.ids[i]);
+    }
+    placement_avoid_lame_ducks(placement_view, &online, 1);
+    const struct peer_set *from = online.count > 0 ? &online : &offline;
+    return from->count == 0 ? SLICE_EMPTY : from->ids[placement_random(placement_view, from->count)];
+}
+
+bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignment *stream,
+                              const struct consumer_assignment *c, slice peer, bool wait, int64_t now,
+                              struct js_failure *f)
+{
+    const struct asset_group *g = &c->group;
+    struct consumer_assignment a = *c;
+    struct peer_set base = {0}, stay, gone = {0};
+    struct group_builder d;
+    peer_set_add_all(&base, g->has_desired ? &g->desired.peers : &g->peers);
+    peer_set_add(&gone, peer);
+    stay = base;
+    peer_set_remove(&stay, peer);
+    slice next = stay.count < base.count ? successor(&l->placement_view, stream, &c->config, &stay, peer)
+                                         : SLICE_EMPTY;
+    if (next.len > 0)
+        peer_set_add(&stay, next);
+    int64_t replicas = lead_consumer_replicas(&stream->config, &c->config);
+    if (stay.count == 0 || (int64_t)stay.count < replicas || !regroup_begin(&d, g) ||
+        (peer_set_equal(&stay, &base) && !peer_set_has(&d.peers, peer)))
+        return js_fail(f, JS_ERR_PEER_REMAP);
+    regroup_target(&d, &(struct regroup_target){&stay, g->cluster, g->preferred, now}, &l->placement_view);
+    d.group.desired.scale_down = g->has_desired && g->desired.scale_down;
+    if (!wait)
+        regroup_drop(&d, &gone);
+    regroup_tidy(&d);
+    a.group = *regroup_done(&d);
+    return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
+}

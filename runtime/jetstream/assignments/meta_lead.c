@@ -1,0 +1,366 @@
+/* The meta leader's engine: its proposals, and the placement and deletion of streams and consumers. */
+#include "jetstream/assignments/meta_lead_private.h"
+#include "jetstream/config/document.h"
+
+#include <stdlib.h>
+
+/* ---- life ---- */
+
+struct meta_lead *meta_lead_new(const struct meta_lead_options *options)
+{
+    struct meta_lead *l = calloc(1, sizeof(*l));
+    if (l == NULL)
+        return NULL;
+    l->options = *options;
+    l->ahead = meta_engine_fork(options->table, &options->follow);
+    if (l->ahead != NULL)
+        return l;
+    free(l);
+    return NULL;
+}
+
+void meta_lead_free(struct meta_lead *l)
+{
+    if (l == NULL)
+        return;
+    meta_engine_free(l->ahead);
+    free(l);
+}
+
+const struct meta_engine *meta_lead_table(const struct meta_lead *l)
+{
+    return l->ahead;
+}
+
+/* ---- proposals ---- */
+
+/* What is not laid on the table is not proposed either: the engine would refuse everything from then on. */
+static bool propose(struct meta_lead *l, struct codec_out *entry, struct js_failure *f)
+{
+    bool ok = codec_out_ok(entry) && l->options.propose(l->options.ctx, codec_out_slice(entry));
+    if (!ok)
+        js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    else if (!(ok = meta_engine_apply(l->ahead, codec_out_slice(entry), f)) && l->options.failed != NULL)
+        l->options.failed(l->options.ctx);
+    free(entry->ptr);
+    return ok;
+}
+
+/* A replica on a Go server or on midge 0.2.0 drops an interest stream's messages while their consumers have
+ * not reached it, or have left it. A retention in the origin makes it apply limits retention until the
+ * reconfiguration ends. */
+static void hold_interest(struct stream_assignment *a)
+{
+    struct group_desired *d = &a->group.desired;
+    if (a->config.retention != RETENTION_INTEREST || !a->group.has_desired ||
+        (d->has_origin && d->origin.has_retention))
+        return;
+    if (!d->has_origin) /* A repair cannot be rolled back, so a cancellation keeps its target. */
+        d->origin = (struct group_origin){.peers = d->peers,
+                                          .cluster = d->cluster,
+                                          .replicas = a->config.num_replicas,
+                                          .placement = a->config.placement,
+                                          .has_placement = a->config.has_placement};
+    d->has_origin = d->origin.has_retention = true;
+    d->origin.retention = RETENTION_INTEREST;
+}
+
+bool lead_propose_stream(struct meta_lead *l, enum meta_op op, const struct stream_assignment *a,
+                         struct js_failure *f)
+{
+    struct codec_out entry = js_out();
+    struct stream_assignment held = *a;
+    hold_interest(&held);
+    stream_assignment_write(&entry, op, &held);
+    return propose(l, &entry, f);
+}
+
+bool lead_propose_consumer(struct meta_lead *l, enum meta_op op, const struct consumer_assignment *a,
+                           struct js_failure *f)
+{
+    struct codec_out entry = js_out();
+    consumer_assignment_write(&entry, op, a);
+    return propose(l, &entry, f);
+}
+
+slice lead_sync(struct meta_lead *l, char to[LEAD_SYNC_LEN])
+{
+    static const char prefix[] = "$JSC.SYNC.";
+    memcpy(to, prefix, sizeof(prefix) - 1);
+    regroup_random_text(&l->placement_view, to + sizeof(prefix) - 1, LEAD_SYNC_LEN - (sizeof(prefix) - 1));
+    return slice_make(to, LEAD_SYNC_LEN);
+}
+
+struct stream_assignment lead_assignment_for(const struct meta_request *req)
+{
+    return (struct stream_assignment){.client = *req->client,
+                                      .has_client = true,
+                                      .created = js_time_at(req->now),
+                                      .subject = req->subject,
+                                      .reply = req->reply,
+                                      .has_group = true};
+}
+
+/* ---- where a stream goes ---- */
+
+/* Returns a random one of the available servers, or else of the online ones, or else of all. */
+static slice choose_preferred(struct placement_state *s, const struct peer_set *ids)
+{
+    struct peer_set online = {0};
+    for (size_t i = 0; i < ids->count; i++) {
+        if (placement_online(s, ids->ids[i]))
+            peer_set_add(&online, ids->ids[i]);
+    }
+    placement_avoid_lame_ducks(s, &online, 1);
+    if (online.count == 0)
+        online = *ids;
+    return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
+}
+
+/* Fills `out` with the clusters that a stream without a placement may go to, the nearest first. A client of a
+ * cluster without JetStream may use any other, even if its server has not named them. */
+static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
+                         struct peer_set *out)
+{
+    struct peer_set all = {0};
+    for (size_t i = 0; i < placement_view->count; i++) {
+        const struct js_peer *p = placement_view->members[i].peer;
+        if (p != NULL && p->cluster.len > 0)
+            peer_set_add(&all, p->cluster);
+    }
+    peer_set_add(out, client->cluster);
+    peer_set_add_all(out, &client->alternates);
+    for (size_t i = 0; i < all.count && client->alternates.count == 0 && !peer_set_has(&all, client->cluster);
+         i++)
+        peer_set_add(out, all.ids[i]);
+}
+
+/* In the wished cluster, or else in that of the client, or in the next best for it. */
+bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, const struct stream_config *c,
+                       const struct stream_assignment *old, struct group_builder *d, struct js_failure *f)
+{
+    struct placement_state *placement_view = &l->placement_view;
+    const struct client_info *client = req->client;
+    bool fixed = c->has_placement && c->placement.cluster.len > 0;
+    struct peer_set clusters = {0};
+    struct placement_refusal why = {0};
+    struct asset_count has[PEER_SET_MAX];
+    struct placement_request request = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
+                                        .config = c,
+                                        .ha_cost = lead_ha_cost(l, client_info_owner(client), c),
+                                        .needs_midge =
+                                            lead_needs_midge(l, client_info_owner(client), c->name),
+                                        .has = has,
+                                        .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
+    *d = (struct group_builder){.group = {.store = c->storage}};
+    if (fixed)
+        peer_set_add(&clusters, c->placement.cluster);
+    else
+        clusters_for(placement_view, client, &clusters);
+    for (size_t i = 0; i < clusters.count; i++) {
+        request.cluster = clusters.ids[i];
+        if (!placement_choose(placement_view, &request, &d->peers, &why))
+            continue;
+        d->group.cluster = request.cluster;
+        d->group.preferred = choose_preferred(placement_view, &d->peers);
+        regroup_name(d, 'S', d->peers.count, placement_view);
+        return true;
+    }
+    return placement_refuse(&why, c, f);
+}
+
+/* ---- streams ---- */
+
+/* Somebody else has asked for the same, perhaps just now: it stays where it is, and he is answered, too. */
+static bool create_again(struct meta_lead *l, const struct meta_request *req,
+                         const struct stream_assignment *old, struct js_failure *f)
+{
+    struct stream_assignment a = lead_assignment_for(req);
+    a.created = old->created;
+    a.stream = old->stream;
+    a.group = old->group;
+    a.sync = old->sync;
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+/* Lets only the server that gets the backup lead first. That server should be current, because one that is
+ * still catching up after its start takes the restore for an old one. */
+static void choose_receiver(struct placement_state *s, struct group_builder *b)
+{
+    b->group.scale_up = true;
+    for (size_t i = 0; i < b->peers.count && !placement_member(s, b->group.preferred)->caught_up; i++) {
+        const struct placement_member *m = placement_member(s, b->peers.ids[i]);
+        if (js_peer_is_available(m->peer) && m->caught_up)
+            b->group.preferred = b->peers.ids[i];
+    }
+}
+
+bool meta_lead_create_stream(struct meta_lead *l, const struct meta_request *req,
+                             const struct stream_config *c, slice restore, struct js_failure *f)
+{
+    const struct asset_stream *there = meta_engine_stream(l->ahead, client_info_owner(req->client), c->name);
+    struct stream_assignment a = lead_assignment_for(req);
+    struct group_builder builder;
+    char sync[LEAD_SYNC_LEN];
+    if (there != NULL)
+        return create_again(l, req, there->now, f);
+    lead_refresh(l, true);
+    if (!lead_place_stream(l, req, c, NULL, &builder, f))
+        return false;
+    if (restore.len > 0)
+        choose_receiver(&l->placement_view, &builder);
+    a.group = *regroup_done(&builder);
+    a.sync = lead_sync(l, sync);
+    a.restore_state = restore;
+    a.config = *c;
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+bool meta_lead_delete_stream(struct meta_lead *l, const struct meta_request *req, slice stream,
+                             struct js_failure *f)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct stream_assignment a = lead_assignment_for(req);
+    if (s == NULL)
+        return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
+    a.created = s->now->created;
+    a.stream = s->now->stream;
+    a.group = s->now->group;
+    return lead_propose_stream(l, META_REMOVE_STREAM, &a, f);
+}
+
+/* ---- consumers ---- */
+
+/* While its stream moves, a consumer is placed where the stream's data is: on the new servers once most of
+ * them have it, until then not on these. */
+static void places_of_stream(const struct asset_group *g, struct peer_set *out)
+{
+    const struct group_desired *d = &g->desired;
+    const struct asset_group wanted = {.peers = d->peers}, members = {.peers = d->members},
+                             origin = {.peers = d->origin.peers};
+    size_t there = 0, ready = 0;
+    *out = (struct peer_set){0};
+    for (size_t i = 0; i < d->peers.count; i++) {
+        there += asset_group_has(g, d->peers.items[i]);
+        ready += asset_group_has(&members, d->peers.items[i]);
+    }
+    bool settled = !g->has_desired || d->scale_down || d->members.count == 0;
+    bool arrived = there == d->peers.count && ready >= d->peers.count / 2 + 1;
+    for (size_t i = 0; i < g->peers.count; i++) {
+        slice id = g->peers.items[i];
+        bool old = !d->move || !d->has_origin || asset_group_has(&origin, id);
+        if (settled || (arrived ? asset_group_has(&wanted, id) : old))
+            peer_set_add(out, id);
+    }
+}
+
+/* Some of these servers, which are up: those at hand first, and of them those that have the data. */
+static void choose_some(struct placement_state *s, const struct asset_group *stream, struct peer_set *ids,
+                        size_t count)
+{
+    const struct asset_group wanted = {.peers = stream->desired.peers},
+                             members = {.peers = stream->desired.members};
+    struct peer_set order[4] = {{0}}, chosen = {0};
+    while (ids->count > 0) {
+        slice id = ids->ids[placement_random(s, ids->count)];
+        bool has_data = stream->has_desired && asset_group_has(&wanted, id) && asset_group_has(&members, id);
+        peer_set_add(&order[(has_data ? 0 : 2) + !placement_member(s, id)->caught_up], id);
+        peer_set_remove(ids, id);
+    }
+    for (size_t i = 0; i < 4; i++) {
+        for (size_t j = 0; j < order[i].count && chosen.count < count; j++)
+            peer_set_add(&chosen, order[i].ids[j]);
+    }
+    *ids = chosen;
+}
+
+bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
+                         const struct consumer_config *c, struct group_builder *d, struct js_failure *f)
+{
+    struct placement_state *placement_view = &l->placement_view;
+    int64_t wanted = consumer_config_replicas(c, &s->config);
+    size_t replicas = wanted < 1 ? 1 : (size_t)wanted;
+    struct peer_set all, online = {0}, ready = {0};
+    *d = (struct group_builder){
+        .group = {.store = c->mem_storage ? STORE_MEMORY : s->config.storage, .cluster = s->group.cluster}};
+    places_of_stream(&s->group, &all);
+    if (consumer_needs_midge(c)) {
+        /* While the stream changes its servers, the consumer may have to follow it to any of them. */
+        placement_keep_midge(placement_view, &all);
+        if (all.count < replicas || (s->group.has_desired && !lead_is_on_midge(placement_view, &s->group)))
+            return placement_refuse_settings(f);
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        if (placement_online(placement_view, all.ids[i]))
+            peer_set_add(&online, all.ids[i]);
+    }
+    bool some = replicas < all.count;
+    if (all.count == 0 || replicas > all.count ||
+        (size_t)(c->num_replicas < 0 ? 0 : c->num_replicas) > s->group.peers.count ||
+        online.count < (some ? replicas : replicas / 2 + 1))
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    placement_avoid_lame_ducks(placement_view, &online, replicas);
+    if (some)
+        choose_some(placement_view, &s->group, &online, replicas);
+    d->peers = some ? online : all;
+    for (size_t i = 0; i < d->peers.count; i++) {
+        const struct asset_group members = {.peers = s->group.desired.members};
+        if (!s->group.has_desired || members.peers.count == 0 || asset_group_has(&members, d->peers.ids[i]))
+            peer_set_add(&ready, d->peers.ids[i]);
+    }
+    d->group.preferred = choose_preferred(placement_view, &ready);
+    regroup_name(d, 'C', d->peers.count, placement_view);
+    return true;
+}
+
+static struct consumer_assignment consumer_assignment_for(const struct meta_request *req, slice stream,
+                                                          slice name)
+{
+    return (struct consumer_assignment){.client = *req->client,
+                                        .has_client = true,
+                                        .created = js_time_at(req->now),
+                                        .name = name,
+                                        .stream_name = stream,
+                                        .subject = req->subject,
+                                        .reply = req->reply,
+                                        .has_group = true};
+}
+
+bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req, slice stream, slice name,
+                            const struct consumer_config *c, struct js_failure *f)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    struct consumer_assignment a = consumer_assignment_for(req, stream, name);
+    struct group_builder builder;
+    struct peer_set counted;
+    if (s == NULL)
+        return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
+    const struct consumer_assignment *old = meta_engine_consumer(s, name);
+    /* A consumer is placed on its stream's servers whatever their load, so only the limit needs the count. */
+    if (lead_refresh(l, false)->max_ha_assets > 0 && lead_consumer_replicas(&s->now->config, c) > 1)
+        lead_count_loads(l);
+    a.config = *c;
+    if (old != NULL)
+        return lead_change_consumer(l, s->now, old, &a, f);
+    if (!lead_place_consumer(l, s->now, c, &builder, f))
+        return false;
+    a.group = *regroup_done(&builder);
+    lead_ha_peers(s->now, &a, &counted);
+    if (lead_exceeds_ha(&l->placement_view, &counted, 1))
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
+}
+
+bool meta_lead_delete_consumer(struct meta_lead *l, const struct meta_request *req, slice stream, slice name,
+                               struct js_failure *f)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    const struct consumer_assignment *old = s == NULL ? NULL : meta_engine_consumer(s, name);
+    struct consumer_assignment a = consumer_assignment_for(req, stream, name);
+    if (old == NULL)
+        return js_fail(f, s == NULL ? JS_ERR_STREAM_NOT_FOUND : JS_ERR_CONSUMER_NOT_FOUND);
+    a.created = old->created;
+    a.consumer = old->consumer;
+    a.group = old->group;
+    return lead_propose_consumer(l, META_REMOVE_CONSUMER, &a, f);
+}

@@ -1,0 +1,365 @@
+/* Replaces servers that leave a stream, and adds servers to streams that have too few. */
+#include "base/log.h"
+#include "jetstream/assignments/meta_lead_private.h"
+#include "store/format/hash.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+/* Who is to go, and how. */
+struct leaving {
+    struct peer_set ids;
+    bool wait;                   /* until the others have the data */
+    bool may_return;             /* they stay in the cluster */
+    size_t replicas;             /* the group grows to so many, if there are servers */
+    const struct peer_set *only; /* that may be added; NULL: any */
+    int64_t now;
+};
+
+static struct peer_set base_of(const struct asset_group *g)
+{
+    struct peer_set s = {0};
+    peer_set_add_all(&s, g->has_desired ? &g->desired.peers : &g->peers);
+    return s;
+}
+
+/* During a scale-down the targets are the servers among which the leader has yet to choose. */
+static bool lacks_peers(const struct stream_config *c, const struct group_builder *d)
+{
+    return d->desired.count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
+}
+
+/* As many servers as can be had, those that stay in front. */
+static bool choose(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
+                   const struct peer_set *stay, const struct peer_set *excluded, size_t most, slice cluster,
+                   struct peer_set *out)
+{
+    struct peer_set avoid = w->ids;
+    struct placement_refusal why = {0};
+    for (size_t i = 0; i < excluded->count; i++)
+        peer_set_add(&avoid, excluded->ids[i]);
+    for (size_t n = most;; n--) {
+        const struct placement_request request = {
+            .replicas = n,
+            .cluster = cluster,
+            .config = &a->config,
+            .keep = stay,
+            .avoid = &avoid,
+            .only = w->only,
+            .last = &l->evacuated,
+            .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
+        if (placement_choose(&l->placement_view, &request, out, &why))
+            return true;
+        if (n <= stay->count + 1)
+            break;
+    }
+    *out = *stay;
+    return false;
+}
+
+/* Where the copies of a group's data are, with respect to the servers that leave. */
+struct copies {
+    bool stays, stays_online, leaves, leaves_online;
+};
+
+static struct copies find_copies(const struct placement_state *placement_view, const struct asset_group *g,
+                                 const struct peer_set *leaving)
+{
+    const struct codec_json_strings *holders =
+        g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
+    struct copies c = {.stays = false};
+    for (size_t i = 0; i < holders->count; i++) {
+        bool online = placement_online(placement_view, holders->items[i]);
+        bool leaves = peer_set_has(leaving, holders->items[i]);
+        c.stays |= !leaves;
+        c.stays_online |= !leaves && online;
+        c.leaves |= leaves;
+        c.leaves_online |= leaves && online;
+    }
+    return c;
+}
+
+/* Returns whether dropping the servers at once would leave the messages only on servers that are down
+ * although one of the dropped ones is up, or nowhere although they can return. */
+static bool has_last_copy(const struct placement_state *placement_view, struct group_builder *d,
+                          const struct leaving *w)
+{
+    const struct copies c = find_copies(placement_view, regroup_done(d), &w->ids);
+    return (c.leaves_online && !c.stays_online) || (!c.stays && w->may_return);
+}
+
+/* Returns the same for the state of any durable consumer. One that is configured with a single replica does
+ * not wait for a server that is down: it starts again on another one. */
+static bool has_last_state(const struct meta_lead *l, const struct asset_stream *s,
+                           const struct peer_set *leaving)
+{
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *consumer = s->consumers.items[i].value;
+        if (consumer->stopped != NULL || consumer->now->config.durable_name.len == 0)
+            continue;
+        const struct copies c = find_copies(&l->placement_view, &consumer->now->group, leaving);
+        if ((c.leaves_online && !c.stays_online) || (!c.stays && consumer->now->config.num_replicas != 1))
+            return true;
+    }
+    return false;
+}
+
+/* The group without them. false: nothing would change, or nobody would be left. */
+static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
+                     struct group_builder *d)
+{
+    const struct asset_group *g = &a->group;
+    struct peer_set base = base_of(g), stay = base, excluded = {0}, next;
+    slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
+    if (!regroup_begin(d, g))
+        return false;
+    for (size_t i = 0; i < w->ids.count; i++)
+        peer_set_remove(&stay, w->ids.ids[i]);
+    for (size_t i = 0; i < d->excluded.count; i++) {
+        if (placement_member(&l->placement_view, d->excluded.ids[i]) != NULL)
+            peer_set_add(&excluded, d->excluded.ids[i]);
+    }
+    choose(l, a, w, &stay, &excluded, base.count > w->replicas ? base.count : w->replicas, cluster, &next);
+    bool scale_down = g->has_desired && g->desired.scale_down;
+    regroup_target(d, &(struct regroup_target){&next, cluster, g->preferred, w->now}, &l->placement_view);
+    d->group.desired.scale_down = scale_down;
+    if (lead_is_legacy_move(a)) {
+        d->group.desired.move = true;
+        d->members.count = (size_t)a->config.num_replicas;
+    }
+    if (!w->wait && !has_last_copy(&l->placement_view, d, w)) /* else it leaves when others have the data */
+        regroup_drop(d, &w->ids);
+    if (d->desired.count == 0)
+        return false;
+    struct peer_set there = {0};
+    peer_set_add_all(&there, &g->peers);
+    if (peer_set_equal(&there, &d->peers) && peer_set_equal(&base, &d->desired))
+        return false;
+    if (d->peers.count == 0)
+        d->group.cluster = d->group.desired.cluster;
+    regroup_tidy(d);
+    d->excluded = excluded;
+    if (!lacks_peers(&a->config, d))
+        d->excluded.count = 0;
+    return true;
+}
+
+static bool propose(struct meta_lead *l, const struct stream_assignment *old, struct group_builder *d,
+                    struct js_failure *f)
+{
+    struct stream_assignment a = *old;
+    a.restore_state = SLICE_EMPTY; /* that was when it was made */
+    a.group = *regroup_done(d);
+    return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
+}
+
+/* With its consumers, which can not stay where it is not. */
+static bool propose_with_consumers(struct meta_lead *l, const struct stream_assignment *old,
+                                   struct group_builder *d, struct js_failure *f)
+{
+    struct stream_assignment *kept = stream_assignment_ref((struct stream_assignment *)(uintptr_t)old);
+    bool settled, ok = propose(l, old, d, f);
+    if (ok) {
+        const struct asset_stream *s =
+            meta_engine_stream(l->ahead, client_info_owner(&kept->client), kept->config.name);
+        ok = lead_move_consumers(l, s->now, true, &settled, f);
+    }
+    stream_assignment_free(kept);
+    return ok;
+}
+
+/* ---- one stream ---- */
+
+/* A name stands for the id that is its hash. */
+static slice id_in(const struct asset_group *g, slice peer, char hashed[8])
+{
+    hash_name8(peer, hashed);
+    slice by_name = slice_make(hashed, 8);
+    return group_touches(g, by_name) ? by_name : group_touches(g, peer) ? peer : SLICE_EMPTY;
+}
+
+static bool replace_in_stream(struct meta_lead *l, const struct asset_stream *s, slice peer, bool wait,
+                              int64_t now, struct js_failure *f)
+{
+    const struct stream_assignment *a = s->now;
+    struct leaving w = {.may_return = true, .now = now};
+    struct group_builder d;
+    peer_set_add(&w.ids, peer);
+    w.wait = wait || has_last_state(l, s, &w.ids);
+    if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
+        return js_fail(f, JS_ERR_PEER_REMAP);
+    return w.wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
+}
+
+bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req, slice stream, slice consumer,
+                            slice peer, bool wait, struct js_failure *f)
+{
+    const struct asset_stream *s = meta_engine_stream(l->ahead, client_info_owner(req->client), stream);
+    const struct consumer_assignment *c =
+        s == NULL || consumer.len == 0 ? NULL : meta_engine_consumer(s, consumer);
+    char hashed[8];
+    if (s == NULL)
+        return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
+    if (consumer.len > 0 && c == NULL)
+        return js_fail(f, JS_ERR_CONSUMER_NOT_FOUND);
+    slice id = id_in(c != NULL ? &c->group : &s->now->group, peer, hashed);
+    if (id.len == 0)
+        return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
+    lead_refresh(l, true);
+    return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, req->now, f)
+                     : replace_in_stream(l, s, id, wait, req->now, f);
+}
+
+/* ---- all streams ---- */
+
+typedef bool (*stream_fn)(struct meta_lead *, const struct asset_stream *, const struct leaving *,
+                          struct js_failure *);
+
+/* Proposals take no stream away. */
+static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving *w, struct js_failure *f)
+{
+    const struct names *accounts = meta_engine_accounts(l->ahead);
+    for (size_t i = 0; i < accounts->count; i++) {
+        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
+        for (size_t j = 0; j < streams->count; j++) {
+            const struct asset_stream *s = streams->items[j].value;
+            if (s->stopped == NULL && !fn(l, s, w, f))
+                return false;
+        }
+    }
+    return true;
+}
+
+static bool leave(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                  struct js_failure *f)
+{
+    struct group_builder d;
+    if (!group_touches(&s->now->group, w->ids.ids[0]) || !reassign(l, s->now, w, &d))
+        return true;
+    if (!w->wait)
+        return propose_with_consumers(l, s->now, &d, f);
+    if (lacks_peers(&s->now->config, &d)) /* it must not come back with the next repair */
+        peer_set_add(&d.excluded, w->ids.ids[0]);
+    return propose(l, s->now, &d, f);
+}
+
+static void note_evacuation(struct meta_lead *l, slice peer)
+{
+    assert(peer.len == sizeof l->evacuated_ids[0]);
+    if (l->evacuated.count == PEER_SET_MAX)
+        l->evacuated.count = 0;
+    char *id = l->evacuated_ids[l->evacuated.count];
+    memcpy(id, peer.ptr, peer.len);
+    peer_set_add(&l->evacuated, slice_make(id, peer.len));
+}
+
+bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t now, struct js_failure *f)
+{
+    struct leaving w = {.wait = wait, .now = now};
+    peer_set_add(&w.ids, peer);
+    lead_refresh(l, true);
+    if (wait)
+        note_evacuation(l, peer);
+    return each_stream(l, leave, &w, f);
+}
+
+/* Appends a name to the failure's list. Returns false when the list is full. */
+static bool list_asset(struct js_failure *f, const struct stream_assignment *a, slice consumer)
+{
+    static const char more[] = " and more";
+    size_t at = strlen(f->text), room = sizeof f->text - sizeof more - at;
+    slice account = client_info_owner(&a->client);
+    int len =
+        snprintf(f->text + at, room, "%s %.*s > %.*s%s%.*s", f->error == JS_OK ? "" : ",", LOG_SLICE(account),
+                 LOG_SLICE(a->config.name), consumer.len > 0 ? " > " : "", LOG_SLICE(consumer));
+    f->error = JS_ERR_PEER_REMAP;
+    if ((size_t)len < room)
+        return true;
+    memcpy(f->text + at, more, sizeof more);
+    return false;
+}
+
+static bool loses_only_copy(const struct meta_lead *l, const struct asset_group *g, const struct leaving *w)
+{
+    const struct copies c = find_copies(&l->placement_view, g, &w->ids);
+    return c.leaves && !c.stays;
+}
+
+static bool list_only_copies(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                             struct js_failure *f)
+{
+    if (loses_only_copy(l, &s->now->group, w))
+        return list_asset(f, s->now, SLICE_EMPTY);
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *c = s->consumers.items[i].value;
+        if (c->stopped == NULL && c->now->config.durable_name.len > 0 &&
+            loses_only_copy(l, &c->now->group, w) && !list_asset(f, s->now, c->now->name))
+            return false;
+    }
+    return true;
+}
+
+static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                            struct js_failure *f)
+{
+    const struct peer_set target = base_of(&s->now->group);
+    struct group_builder d;
+    if (!peer_set_has(&target, w->ids.ids[0]) ||
+        (reassign(l, s->now, w, &d) &&
+         (d.desired.count >= target.count || !lacks_peers(&s->now->config, &d))))
+        return true;
+    return list_asset(f, s->now, SLICE_EMPTY);
+}
+
+bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js_failure *f)
+{
+    struct leaving w = {.wait = wait};
+    struct js_failure list = {.error = JS_OK};
+    snprintf(list.text, sizeof list.text, "%s",
+             wait ? "no other server of its cluster can take" : "it has the only copy of");
+    peer_set_add(&w.ids, peer);
+    lead_refresh(l, true);
+    each_stream(l, wait ? list_unreplaced : list_only_copies, &w, &list);
+    if (list.error != JS_OK)
+        *f = list;
+    return list.error == JS_OK;
+}
+
+/* Servers of the group that the meta group does not have. */
+static struct peer_set strangers(const struct placement_state *s, const struct asset_group *g)
+{
+    struct peer_set all = {0}, out = {0};
+    peer_set_add_all(&all, &g->peers);
+    peer_set_add_all(&all, &g->desired.peers);
+    for (size_t i = 0; i < all.count; i++) {
+        if (placement_member(s, all.ids[i]) == NULL)
+            peer_set_add(&out, all.ids[i]);
+    }
+    return out;
+}
+
+static bool repair(struct meta_lead *l, const struct asset_stream *s, const struct leaving *how,
+                   struct js_failure *f)
+{
+    struct leaving w = *how;
+    struct peer_set target;
+    struct group_builder d;
+    bool settled;
+    lead_stream_target(s->now, &target);
+    w.ids = strangers(&l->placement_view, &s->now->group);
+    w.replicas = s->now->config.num_replicas < 1 ? 1 : (size_t)s->now->config.num_replicas;
+    bool wrong = w.ids.count > 0 || target.count < w.replicas;
+    if (wrong && reassign(l, s->now, &w, &d) && !propose(l, s->now, &d, f))
+        return false;
+    return lead_move_consumers(l, s->now, true, &settled, f);
+}
+
+bool meta_lead_repair(struct meta_lead *l, const struct peer_set *joined, int64_t now, struct js_failure *f)
+{
+    const struct leaving w = {.only = joined, .now = now};
+    const struct placement_state *placement_view = lead_refresh(l, true);
+    bool any = joined == NULL;
+    for (size_t i = 0; i < placement_view->count; i++)
+        any = any || peer_set_has(joined, placement_id(&placement_view->members[i]));
+    return !any || each_stream(l, repair, &w, f); /* not in the meta group yet: nothing to do */
+}

@@ -1,0 +1,244 @@
+/* Reports to the sink how the assignment table has changed since the last report. */
+#include "jetstream/assignments/meta_engine_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static void report(const struct meta_engine *e, struct meta_change *c, bool has_group,
+                   const struct asset_group *group)
+{
+    c->member = has_group && asset_group_has(group, e->self);
+    if (c->effect != META_REMOVED)
+        c->effect = c->stopped != NULL ? META_STOP : c->member ? META_RUN : META_ELSEWHERE;
+    if (e->sink.change != NULL)
+        e->sink.change(e->sink.ctx, c);
+}
+
+/* ---- a stream ---- */
+
+static void forget_stream(struct stream_node *s)
+{
+    struct stream_assignment *reported = s->reported;
+    s->reported = NULL;
+    if (reported != s->shown.now)
+        stream_assignment_free(reported);
+}
+
+static void forget_consumer(struct consumer_node *c)
+{
+    struct consumer_assignment *reported = c->reported;
+    c->reported = NULL;
+    if (reported != c->shown.now)
+        consumer_assignment_free(reported);
+    consumer_assignment_free(c->removed);
+    c->removed = NULL;
+}
+
+static bool stream_has_gone(const struct stream_node *s)
+{
+    return s->removed != NULL || (s->reported != NULL && s->shown.now == NULL);
+}
+
+/* It went, and perhaps another one has its name; its consumers went with it. */
+static void report_stream_gone(struct meta_engine *e, struct stream_node *s)
+{
+    struct stream_assignment *removed = s->removed;
+    bool gone = stream_has_gone(s);
+    s->removed = NULL;
+    if (gone) {
+        const struct stream_assignment *how = removed != NULL ? removed : s->reported;
+        struct meta_change c = {
+            .effect = META_REMOVED, .account = s->shown.account, .stream = how, .old_stream = s->reported};
+        report(e, &c, how->has_group, &how->group);
+        forget_stream(s);
+        for (size_t i = 0; i < s->shown.consumers.count; i++)
+            forget_consumer(consumer_node_at(s, i));
+    }
+    stream_assignment_free(removed);
+}
+
+/* It comes here, perhaps for the second time: with its consumers, whatever was told of them. */
+static void forget_consumers(struct stream_node *s)
+{
+    for (size_t i = 0; i < s->shown.consumers.count; i++) {
+        struct consumer_node *c = consumer_node_at(s, i);
+        if (c->reported != c->shown.now)
+            consumer_assignment_free(c->reported);
+        c->reported = NULL;
+    }
+}
+
+static void report_stream(struct meta_engine *e, struct stream_node *s)
+{
+    struct stream_assignment *now = stream_now(s), *old = s->reported;
+    if (now == NULL || now == old)
+        return;
+    if (asset_group_has(&now->group, e->self) && (old == NULL || !asset_group_has(&old->group, e->self)))
+        forget_consumers(s);
+    struct meta_change c = {
+        .account = s->shown.account, .stream = now, .old_stream = old, .stopped = s->shown.stopped};
+    s->reported = now;
+    report(e, &c, now->has_group, &now->group);
+    stream_assignment_free(old);
+}
+
+/* ---- a consumer ---- */
+
+static void report_consumer_gone(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+{
+    bool gone = c->removed != NULL || (c->reported != NULL && c->shown.now == NULL);
+    if (gone && s->shown.now != NULL) {
+        const struct consumer_assignment *how = c->removed != NULL ? c->removed : c->reported;
+        struct meta_change change = {.effect = META_REMOVED,
+                                     .account = s->shown.account,
+                                     .stream = s->shown.now,
+                                     .consumer = how,
+                                     .old_stream = s->reported,
+                                     .old_consumer = c->reported};
+        report(e, &change, how->has_group, &how->group);
+        forget_consumer(c);
+    }
+    consumer_assignment_free(c->removed);
+    c->removed = NULL;
+}
+
+static void report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+{
+    struct consumer_assignment *now = consumer_now(c), *old = c->reported;
+    if (now == NULL || now == old)
+        return;
+    struct meta_change change = {.account = s->shown.account,
+                                 .stream = s->shown.now,
+                                 .consumer = now,
+                                 .old_stream = s->reported,
+                                 .old_consumer = old,
+                                 .stopped = c->shown.stopped != NULL ? c->shown.stopped : s->shown.stopped};
+    c->reported = now;
+    /* It can only be where its stream is. */
+    report(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group);
+    consumer_assignment_free(old);
+}
+
+static void report_consumers(struct meta_engine *e, struct stream_node *s)
+{
+    for (size_t i = s->shown.consumers.count; i-- > 0;)
+        report_consumer(e, s, consumer_node_at(s, i));
+}
+
+/* ---- what can not run ---- */
+
+/* A consumer that can not run here stops its stream. false without memory. */
+static bool check_supported(struct stream_node *s, const struct consumer_node *c)
+{
+    char text[JS_NAME_MAX + 64];
+    if (c->shown.stopped == NULL || s->shown.now == NULL || s->shown.stopped != NULL)
+        return true;
+    snprintf(text, sizeof(text), "stopped - unsupported consumer \"%.*s\"", (int)c->shown.name.len,
+             (const char *)c->shown.name.ptr);
+    s->shown.stopped = strdup(text);
+    return s->shown.stopped != NULL;
+}
+
+/* ---- one after another ---- */
+
+static void clean_consumer(struct stream_node *s, struct consumer_node *c)
+{
+    if (c->shown.now == NULL && c->reported == NULL && c->removed == NULL)
+        meta_node_drop_consumer(s, c);
+}
+
+static void clean_stream(struct meta_engine *e, struct stream_node *s)
+{
+    for (size_t i = s->shown.consumers.count; i-- > 0;)
+        clean_consumer(s, consumer_node_at(s, i));
+    if (s->shown.now == NULL && s->reported == NULL && s->removed == NULL)
+        meta_node_drop_stream(&e->accounts, s);
+}
+
+bool meta_report_stream(struct meta_engine *e, struct stream_node *s)
+{
+    bool gone = s->shown.now == NULL;
+    report_stream_gone(e, s);
+    report_stream(e, s);
+    if (gone)
+        clean_stream(e, s);
+    else
+        report_consumers(e, s);
+    return true;
+}
+
+bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+{
+    bool ran = s->shown.stopped == NULL;
+    if (!check_supported(s, c))
+        return false;
+    if (ran && s->shown.stopped != NULL) { /* because of this one */
+        struct meta_change change = {.account = s->shown.account,
+                                     .stream = s->shown.now,
+                                     .old_stream = s->reported,
+                                     .stopped = s->shown.stopped};
+        report(e, &change, s->shown.now->has_group, &s->shown.now->group);
+    }
+    report_consumer_gone(e, s, c);
+    report_consumer(e, s, c);
+    clean_consumer(s, c);
+    return true;
+}
+
+/* ---- all at once ---- */
+
+typedef void (*stream_step)(struct meta_engine *, struct stream_node *);
+
+/* From the last to the first: a step may take the present one away. */
+static void each_stream(struct meta_engine *e, stream_step step)
+{
+    for (size_t i = e->accounts.count; i-- > 0;) {
+        struct account_node *a = e->accounts.items[i].value;
+        for (size_t j = a->streams.count; j-- > 0;)
+            step(e, stream_node_at(a, j));
+    }
+}
+
+static void check_all_supported(struct meta_engine *e, struct stream_node *s)
+{
+    struct js_failure why = {0};
+    for (size_t i = 0; i < s->shown.consumers.count; i++) {
+        if (!check_supported(s, consumer_node_at(s, i)))
+            meta_engine_no_memory(e, &why);
+    }
+}
+
+/* Those of a stream that stays: the others go with theirs. */
+static void report_consumers_gone(struct meta_engine *e, struct stream_node *s)
+{
+    bool stays = s->shown.now != NULL && !stream_has_gone(s);
+    for (size_t i = s->shown.consumers.count; stays && i-- > 0;)
+        report_consumer_gone(e, s, consumer_node_at(s, i));
+}
+
+static void report_new_stream(struct meta_engine *e, struct stream_node *s)
+{
+    if (s->reported == NULL)
+        report_stream(e, s);
+}
+
+void meta_engine_stage(struct meta_engine *e, bool start)
+{
+    e->staged = true;
+    e->start = start;
+}
+
+void meta_engine_settle(struct meta_engine *e)
+{
+    e->staged = e->start = false;
+    if (!e->failed)
+        each_stream(e, check_all_supported);
+    if (e->failed)
+        return;
+    each_stream(e, report_consumers_gone);
+    each_stream(e, report_stream_gone);
+    each_stream(e, report_new_stream);
+    each_stream(e, report_stream);
+    each_stream(e, report_consumers);
+    each_stream(e, clean_stream);
+}

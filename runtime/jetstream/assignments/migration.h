@@ -1,0 +1,35 @@
+/* migration.h: what a replica remembers between the steps of a migration (converge.h): which servers have the
+ * stream's messages, and for how long the group has had no leader.
+ *
+ * The functions have no I/O, allocate nothing, and belong to one thread. Times are monotonic. */
+#ifndef JETSTREAM_CLUSTER_MIGRATION_H
+#define JETSTREAM_CLUSTER_MIGRATION_H
+
+#include "jetstream/assignments/converge.h"
+#include "jetstream/assignments/meta_engine.h"
+#include "jetstream/group_log/peer_state.h"
+
+/* Zeroed at first. */
+struct migration {
+    uint64_t term, bar;   /* A peer has the data when it reports a sequence of at least `bar` in that term. */
+    int64_t asked, moved; /* the last query and the last progress */
+    struct peer_state reports[PEER_SET_MAX];
+    size_t report_count;
+    int64_t leaderless; /* since when the group has no leader; 0: it has one */
+    size_t removed_online;
+    struct peer_set hosts, holders; /* for the last converge_input */
+};
+
+/* Records a peer's reply to a query. */
+void migration_note(struct migration *, const struct peer_state *, int64_t now);
+/* On the group's leader, fills in the fields of the input that apply only to a stream. `stream` is NULL for a
+ * consumer's group. Returns true if the caller is to query the states of the stream's replicas now. */
+bool migration_prepare(struct migration *, struct converge_input *, const struct asset_stream *stream,
+                       int64_t now);
+/* On any other replica, finds the removed members that keep the group from electing a leader: those that have
+ * left the meta group, or stay silent. Stores them in `out` and returns their number. */
+uint32_t migration_evictions(struct migration *, const struct converge_view *, const struct asset_group *,
+                             const struct js_peers *, const struct raft_status *meta, int64_t now,
+                             raft_id out[PEER_SET_MAX]);
+
+#endif

@@ -1,0 +1,394 @@
+#include "jetstream/assignments/placement.h"
+#include "jetstream/config/tier_settings.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+/* ---- sets ---- */
+
+bool peer_set_has(const struct peer_set *s, slice id)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        if (slice_eq(s->ids[i], id))
+            return true;
+    }
+    return false;
+}
+
+void peer_set_add(struct peer_set *s, slice id)
+{
+    if (peer_set_has(s, id))
+        return;
+    if (s->count < PEER_SET_MAX)
+        s->ids[s->count++] = id;
+    else
+        s->cut = true;
+}
+
+void peer_set_add_all(struct peer_set *s, const struct codec_json_strings *ids)
+{
+    for (size_t i = 0; i < ids->count; i++)
+        peer_set_add(s, ids->items[i]);
+}
+
+void peer_set_remove(struct peer_set *s, slice id)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!slice_eq(s->ids[i], id))
+            s->ids[kept++] = s->ids[i];
+    }
+    s->count = kept;
+}
+
+struct codec_json_strings peer_set_list(const struct peer_set *s)
+{
+    return (struct codec_json_strings){(slice *)(uintptr_t)s->ids, s->count};
+}
+
+/* ---- the scene ---- */
+
+const struct placement_member *placement_member(const struct placement_state *s, slice id)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        if (slice_eq(placement_id(&s->members[i]), id))
+            return &s->members[i];
+    }
+    return NULL;
+}
+
+bool placement_online(const struct placement_state *s, slice id)
+{
+    const struct placement_member *m = placement_member(s, id);
+    return m != NULL && m->peer != NULL && m->peer->online;
+}
+
+void placement_avoid_lame_ducks(const struct placement_state *s, struct peer_set *set, size_t needed)
+{
+    struct peer_set available = {0};
+    for (size_t i = 0; i < set->count; i++) {
+        const struct placement_member *m = placement_member(s, set->ids[i]);
+        if (m != NULL && js_peer_is_available(m->peer))
+            peer_set_add(&available, set->ids[i]);
+    }
+    if (available.count >= needed)
+        *set = available;
+}
+
+bool placement_knows_settings(const struct placement_state *s, slice id)
+{
+    const struct placement_member *m = placement_member(s, id);
+    return m != NULL && m->peer != NULL && m->peer->consumer_settings;
+}
+
+void placement_keep_midge(const struct placement_state *s, struct peer_set *ids)
+{
+    for (size_t i = ids->count; i-- > 0;) {
+        if (!placement_knows_settings(s, ids->ids[i]))
+            peer_set_remove(ids, ids->ids[i]);
+    }
+}
+
+size_t placement_random(struct placement_state *s, size_t n)
+{
+    s->seed = s->seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return n == 0 ? 0 : (size_t)(s->seed >> 33) % n;
+}
+
+/* ---- may it be this one? ---- */
+
+static bool has_tag(const struct js_peer *p, slice tag)
+{
+    for (size_t i = 0; i < p->tag_count; i++) {
+        slice t = p->tags[i];
+        if (t.len == tag.len &&
+            strncasecmp((const char *)slice_ptr(t), (const char *)slice_ptr(tag), t.len) == 0)
+            return true;
+    }
+    return false;
+}
+
+static slice tag_that_begins(const struct js_peer *p, slice prefix)
+{
+    for (size_t i = 0; i < p->tag_count; i++) {
+        if (slice_starts(p->tags[i], prefix))
+            return p->tags[i];
+    }
+    return SLICE_EMPTY;
+}
+
+/* "!tag": a server that has it will not do. The first tag that speaks against the server is told. */
+static bool check_tags(const struct js_peer *p, const struct stream_config *c, struct placement_refusal *why)
+{
+    const struct codec_json_strings *tags = &c->placement.tags;
+    for (size_t i = 0; c->has_placement && i < tags->count; i++) {
+        bool unwanted = slice_starts(tags->items[i], SLICE_LIT("!"));
+        if (has_tag(p, slice_from(tags->items[i], unwanted)) != unwanted)
+            continue;
+        if (i < 64)
+            *(unwanted ? &why->excluded : &why->missing) |= UINT64_C(1) << i;
+        return false;
+    }
+    return true;
+}
+
+static uint64_t room_of(const struct placement_member *m, enum store_kind storage)
+{
+    const struct js_peer *p = m->peer;
+    bool memory = storage == STORE_MEMORY;
+    uint64_t promised = memory ? m->promised_memory : m->promised_storage;
+    uint64_t used = memory ? p->memory : p->storage;
+    uint64_t reserved = memory ? p->reserved_memory : p->reserved_storage;
+    int64_t most = memory ? p->max_memory : p->max_storage;
+    if (reserved > used)
+        used = reserved;
+    if (promised > used)
+        used = promised;
+    return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
+}
+
+static bool fits_ha(const struct placement_state *s, const struct placement_request *w,
+                    const struct placement_member *m)
+{
+    uint64_t has = 0;
+    for (size_t i = 0; i < w->has_count; i++) {
+        if (slice_eq(w->has[i].id, placement_id(m)))
+            has = w->has[i].count;
+    }
+    return s->max_ha_assets <= 0 || w->ha_cost == 0 ||
+           m->ha_assets + w->ha_cost <= (uint64_t)s->max_ha_assets + has;
+}
+
+/* Tags that begin with the unique prefix, and are taken. */
+struct unique {
+    slice prefix; /* empty: nobody cares */
+    slice taken[PEER_SET_MAX];
+    size_t count;
+};
+
+static bool take_unique(struct unique *u, const struct js_peer *p)
+{
+    slice tag = tag_that_begins(p, u->prefix);
+    for (size_t i = 0; i < u->count; i++) {
+        if (slice_eq(u->taken[i], tag))
+            return false;
+    }
+    if (tag.len == 0 || u->count == PEER_SET_MAX)
+        return false;
+    u->taken[u->count++] = tag;
+    return true;
+}
+
+static bool is_in(const struct peer_set *s, slice id)
+{
+    return s != NULL && peer_set_has(s, id);
+}
+
+static bool will_do(const struct placement_state *s, const struct placement_request *w, struct unique *u,
+                    const struct placement_member *m, struct placement_refusal *why)
+{
+    const struct js_peer *p = m->peer;
+    slice id = placement_id(m);
+    if (p == NULL) {
+        why->other = true;
+        return false;
+    }
+    if (!slice_eq(p->cluster, w->cluster))
+        return false;
+    if (!p->selectable) {
+        why->offline = true;
+        return false;
+    }
+    if (is_in(w->avoid, id) || is_in(w->keep, id) || (w->only != NULL && !peer_set_has(w->only, id)))
+        return false;
+    if (has_tag(p, SLICE_LIT("!jetstream"))) {
+        why->exclude_tag = true;
+        return false;
+    }
+    if (w->needs_midge && !p->consumer_settings) {
+        why->not_midge = true;
+        return false;
+    }
+    if (!p->has_tier && stream_wants_tier(w->config)) {
+        why->no_tier = true;
+        return false;
+    }
+    if (!check_tags(p, w->config, why))
+        return false;
+    if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage)) {
+        why->storage = true;
+        return false;
+    }
+    if (!fits_ha(s, w, m)) {
+        why->other = true;
+        return false;
+    }
+    if (u->prefix.len > 0 && !take_unique(u, p)) {
+        why->unique_tag = true;
+        return false;
+    }
+    return true;
+}
+
+/* ---- which of them ---- */
+
+struct candidate {
+    const struct placement_member *member;
+    uint64_t room;
+    size_t place; /* by chance */
+    int state;    /* 0: up and at hand, 1: behind, 2: ranks last by request, 3: down */
+    bool replicated;
+};
+
+static int order(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int better(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    int c = a->state - b->state;
+    if (c == 0 && a->replicated)
+        c = order(a->member->ha_assets, b->member->ha_assets);
+    if (c == 0)
+        c = order(b->room, a->room);
+    if (c == 0)
+        c = order(a->member->streams, b->member->streams);
+    return c != 0 ? c : order(a->place, b->place);
+}
+
+/* Members in an order of chance: who has a unique tag first keeps it. */
+static void shuffle(struct placement_state *s, struct candidate *list)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        size_t j = placement_random(s, i + 1);
+        list[i] = list[j];
+        list[j] = (struct candidate){.member = &s->members[i]};
+    }
+}
+
+/* A wish for such a tag means that all replicas may have it. */
+static slice unique_prefix(const struct placement_state *s, const struct stream_config *c)
+{
+    for (size_t i = 0; c->has_placement && s->unique_tag.len > 0 && i < c->placement.tags.count; i++) {
+        slice tag = c->placement.tags.items[i];
+        if (slice_starts(slice_from(tag, slice_starts(tag, SLICE_LIT("!"))), s->unique_tag))
+            return SLICE_EMPTY;
+    }
+    return s->unique_tag;
+}
+
+/* Those that will do stand first; their number. */
+static size_t sift(struct placement_state *s, const struct placement_request *w, struct candidate *list,
+                   size_t *online, struct placement_refusal *why)
+{
+    struct unique unique = {.prefix = unique_prefix(s, w->config)};
+    size_t count = 0;
+    for (size_t i = 0; unique.prefix.len > 0 && w->keep != NULL && i < w->keep->count; i++) {
+        const struct placement_member *m = placement_member(s, w->keep->ids[i]);
+        if (m != NULL && m->peer != NULL)
+            take_unique(&unique, m->peer);
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        const struct placement_member *m = list[i].member;
+        if (!will_do(s, w, &unique, m, why))
+            continue;
+        bool up = js_peer_is_available(m->peer);
+        list[count] = (struct candidate){.member = m,
+                                         .room = room_of(m, w->config->storage),
+                                         .place = count,
+                                         .state = !up                               ? 3
+                                                  : is_in(w->last, placement_id(m)) ? 2
+                                                                                    : !m->caught_up,
+                                         .replicated = w->config->num_replicas > 1};
+        count++;
+        *online += up;
+    }
+    return count;
+}
+
+bool placement_choose(struct placement_state *s, const struct placement_request *w, struct peer_set *out,
+                      struct placement_refusal *why)
+{
+    size_t kept = w->keep == NULL ? 0 : w->keep->count, online = kept;
+    *out = (struct peer_set){0};
+    for (size_t i = 0; i < kept && i < w->replicas; i++)
+        peer_set_add(out, w->keep->ids[i]);
+    if (kept >= w->replicas && kept > 0)
+        return true;
+    struct candidate *list = w->cluster.len == 0 ? NULL : calloc(s->count + 1, sizeof(*list));
+    if (list == NULL) {
+        why->no_memory |= w->cluster.len > 0;
+        why->other = true;
+        return false;
+    }
+    shuffle(s, list);
+    size_t count = sift(s, w, list, &online, why);
+    bool enough = count >= w->replicas - kept, quorum = online >= w->replicas / 2 + 1;
+    why->no_cluster |= s->count == 0;
+    why->offline |= enough && !quorum;
+    if (enough && quorum) {
+        qsort(list, count, sizeof(*list), better);
+        for (size_t i = 0; i < w->replicas - kept; i++)
+            peer_set_add(out, placement_id(list[i].member));
+    }
+    free(list);
+    return enough && quorum;
+}
+
+/* ---- in words ---- */
+
+static void put_tags(struct codec_out *out, const char *what, uint64_t which, const struct stream_config *c)
+{
+    const char *between = "";
+    if (which == 0)
+        return;
+    codec_out_put(out, slice_str(what));
+    for (size_t i = 0; i < 64 && i < c->placement.tags.count; i++) {
+        slice tag = c->placement.tags.items[i];
+        if ((which >> i & 1) == 0)
+            continue;
+        codec_out_put(out, slice_str(between));
+        codec_out_byte(out, '\'');
+        codec_out_put(out, slice_from(tag, slice_starts(tag, SLICE_LIT("!"))));
+        codec_out_byte(out, '\'');
+        between = ", ";
+    }
+    codec_out_byte(out, ']');
+}
+
+bool placement_refuse(const struct placement_refusal *r, const struct stream_config *c, struct js_failure *f)
+{
+    const struct {
+        bool is;
+        const char *text;
+    } reasons[] = {
+        {r->offline, ", peer offline"},
+        {r->exclude_tag, ", exclude tag set"},
+        {r->storage, ", insufficient storage"},
+        {r->unique_tag, ", server tag not unique"},
+        {r->other, ", miscellaneous issue"},
+        {r->no_cluster, ", jetstream not enabled in cluster"},
+        {r->not_midge, ", a server would ignore the midge.* settings of a consumer"},
+        {r->no_tier, ", a server's configuration has no tier"},
+    };
+    char text[JS_FAILURE_TEXT];
+    if (r->no_memory)
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    struct codec_out out = codec_out_on(text, sizeof(text));
+    codec_out_put(&out, SLICE_LIT("no suitable peers for placement"));
+    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+        if (reasons[i].is)
+            codec_out_put(&out, slice_str(reasons[i].text));
+    }
+    put_tags(&out, ", tags not matched [", r->missing, c);
+    put_tags(&out, ", tags excluded [", r->excluded, c);
+    size_t len = codec_out_ok(&out) ? out.len : sizeof(text) - 1;
+    return js_fail_text(f, JS_ERR_CLUSTER_NO_PEERS, "%.*s", (int)len, text);
+}
+
+bool placement_refuse_settings(struct js_failure *f)
+{
+    return placement_refuse(&(struct placement_refusal){.not_midge = true}, NULL, f);
+}

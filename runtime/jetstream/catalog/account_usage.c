@@ -1,0 +1,116 @@
+#include "jetstream/catalog/account_usage.h"
+
+#include <assert.h>
+
+/* Values of `limit` besides a number of bytes. */
+enum { UNLIMITED = -1, NO_SUCH_TIER = -2 };
+
+static_assert((int)STORE_FILE < USAGE_KINDS && (int)STORE_MEMORY < USAGE_KINDS, "a store type is an index");
+
+static int64_t get(const _Atomic int64_t *n)
+{
+    return atomic_load_explicit(n, memory_order_relaxed);
+}
+
+static uint64_t bytes_of(const _Atomic int64_t *counter)
+{
+    int64_t n = get(counter);
+    return n > 0 ? (uint64_t)n : 0;
+}
+
+static uint64_t times(uint64_t bytes, unsigned replicas)
+{
+    uint64_t all;
+    return __builtin_mul_overflow(bytes, replicas, &all) || all > INT64_MAX ? INT64_MAX : all;
+}
+
+static int64_t limit_of(const struct meta_limits *limits, unsigned tier, enum store_kind kind)
+{
+    unsigned at = limits->tiered ? tier : 0;
+    int64_t bytes = kind == STORE_MEMORY ? limits->tier[at].max_memory : limits->tier[at].max_storage;
+    return !limits->has[at] ? NO_SUCH_TIER : bytes < 0 ? UNLIMITED : bytes;
+}
+
+void account_usage_set_limits(struct account_usage *u, const struct meta_limits *limits)
+{
+    bool limited = false;
+    for (unsigned kind = 0; kind < USAGE_KINDS; kind++) {
+        int64_t all = 0;
+        for (unsigned tier = 1; tier < USAGE_TIERS; tier++) {
+            int64_t limit = limit_of(limits, tier, kind);
+            atomic_store(&u->limit[tier][kind], limit);
+            limited = limited || limit > 0;
+            if (!limits->tiered || limit == UNLIMITED)
+                all = limit;
+            else if (limit != NO_SUCH_TIER && all != UNLIMITED)
+                all = (int64_t)usage_sum((uint64_t)all, (uint64_t)limit);
+        }
+        atomic_store(&u->limit[USAGE_ALL][kind], all);
+    }
+    atomic_store(&u->tiered, limits->tiered);
+    atomic_store(&u->limited, limited);
+}
+
+void account_usage_add(struct account_usage *u, unsigned tier, enum store_kind kind, int64_t bytes)
+{
+    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
+    atomic_fetch_add_explicit(&u->local[tier][kind], bytes, memory_order_relaxed);
+}
+
+uint64_t account_usage_local(const struct account_usage *u, unsigned tier, enum store_kind kind)
+{
+    if (tier != USAGE_ALL)
+        return bytes_of(&u->local[tier][kind]);
+    uint64_t all = 0;
+    for (tier = 1; tier < USAGE_TIERS; tier++)
+        all = usage_sum(all, bytes_of(&u->local[tier][kind]));
+    return all;
+}
+
+/* Returns the usage of a tier, or of USAGE_ALL, in the cluster. The other replicas of this server's streams
+ * hold what it holds, so these count even before their servers have reported them. */
+static uint64_t in_cluster(const struct account_usage *u, unsigned tier, enum store_kind kind)
+{
+    uint64_t reported = bytes_of(&u->remote[tier][kind]), replicated = 0;
+    for (unsigned r = 1; r < USAGE_TIERS; r++) {
+        uint64_t here = tier == USAGE_ALL || tier == r ? bytes_of(&u->local[r][kind]) : 0;
+        reported = usage_sum(reported, here);
+        replicated = usage_sum(replicated, times(here, r));
+    }
+    return reported > replicated ? reported : replicated;
+}
+
+enum js_error account_usage_check(const struct account_usage *u, unsigned tier, enum store_kind kind,
+                                  uint64_t bytes)
+{
+    return account_usage_check_overdraft(u, tier, kind, bytes, 0);
+}
+
+enum js_error account_usage_check_overdraft(const struct account_usage *u, unsigned tier,
+                                            enum store_kind kind, uint64_t bytes, uint64_t overdraft)
+{
+    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
+    int64_t limit = get(&u->limit[tier][kind]);
+    if (limit < 0)
+        return limit == UNLIMITED ? JS_OK : JS_ERR_NO_LIMITS;
+    bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
+    uint64_t after = usage_sum(in_cluster(u, tiered ? tier : USAGE_ALL, kind), times(bytes, tier));
+    return after <= usage_sum(times((uint64_t)limit, tiered ? tier : 1), times(overdraft, tier))
+               ? JS_OK
+               : JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
+}
+
+int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
+{
+    return get(&u->limit[USAGE_ALL][kind]);
+}
+
+uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum store_kind kind,
+                            uint64_t *limit)
+{
+    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
+    bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
+    *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
+    uint64_t used = *limit == 0 ? 0 : in_cluster(u, tiered ? tier : USAGE_ALL, kind) / tier;
+    return used < *limit ? *limit - used : 0;
+}

@@ -1,0 +1,70 @@
+/* The catalog's lifecycle and its accounts. */
+#include "jetstream/catalog/catalog_private.h"
+#include <assert.h>
+#include <stdlib.h>
+
+struct meta *js_meta_new(const struct meta_options *options)
+{
+    assert(options->has_interest != NULL);
+    struct meta *m = calloc(1, sizeof(*m));
+    if (m != NULL)
+        m->options = *options;
+    return m;
+}
+
+void js_meta_limit(struct meta *m, const struct js_server_limits *limits, int64_t max_memory,
+                   int64_t max_storage)
+{
+    m->options.limits = *limits;
+    m->options.max_memory = max_memory;
+    m->options.max_storage = max_storage;
+}
+
+static void account_free(struct meta_account *a)
+{
+    while (a->streams.count > 0)
+        meta_stream_drop(stream_at(a, a->streams.count - 1));
+    free(a->streams.items);
+    free(a->subject_owners.items);
+    free(a);
+}
+
+void js_meta_free(struct meta *m)
+{
+    if (m == NULL)
+        return;
+    for (size_t i = 0; i < m->accounts.count; i++)
+        account_free(m->accounts.items[i].value);
+    free(m->accounts.items);
+    free(m);
+}
+
+struct meta_account *meta_account(const struct meta *m, slice name)
+{
+    return names_get(&m->accounts, name);
+}
+
+bool meta_account_set(struct meta *m, slice name, const struct meta_limits *limits)
+{
+    struct meta_account *a = meta_account(m, name);
+    if (a == NULL) {
+        a = calloc(1, sizeof(*a) + name.len);
+        if (a == NULL)
+            return false;
+        a->meta = m;
+        a->name = slice_make(memcpy(a + 1, slice_ptr(name), name.len), name.len);
+        if (!names_put(&m->accounts, a->name, a)) {
+            free(a);
+            return false;
+        }
+    }
+    a->limits = *limits;
+    return true;
+}
+
+void meta_account_drop(struct meta *m, slice name)
+{
+    struct meta_account *a = names_take(&m->accounts, name);
+    if (a != NULL)
+        account_free(a);
+}

@@ -1,0 +1,187 @@
+/* catalog.h: the catalog of a server's accounts, streams and consumers. It decides whether a create or an
+ * update is allowed. It is not the meta group, which is the Raft group that places streams in a cluster
+ * (assignments/).
+ *
+ * The catalog only decides and records. A stream or consumer that it admits takes its name, subjects and
+ * reserved bytes at once. If the caller then fails to carry out the change, it undoes it with
+ * meta_stream_drop, meta_stream_revert or their equivalents for consumers. Requests can therefore be
+ * decided faster than they are carried out, provided that the changes of one stream are carried out in
+ * order.
+ *
+ * In a cluster the meta leader's catalog decides. The results reach every server's catalog through the log
+ * (meta_stream_follow).
+ *
+ * The catalog belongs to the API loop. A pointer to an account, stream or consumer is valid until that is
+ * dropped, and a configuration's contents until it is changed. Maps are sorted by the bytes of the names. */
+#ifndef JETSTREAM_CATALOG_H
+#define JETSTREAM_CATALOG_H
+
+#include "jetstream/config/consumer_config.h"
+#include "base/names.h"
+#include "jetstream/catalog/subject_owners.h"
+
+struct meta;
+
+struct meta_options {
+    struct js_server_limits limits;
+    int64_t max_memory; /* bytes that all streams together may reserve with max_bytes */
+    int64_t max_storage;
+    bool clustered; /* streams may have replicas */
+    /* Returns true if the subject has a subscriber in the account. Required. */
+    bool (*has_interest)(void *ctx, slice account, slice subject);
+    /* Calls account_mappings_all with the account's mappings. May be NULL if there are none. */
+    bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
+                       void *fn_ctx);
+    void *ctx;
+};
+
+/* An account's limits: either one set at index 0 or, if `tiered`, one for each number of replicas. */
+struct meta_limits {
+    bool tiered;
+    bool has[JS_REPLICAS_MAX + 1];
+    struct js_account_limits tier[JS_REPLICAS_MAX + 1];
+};
+
+struct account_jetstream;
+/* Returns the limits that an account has in the configuration or in its JWT. */
+struct meta_limits meta_limits_of(const struct account_jetstream *);
+
+/* Totals over a set of streams. The reserved bytes wrap around at 16 EiB. */
+struct meta_totals {
+    uint64_t streams;
+    uint64_t consumers;
+    uint64_t reserved[2];      /* the sum of max_bytes, indexed by enum store_kind */
+    uint64_t reserved_on_disk; /* of reserved[STORE_FILE], what tiers leave */
+};
+
+struct meta_account {
+    slice name;
+    struct meta *meta;
+    struct meta_limits limits;
+    struct names streams;                         /* name -> struct meta_stream */
+    struct subject_owners subject_owners;         /* the subjects of these streams */
+    struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
+    uint64_t requests;                            /* audited API requests */
+    uint64_t errors;
+};
+
+struct meta_stream {
+    slice name;
+    struct meta_account *account;
+    struct stream_config config; /* validated */
+    int64_t created;
+    uint64_t serial;        /* unique among all streams and consumers, past and present */
+    uint64_t revision;      /* unique too, and changes with each configuration */
+    struct names consumers; /* name -> struct meta_consumer */
+    char *offline;          /* why it cannot run here, such as a newer API level; or NULL */
+    bool hidden;            /* it is being restored: its name and subjects are taken, but the API hides it */
+};
+
+struct meta_consumer {
+    slice name; /* set even if the server chose it and the configuration has none */
+    struct meta_stream *stream;
+    struct consumer_config config; /* validated */
+    int64_t created;
+    uint64_t serial;
+    uint64_t revision;
+    char *offline;
+    bool of_client; /* see meta_consumer_charge_client */
+};
+
+/* Creates an empty catalog. Returns NULL on allocation failure. */
+struct meta *js_meta_new(const struct meta_options *);
+/* Frees the catalog, which may be NULL, with all its contents. */
+void js_meta_free(struct meta *);
+/* Replaces the server's limits. Existing streams and consumers stay. */
+void js_meta_limit(struct meta *, const struct js_server_limits *, int64_t max_memory, int64_t max_storage);
+
+/* ---- accounts ---- */
+
+/* Returns the account, or NULL if it has no JetStream. */
+struct meta_account *meta_account(const struct meta *, slice name);
+/* Adds an account or replaces its limits. Returns false on allocation failure. */
+bool meta_account_set(struct meta *, slice name, const struct meta_limits *);
+/* Removes and frees an account with its streams, if it exists. */
+void meta_account_drop(struct meta *, slice name);
+
+/* Returns the limits for that number of replicas, or NULL if the account has no such tier. */
+const struct js_account_limits *meta_account_limits(const struct meta_account *, int64_t replicas);
+
+/* Returns the totals of the streams with that number of replicas, or of all if it is 0. */
+struct meta_totals meta_account_totals(const struct meta_account *, int64_t replicas);
+
+/* ---- streams ---- */
+
+/* Returns the stream, even a hidden one, or NULL. */
+struct meta_stream *meta_stream(const struct meta_account *, slice name);
+
+/* Returns the context in which stream_config_check validates a configuration of this account. */
+struct stream_rules meta_stream_rules(const struct meta_account *, const struct stream_config *,
+                                      bool pedantic);
+
+enum meta_verdict {
+    META_REFUSED, /* the failure says why; the caller keeps the configuration */
+    META_CREATED, /* it was created */
+    META_CHANGED, /* it existed and was updated */
+    META_SAME,    /* it existed with the same configuration */
+};
+
+/* Validates a client's configuration and creates the stream. With META_CREATED the catalog takes the
+ * configuration and empties *config. With META_CREATED or META_SAME it returns the stream through the
+ * pointer. */
+enum meta_verdict meta_stream_create(struct meta_account *, struct stream_config *config, bool pedantic,
+                                     int64_t now, struct meta_stream **, struct js_failure *);
+/* Validates a configuration from a backup and creates a `hidden` stream, which takes the configuration.
+ * Returns NULL with a failure if it is refused. */
+struct meta_stream *meta_stream_restore(struct meta_account *, struct stream_config *, int64_t now,
+                                        struct js_failure *);
+/* Validates an update and swaps the configurations, or returns false with a failure. On success *config is
+ * the old one, which the caller frees or passes to meta_stream_revert. */
+bool meta_stream_update(struct meta_stream *, struct stream_config *config, bool pedantic,
+                        struct js_failure *);
+/* Restores `old` if the stream is still at the `revision` that the update gave it. It leaves *old freed in
+ * either case. */
+void meta_stream_revert(struct meta_stream *, uint64_t revision, struct stream_config *old);
+/* Removes and frees the stream with its consumers. */
+void meta_stream_drop(struct meta_stream *);
+/* Takes a configuration that the cluster has decided, without validation. Returns false on allocation
+ * failure; the caller then keeps the configuration. */
+bool meta_stream_follow(struct meta_stream *, struct stream_config *);
+
+/* Adds a stream from disk or from the cluster, without validation, and takes its configuration. `offline`
+ * is copied and may be NULL. Returns NULL, without taking the configuration, if the name exists or an
+ * allocation fails. */
+struct meta_stream *meta_stream_load(struct meta_account *, struct stream_config *, int64_t created,
+                                     const char *offline);
+
+/* ---- consumers ---- */
+
+/* Returns the consumer, or NULL. */
+struct meta_consumer *meta_consumer(const struct meta_stream *, slice name);
+
+enum consumer_action { ACTION_ANY, ACTION_CREATE, ACTION_UPDATE };
+
+/* Validates a client's configuration and creates or updates the consumer `name`, as the action allows.
+ * With META_CREATED the catalog takes the configuration. With META_CHANGED *config is the old one, for the
+ * caller to free or to revert to. */
+enum meta_verdict meta_consumer_put(struct meta_stream *, slice name, struct consumer_config *config,
+                                    enum consumer_action, bool pedantic, int64_t now, struct meta_consumer **,
+                                    struct js_failure *);
+/* Works like meta_stream_revert. */
+void meta_consumer_revert(struct meta_consumer *, uint64_t revision, struct consumer_config *old);
+/* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
+ * as in an update. Returns false, with no change, on allocation failure. */
+bool meta_consumer_pause(struct meta_consumer *, int64_t until, struct consumer_config *old);
+/* These three work like the functions for streams. */
+void meta_consumer_drop(struct meta_consumer *);
+void meta_consumer_follow(struct meta_consumer *, struct consumer_config *);
+struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struct consumer_config *,
+                                         int64_t created, const char *offline);
+
+/* Returns true unless the consumer is marked `direct` or `sourcing`, to feed a mirror or source. */
+bool meta_consumer_is_public(const struct meta_consumer *);
+/* Notes that a client, not a server, has just created it. Then it counts against max_consumers even when it
+ * is marked `direct` or `sourcing`. Returns false when it exceeds that limit; the caller drops it. */
+bool meta_consumer_charge_client(struct meta_consumer *, struct js_failure *);
+
+#endif

@@ -1,0 +1,158 @@
+/* Decides on creating and updating consumers (docs/spec/jetstream-api.md 9.1). */
+#include "jetstream/config/metadata.h"
+#include "jetstream/catalog/catalog_private.h"
+#include <stdlib.h>
+
+struct meta_consumer *meta_consumer(const struct meta_stream *s, slice name)
+{
+    return names_get(&s->consumers, name);
+}
+
+bool meta_consumer_is_public(const struct meta_consumer *c)
+{
+    return !c->config.direct && !c->config.sourcing;
+}
+
+struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, struct consumer_config *config,
+                                         int64_t created, const char *offline)
+{
+    struct meta_consumer *c = calloc(1, sizeof(*c) + name.len);
+    char *why = offline == NULL ? NULL : strdup(offline);
+    if (c != NULL)
+        c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
+    meta_count(s, -1);
+    bool ok = c != NULL && (why != NULL || offline == NULL) && meta_consumer(s, name) == NULL &&
+              names_put(&s->consumers, c->name, c);
+    meta_count(s, 1);
+    if (!ok) {
+        free(c);
+        free(why);
+        return NULL;
+    }
+    c->stream = s;
+    c->config = *config;
+    c->created = created;
+    c->serial = c->revision = ++s->account->meta->serials;
+    c->offline = why;
+    *config = (struct consumer_config){0};
+    return c;
+}
+
+void meta_consumer_drop(struct meta_consumer *c)
+{
+    meta_count(c->stream, -1);
+    names_take(&c->stream->consumers, c->name);
+    meta_count(c->stream, 1);
+    consumer_config_free(&c->config);
+    free(c->offline);
+    free(c);
+}
+
+static void swap_config(struct meta_consumer *c, struct consumer_config *config)
+{
+    struct consumer_config old = c->config;
+    c->config = *config;
+    c->revision = ++c->stream->account->meta->serials;
+    *config = old;
+}
+
+void meta_consumer_revert(struct meta_consumer *c, uint64_t revision, struct consumer_config *old)
+{
+    if (c->revision == revision)
+        swap_config(c, old);
+    consumer_config_free(old);
+}
+
+void meta_consumer_follow(struct meta_consumer *c, struct consumer_config *config)
+{
+    swap_config(c, config);
+    consumer_config_free(config);
+}
+
+/* --------------------------------------------------------------------------------------- decisions */
+
+static bool check(const struct meta_stream *s, struct consumer_config *config, bool pedantic,
+                  struct js_failure *f)
+{
+    const struct meta_account *a = s->account;
+    const struct js_account_limits *limits =
+        meta_account_limits(a, consumer_config_replicas(config, &s->config));
+    if (config->num_replicas > 1 && !a->meta->options.clustered)
+        return js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
+    if (limits == NULL)
+        return js_fail(f, JS_ERR_NO_LIMITS);
+    const struct consumer_rules rules = {
+        .server = a->meta->options.limits, .account = *limits, .pedantic = pedantic, .stream = &s->config};
+    return consumer_config_check(config, &rules, f) && meta_check_dead_letter(s, config, f);
+}
+
+static enum meta_verdict change(struct meta_consumer *c, struct consumer_config *config,
+                                enum consumer_action action, struct js_failure *f)
+{
+    const struct meta_account *a = c->stream->account;
+    const struct meta_options *o = &a->meta->options;
+    slice to = c->config.deliver_subject;
+    bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
+    if (action == ACTION_CREATE) {
+        if (o->clustered) /* a single Go server compares before it fills in the default threshold */
+            consumer_config_default_threshold(config);
+        if (consumer_config_equal(&c->config, config))
+            return META_SAME;
+        js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);
+        return META_REFUSED;
+    }
+    if (!meta_check_filters(c->stream, c->name, config, f))
+        return META_REFUSED;
+    if (!consumer_config_check_update(&c->config, config, bound, f))
+        return META_REFUSED;
+    consumer_config_default_threshold(config);
+    swap_config(c, config);
+    return META_CHANGED;
+}
+
+/* What only a new one is asked: can there be a folder of that name? */
+static bool check_name(slice name, bool durable, struct js_failure *f)
+{
+    if (durable && name.len > JS_NAME_MAX)
+        return js_fail_text(f, JS_ERR_CONSUMER_NAME_TOO_LONG, "%d", JS_NAME_MAX);
+    return (name.len <= JS_NAME_MAX && memchr(name.ptr, 0, name.len) == NULL) ||
+           js_fail_text(f, JS_ERR_CONSUMER_CREATE, "%s", "error creating store for consumer");
+}
+
+enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct consumer_config *config,
+                                    enum consumer_action action, bool pedantic, int64_t now,
+                                    struct meta_consumer **consumer, struct js_failure *f)
+{
+    *consumer = meta_consumer(s, name);
+    if (*consumer != NULL)
+        consumer_config_keep_pause(config, &(*consumer)->config);
+    if (!check(s, config, pedantic, f))
+        return META_REFUSED;
+    if (*consumer != NULL)
+        return change(*consumer, config, action, f);
+    if (action == ACTION_UPDATE) {
+        js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
+        return META_REFUSED;
+    }
+    if (!meta_check_join(s, name, config, f) || !check_name(name, config->durable_name.len > 0, f))
+        return META_REFUSED;
+    consumer_config_default_threshold(config);
+    *consumer = meta_consumer_load(s, name, config, now, NULL);
+    if (*consumer != NULL)
+        return META_CREATED;
+    js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    return META_REFUSED;
+}
+
+bool meta_consumer_pause(struct meta_consumer *c, int64_t until, struct consumer_config *old)
+{
+    struct consumer_config next = c->config;
+    next.has_pause_until = until != STORE_TIME_NONE;
+    next.pause_until = js_time_at(until);
+    struct codec_json_pair *metadata = js_metadata_for_storage(&next.metadata, consumer_config_level(&next));
+    bool ok = metadata != NULL && consumer_config_copy(old, &next);
+    free(metadata);
+    if (ok)
+        swap_config(c, old);
+    return ok;
+}

@@ -1,0 +1,122 @@
+/* Would a dead letter come back to its own consumer? The check follows one subject through the account's
+ * mappings, and through the transforms, republishing, mirrors and sources of its streams as they are now. A
+ * loop that it cannot see, or that a later change closes, ends at DEAD_HOPS_MAX. */
+#include "interest/transform.h"
+#include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/document.h"
+#include "jetstream/catalog/catalog_private.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+#define STEPS_MAX 128 /* streams that the walk enters, which also bounds its depth */
+
+struct walk {
+    const struct meta_stream *origin;
+    const struct consumer_config *consumer;
+    unsigned steps;
+};
+
+typedef bool (*step_fn)(struct walk *, const struct meta_stream *, slice subject);
+
+static bool is_consumed(const struct consumer_config *c, slice subject)
+{
+    bool found = c->filter_subjects.count == 0 &&
+                 (c->filter_subject.len == 0 || codec_subject_matches(c->filter_subject, subject));
+    for (size_t i = 0; !found && i < c->filter_subjects.count; i++)
+        found = codec_subject_matches(c->filter_subjects.items[i], subject);
+    return found;
+}
+
+/* Goes on with what the transform makes of the subject. *matched tells whether it applies. */
+static bool transformed(struct walk *w, const struct meta_stream *s, struct subject_mapping how,
+                        slice subject, step_fn next, bool *matched)
+{
+    char why[TRANSFORM_ERROR_MAX];
+    struct transform *t = transform_new(how.src, how.dest, TRANSFORM_ANY, why, sizeof why);
+    struct codec_out out = js_out();
+    *matched = t != NULL && transform_matches(t, subject);
+    if (*matched)
+        transform_apply(t, subject, 0, &out);
+    transform_free(t);
+    bool loops = *matched && codec_out_ok(&out) && next(w, s, codec_out_slice(&out));
+    free(out.ptr);
+    return loops;
+}
+
+static bool received(struct walk *, const struct meta_stream *, slice subject);
+
+static bool published(struct walk *w, const struct meta_stream *by, slice subject)
+{
+    const struct codec_json_strings one = {&subject, 1};
+    const struct meta_stream *s = subject_owners_find_overlap(&by->account->subject_owners, &one, NULL);
+    return s != NULL && received(w, s, subject);
+}
+
+static bool copied(struct walk *w, const struct meta_stream *from, const struct meta_stream *to,
+                   const struct stream_source *source, slice subject)
+{
+    const struct subject_mapping *transforms = source->subject_transforms.items;
+    bool matched = false;
+    if (source->has_external || !slice_eq(source->name, from->name) ||
+        (source->filter_subject.len > 0 && !codec_subject_matches(source->filter_subject, subject)))
+        return false;
+    for (size_t i = 0; !matched && i < source->subject_transforms.count; i++) {
+        if (transformed(w, to, transforms[i], subject, received, &matched))
+            return true;
+    }
+    return source->subject_transforms.count == 0 && received(w, to, subject);
+}
+
+static bool stored(struct walk *w, const struct meta_stream *s, slice subject)
+{
+    const struct subject_mapping republish = {s->config.republish.src, s->config.republish.dest};
+    bool matched;
+    if ((s == w->origin && is_consumed(w->consumer, subject)) ||
+        (s->config.has_republish && transformed(w, s, republish, subject, published, &matched)))
+        return true;
+    for (size_t i = 0; i < s->account->streams.count; i++) {
+        const struct meta_stream *to = stream_at(s->account, i);
+        if (to->config.has_mirror && copied(w, s, to, &to->config.mirror, subject))
+            return true;
+        for (size_t k = 0; k < to->config.sources.count; k++) {
+            if (copied(w, s, to, stream_config_source(&to->config, k), subject))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool received(struct walk *w, const struct meta_stream *s, slice subject)
+{
+    bool matched = false;
+    if (w->steps++ >= STEPS_MAX)
+        return false;
+    if (s->config.has_subject_transform &&
+        transformed(w, s, s->config.subject_transform, subject, stored, &matched))
+        return true;
+    return !matched && stored(w, s, subject);
+}
+
+static bool leaves(void *ctx, slice subject)
+{
+    struct walk *w = ctx;
+    return !published(w, w->origin, subject);
+}
+
+bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_config *c,
+                            struct js_failure *f)
+{
+    const struct meta_options *o = &s->account->meta->options;
+    struct walk w = {.origin = s, .consumer = c};
+    const struct consumer_settings settings = consumer_settings_of(c);
+    slice to = settings.dead_letter; /* a placeholder stands for a key of one token */
+    if (to.len == 0 ||
+        (o->all_mapped != NULL && !settings.keyed ? o->all_mapped(o->ctx, s->account->name, to, leaves, &w)
+                                                  : leaves(&w, to)))
+        return true;
+    return js_fail_text(
+        f, JS_ERR_CONSUMER_INVALID_POLICY,
+        "consumer metadata \"midge.dead_letter\": \"%.*s\" forms a loop: it leads back into this consumer",
+        (int)slice_first(to, 256).len, (const char *)to.ptr);
+}

@@ -1,0 +1,95 @@
+/* Checks a consumer against the other consumers of its stream (docs/spec/jetstream-semantics.md 12.4, 17). */
+#include "jetstream/config/overlap.h"
+#include "jetstream/catalog/catalog_private.h"
+
+#include <midge/subject.h>
+
+/* Counts the consumers that do not fill mirrors or sources. With `claimed`, also those that only say so. */
+static uint64_t count_public(const struct meta_stream *s, bool claimed)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct meta_consumer *c = s->consumers.items[i].value;
+        count += meta_consumer_is_public(c) || (claimed && c->of_client);
+    }
+    return count;
+}
+
+/* 0 or less: no limit. The stricter one of stream and account counts, the server's only without them. */
+static int64_t consumer_limit(const struct meta_stream *s)
+{
+    const struct js_account_limits *l = meta_account_limits(s->account, s->config.num_replicas);
+    int64_t most = s->config.max_consumers, account = l == NULL ? 0 : l->max_consumers;
+    if (most <= 0 || (account > 0 && account < most))
+        most = account;
+    return most > 0 ? most : s->account->meta->options.limits.default_max_consumers;
+}
+
+static struct codec_json_strings filters_of(const struct consumer_config *c)
+{
+    if (c->filter_subjects.count > 0)
+        return c->filter_subjects;
+    return (struct codec_json_strings){(slice *)&c->filter_subject, c->filter_subject.len > 0};
+}
+
+/* Checks the filters of one other consumer against those in `own`. */
+static bool check_apart(const struct overlap_index *own, struct codec_json_strings theirs, size_t *work,
+                        struct js_failure *f)
+{
+    for (size_t i = 0; i < theirs.count; i++) {
+        if (overlap_index_find(own, &theirs.items[i], codec_subject_collide, work) != NULL)
+            return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
+        if (*work > JS_WORK_MAX)
+            return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    }
+    return theirs.count > 0 || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
+}
+
+bool meta_check_filters(const struct meta_stream *s, slice name, const struct consumer_config *c,
+                        struct js_failure *f)
+{
+    const struct codec_json_strings filters = filters_of(c);
+    struct overlap_index own;
+    size_t work = 0;
+    if (s->config.retention != RETENTION_WORKQUEUE || filters.count == 0 || c->direct || c->sourcing)
+        return true;
+    bool ok =
+        overlap_index_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    for (size_t i = 0; ok && i < s->consumers.count; i++) {
+        const struct meta_consumer *other = s->consumers.items[i].value;
+        if (meta_consumer_is_public(other) && !slice_eq(other->name, name))
+            ok = check_apart(&own, filters_of(&other->config), &work, f);
+    }
+    overlap_index_free(&own);
+    return ok;
+}
+
+bool meta_consumer_charge_client(struct meta_consumer *c, struct js_failure *f)
+{
+    if (meta_consumer_is_public(c))
+        return true;
+    int64_t most = consumer_limit(c->stream);
+    c->of_client = true;
+    /* All count here: after a restart, and on other servers, it is not known who created them. */
+    return most <= 0 || c->stream->consumers.count <= (uint64_t)most ||
+           js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+}
+
+bool meta_check_join(const struct meta_stream *s, slice name, const struct consumer_config *c,
+                     struct js_failure *f)
+{
+    if (c->direct || c->sourcing)
+        return true;
+    int64_t most = consumer_limit(s);
+    if (most > 0 && count_public(s, true) >= (uint64_t)most)
+        return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+    if (s->config.retention != RETENTION_WORKQUEUE)
+        return true;
+    if (c->ack_policy != CONSUMER_ACK_EXPLICIT && c->ack_policy != CONSUMER_ACK_FLOW_CONTROL)
+        return js_fail(f, JS_ERR_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK);
+    if (c->deliver_policy != DELIVER_ALL)
+        return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
+    if (filters_of(c).count == 0 && count_public(s, false) > 0)
+        return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
+    return meta_check_filters(s, name, c, f);
+}

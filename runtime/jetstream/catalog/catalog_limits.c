@@ -1,0 +1,188 @@
+/* Counts what an account has, and checks streams against its limits (docs/spec/jetstream-api.md 6). */
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/config/tier_settings.h"
+
+#include "account/accounts.h"
+#include "identity/claims.h"
+
+static int64_t or_none(int64_t n)
+{
+    return n > 0 ? n : -1;
+}
+
+/* Copies a JWT's tiers. "R3" is for streams with three replicas; a tier with another name has no effect. */
+static void take_tiers(const struct claim_account_limits *from, struct meta_limits *to)
+{
+    *to = (struct meta_limits){.tiered = true};
+    for (size_t i = 0; i < from->tier_count; i++) {
+        const struct claim_jetstream *l = &from->tiers[i].limits;
+        slice name = from->tiers[i].name;
+        int r = name.len == 2 && name.ptr[0] == 'R' ? name.ptr[1] - '0' : 0;
+        if (r < 1 || r > JS_REPLICAS_MAX)
+            continue;
+        to->has[r] = true;
+        to->tier[r] = (struct js_account_limits){.max_memory = l->memory,
+                                                 .max_storage = l->disk,
+                                                 .max_streams = or_none(l->streams),
+                                                 .max_consumers = or_none(l->consumers),
+                                                 .max_ack_pending = or_none(l->max_ack_pending),
+                                                 .memory_max_stream_bytes = or_none(l->memory_max_stream),
+                                                 .storage_max_stream_bytes = or_none(l->disk_max_stream),
+                                                 .max_bytes_required = l->max_bytes_required};
+    }
+}
+
+struct meta_limits meta_limits_of(const struct account_jetstream *js)
+{
+    struct meta_limits limits = {.has = {true},
+                                 .tier = {{.max_memory = js->max_memory,
+                                           .max_storage = js->max_storage,
+                                           .max_streams = js->max_streams,
+                                           .max_consumers = js->max_consumers,
+                                           .max_ack_pending = js->max_ack_pending,
+                                           .memory_max_stream_bytes = js->memory_max_stream_bytes,
+                                           .storage_max_stream_bytes = js->storage_max_stream_bytes,
+                                           .max_bytes_required = js->max_bytes_required}}};
+    if (js->tiered != NULL)
+        take_tiers(js->tiered, &limits);
+    return limits;
+}
+
+const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)
+{
+    int64_t tier = !a->limits.tiered ? 0 : replicas <= 0 ? 1 : replicas;
+    return tier <= JS_REPLICAS_MAX && a->limits.has[tier] ? &a->limits.tier[tier] : NULL;
+}
+
+/* ------------------------------------------------------------------------------------------ what there is */
+
+static size_t sum_of(int64_t replicas)
+{
+    return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
+}
+
+void meta_count(const struct meta_stream *s, int sign)
+{
+    struct meta_totals *t = &s->account->sums[sum_of(s->config.num_replicas)];
+    uint64_t one = (uint64_t)(int64_t)sign,
+             bytes = s->config.max_bytes > 0 ? (uint64_t)s->config.max_bytes : 0;
+    t->streams += one;
+    t->consumers += one * s->consumers.count;
+    t->reserved[s->config.storage] += one * bytes;
+    if (s->config.storage == STORE_FILE)
+        t->reserved_on_disk += one * (uint64_t)stream_reserved_bytes(&s->config);
+    s->account->meta->reserved[s->config.storage] += one * (uint64_t)stream_reserved_bytes(&s->config);
+}
+
+struct meta_totals meta_account_totals(const struct meta_account *a, int64_t replicas)
+{
+    struct meta_totals all = {0};
+    if (replicas != 0)
+        return a->sums[sum_of(replicas)];
+    for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
+        all.streams += a->sums[r].streams;
+        all.consumers += a->sums[r].consumers;
+        all.reserved[STORE_FILE] += a->sums[r].reserved[STORE_FILE];
+        all.reserved_on_disk += a->sums[r].reserved_on_disk;
+        all.reserved[STORE_MEMORY] += a->sums[r].reserved[STORE_MEMORY];
+    }
+    return all;
+}
+
+/* ------------------------------------------------------------------------------------------ what may be */
+
+static int64_t add(int64_t a, int64_t b)
+{
+    int64_t sum;
+    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+}
+
+/* What a stream counts against the limits of its account: flat ones count each replica. */
+static int64_t counted(const struct meta_account *a, int64_t replicas, int64_t bytes)
+{
+    int64_t all;
+    if (bytes <= 0 || a->limits.tiered || replicas <= 1)
+        return bytes <= 0 ? 0 : bytes;
+    return __builtin_mul_overflow(bytes, replicas, &all) ? INT64_MAX : all;
+}
+
+/* The other streams under the same limits. */
+struct others {
+    int64_t streams;
+    int64_t bytes; /* reserved on the same kind of storage */
+};
+
+static struct others count_others(const struct meta_account *a, const struct stream_config *c)
+{
+    const struct meta_stream *same = meta_stream(a, c->name);
+    struct others o = {0, 0};
+    for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
+        uint64_t streams = a->sums[r].streams, bytes = a->sums[r].reserved[c->storage];
+        if (a->limits.tiered && r != sum_of(c->num_replicas))
+            continue;
+        if (same != NULL && sum_of(same->config.num_replicas) == r) {
+            streams--;
+            if (same->config.storage == c->storage && same->config.max_bytes > 0)
+                bytes -= (uint64_t)same->config.max_bytes;
+        }
+        o.streams += (int64_t)streams;
+        o.bytes = add(o.bytes, counted(a, (int64_t)r, bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes));
+    }
+    return o;
+}
+
+/* Is there room for `bytes` more, of which the server holds `on_disk`, `taken` of the account being in use? A
+ * stream without a limit counts one byte. */
+static bool check_bytes(const struct meta_account *a, const struct js_account_limits *limits,
+                        const struct stream_config *c, int64_t bytes, int64_t on_disk, int64_t taken,
+                        struct js_failure *f)
+{
+    bool memory = c->storage == STORE_MEMORY;
+    const struct meta_options *o = &a->meta->options;
+    int64_t most = memory ? limits->max_memory : limits->max_storage, here = bytes < 0 ? 1 : bytes;
+    uint64_t server = (uint64_t)(memory ? o->max_memory : o->max_storage),
+             reserved = a->meta->reserved[c->storage];
+    bool fits = most < 0 || (taken <= most && counted(a, c->num_replicas, here) <= most - taken);
+    if (fits && o->clustered) /* placement knows the servers */
+        return true;
+    if (fits && reserved <= server && (uint64_t)(bytes < 0 ? 1 : on_disk) <= server - reserved)
+        return true;
+    return js_fail(f, memory ? JS_ERR_MEMORY_RESOURCES_EXCEEDED : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
+}
+
+static bool check_consumers(const struct js_account_limits *limits, const struct stream_config *c,
+                            struct js_failure *f)
+{
+    return c->max_consumers <= 0 || limits->max_consumers <= 0 || c->max_consumers <= limits->max_consumers ||
+           js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+}
+
+bool meta_check_new(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+{
+    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    if (limits == NULL)
+        return js_fail(f, JS_ERR_NO_LIMITS);
+    struct others others = count_others(a, c);
+    if (limits->max_streams > 0 && others.streams >= limits->max_streams)
+        return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
+    return check_consumers(limits, c, f) &&
+           check_bytes(a, limits, c, c->max_bytes, stream_reserved_bytes(c), others.bytes, f);
+}
+
+bool meta_check_growth(const struct meta_account *a, const struct stream_config *old,
+                       const struct stream_config *c, struct js_failure *f)
+{
+    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    int64_t now = c->max_bytes < 0 ? 0 : c->max_bytes, before = old->max_bytes < 0 ? 0 : old->max_bytes;
+    int64_t more = now > before ? now - before : 0;
+    if (limits == NULL)
+        return js_fail(f, JS_ERR_NO_LIMITS);
+    struct others others = count_others(a, c);
+    bool new_tier = a->limits.tiered && sum_of(c->num_replicas) != sum_of(old->num_replicas);
+    if (new_tier && limits->max_streams > 0 && others.streams >= limits->max_streams)
+        return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
+    int64_t taken = add(others.bytes, counted(a, c->num_replicas, c->max_bytes - more));
+    int64_t on_disk = stream_reserved_bytes(c) - stream_reserved_bytes(old);
+    return check_consumers(limits, c, f) &&
+           check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f);
+}

@@ -1,0 +1,43 @@
+/* catalog_private.h: the state of the catalog and the checks that its source files share. Private to this
+ * directory. Everything runs on the API loop. A check returns true, or false with the failure filled in. */
+#ifndef JETSTREAM_CATALOG_PRIVATE_H
+#define JETSTREAM_CATALOG_PRIVATE_H
+
+#include "jetstream/catalog/catalog.h"
+
+struct meta {
+    struct meta_options options;
+    struct names accounts; /* name -> struct meta_account */
+    uint64_t serials;      /* the last serial or revision that was issued */
+    uint64_t reserved[2];  /* bytes that all accounts have reserved, indexed by enum store_kind */
+};
+
+static inline struct meta_stream *stream_at(const struct meta_account *a, size_t i)
+{
+    return a->streams.items[i].value;
+}
+static inline struct meta_consumer *consumer_at(const struct meta_stream *s, size_t i)
+{
+    return s->consumers.items[i].value;
+}
+
+/* Adds a stream with its consumers and reserved bytes to the totals (`sign` 1), or subtracts it (-1).
+ * Subtract before each change of those, and add afterwards. */
+void meta_count(const struct meta_stream *, int sign);
+/* Check a new stream, or an update, against the limits of the account and the server. For an update only
+ * the growth has to fit. */
+bool meta_check_new(const struct meta_account *, const struct stream_config *, struct js_failure *);
+bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
+                       const struct stream_config *, struct js_failure *);
+
+/* Checks a new consumer against max_consumers and the rules of work queues. */
+bool meta_check_join(const struct meta_stream *, slice name, const struct consumer_config *,
+                     struct js_failure *);
+/* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
+bool meta_check_filters(const struct meta_stream *, slice name, const struct consumer_config *,
+                        struct js_failure *);
+
+/* Checks that the consumer's dead letters cannot come back to it. */
+bool meta_check_dead_letter(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
+
+#endif

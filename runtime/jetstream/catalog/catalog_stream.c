@@ -1,0 +1,257 @@
+/* Decides on creating, restoring and updating streams (docs/spec/jetstream-api.md 6, 7.4 and 7.5). */
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/tier_settings.h"
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { SOURCES_MAX = 16384 };
+
+struct meta_stream *meta_stream(const struct meta_account *a, slice name)
+{
+    return names_get(&a->streams, name);
+}
+
+static const struct stream_config *find_config(void *ctx, slice name)
+{
+    const struct meta_stream *s = meta_stream(ctx, name);
+    return s == NULL ? NULL : &s->config;
+}
+
+struct stream_rules meta_stream_rules(const struct meta_account *a, const struct stream_config *c,
+                                      bool pedantic)
+{
+    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    struct stream_rules rules = {.server = a->meta->options.limits,
+                                 .pedantic = pedantic,
+                                 .find = find_config,
+                                 .ctx = (void *)(uintptr_t)a};
+    if (limits != NULL)
+        rules.account = *limits;
+    return rules;
+}
+
+/* ------------------------------------------------------------------------------------------ rules */
+
+/* Filters are looked at last: their errors are those of making the stream. */
+static bool check_filter(const struct stream_source *s, const char *whose, struct js_failure *f)
+{
+    return s->filter_subject.len == 0 || codec_subject_is_valid(s->filter_subject) ||
+           js_fail_text(f, JS_ERR_STREAM_CREATE, "subject filter '%.*s' for the %s invalid subject",
+                        (int)s->filter_subject.len, (const char *)s->filter_subject.ptr, whose);
+}
+
+static bool check_filters(const struct stream_config *c, struct js_failure *f)
+{
+    if (c->has_mirror && !check_filter(&c->mirror, "mirror", f))
+        return false;
+    for (size_t i = 0; i < c->sources.count; i++) {
+        if (!check_filter(stream_config_source(c, i), "source:", f))
+            return false;
+    }
+    return true;
+}
+
+/* No message may belong to two streams of an account. */
+static bool check_overlap(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+{
+    const struct meta_stream *other =
+        subject_owners_find_overlap(&a->subject_owners, &c->subjects, meta_stream(a, c->name));
+    return other == NULL || js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
+}
+
+/* Checks what a standalone server cannot offer. In a cluster the placement does. */
+static bool check_server(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+{
+    if (!a->meta->options.clustered && !a->meta->options.limits.has_tier && stream_wants_tier(c))
+        return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s", "the server's configuration has no tier");
+    return c->num_replicas <= 1 || a->meta->options.clustered ||
+           js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
+}
+
+/* Only requests are held to this limit: a stream that has more sources already keeps them. */
+static bool check_source_count(const struct stream_config *c, size_t had, struct js_failure *f)
+{
+    return c->sources.count <= SOURCES_MAX || c->sources.count <= had ||
+           js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a stream can have at most %d sources", SOURCES_MAX);
+}
+
+/* No folder can have a name with a zero byte in it. */
+static bool check_dir_name(const struct stream_config *c, struct js_failure *f)
+{
+    return memchr(c->name.ptr, 0, c->name.len) == NULL ||
+           js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
+}
+
+/* What a new stream can not be, before it is looked at closely. */
+static bool check_start(const struct stream_config *c, struct js_failure *f)
+{
+    if (c->sealed)
+        return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                            "stream configuration for create can not be sealed");
+    return !c->mirror_direct || c->has_mirror ||
+           js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                        "stream has no mirror but does have mirror direct");
+}
+
+/* -------------------------------------------------------------------------------------------- life */
+
+struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_config *c, int64_t created,
+                                     const char *offline)
+{
+    struct meta_stream *s = calloc(1, sizeof(*s) + c->name.len);
+    char *why = offline == NULL ? NULL : strdup(offline);
+    if (s != NULL)
+        s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
+    if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL ||
+        !subject_owners_reserve(&a->subject_owners, c->subjects.count) ||
+        !names_put(&a->streams, s->name, s)) {
+        free(s);
+        free(why);
+        return NULL;
+    }
+    s->account = a;
+    s->config = *c;
+    s->created = created;
+    s->serial = s->revision = ++a->meta->serials;
+    s->offline = why;
+    *c = (struct stream_config){0};
+    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
+    meta_count(s, 1);
+    return s;
+}
+
+enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_config *c, bool pedantic,
+                                     int64_t now, struct meta_stream **stream, struct js_failure *f)
+{
+    const struct stream_rules rules = meta_stream_rules(a, c, pedantic);
+    if (!check_start(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
+        !stream_config_check(c, &rules, f) || !check_server(a, c, f))
+        return META_REFUSED;
+    *stream = meta_stream(a, c->name);
+    if (*stream != NULL) {
+        if (stream_config_equal(&(*stream)->config, c))
+            return META_SAME;
+        js_fail(f, JS_ERR_STREAM_NAME_EXIST);
+        return META_REFUSED;
+    }
+    if (!meta_check_new(a, c, f) || !check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
+        return META_REFUSED;
+    *stream = meta_stream_load(a, c, now, NULL);
+    if (*stream != NULL)
+        return META_CREATED;
+    js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    return META_REFUSED;
+}
+
+struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_config *c, int64_t now,
+                                        struct js_failure *f)
+{
+    struct stream_rules rules = meta_stream_rules(a, c, false);
+    rules.restored = true;
+    if (js_metadata_get(&c->metadata, TIER_RECOVER_KEY).len > 0) {
+        js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                     "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
+        return NULL;
+    }
+    if (!stream_config_check(c, &rules, f) || !check_server(a, c, f) || !meta_check_new(a, c, f))
+        return NULL;
+    if (meta_stream(a, c->name) != NULL) {
+        js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
+        return NULL;
+    }
+    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
+        return NULL;
+    struct meta_stream *s = meta_stream_load(a, c, now, NULL);
+    if (s == NULL)
+        js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    else
+        s->hidden = true;
+    return s;
+}
+
+/* Consumers that are outside of what the stream would allow. */
+static bool check_consumer_limits(const struct meta_stream *s, const struct stream_config *next,
+                                  struct js_failure *f)
+{
+    const struct stream_consumer_limits *old = &s->config.consumer_limits, *now = &next->consumer_limits;
+    bool threshold = now->inactive_threshold > 0 && now->inactive_threshold != old->inactive_threshold;
+    bool pending = now->max_ack_pending > 0 && now->max_ack_pending != old->max_ack_pending;
+    char names[JS_FAILURE_TEXT];
+    struct codec_out out = codec_out_on(names, sizeof(names));
+    for (size_t i = 0; (threshold || pending) && i < s->consumers.count; i++) {
+        const struct consumer_config *c = &consumer_at(s, i)->config;
+        if ((now->inactive_threshold <= 0 || c->inactive_threshold <= now->inactive_threshold) &&
+            (now->max_ack_pending <= 0 || c->max_ack_pending <= now->max_ack_pending))
+            continue;
+        slice name = consumer_at(s, i)->name;
+        if (out.len + name.len + 2 > out.cap)
+            break;
+        if (out.len > 0)
+            codec_out_put(&out, SLICE_LIT(", "));
+        codec_out_put(&out, name);
+    }
+    return out.len == 0 || js_fail_text(f, JS_ERR_STREAM_UPDATE, "change to limits violates consumers: %.*s",
+                                        (int)out.len, names);
+}
+
+/* The one gets what the other had; there is room for the claims of *c. */
+static void swap_config(struct meta_stream *s, struct stream_config *c)
+{
+    struct meta_account *a = s->account;
+    struct stream_config old = s->config;
+    meta_count(s, -1);
+    subject_owners_remove(&a->subject_owners, s);
+    s->config = *c;
+    *c = old;
+    s->revision = ++a->meta->serials;
+    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
+    meta_count(s, 1);
+}
+
+bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool pedantic,
+                        struct js_failure *f)
+{
+    struct meta_account *a = s->account;
+    const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
+    if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
+        !check_server(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
+        !meta_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
+        !check_overlap(a, next, f))
+        return false;
+    /* With room for the way back. */
+    if (!subject_owners_reserve(&a->subject_owners, next->subjects.count + s->config.subjects.count))
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    swap_config(s, next);
+    return true;
+}
+
+void meta_stream_revert(struct meta_stream *s, uint64_t revision, struct stream_config *old)
+{
+    if (s->revision == revision)
+        swap_config(s, old);
+    stream_config_free(old);
+}
+
+bool meta_stream_follow(struct meta_stream *s, struct stream_config *c)
+{
+    if (!subject_owners_reserve(&s->account->subject_owners, c->subjects.count))
+        return false;
+    swap_config(s, c);
+    stream_config_free(c);
+    return true;
+}
+
+void meta_stream_drop(struct meta_stream *s)
+{
+    while (s->consumers.count > 0)
+        meta_consumer_drop(consumer_at(s, s->consumers.count - 1));
+    meta_count(s, -1);
+    subject_owners_remove(&s->account->subject_owners, s);
+    names_take(&s->account->streams, s->name);
+    free(s->consumers.items);
+    stream_config_free(&s->config);
+    free(s->offline);
+    free(s);
+}

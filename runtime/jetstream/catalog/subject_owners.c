@@ -1,0 +1,134 @@
+#include "jetstream/catalog/subject_owners.h"
+#include "jetstream/config/overlap_index.h"
+#include <midge/subject.h>
+#include <stdlib.h>
+
+/* Above this many subjects, indexing them and passing once over all claims is cheaper than a search for each.
+ */
+enum { FEW_SUBJECTS = 16 };
+
+static size_t fixed_of(slice subject)
+{
+    slice rest = subject, token;
+    while (codec_subject_token(&rest, &token)) {
+        if (slice_eq_str(token, "*") || slice_eq_str(token, ">"))
+            return (size_t)(token.ptr - subject.ptr);
+    }
+    return subject.len;
+}
+
+static slice beginning(const struct owned_subject *c)
+{
+    return slice_first(c->subject, c->fixed);
+}
+
+static int by_beginning(const void *a, const void *b)
+{
+    return slice_cmp(beginning(a), beginning(b));
+}
+
+/* Twice the room: new ones are sorted behind the place that they will have. */
+bool subject_owners_reserve(struct subject_owners *c, size_t more)
+{
+    size_t need = c->count + 2 * more, cap = c->cap + c->cap / 2;
+    if (need <= c->cap)
+        return true;
+    cap = cap < need ? need : cap;
+    struct owned_subject *grown = reallocarray(c->items, cap, sizeof(*grown));
+    if (grown == NULL)
+        return false;
+    c->items = grown;
+    c->cap = cap;
+    return true;
+}
+
+void subject_owners_add(struct subject_owners *c, const struct codec_json_strings *subjects,
+                        const void *owner)
+{
+    size_t old = c->count, more = subjects->count;
+    if (more == 0)
+        return;
+    struct owned_subject *fresh = c->items + old + more;
+    for (size_t i = 0; i < more; i++)
+        fresh[i] = (struct owned_subject){subjects->items[i], fixed_of(subjects->items[i]), owner};
+    qsort(fresh, more, sizeof(*fresh), by_beginning);
+    c->count += more;
+    for (size_t to = c->count; more > 0;) {
+        bool take_old = old > 0 && by_beginning(&c->items[old - 1], &fresh[more - 1]) > 0;
+        c->items[--to] = take_old ? c->items[--old] : fresh[--more];
+    }
+}
+
+void subject_owners_remove(struct subject_owners *c, const void *owner)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->items[i].owner != owner)
+            c->items[kept++] = c->items[i];
+    }
+    c->count = kept;
+}
+
+/* The first whose beginning is not below that. */
+static size_t place_of(const struct subject_owners *c, slice start)
+{
+    size_t low = 0, high = c->count;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (slice_cmp(beginning(&c->items[mid]), start) < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+/* Returns the owner of a colliding claim among those that begin with `start` or, with `exactly`, have no
+ * other beginning. */
+static const void *clash_among(const struct subject_owners *c, slice start, bool exactly, slice subject,
+                               const void *owner)
+{
+    for (size_t i = place_of(c, start); i < c->count; i++) {
+        const struct owned_subject *owned_subject = &c->items[i];
+        if (!slice_starts(beginning(owned_subject), start) || (exactly && owned_subject->fixed != start.len))
+            return NULL;
+        if (owned_subject->owner != owner && codec_subject_collide(owned_subject->subject, subject))
+            return owned_subject->owner;
+    }
+    return NULL;
+}
+
+static const void *clash_of_one(const struct subject_owners *c, slice subject, const void *owner)
+{
+    size_t fixed = fixed_of(subject);
+    /* Patterns that begin like this subject, and go on with a wildcard. */
+    for (size_t i = 0; i < fixed; i++) {
+        bool boundary = i == 0 || subject.ptr[i - 1] == '.';
+        const void *other = boundary ? clash_among(c, slice_first(subject, i), true, subject, owner) : NULL;
+        if (other != NULL)
+            return other;
+    }
+    /* Those that begin with all that is fixed of it: of a literal, only itself. */
+    return clash_among(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
+}
+
+const void *subject_owners_find_overlap(const struct subject_owners *c,
+                                        const struct codec_json_strings *subjects, const void *owner)
+{
+    struct overlap_index set;
+    const void *other = NULL;
+    size_t work = 0;
+    if (subjects->count <= FEW_SUBJECTS || !overlap_index_init(&set, subjects->items, subjects->count)) {
+        for (size_t i = 0; other == NULL && i < subjects->count; i++)
+            other = clash_of_one(c, subjects->items[i], owner);
+        return other;
+    }
+    for (size_t i = 0; other == NULL && i < c->count; i++) {
+        const struct owned_subject *owned_subject = &c->items[i];
+        if (owned_subject->owner != owner &&
+            overlap_index_find(&set, &owned_subject->subject, codec_subject_collide, &work) != NULL)
+            other = owned_subject->owner;
+    }
+    overlap_index_free(&set);
+    return other;
+}

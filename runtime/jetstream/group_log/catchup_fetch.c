@@ -1,0 +1,174 @@
+/* The receiving side of a catch-up: it requests the missing messages, stores them, and retries after a
+ * timeout. */
+#include "jetstream/group_log/catchup_private.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define S          INT64_C(1000000000)
+#define FIRST_WAIT (5 * S)  /* for a first answer */
+#define NEXT_WAIT  (10 * S) /* for the next message */
+#define AGAIN      (2 * S)
+#define TRIES      3 /* then it takes a longer rest */
+#define REST       (10 * S)
+#define SOON       (S / 4) /* a new leader subscribes after it has applied its first entry */
+
+static void say(const struct catchup_fetch *f, int level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+static void say(const struct catchup_fetch *f, int level, const char *format, ...)
+{
+    char line[400];
+    va_list ap;
+    va_start(ap, format);
+    vsnprintf(line, sizeof line, format, ap);
+    va_end(ap);
+    f->link->log(f->link->ctx, level, line);
+}
+
+static uint64_t last_of(const struct catchup_fetch *f)
+{
+    struct store_state st;
+    store_state(stream_store(f->stream), &st);
+    return st.last;
+}
+
+void catchup_fetch_begin(struct catchup_fetch *f, const struct catchup_link *link, struct stream *s,
+                         const char peer[CATCHUP_NAME], uint64_t last, uint64_t min_applied, int64_t now)
+{
+    *f = (struct catchup_fetch){
+        .link = link, .stream = s, .last = last, .min_applied = min_applied, .at = now};
+    memcpy(f->peer, peer, CATCHUP_NAME);
+}
+
+static void hang_up(struct catchup_fetch *f)
+{
+    if (f->asked)
+        f->link->subscribe(f->link->ctx, slice_str(f->inbox), false);
+    f->asked = false;
+}
+
+void catchup_fetch_end(struct catchup_fetch *f)
+{
+    if (f->stream == NULL)
+        return;
+    hang_up(f);
+    entry_scratch_free(&f->room);
+    *f = (struct catchup_fetch){.at = STORE_TIME_NONE};
+}
+
+static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
+{
+    struct byte_buf body = {0};
+    const struct catchup_request r = {.peer = slice_make(f->peer, CATCHUP_NAME),
+                                      .first = last_of(f) + 1,
+                                      .last = f->last,
+                                      .ranges = true,
+                                      .deletes = true,
+                                      .min_applied = f->min_applied};
+    catchup_put_request(&body, &r);
+    if (!f->asked) {
+        catchup_subject(f->link, "$JSC.R.", "", f->inbox);
+        f->link->subscribe(f->link->ctx, slice_str(f->inbox), true);
+    }
+    f->asked = true;
+    f->link->send(f->link->ctx, sync, slice_str(f->inbox), buf_view(&body));
+    buf_free(&body);
+    /* The first request is repeated sooner: a new leader may not have subscribed yet. */
+    f->at = now + (f->tries == 0 ? AGAIN : f->tries % TRIES == 0 ? REST : FIRST_WAIT);
+}
+
+/* Counts and logs a failed attempt. Returns whether the next pause is the long one. */
+static bool note_failure(struct catchup_fetch *f, const char *why)
+{
+    f->tries++;
+    bool rest = f->tries % TRIES == 0;
+    say(f, 2, "Catchup for stream '%.*s' through %" PRIu64 " stopped at %" PRIu64 ": %s%s",
+        (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr, f->last,
+        last_of(f), why, rest ? "; catchup failed, too many retries" : "");
+    return rest;
+}
+
+void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
+{
+    if (f->stream == NULL || f->at > now)
+        return;
+    /* After a timeout the inbox stays: the next sequence is good whichever request it replies to. */
+    if (f->asked)
+        note_failure(f, "no answer");
+    send_request(f, sync, now);
+}
+
+void catchup_fetch_restart(struct catchup_fetch *f, int64_t now)
+{
+    if (f->stream == NULL)
+        return;
+    hang_up(f);
+    f->tries = 0;
+    f->at = now + SOON;
+}
+
+/* Removes what the feeder no longer has, without moving the last sequence. Returns NULL, or why it failed. */
+static const char *take_deletes(struct catchup_fetch *f, slice state)
+{
+    struct stream_state_head head;
+    slice blocks;
+    uint64_t end = last_of(f) + 1;
+    if (entry_read_state(state, &f->room, &head, &blocks) != ENTRY_OK)
+        return "bad catchup msg";
+    if (head.failed > f->feeder_index)
+        f->feeder_index = head.failed;
+    enum store_rc rc = stream_trim(f->stream, head.first < end ? head.first : end, blocks);
+    return rc == STORE_OK ? NULL : store_rc_text(rc);
+}
+
+/* One message, or a gap, behind what is there. NULL: it is stored. */
+static const char *store(struct catchup_fetch *f, slice body, int64_t now)
+{
+    struct entry e;
+    uint64_t last = last_of(f);
+    if (body.ptr[0] == CATCHUP_DELETES)
+        return take_deletes(f, slice_from(body, 1));
+    enum entry_rc rc = entry_read(body, &f->room, &e);
+    if (rc == ENTRY_NO_MEMORY)
+        return "out of memory";
+    if (rc != ENTRY_OK || (e.op != ENTRY_MESSAGE && e.op != ENTRY_REMOVE_RANGE))
+        return "bad catchup msg";
+    bool range = e.op == ENTRY_REMOVE_RANGE;
+    uint64_t seq = range ? e.range.first : e.message.lseq;
+    if (range ? e.range.count == 0 || e.range.first + e.range.count - 1 <= last : seq <= last)
+        return NULL; /* two may answer */
+    if (seq != last + 1 || (range && e.range.first + e.range.count - 1 > f->last) || seq > f->last)
+        return "wrong sequence for skipped msg";
+    struct stream_entry s = {.kind = STREAM_SKIP, .seq = seq, .count = range ? e.range.count : 1};
+    if (!range && e.message.subject.len > 0)
+        s = (struct stream_entry){
+            .kind = STREAM_STORE,
+            .copied = true,
+            .sourced = true,
+            .as_stored = true,
+            .mirrored = true,
+            .seq = seq,
+            .ts = e.message.ts,
+            .message = {.subject = e.message.subject, .hdr = e.message.hdr, .data = e.message.data}};
+    return stream_apply(f->stream, &s, now, NULL) == STREAM_APPLIED ? NULL : "it could not be stored";
+}
+
+bool catchup_fetch_message(struct catchup_fetch *f, slice subject, slice reply, slice body, int64_t now)
+{
+    if (f->stream == NULL || !f->asked || !slice_eq_str(subject, f->inbox))
+        return false;
+    const char *why = body.len > 0 ? store(f, body, now) : last_of(f) < f->last ? "it ended early" : NULL;
+    if (why != NULL) {
+        if (reply.len > 0)
+            f->link->send(f->link->ctx, reply, SLICE_EMPTY, slice_str(why));
+        hang_up(f);
+        f->at = now + (note_failure(f, why) ? REST : AGAIN);
+        return false;
+    }
+    if (reply.len > 0)
+        f->link->send(f->link->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
+    f->at = now + NEXT_WAIT;
+    return last_of(f) >= f->last; /* whether or not an end comes */
+}

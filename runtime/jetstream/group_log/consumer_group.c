@@ -1,0 +1,231 @@
+/* The lifecycle, leadership, snapshots and turns of a consumer group. */
+#include "jetstream/group_log/consumer_group_private.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define S             INT64_C(1000000000)
+#define STATE_ENTRIES 1024u
+#define STATE_BYTES   (64u << 10)
+#define STATE_APART   (10 * S)
+#define STATE_EVERY   (120 * S)
+
+struct consumer_group *consumer_group_new(const struct consumer_group_options *o)
+{
+    struct consumer_group *g = calloc(1, sizeof *g);
+    if (g == NULL)
+        return NULL;
+    g->options = *o;
+    g->sink = o->sink;
+    g->wall_offset = o->stream->wall_offset;
+    g->saved_at = g->save_at = STORE_TIME_NONE;
+    return g;
+}
+
+void consumer_group_update(struct consumer_group *g, const struct consumer_policy *policy,
+                           bool keeps_interest, bool at_once)
+{
+    g->options.policy = *policy;
+    g->options.keeps_interest = keeps_interest;
+    g->options.at_once = at_once;
+    consumer_store_set_policy(g->options.state, policy);
+}
+
+/* The consumer that works on it is gone. */
+static void forget_ahead(struct consumer_group *g)
+{
+    g->engine = NULL;
+    if (g->ahead != NULL)
+        (void)consumer_store_close(g->ahead, 0); /* it is in memory */
+    g->ahead = NULL;
+}
+
+/* Keeps the committed delivery times on this server's wall clock, as the leader's consumer does with its own.
+ */
+static void follow_wall_clock(struct consumer_group *g)
+{
+    int64_t offset = g->options.stream->wall_offset;
+    if (offset != g->wall_offset)
+        consumer_store_shift_times(g->options.state, offset - g->wall_offset);
+    g->wall_offset = offset;
+}
+
+void consumer_group_leave(struct consumer_group *g)
+{
+    follow_wall_clock(g); /* The state may be saved next, or go on without the group. */
+    consumer_group_forget(g);
+    if (g->leads) {
+        g->leads = false;
+        g->sink.lead(g->sink.ctx, NULL);
+    }
+    forget_ahead(g);
+}
+
+void consumer_group_free(struct consumer_group *g)
+{
+    consumer_group_leave(g);
+    committed_free(&g->log);
+    entry_scratch_free(&g->room);
+    buf_free(&g->requests);
+    buf_free(&g->out);
+    free(g);
+}
+
+void consumer_group_stop(struct consumer_group *g, const char *why)
+{
+    if (g->stopped)
+        return;
+    g->stopped = true;
+    g->sink.trouble(g->sink.ctx, why);
+}
+
+/* ---- who leads ---- */
+
+void consumer_group_on_leader_change(struct consumer_group *g, bool we, uint64_t term)
+{
+    if (we || g->leads || g->changed) {
+        if (!g->changed)
+            g->led_to = g->log.last != NULL ? g->log.last->index : g->processed;
+        g->changed = true;
+        g->will_lead = we;
+        g->will_term = term;
+    }
+    g->sink.wake(g->sink.ctx);
+}
+
+void consumer_group_join(struct consumer_group *g, struct consumer *c)
+{
+    g->engine = c;
+}
+
+/* A copy of the state, for the consumer to be ahead of it. */
+static bool open_ahead(struct consumer_group *g, int64_t now)
+{
+    const struct consumer_store_options o = {.policy = g->options.policy};
+    struct consumer_state copy = {0};
+    char why[64] = "";
+    assert(g->leads && g->ahead == NULL);
+    if (consumer_store_open(&o, &g->ahead, why) != STORE_OK)
+        return false;
+    if (!consumer_store_has_state(g->options.state))
+        return true; /* the consumer chooses where it starts */
+    bool good = consumer_state_copy(&copy, consumer_store_state(g->options.state)) &&
+                consumer_store_update(g->ahead, &copy, true, group_wall(g, now), why) == STORE_OK;
+    consumer_state_free(&copy);
+    return good;
+}
+
+static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
+{
+    consumer_state_encode(consumer_store_state(g->options.state), group_wall(g, now), b);
+    return b->failed ? SLICE_EMPTY : buf_view(b);
+}
+
+/* The consumer was there before this log: the others have to hear where it is. */
+static void found(struct consumer_group *g, int64_t now)
+{
+    struct byte_buf b = {0};
+    const struct raft_entry e = {RAFT_SNAPSHOT, encode(g, &b, now)};
+    if (e.data.len > 0)
+        (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
+    buf_free(&b);
+}
+
+static void take_lead(struct consumer_group *g, int64_t now)
+{
+    g->changed = false;
+    if (g->leads)
+        consumer_group_release(g, now);
+    consumer_group_leave(g);
+    g->leads = g->will_lead;
+    g->term = g->will_term;
+    g->decided = g->committed = 0;
+    if (!g->leads)
+        return;
+    bool is_new = !consumer_store_has_state(g->options.state);
+    if (!open_ahead(g, now) || !g->sink.lead(g->sink.ctx, g->ahead)) {
+        g->leads = false;
+        consumer_group_leave(g);
+        g->sink.step_down(g->sink.ctx);
+        return;
+    }
+    if (is_new)
+        consumer_group_skip(g, consumer_store_state(g->ahead)->delivered.stream + 1);
+    else if (!g->has_state)
+        found(g, now);
+    consumer_group_reject_old_pulls(g);
+}
+
+/* ---- the state in place of the log ---- */
+
+static void save(struct consumer_group *g, bool force, int64_t now)
+{
+    struct byte_buf b = {0};
+    slice state = encode(g, &b, now);
+    enum raft_rc rc = b.failed ? RAFT_NO_MEMORY : g->sink.snapshot(g->sink.ctx, state, force);
+    buf_free(&b);
+    g->saved_at = now;
+    g->save_at = now + (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT ? STATE_EVERY : STATE_APART);
+    g->has_state |= rc == RAFT_OK;
+    if (rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT)
+        g->since_entries = g->since_bytes = 0;
+}
+
+static void save_when_due(struct consumer_group *g, int64_t now)
+{
+    if (g->since_entries == 0 || g->stopped)
+        return;
+    /* A restart begins from the state that the log begins with. */
+    if (!g->has_state && consumer_store_has_state(g->options.state))
+        save(g, false, now);
+    if (g->save_at == STORE_TIME_NONE)
+        g->save_at = now + STATE_EVERY;
+    bool full = g->since_entries >= STATE_ENTRIES || g->since_bytes >= STATE_BYTES;
+    if (now >= g->save_at || (full && (g->saved_at == STORE_TIME_NONE || now >= g->saved_at + STATE_APART)))
+        save(g, false, now);
+}
+
+void consumer_group_save_at_shutdown(struct consumer_group *g, int64_t now)
+{
+    if (!g->stopped && g->since_entries > 0 && g->log.first == NULL)
+        save(g, true, now);
+}
+
+/* ---- turns ---- */
+
+static void report(struct consumer_group *g)
+{
+    if (g->processed == g->reported)
+        return;
+    g->reported = g->processed;
+    g->sink.applied(g->sink.ctx, g->processed, g->processed);
+}
+
+void consumer_group_turn(struct consumer_group *g, int64_t now)
+{
+    follow_wall_clock(g);
+    consumer_adopt_times(g->options.state, group_wall(g, now));
+    consumer_group_apply(g, now);
+    report(g); /* which may make us the leader */
+    if (g->changed)
+        take_lead(g, now);
+    assert(g->leads == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
+    if (g->leads) {
+        consumer_group_propose(g);
+        consumer_group_release(g, now);
+    }
+    save_when_due(g, now);
+    if (g->changed || g->out_count > 0 || (g->log.first != NULL && !g->stopped))
+        g->sink.wake(g->sink.ctx);
+}
+
+int64_t consumer_group_deadline(const struct consumer_group *g)
+{
+    return g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
+}
+
+void consumer_group_status(const struct consumer_group *g, struct consumer_group_status *out)
+{
+    *out = (struct consumer_group_status){
+        .leads = g->leads, .broken = g->stopped, .term = g->term, .applied = g->processed};
+}

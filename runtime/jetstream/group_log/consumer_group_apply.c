@@ -1,0 +1,182 @@
+/* Applies committed entries to the consumer's state, in the same way on every replica. */
+#include "jetstream/group_log/consumer_group_private.h"
+
+#define REQUESTS_MAX (1u << 20)          /* bytes of their subjects */
+#define SKEW_MIN     INT64_C(1000000000) /* a smaller difference between clocks is not corrected */
+
+void consumer_group_committed(struct consumer_group *g, uint64_t index, const struct raft_entry *entries,
+                              size_t count)
+{
+    if (!committed_add(&g->log, index, entries, count))
+        consumer_group_stop(g, "out of memory for committed entries");
+    g->sink.wake(g->sink.ctx);
+}
+
+void consumer_group_state(struct consumer_group *g, uint64_t index, slice snapshot)
+{
+    if (!committed_add_state(&g->log, index, snapshot))
+        consumer_group_stop(g, "out of memory for a snapshot");
+    g->sink.wake(g->sink.ctx);
+}
+
+/* ---- entries ---- */
+
+/* An ack of all settles those before it, too. */
+static void settle(struct consumer_group *g, uint64_t seq)
+{
+    const struct seqmap *pending = &consumer_store_state(g->options.state)->pending;
+    if (!g->options.keeps_interest)
+        return;
+    const struct seqmap_entry *e =
+        g->options.policy.ack == CONSUMER_ACK_EXPLICIT ? NULL : seqmap_after(pending, 0);
+    for (; e != NULL && e->key < seq; e = seqmap_after(pending, e->key))
+        g->sink.settled(g->sink.ctx, e->key);
+    g->sink.settled(g->sink.ctx, seq);
+}
+
+static void take_change(struct consumer_group *g, const struct consumer_entry *e, int64_t now)
+{
+    struct consumer_entry first = *e;
+    if (e->kind == CONSUMER_ENTRY_SKIPPED && !consumer_store_has_state(g->options.state)) {
+        first.kind = CONSUMER_ENTRY_RESET; /* where it begins is its state, also when that is 1 */
+        e = &first;
+    }
+    if (e->kind == CONSUMER_ENTRY_ACKED ||
+        (e->kind == CONSUMER_ENTRY_DELIVERED && g->options.policy.ack == CONSUMER_ACK_NONE))
+        settle(g, e->stream);
+    enum store_rc rc = consumer_apply(g->options.state, e, group_wall(g, now));
+    if (g->options.keeps_interest &&
+        (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET || e->ts == CONSUMER_DROPPED))
+        g->sink.settled(g->sink.ctx, 0); /* it may have passed over some */
+    if (rc == STORE_NO_MEMORY || store_rc_is_io(rc))
+        consumer_group_stop(g, store_rc_text(rc));
+}
+
+/* A pull request waits at the leader, or does not any more. */
+static void take_request(struct consumer_group *g, slice reply, bool waits)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&g->requests));
+    while (reader_left(&r) > 0) {
+        size_t at = g->requests.len - reader_left(&r);
+        slice s = take_bytes(&r, take_u32(&r));
+        if (!slice_eq(s, reply))
+            continue;
+        size_t end = at + 4 + s.len;
+        memmove(g->requests.ptr + at, g->requests.ptr + end, g->requests.len - end);
+        g->requests.len -= 4 + s.len;
+        break;
+    }
+    if (!waits || g->leads || g->requests.len + reply.len + 4 > REQUESTS_MAX)
+        return; /* whoever is not told runs into its own time limit */
+    buf_u32(&g->requests, (uint32_t)reply.len);
+    buf_slice(&g->requests, reply);
+}
+
+/* A skip entry may carry consumer_state.lasts_through and then consumer_state.filters after its sequence. Go
+ * servers ignore those bytes. */
+static uint64_t trailer_of(slice skip_entry, size_t index)
+{
+    size_t at = 1 + (1 + index) * sizeof(uint64_t); /* after the op and the sequence */
+    return skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
+}
+
+static struct consumer_entry move_of(const struct entry *e, slice bytes)
+{
+    struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
+    if (e->op == ENTRY_RESET)
+        return move;
+    uint64_t lasts_through = trailer_of(bytes, 0);
+    move.kind = CONSUMER_ENTRY_SKIPPED;
+    move.count = lasts_through > STORE_SEQUENCE_MAX ? 0 : lasts_through;
+    move.consumer = trailer_of(bytes, 1);
+    return move;
+}
+
+/* Converts a delivery time from a leader whose clock is ahead, so that the ack wait keeps its length when
+ * this replica takes over. Only a new delivery shows the leader's clock: a NAK with a delay repeats an
+ * earlier consumer sequence, and its time may lie in the future on purpose. */
+static int64_t local_time(struct consumer_group *g, const struct entry *e, int64_t now)
+{
+    int64_t ts = e->delivery.ts, wall = group_wall(g, now);
+    if (e->op != ENTRY_DELIVERED || consumer_is_mark(ts) || ts < 0 || wall < 0)
+        return ts;
+    if (e->delivery.consumer > consumer_store_state(g->options.state)->delivered.consumer)
+        g->leader_ahead = ts - wall >= SKEW_MIN ? ts - wall : 0;
+    return ts > wall && ts > g->leader_ahead ? ts - g->leader_ahead : ts;
+}
+
+static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
+{
+    struct entry e;
+    enum entry_rc rc = entry_read(bytes, &g->room, &e);
+    if (rc != ENTRY_OK) {
+        consumer_group_stop(g, rc == ENTRY_UNKNOWN     ? "unknown consumer entry op type"
+                               : rc == ENTRY_NO_MEMORY ? "out of memory for an entry"
+                                                       : entry_fault(bytes));
+        return;
+    }
+    switch (e.op) {
+    case ENTRY_DELIVERED:
+    case ENTRY_ACKED:
+        take_change(g,
+                    &(struct consumer_entry){
+                        e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
+                        e.delivery.consumer, e.delivery.stream, e.delivery.count, local_time(g, &e, now)},
+                    now);
+        return;
+    case ENTRY_SKIP:
+    case ENTRY_RESET:
+        if (e.at.seq > 0 && e.at.seq <= STORE_SEQUENCE_MAX) {
+            const struct consumer_entry move = move_of(&e, bytes);
+            take_change(g, &move, now);
+        }
+        return;
+    case ENTRY_REQUEST:
+    case ENTRY_REQUEST_DONE:
+        take_request(g, e.at.reply, e.op == ENTRY_REQUEST);
+        return;
+    default:
+        consumer_group_stop(g, "unknown consumer entry op type");
+    }
+}
+
+/* ---- states ---- */
+
+static void take_state(struct consumer_group *g, slice bytes, int64_t now)
+{
+    struct consumer_state state = {0};
+    char why[64];
+    enum store_rc rc = consumer_state_decode(&state, bytes, why, sizeof why);
+    if (rc == STORE_OK)
+        rc = consumer_store_update(g->options.state, &state, true, group_wall(g, now), why);
+    consumer_state_free(&state);
+    consumer_adopt_times(g->options.state, group_wall(g, now));
+    if (rc != STORE_OK)
+        consumer_group_stop(g, rc == STORE_BAD_STATE || rc == STORE_INVALID ? why : store_rc_text(rc));
+    else if (g->options.keeps_interest)
+        g->sink.settled(g->sink.ctx, 0); /* it may have been done with some meanwhile */
+}
+
+void consumer_group_apply(struct consumer_group *g, int64_t now)
+{
+    struct raft_entry e;
+    for (struct committed *c; (c = g->log.first) != NULL && !g->stopped; committed_drop(&g->log)) {
+        if (c->is_state)
+            take_state(g, slice_make(c->bytes, c->len), now);
+        g->has_state |= c->is_state;
+        while (!c->is_state && !g->stopped && committed_entry(c, &e)) {
+            bool is_state = e.type == RAFT_SNAPSHOT || e.type == RAFT_OLD_SNAPSHOT;
+            if (e.type == RAFT_NORMAL)
+                take_entry(g, e.data, now);
+            else if (is_state && !g->leads)
+                take_state(g, e.data, now);
+            g->committed += g->leads && e.type == RAFT_NORMAL && (!g->changed || c->index <= g->led_to);
+            g->since_bytes += e.data.len;
+            committed_advance(c, &e);
+        }
+        if (g->stopped)
+            return;
+        g->processed = c->index;
+        g->since_entries += !c->is_state;
+    }
+}

@@ -1,0 +1,330 @@
+/* Proposes the decisions of the leader's consumer, and holds its effects until they are committed. */
+#include "jetstream/group_log/consumer_group_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- decisions ---- */
+
+/* Room for one more entry, whose length is written behind it. */
+static size_t out_begin(struct consumer_group *g)
+{
+    size_t at = g->out.len;
+    buf_u32(&g->out, 0);
+    return at;
+}
+
+/* Without memory the consumer knows more than the log will: somebody else has to lead. */
+static void out_end(struct consumer_group *g, size_t at)
+{
+    if (g->out.failed) {
+        g->sink.step_down(g->sink.ctx);
+        return;
+    }
+    put_u32(g->out.ptr + at, (uint32_t)(g->out.len - at - 4));
+    g->out_count++;
+    g->decided++;
+    g->sink.wake(g->sink.ctx);
+}
+
+static void on_decided(void *ctx, const struct consumer_entry *e)
+{
+    struct consumer_group *g = ctx;
+    const struct entry_delivery d = {e->consumer, e->stream, e->count, e->ts};
+    if (!g->leads)
+        return;
+    size_t at = out_begin(g);
+    switch (e->kind) {
+    case CONSUMER_ENTRY_DELIVERED:
+        entry_put_delivered(&g->out, &d);
+        break;
+    case CONSUMER_ENTRY_ACKED:
+        entry_put_acked(&g->out, e->consumer, e->stream);
+        break;
+    case CONSUMER_ENTRY_SKIPPED:
+        entry_put_skip(&g->out, e->stream);
+        if (e->count > 0 || e->consumer != 0)
+            buf_u64(&g->out, e->count);
+        if (e->consumer != 0)
+            buf_u64(&g->out, e->consumer);
+        break;
+    case CONSUMER_ENTRY_RESET:
+        entry_put_reset(&g->out, e->stream, SLICE_EMPTY);
+        break;
+    }
+    out_end(g, at);
+}
+
+void consumer_group_skip(struct consumer_group *g, uint64_t seq)
+{
+    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_SKIPPED,
+                                     .consumer = consumer_store_state(g->ahead)->filters,
+                                     .stream = seq,
+                                     .count = consumer_store_state(g->ahead)->lasts_through};
+    on_decided(g, &e);
+}
+
+static void on_waits(void *ctx, slice reply, bool waits)
+{
+    struct consumer_group *g = ctx;
+    if (!g->leads || (g->sink.notes_requests != NULL && !g->sink.notes_requests(g->sink.ctx)))
+        return;
+    size_t at = out_begin(g);
+    entry_put_request(&g->out, reply, waits);
+    out_end(g, at);
+}
+
+void consumer_group_propose(struct consumer_group *g)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&g->out));
+    size_t count = g->out_count;
+    if (count == 0)
+        return;
+    struct raft_entry *list = malloc(count * sizeof *list);
+    for (size_t i = 0; list != NULL && i < count; i++)
+        list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
+    if (list == NULL || g->sink.propose(g->sink.ctx, g->term, list, count) != RAFT_OK)
+        g->sink.step_down(g->sink.ctx); /* the consumer knows more than the log will */
+    free(list);
+    g->out_count = 0;
+    g->out.len = 0;
+}
+
+/* ---- what waits ---- */
+
+static bool is_emitted_at_once(const struct consumer_group *g, uint64_t mark)
+{
+    return !g->leads || (g->held == NULL && mark <= g->committed);
+}
+
+static struct held *hold(struct consumer_group *g, enum held_kind kind, uint64_t mark,
+                         const struct consumer_message *m)
+{
+    const slice parts[] = {m->to, m->subject, m->reply, m->hdr, m->data};
+    size_t len = 0;
+    for (size_t i = 0; i < 5; i++)
+        len += parts[i].len;
+    struct held *h = malloc(sizeof *h + len);
+    if (h == NULL)
+        return NULL;
+    *h = (struct held){.mark = mark,
+                       .kind = kind,
+                       .seq = m->seq,
+                       .how = m->how,
+                       .to = m->to.len,
+                       .subject = m->subject.len,
+                       .reply = m->reply.len,
+                       .hdr = m->hdr.len,
+                       .data = m->data.len};
+    uint8_t *at = h->bytes;
+    for (size_t i = 0; i < 5; i++) {
+        memcpy(at, slice_ptr(parts[i]), parts[i].len);
+        at += parts[i].len;
+    }
+    *(g->held == NULL ? &g->held : &g->last_held->next) = h;
+    g->last_held = h;
+    g->held_bytes += sizeof *h + len;
+    return h;
+}
+
+static void drop_held(struct consumer_group *g)
+{
+    struct held *h = g->held;
+    g->held = h->next;
+    g->held_bytes -= sizeof *h + h->to + h->subject + h->reply + h->hdr + h->data;
+    free(h);
+}
+
+static struct consumer_message message_of(const struct held *h)
+{
+    const uint8_t *subject = h->bytes + h->to, *reply = subject + h->subject, *hdr = reply + h->reply;
+    return (struct consumer_message){.to = slice_make(h->bytes, h->to),
+                                     .subject = slice_make(subject, h->subject),
+                                     .reply = slice_make(reply, h->reply),
+                                     .hdr = slice_make(hdr, h->hdr),
+                                     .data = slice_make(hdr + h->hdr, h->data),
+                                     .seq = h->seq,
+                                     .how = h->how};
+}
+
+/* false: its reader is behind. Whoever left meanwhile does not get it: it comes again in its time. */
+static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
+{
+    const struct consumer_message m = message_of(h);
+    switch (h->kind) {
+    case HELD_MESSAGE:
+        return g->real->deliver(g->real_ctx, &m) != CONSUMER_BACKPRESSURE;
+    case HELD_ANSWER:
+        g->real->answer(g->real_ctx, m.to, m.reply, m.hdr);
+        return true;
+    case HELD_CALL:
+        h->fn(h->ctx, false);
+        return true;
+    case HELD_DEAD_LETTER:
+        if (g->real->dead_letter(g->real_ctx, &m) != CONSUMER_TAKEN && g->engine != NULL)
+            consumer_dead_letter_reply(g->engine, m.seq, NULL, now);
+        return true;
+    }
+    return true;
+}
+
+void consumer_group_release(struct consumer_group *g, int64_t now)
+{
+    g->behind = false;
+    while (g->held != NULL && g->held->mark <= g->committed && !g->behind) {
+        g->behind = !tell(g, g->held, now);
+        if (!g->behind)
+            drop_held(g);
+    }
+    if (g->full && g->held_bytes < CONSUMER_GROUP_HELD / 2 && g->engine != NULL) {
+        g->full = false;
+        consumer_resume(g->engine);
+    }
+}
+
+void consumer_group_forget(struct consumer_group *g)
+{
+    while (g->held != NULL) {
+        if (g->held->kind == HELD_CALL)
+            g->held->fn(g->held->ctx, true);
+        drop_held(g);
+    }
+    g->out.len = 0;
+    g->out_count = 0;
+    g->full = g->behind = false;
+}
+
+bool consumer_group_when_committed(struct consumer_group *g, void (*fn)(void *ctx, bool lost), void *ctx)
+{
+    if (is_emitted_at_once(g, g->decided)) {
+        fn(ctx, false);
+        return true;
+    }
+    struct held *h = hold(g, HELD_CALL, g->decided, &(struct consumer_message){0});
+    if (h == NULL)
+        return false;
+    h->fn = fn;
+    h->ctx = ctx;
+    return true;
+}
+
+/* ---- the consumer's effects ---- */
+
+/* What is delivered is decided right behind this call: the message waits for that entry. */
+static enum consumer_verdict on_deliver(void *ctx, const struct consumer_message *m)
+{
+    struct consumer_group *g = ctx;
+    if (g->options.at_once)
+        return g->real->deliver(g->real_ctx, m);
+    if (!g->real->interest(g->real_ctx, m->to))
+        return CONSUMER_NO_INTEREST;
+    g->full |= g->held_bytes > CONSUMER_GROUP_HELD;
+    if (g->full || hold(g, HELD_MESSAGE, g->decided + 1, m) == NULL) {
+        g->full = true;
+        return CONSUMER_BACKPRESSURE;
+    }
+    return CONSUMER_TAKEN;
+}
+
+static void on_answer(void *ctx, slice to, slice reply, slice hdr)
+{
+    struct consumer_group *g = ctx;
+    const struct consumer_message m = {.to = to, .reply = reply, .hdr = hdr};
+    /* A status, such as a flow control request, keeps its place among deliveries that do not wait. The reply
+     * to an ack has no header, and always waits for the log. */
+    if (is_emitted_at_once(g, g->decided) || (g->options.at_once && hdr.len > 0))
+        g->real->answer(g->real_ctx, to, reply, hdr);
+    else
+        (void)hold(g, HELD_ANSWER, g->decided, &m); /* whoever gets none asks again */
+}
+
+/* The copy waits for the mark of its message. Otherwise the next leader could deliver a message again that is
+ * a dead letter already. */
+static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_message *m)
+{
+    struct consumer_group *g = ctx;
+    if (g->decided <= g->committed || (m->how & CONSUMER_SEND_CHECK) != 0)
+        return g->real->dead_letter(g->real_ctx, m);
+    return hold(g, HELD_DEAD_LETTER, g->decided, m) != NULL ? CONSUMER_TAKEN : CONSUMER_BACKPRESSURE;
+}
+
+static bool on_interest(void *ctx, slice subject)
+{
+    struct consumer_group *g = ctx;
+    return g->real->interest(g->real_ctx, subject);
+}
+
+static void on_advise(void *ctx, slice subject, slice json)
+{
+    struct consumer_group *g = ctx;
+    g->real->advise(g->real_ctx, subject, json);
+}
+
+/* Each replica hears of it when it is committed. */
+static void on_settled(void *ctx, uint64_t seq)
+{
+    (void)ctx;
+    (void)seq;
+}
+
+static void on_wake(void *ctx, int64_t at)
+{
+    struct consumer_group *g = ctx;
+    g->real->wake(g->real_ctx, at);
+}
+
+static void on_inactive(void *ctx)
+{
+    struct consumer_group *g = ctx;
+    g->real->inactive(g->real_ctx);
+}
+
+static void on_random(void *ctx, void *buf, size_t len)
+{
+    struct consumer_group *g = ctx;
+    g->real->random(g->real_ctx, buf, len);
+}
+
+static bool on_postpone(void *ctx, const struct consumer_request *r)
+{
+    struct consumer_group *g = ctx;
+    return g->real->postpone != NULL && g->real->postpone(g->real_ctx, r);
+}
+
+static void on_log(void *ctx, int level, const char *line)
+{
+    struct consumer_group *g = ctx;
+    if (g->real->log != NULL)
+        g->real->log(g->real_ctx, level, line);
+}
+
+static const struct consumer_sink effects = {.deliver = on_deliver,
+                                             .answer = on_answer,
+                                             .interest = on_interest,
+                                             .advise = on_advise,
+                                             .settled = on_settled,
+                                             .wake = on_wake,
+                                             .inactive = on_inactive,
+                                             .random = on_random,
+                                             .postpone = on_postpone,
+                                             .log = on_log,
+                                             .dead_letter = on_dead_letter,
+                                             .decided = on_decided,
+                                             .waits = on_waits};
+
+const struct consumer_sink *consumer_group_effects(struct consumer_group *g, const struct consumer_sink *real,
+                                                   void *ctx)
+{
+    g->real = real;
+    g->real_ctx = ctx;
+    return &effects;
+}
+
+void consumer_group_reject_old_pulls(struct consumer_group *g)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&g->requests));
+    while (reader_left(&r) > 0)
+        g->real->answer(g->real_ctx, take_bytes(&r, take_u32(&r)), SLICE_EMPTY,
+                        SLICE_LIT("NATS/1.0 409 Leadership Change\r\n\r\n"));
+    buf_free(&g->requests);
+}

@@ -1,0 +1,90 @@
+/* Implements struct stream_consumer_ops for a replicated consumer, on every replica. */
+#include "jetstream/group_log/consumer_group_private.h"
+
+/* By what is committed: the leader's consumer may know more. */
+static const struct consumer_state *state_of(const struct consumer_group *g)
+{
+    return consumer_store_state(g->options.state);
+}
+
+static uint64_t floor_of(void *member)
+{
+    const struct consumer_state *s = state_of(member);
+    return s->pending.count == 0 ? s->delivered.stream : s->floor.stream;
+}
+
+/* Exhausted messages may lie below the floor. */
+static uint64_t needs_none_through(void *member)
+{
+    const struct seqmap_entry *lowest = seqmap_after(&state_of(member)->redelivered, 0);
+    uint64_t floor = floor_of(member);
+    return lowest != NULL && lowest->key <= floor ? lowest->key - 1 : floor;
+}
+
+static const struct consumer_state *state(void *member)
+{
+    return state_of(member);
+}
+
+static bool needs(void *member, uint64_t seq)
+{
+    const struct consumer_group *g = member;
+    const struct consumer_state *s = state_of(g);
+    if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
+        return true;
+    return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
+}
+
+/* The rest is for the one who delivers; what he makes of it comes to the others by the log. */
+
+static void wake(void *member)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.wake(g->engine);
+}
+
+static void no_match(void *member, uint64_t from, uint64_t before)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.no_match(g->engine, from, before);
+}
+
+static void fetched(void *member)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.fetched(g->engine);
+}
+
+static void removed(void *member, uint64_t seq, int64_t now)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.removed(g->engine, seq, now);
+}
+
+static void purged(void *member, const struct stream_purged *p, int64_t now)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.purged(g->engine, p, now);
+}
+
+static void rewound(void *member, uint64_t last, int64_t now)
+{
+    const struct consumer_group *g = member;
+    if (g->engine != NULL)
+        stream_consumer_engine.rewound(g->engine, last, now);
+}
+
+const struct stream_consumer_ops consumer_group_ops = {.wake = wake,
+                                                       .no_match = no_match,
+                                                       .fetched = fetched,
+                                                       .needs = needs,
+                                                       .state = state,
+                                                       .floor = needs_none_through,
+                                                       .removed = removed,
+                                                       .purged = purged,
+                                                       .rewound = rewound};

@@ -1,0 +1,134 @@
+/* repair_private.h: the state of the repair engine and the functions that its source files share. Private to
+ * them. Everything runs on the stream's thread, and repair.h defines the terms.
+ *
+ * repair.c runs the rounds, repair_fetch.c makes one *pass* over the wanted ranges with one peer, and
+ * repair_serve.c replies to peers. Numbers on the wire are little-endian:
+ *
+ *     request  u8 version, u8 flags, 8 bytes requester, u64 log index, then u64 first, u64 last ...
+ *     reply    u8 version, u8 flags, u64 last sequence examined, then u32 length, ENTRY_MESSAGE ... */
+#ifndef JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
+#define JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
+
+#include "base/ack_window.h"
+#include "jetstream/group_log/repair.h"
+#include "store/repair.h"
+#include "jetstream/stream/tiering.h"
+
+#define REPAIR_VERSION    1
+#define REPAIR_RANGES_MAX 1024 /* of one request */
+/* A reply ends with the message that passes this size, halved as often as the request's flags say from bit
+ * REQUEST_HALVINGS_AT on. */
+#define REPAIR_REPLY_BYTES  (1u << 20)
+#define REQUEST_HALVINGS_AT 4
+
+enum {
+    REQUEST_DAMAGED = 1,
+    /* For one range. A verified peer without losses replies with its state as a snapshot has it, in place of
+     * messages. Damage can take tombstones too, and then deleted messages are back. */
+    REQUEST_DELETIONS = 2,
+};
+enum {
+    REPLY_VERIFIED = 1,   /* the peer has no reason to doubt its store */
+    REPLY_INTACT = 2,     /* none of its known damage overlaps the ranges */
+    REPLY_UNASSIGNED = 4, /* it leads, has applied the index, and its last sequence is below their end */
+    REPLY_READING = 8,    /* it has a message in the ranges, and could not read it yet */
+};
+
+enum pass_state {
+    PASS_WAITING,  /* waits for a reply until `at` */
+    PASS_PAUSED,   /* sends the next request at `at` */
+    PASS_DONE,     /* the peer has answered for all ranges */
+    PASS_FAILED,   /* the peer timed out, stayed behind or sent a malformed reply */
+    PASS_UNSTORED, /* the store has refused the messages with `rc` */
+    PASS_DIVERGED, /* the store has no message, and ends after the leader's */
+};
+
+struct repair_pass {
+    enum pass_state state;
+    raft_id peer;
+    bool by_catchup; /* the peer is a leader that only knows the catch-up protocol */
+    bool heard, verified, intact;
+    bool reading;             /* the last reply had REPLY_READING */
+    bool for_deletions;       /* REQUEST_DELETIONS comes before the ranges */
+    uint64_t from;            /* the peer has replied for all sequences below this */
+    struct store_range asked; /* from the first to the last sequence of the open request */
+    int64_t at;
+    int64_t progress_at;
+    enum store_rc rc;
+    struct byte_buf fetched;             /* entries that are not stored yet, a u32 length before each */
+    size_t fetched_count, fetched_bytes; /* the bytes as they will be stored */
+    uint64_t fetched_last;
+};
+
+struct repair_round {
+    bool runs;
+    bool stores; /* the store was damaged at the start: the log is held, and replies are stored */
+    raft_id peers[REPAIR_PEERS_MAX];
+    size_t count, next;
+    bool answered;  /* at least one peer has completed its pass */
+    bool confirmed; /* such a peer has no known damage that overlaps this replica's */
+    bool unread;    /* some peer has a wanted message, and did not read it in time */
+    bool absent;    /* some peer did not reply at all, or not in time */
+    bool silent;    /* some peer has not completed its pass */
+};
+
+struct repair {
+    struct repair_sink sink;
+    struct stream *stream;
+    struct store *store;
+    raft_id self;
+    char sync[CATCHUP_SUBJECT_MAX];
+    char requests[CATCHUP_SUBJECT_MAX]; /* $JSC.REPAIR.<8 of sync>.<our id> */
+    char inbox[CATCHUP_SUBJECT_MAX];    /* $JSC.R.<8>.*; the last token is the request's number */
+    bool inbox_open;
+    uint32_t number;
+    struct ack_window window; /* sizes the replies */
+    int64_t sent_at;          /* the last request */
+    /* A request for missing messages that has timed out, and when it was sent; 0: none. The inbox stays
+     * subscribed for its reply, from which the timeout learns how slow the link is. */
+    uint32_t overdue;
+    int64_t overdue_since;
+    int64_t slow_reply; /* how long the last late reply took */
+    struct entry_scratch room;
+
+    struct repair_round round;
+    struct repair_pass pass;
+    int64_t next_round;
+    raft_id leader;       /* as of the last turn */
+    bool announced;       /* the current damage has been logged */
+    int64_t asking_since; /* the first round for the present damage; 0: none yet */
+    unsigned rechecks;    /* background rounds that are still to be made */
+    int64_t recheck_wait; /* before the next of them */
+    int64_t no_snapshot_until;
+    bool compared;        /* since the store was last in doubt, no peer that could help was silent */
+    bool wants_deletions; /* REQUEST_DELETIONS has had no answer since the last damage */
+
+    uint64_t repaired, repaired_before, lost, supplied;
+    struct {
+        raft_id id;
+        int64_t at;
+    } damaged_peers[REPAIR_PEERS_MAX];
+};
+
+/* Returns whether the store has used sequences and holds no message. */
+bool repair_store_is_emptied(const struct repair *);
+void repair_log(const struct repair *, int level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Writes the subject on which a member receives repair requests. */
+void repair_subject(const struct repair *, raft_id member, char out[CATCHUP_SUBJECT_MAX]);
+
+/* ---- repair_fetch.c ---- */
+/* Start a pass with a peer, send its requests and handle timeouts, and handle a reply. */
+void repair_pass_begin(struct repair *, const struct repair_view *, raft_id peer);
+void repair_pass_turn(struct repair *, const struct repair_view *);
+void repair_pass_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);
+/* Lengthens the timeout if the subject is that of the overdue request. */
+void repair_pass_late(struct repair *, slice subject, int64_t now);
+/* Drops what was fetched and not stored. */
+void repair_pass_end(struct repair *);
+
+/* ---- repair_serve.c ---- */
+/* Replies to a peer's request, and ignores a malformed one. */
+void repair_serve(struct repair *, const struct repair_view *, slice reply, slice body);
+
+#endif

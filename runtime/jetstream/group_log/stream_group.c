@@ -1,0 +1,457 @@
+/* The lifecycle, proposals, leadership and turns of a stream group. */
+#include "jetstream/group_log/stream_group_private.h"
+
+#include "base/sync_exemption.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    OUT_KEPT = 8 << 20, /* bytes of room for the proposals of the next turn */
+    GAP_A_TURN = 10000  /* proposals */
+};
+#define GAP_AHEAD \
+    UINT64_C(50000) /* proposals that are not applied yet: a log with too many loses its leader */
+
+/* ---- life ---- */
+
+struct stream_group *stream_group_new(const struct stream_group_options *o)
+{
+    struct stream_group *g = calloc(1, sizeof *g);
+    if (g == NULL)
+        return NULL;
+    g->sink = o->sink;
+    g->link = o->link;
+    g->outstanding = o->outstanding;
+    g->log_bytes = o->log_bytes;
+    g->one_by_one = o->one_by_one;
+    g->decides = o->decides;
+    g->snapshots_sources = o->snapshots_sources;
+    g->state_at = g->fetch.at = STORE_TIME_NONE;
+    memcpy(g->self, o->self, CATCHUP_NAME);
+    snprintf(g->sync, sizeof g->sync, "%.*s", (int)o->sync.len, (const char *)slice_ptr(o->sync));
+    return g;
+}
+
+void stream_group_join(struct stream_group *g, struct stream *s)
+{
+    assert(g->stream == NULL && !g->leads);
+    g->stream = s;
+    g->losses = stream_losses(s);
+}
+
+void stream_group_adopt(struct stream_group *g, struct stream *s)
+{
+    stream_group_join(g, s);
+    g->alone = g->adopted = true;
+}
+
+/* After the creation, only the server that assigns sequences applies first_seq, because an update may have
+ * changed it since the stream began. A failure stops the group. */
+static void apply_first_seq(struct stream_group *g)
+{
+    uint64_t first_seq = stream_config(g->stream)->first_seq;
+    if (g->stopped || first_seq <= 1 || group_state(g).last > 0)
+        return;
+    enum store_rc rc = stream_trim(g->stream, first_seq, SLICE_EMPTY);
+    if (rc != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+}
+
+/* The log goes: what it has given must be safe in the store. */
+bool stream_group_release(struct stream_group *g, int64_t now)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    g->leaving = true;
+    bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
+                               (!g->leads || g->sink.has_settled(g->sink.ctx)));
+    if (idle)
+        apply_first_seq(g);
+    return idle && store_sync_now(stream_store(g->stream)) == STORE_OK &&
+           stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
+}
+
+void stream_group_free(struct stream_group *g)
+{
+    group_subscribe_sync(g, false);
+    catchup_fetch_end(&g->fetch);
+    committed_free(&g->log);
+    entry_scratch_free(&g->room);
+    buf_free(&g->batch.id);
+    buf_free(&g->batch.held);
+    buf_free(&g->purge);
+    buf_free(&g->out);
+    free(g);
+}
+
+void stream_group_hold(struct stream_group *g, bool on)
+{
+    g->waits = on;
+}
+
+void group_stop(struct stream_group *g, enum stream_group_trouble trouble, const char *why)
+{
+    if (g->stopped)
+        return;
+    g->stopped = true;
+    g->sink.trouble(g->sink.ctx, trouble, why);
+}
+
+/* ---- what the leader proposes ---- */
+
+static void put_store(struct stream_group *g, struct byte_buf *b, const struct stream_entry *e)
+{
+    struct entry_message m = {.lseq = e->mirrored ? e->seq - 1 + g->failed : g->next,
+                              .ts = e->ts,
+                              .subject = e->message.subject,
+                              .reply = e->message.reply,
+                              .hdr = e->message.hdr,
+                              .data = e->message.data,
+                              .sourced = e->sourced,
+                              .decided = e->decision.made,
+                              .no_interest = e->decision.no_interest,
+                              .stored_subject = e->decision.subject};
+    struct entry_batch batch = {e->batch, g->out_batch + 1};
+    entry_put_message(b, &m, e->batch.len > 0 ? &batch : NULL, !e->more);
+    g->out_batch = e->more ? g->out_batch + 1 : 0;
+    g->next = m.lseq + 1;
+}
+
+static void put_skip(struct stream_group *g, struct byte_buf *b, const struct stream_entry *e)
+{
+    uint64_t first = e->seq != 0 ? e->seq : g->next - g->failed + 1;
+    if (e->count == 1)
+        entry_put_gap(b, first - 1 + g->failed);
+    else
+        entry_put_range(b, first, e->count);
+    g->next = first - 1 + g->failed + e->count;
+}
+
+static void put_entry(struct stream_group *g, struct byte_buf *b, const struct stream_entry *e)
+{
+    slice name = stream_config(g->stream)->name;
+    const struct entry_remove remove = {.requester = {.stream = name}, .seq = e->seq, .no_erase = !e->erase};
+    const struct entry_purge purge = {
+        .requester = {.stream = name},
+        .last = g->next - g->failed,
+        .has_request = true,
+        .request = {.below = e->seq, .keep = e->count, .filter = e->message.subject}};
+    switch (e->kind) {
+    case STREAM_STORE:
+        put_store(g, b, e);
+        return;
+    case STREAM_SKIP:
+        put_skip(g, b, e);
+        return;
+    case STREAM_REMOVE:
+        entry_put_remove(b, &remove);
+        return;
+    case STREAM_PURGE:
+        entry_put_purge(b, &purge);
+        return;
+    }
+}
+
+/* Room for one more proposal; its length is written behind it (out_end). */
+static bool out_begin(struct stream_group *g, size_t *at)
+{
+    if (!g->leads || g->stopped || g->leaving || g->gap.count > 0)
+        return false;
+    if (g->out_count == 0)
+        g->out_from = g->next;
+    *at = g->out.len;
+    buf_u32(&g->out, 0);
+    return true; /* out_end deals with a failed allocation. */
+}
+
+static bool out_end(struct stream_group *g, size_t at)
+{
+    size_t len = g->out.len - at - 4;
+    if (g->out.failed || len > RAFT_DATA_MAX) {
+        g->out.len = at;
+        g->out.failed = false;
+        return false;
+    }
+    put_u32(g->out.ptr + at, (uint32_t)len);
+    g->out_count++;
+    g->sink.wake(g->sink.ctx);
+    return true;
+}
+
+static bool propose_one(struct stream_group *g, const struct stream_entry *e)
+{
+    uint64_t next = g->next, batch = g->out_batch;
+    size_t at;
+    if (!out_begin(g, &at))
+        return false;
+    put_entry(g, &g->out, e);
+    if (out_end(g, at))
+        return true;
+    g->next = next;
+    g->out_batch = batch;
+    return false;
+}
+
+/* As much of a gap as the log can take now. */
+static void propose_gap(struct stream_group *g)
+{
+    uint64_t count = g->gap.count, applied = group_state(g).last;
+    g->gap.count = 0;
+    for (; count > 0 && g->out_count < GAP_A_TURN && g->gap.first <= applied + GAP_AHEAD; count--) {
+        const struct stream_entry one = {.kind = STREAM_SKIP, .seq = g->gap.first, .count = 1};
+        if (!propose_one(g, &one))
+            break;
+        g->gap.first++;
+    }
+    g->gap.count = count;
+}
+
+static bool on_propose(void *ctx, const struct stream_entry *e)
+{
+    struct stream_group *g = ctx;
+    if (!g->one_by_one || e->kind != STREAM_SKIP || e->count <= 1)
+        return propose_one(g, e);
+    if (!g->leads || g->stopped || g->leaving || g->gap.count > 0)
+        return false;
+    g->gap.first = e->seq != 0 ? e->seq : g->next - g->failed + 1;
+    g->gap.count = e->count;
+    g->sink.wake(g->sink.ctx);
+    return true;
+}
+
+static bool on_propose_tier(void *ctx, slice record)
+{
+    struct stream_group *g = ctx;
+    const struct entry_remove e = {
+        .requester = {.stream = stream_config(g->stream)->name}, .no_erase = true, .tier = record};
+    return stream_group_remove(g, &e);
+}
+
+static void step_down(void *ctx)
+{
+    struct stream_group *g = ctx;
+    g->sink.step_down(g->sink.ctx);
+}
+
+struct stream_log stream_group_log(struct stream_group *g)
+{
+    return (struct stream_log){.ctx = g,
+                               .step_down = step_down,
+                               .propose = on_propose,
+                               .decides = g->decides,
+                               .replays = true,
+                               .propose_tier = on_propose_tier};
+}
+
+bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
+{
+    struct entry_purge mine = *p;
+    size_t at;
+    if (!out_begin(g, &at))
+        return false;
+    mine.last = g->next - g->failed;
+    entry_put_purge(&g->out, &mine);
+    return out_end(g, at);
+}
+
+bool stream_group_remove(struct stream_group *g, const struct entry_remove *r)
+{
+    size_t at;
+    if (!out_begin(g, &at))
+        return false;
+    entry_put_remove(&g->out, r);
+    return out_end(g, at);
+}
+
+/* It does not come back from the log. */
+static void refuse(struct stream_group *g, slice bytes)
+{
+    struct entry e;
+    if (entry_read(bytes, &g->room, &e) != ENTRY_OK ||
+        (e.op != ENTRY_MESSAGE && e.op != ENTRY_BATCH && e.op != ENTRY_BATCH_END))
+        return;
+    const struct stream_entry s = {.kind = STREAM_STORE,
+                                   .decision = group_decision_of(&e.message),
+                                   .sourced = e.message.sourced,
+                                   .ts = e.message.ts,
+                                   .message = {.subject = e.message.subject,
+                                               .reply = e.message.reply,
+                                               .hdr = e.message.hdr,
+                                               .data = e.message.data}};
+    stream_proposal_dropped(g->stream, &s);
+}
+
+static void propose_all(struct stream_group *g)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&g->out));
+    size_t count = g->out_count;
+    if (count == 0)
+        return;
+    struct raft_entry *list = malloc(count * sizeof *list);
+    for (size_t i = 0; list != NULL && i < count; i++)
+        list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
+    enum raft_rc rc = !g->leads      ? RAFT_NOT_LEADER
+                      : list == NULL ? RAFT_NO_MEMORY
+                                     : g->sink.propose(g->sink.ctx, g->term, list, count);
+    if (rc != RAFT_OK) { /* they were the last ones: the numbers are free again */
+        g->next = g->out_from;
+        g->policy.owed = true; /* a policy entry may have been among them */
+        r = byte_reader_of(buf_view(&g->out));
+        while (reader_left(&r) > 0)
+            refuse(g, take_bytes(&r, take_u32(&r)));
+    }
+    free(list);
+    g->out_count = 0;
+    g->out.len = 0;
+    if (g->out.cap > OUT_KEPT)
+        buf_free(&g->out);
+    if (rc == RAFT_NO_MEMORY) /* Sources and retention repeat lost proposals only under a new leader. */
+        g->sink.step_down(g->sink.ctx);
+}
+
+/* ---- who leads ---- */
+
+void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t term)
+{
+    if (we || g->leads || g->changed) {
+        g->changed = true;
+        g->will_lead = we;
+        g->will_term = term;
+    }
+    g->sink.wake(g->sink.ctx);
+}
+
+/* Returns whether the stream has anything that a new replica lacks. A tier has a manifest before the stream
+ * has a message. */
+static bool has_contents(const struct stream_group *g)
+{
+    struct byte_buf manifest = {0};
+    if (group_state(g).last > 0)
+        return true;
+    stream_tier_encode(g->stream, &manifest);
+    bool has_manifest = manifest.len > 0 || manifest.failed;
+    buf_free(&manifest);
+    return has_manifest;
+}
+
+/* The stream had messages before it had this log: the others have to ask us for them. Returns false on
+ * allocation failure. */
+static bool found(struct stream_group *g, int64_t now)
+{
+    uint8_t *state = NULL;
+    size_t len = 0;
+    assert(g->leads && !g->alone);
+    enum store_rc rc = group_encode(g, &state, &len);
+    if (rc == STORE_OK) {
+        const struct raft_entry e = {RAFT_SNAPSHOT, slice_make(state, len)};
+        (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
+    }
+    free(state);
+    g->has_state = rc != STORE_NO_MEMORY && group_save(g, now);
+    return rc != STORE_NO_MEMORY;
+}
+
+/* All before our first entry is applied, and nobody else proposes: the numbers go on from here. */
+static void take_lead(struct stream_group *g, int64_t now)
+{
+    assert(g->changed && stream_ready(g->stream));
+    if (g->alone && g->will_lead) {
+        if (!stream_set_log(g->stream, stream_group_log(g), now))
+            return; /* in a later turn */
+        g->alone = false;
+        g->losses = stream_losses(g->stream);
+    }
+    if (g->will_lead)
+        apply_first_seq(g);
+    g->changed = false;
+    g->out_count = 0;
+    g->out.len = 0;
+    g->out_batch = 0;
+    g->gap.count = 0;
+    g->leads = g->will_lead;
+    g->term = g->will_term;
+    g->next = group_state(g).last + g->failed;
+    if (!g->alone)
+        stream_set_leader(g->stream, g->leads, now);
+    if (!g->leads)
+        return;
+    bool beyond_log = group_is_replaying(g) || (!g->has_state && has_contents(g));
+    group_advance(g, group_state(g).last);
+    g->ahead_through = 0;
+    if (!g->decides)
+        group_follow_configuration(g);
+    group_resume(g);
+    if (beyond_log && !found(g, now)) { /* The next turn tries again. */
+        g->leads = false;
+        g->changed = true;
+        stream_set_leader(g->stream, false, now);
+        return;
+    }
+    group_policy_restart(g);
+    group_propose_policy(g, now);
+}
+
+/* ---- turns ---- */
+
+void group_report(struct stream_group *g)
+{
+    if (g->processed == g->reported_processed && g->applied == g->reported_applied)
+        return;
+    g->reported_processed = g->processed;
+    g->reported_applied = g->applied;
+    g->sink.applied(g->sink.ctx, g->processed, g->applied);
+}
+
+void stream_group_turn(struct stream_group *g, int64_t now)
+{
+    bool more = false;
+    if (g->stream == NULL)
+        return;
+    assert(!g->alone || (g->adopted && !g->leads)); /* A leader proposes every change. */
+    if (stream_losses(g->stream) != g->losses && !g->alone)
+        group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
+    if (stream_ready(g->stream)) {
+        group_subscribe_sync(g, true);
+        more = group_apply(g, now);
+        group_report(g); /* which may make us the leader */
+        if (g->changed)
+            take_lead(g, now);
+        more |= group_peers_turn(g, now);
+        stream_tier_hold_reads(g->stream, catchup_fetch_runs(&g->fetch) || g->processed < g->ahead_through);
+    }
+    stream_turn(g->stream, now);
+    if (!stream_ready(g->stream))
+        return;
+    if (g->gap.count > 0)
+        propose_gap(g);
+    group_propose_policy(g, now);
+    propose_all(g);
+    group_save_when_due(g, now);
+    if (more || g->changed || g->out_count > 0)
+        g->sink.wake(g->sink.ctx);
+}
+
+int64_t stream_group_deadline(const struct stream_group *g)
+{
+    int64_t at = group_peers_deadline(g);
+    if (g->since_entries > 0 && !g->snapshot_pending && g->state_at != STORE_TIME_NONE &&
+        (at == STORE_TIME_NONE || g->state_at < at))
+        at = g->state_at;
+    return at;
+}
+
+void stream_group_status(const struct stream_group *g, struct stream_group_status *out)
+{
+    const struct committed *now = g->log.first;
+    *out = (struct stream_group_status){.leads = g->leads,
+                                        .term = g->term,
+                                        .failed = g->failed,
+                                        .catching_up = catchup_fetch_runs(&g->fetch),
+                                        .replaying = g->stream != NULL && !g->alone && group_is_replaying(g),
+                                        .broken = g->stopped,
+                                        .applied = g->applied,
+                                        .processed = g->processed,
+                                        .begun = now != NULL && now->at > 0 ? now->index : g->processed};
+}

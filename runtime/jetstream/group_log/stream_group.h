@@ -1,0 +1,199 @@
+/* stream_group.h: connects a replicated stream to its Raft group.
+ *
+ *     publish --> stream --admitted--> [proposals of a turn] --> Raft group
+ *                   ^                                               |
+ *                   '----- stream_apply <---- [committed entries] <-'
+ *
+ * The group encodes the leader's proposals, applies committed entries to the stream in the same way on
+ * every replica, and compacts the log with snapshots (docs/internals/stream-apply.md).
+ *
+ * Numbering. The leader numbers the messages that it proposes (the Go server's clseq). Some are refused
+ * when they are applied. Their count (clfs) is the same on all replicas, and a message's sequence is its
+ * number minus that count.
+ *
+ * Recovery. A restart begins at the last snapshot and keeps the store. Entries that the store already
+ * reflects are *replayed*: they restore what only the log knows, and change no message. Messages that the
+ * store lacks come from the leader (catchup.h), and nothing is applied until then. The store uses
+ * STORE_SYNC_ALWAYS: no reply waits for its fsyncs, but a power cut then loses messages only at its end.
+ *
+ * Lifetime. The owner calls stream_group_new, creates the stream with stream_group_log, and passes it to
+ * stream_group_join. It frees the group before it ends the stream.
+ *
+ * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue. stream_group_turn
+ * does the work, and the owner calls it instead of stream_turn. `now` and deadlines are monotonic times.
+ * The group copies the slices that it keeps. */
+#ifndef JETSTREAM_CLUSTER_STREAM_GROUP_H
+#define JETSTREAM_CLUSTER_STREAM_GROUP_H
+
+#include "jetstream/group_log/catchup.h"
+#include "raft/raft.h"
+
+struct stream_group;
+
+enum stream_group_trouble {
+    /* The log contradicts the stream. The owner deletes the group's files and the stream's messages, and
+     * joins again as an empty replica. */
+    STREAM_GROUP_RESET,
+    /* The store or an allocation has failed, and nothing more is applied. The owner steps down and reports
+     * the error. After a delay it reopens the stream and the group, and the log supplies what is missing. */
+    STREAM_GROUP_BROKEN,
+};
+
+/* The callbacks of a group. Only `flow` and `may_extend` may be NULL. A callback must not call the group
+ * unless its comment allows it. */
+struct stream_group_sink {
+    void *ctx;
+    /* Proposes the entries in that term and in order, either all or none. */
+    enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
+    /* Reports that entries up to `processed` were handled, and that the stream's state includes those up
+     * to `applied`; they differ inside a batch. It may call stream_group_on_leader_change and
+     * stream_group_committed. */
+    void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
+    /* Saves a snapshot at the applied index and compacts the log, synchronously. With `force` it does so
+     * even while other replicas are catching up. */
+    enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
+    /* Save a snapshot in two steps without waiting for the disk, with raft_node_draft and
+     * raft_node_save_draft. The group takes the second step once the store is durable. */
+    enum raft_rc (*draft)(void *ctx, slice state);
+    void (*save_pending_snapshot)(void *ctx);
+    /* On the leader, reply to an applied purge or delete request. `why` is NULL on success, and `count` is
+     * the number of purged messages. */
+    void (*purged)(void *ctx, const struct entry_purge *, const struct js_failure *why, uint64_t count);
+    void (*removed)(void *ctx, const struct entry_remove *, const struct js_failure *why);
+    /* Sends a flow control reply of a mirror or source, which a leader has passed through the log. */
+    void (*flow)(void *ctx, slice reply, slice hdr);
+    /* Reports, once, that the group has stopped applying entries. */
+    void (*trouble)(void *ctx, enum stream_group_trouble, const char *why);
+    /* Returns true if the Raft group has a known leader. */
+    bool (*has_leader)(void *ctx);
+    /* Gives up leadership, if this replica has it. */
+    void (*step_down)(void *ctx);
+    /* Steps down and stays out of elections until it is called with `on` false (RAFT_EV_PAUSE,
+     * RAFT_EV_RESUME). */
+    void (*pause)(void *ctx, bool on);
+    void (*wake)(void *ctx); /* requests stream_group_turn in this turn */
+    /* Returns true if the whole log is committed and applied. Only stream_group_release calls it. */
+    bool (*has_settled)(void *ctx);
+    /* Returns true if snapshots may carry midge's extension, which servers before 2.15 refuse. NULL means
+     * false. */
+    bool (*may_extend)(void *ctx);
+};
+
+struct stream_group_options {
+    struct stream_group_sink sink;
+    struct catchup_link link;
+    char self[CATCHUP_NAME]; /* this server's id */
+    slice sync;              /* the assignment's catch-up subject, $JSC.SYNC.<8>; copied */
+    /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
+     * lets tests mix both kinds. */
+    bool decides;
+    bool snapshots_sources;     /* snapshots carry the source positions, which servers before 2.15 refuse */
+    bool one_by_one;            /* a gap is proposed as one entry per sequence, for servers without ranges */
+    uint64_t log_bytes;         /* bytes of entries that trigger a snapshot; 0: 8 MiB */
+    struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
+};
+
+/* Creates a group that has no stream yet. Returns NULL on allocation failure. */
+struct stream_group *stream_group_new(const struct stream_group_options *);
+/* Returns the value for stream_options.log. */
+struct stream_log stream_group_log(struct stream_group *);
+/* Attaches the stream that was created with this group's log. The group borrows it until
+ * stream_group_free. Entries that were committed earlier wait until now. */
+void stream_group_join(struct stream_group *, struct stream *);
+/* Attaches a running stream that has no log yet, to scale it up. The stream continues on its own until
+ * this replica is elected, and then uses the log. */
+void stream_group_adopt(struct stream_group *, struct stream *);
+/* Starts detaching the stream, to scale it down to one replica, and stops new proposals. Returns true once
+ * all entries are durable in the store and the stream no longer needs the group. Otherwise call it again
+ * in a later turn. */
+bool stream_group_release(struct stream_group *, int64_t now);
+/* Suspends applying entries while `on` is true, as long as the stream's consumers are not all known. */
+void stream_group_hold(struct stream_group *, bool on);
+/* Ends all catch-ups and frees the group. Call it before the stream ends. */
+void stream_group_free(struct stream_group *);
+
+/* ---- inputs from the Raft group (struct raft_upper) ---- */
+
+/* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
+void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
+void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
+/* Says that the entries up to `index` may be old, because they come from the disk or from a catch-up. The
+ * duplicate window of later ones begins when they are applied. */
+void stream_group_delayed(struct stream_group *, uint64_t index);
+/* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
+ */
+void stream_group_new_leader(struct stream_group *);
+/* Ends a catch-up that no replica can serve, because damage has cut the end off the files of each. Marks what
+ * is missing as damage, so that the repair engine collects what each peer still has. Does nothing when no
+ * catch-up runs, or when the file store fails. */
+void stream_group_abandon_catchup(struct stream_group *, int64_t now);
+/* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
+ * leader. */
+void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);
+
+/* ---- the configuration, which comes from the meta group ---- */
+
+/* Records that the stream and its consumers on this server reflect the meta group's log at least up to
+ * `meta_index`. `changed` says that one of them has changed since the last call. */
+void stream_group_informed(struct stream_group *, uint64_t meta_index, bool changed);
+/* Records that the stream's configuration was updated at that index, which the stream's log must record
+ * even if the policy is the same. */
+void stream_group_updated(struct stream_group *, uint64_t meta_index);
+/* Returns true if the stream's log refers to a meta index that this server has not reached. */
+bool stream_group_lags_meta(const struct stream_group *);
+/* Makes the leader propose this server's meta index, when the one in the log belongs to a history that the
+ * meta group has lost. */
+void stream_group_reset_meta(struct stream_group *);
+/* Returns true if this replica leads and waits for stream_group_informed to report a higher index. */
+bool stream_group_awaits_meta(const struct stream_group *);
+/* Returns true if the last update of the configuration has been applied from the log and its limits are
+ * enforced. */
+bool stream_group_is_configured(const struct stream_group *);
+/* Returns the meta index up to which the leader knows the consumers whose interest it decides by, or
+ * UINT64_MAX if it does not decide by interest. */
+uint64_t stream_group_interest_index(const struct stream_group *);
+/* Returns true if this follower enforces no limits of its own although the leader of `term` has proposed
+ * none. If that lasts while the follower is current, the leader is a Go server or an earlier release, and
+ * the caller calls stream_group_follow_configuration. */
+bool stream_group_awaits_policy(const struct stream_group *, uint64_t term);
+/* Makes an idle follower enforce the limits of its own configuration (local mode in stream/policy.h). */
+void stream_group_follow_configuration(struct stream_group *);
+
+/* ---- turns ---- */
+
+/* Applies committed entries, acts on a change of leader, drives catch-ups, calls stream_turn, proposes the
+ * turn's entries, and saves a snapshot when one is due. Call it at the end of a turn, and at the times
+ * that the stream's wake_at and stream_group_deadline name. */
+void stream_group_turn(struct stream_group *, int64_t now);
+/* Returns the latest time for the next turn, or STORE_TIME_NONE if there is no deadline. */
+int64_t stream_group_deadline(const struct stream_group *);
+/* Saves a snapshot before a shutdown, so that the next start has nothing to replay. */
+void stream_group_save_at_shutdown(struct stream_group *, int64_t now);
+
+/* ---- requests ---- */
+
+/* Propose a purge or a delete on the leader. The replica that leads when the entry is applied replies
+ * through its sink. The purge's `last` is filled in here. Both return false if the entry cannot be
+ * proposed now. */
+bool stream_group_purge(struct stream_group *, const struct entry_purge *);
+bool stream_group_remove(struct stream_group *, const struct entry_remove *);
+
+/* Handles a message that arrived on a subscription of the catch-up link. */
+void stream_group_message(struct stream_group *, slice subject, slice reply, slice body, int64_t now);
+
+struct stream_group_status {
+    bool leads;
+    uint64_t term;
+    uint64_t failed; /* the number of refused messages (clfs) */
+    bool catching_up;
+    bool replaying; /* the store is ahead of `applied` */
+    bool broken;
+    uint64_t applied, processed;
+    uint64_t begun; /* clients may have had replies for entries up to this index */
+};
+/* Fills in the status. It may be called before the group has a stream. */
+void stream_group_status(const struct stream_group *, struct stream_group_status *);
+/* Returns how many messages a catch-up still has to transfer to the peer, or 0 if it has none. */
+uint64_t stream_group_lag(const struct stream_group *, slice peer);
+
+#endif

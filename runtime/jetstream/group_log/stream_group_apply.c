@@ -1,0 +1,453 @@
+/* Applies committed entries to the stream, in the same way on every replica
+ * (docs/spec/jetstream-cluster.md 4 and 5). */
+#include "jetstream/group_log/stream_group_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define STEP_SIZE 4096 /* entries that one turn applies */
+
+/* ---- from the raft group ---- */
+
+void stream_group_committed(struct stream_group *g, uint64_t index, const struct raft_entry *entries,
+                            size_t count)
+{
+    if (!committed_add(&g->log, index, entries, count))
+        group_stop(g, STREAM_GROUP_BROKEN, "out of memory for committed entries");
+    g->sink.wake(g->sink.ctx);
+}
+
+void stream_group_state(struct stream_group *g, uint64_t index, slice snapshot)
+{
+    if (!committed_add_state(&g->log, index, snapshot))
+        group_stop(g, STREAM_GROUP_BROKEN, "out of memory for a snapshot");
+    g->sink.wake(g->sink.ctx);
+}
+
+/* ---- messages ---- */
+
+/* "NATS/1.0 100 ": a mirror or source tells its origin that it has what came. */
+static bool is_flow(const struct entry_message *m)
+{
+    return m->data.len == 0 && m->reply.len > 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 100 "));
+}
+
+static bool is_gap(const struct entry_message *m)
+{
+    return m->subject.len == 0 && m->ts == 0 && m->hdr.len == 0 && m->data.len == 0;
+}
+
+/* A mirror begins with whatever its origin has. A Go leader begins at first_seq without a snapshot. */
+static bool may_begin_after(const struct stream_group *g, uint64_t seq)
+{
+    const struct stream_config *c = stream_config(g->stream);
+    return c->has_mirror || (seq + 1 == c->first_seq && group_state(g).last == 0);
+}
+
+/* Moves an empty store to a message that does not follow its end. Otherwise stops the group and returns
+ * false. */
+static bool begin_at(struct stream_group *g, uint64_t lseq, const struct store_state *st)
+{
+    uint64_t before = lseq - g->failed;
+    if (st->msgs > 0 || lseq < g->failed || !may_begin_after(g, before) || before >= STORE_SEQUENCE_MAX)
+        group_stop(g, STREAM_GROUP_RESET, "last sequence mismatch");
+    else if (stream_trim(g->stream, before + 1, SLICE_EMPTY) != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, "the first sequence could not be stored");
+    return !g->stopped;
+}
+
+/* The stream had messages before it had this log, and here are none of them: they come first. */
+static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
+{
+    if (g->leads || group_state(g).last > 0 || m->lseq <= g->failed ||
+        m->lseq - g->failed >= STORE_SEQUENCE_MAX || may_begin_after(g, m->lseq - g->failed) || is_flow(m))
+        return false;
+    if (stream_suspend_policy(g->stream) == STORE_OK)
+        group_fetch(g, m->lseq - g->failed, index - 1, now);
+    else
+        group_stop(g, STREAM_GROUP_BROKEN, "the store's limits could not be lifted");
+    return true;
+}
+
+/* The store has passed this message. Returns false if the store contradicted the log and was truncated: then
+ * the message has to be applied. */
+static bool replay(struct stream_group *g, const struct stream_entry *e, uint64_t seq, bool finish,
+                   int64_t now)
+{
+    enum stream_applied result =
+        e->kind == STREAM_STORE ? stream_replay(g->stream, e, seq, finish) : STREAM_APPLIED;
+    if (result == STREAM_APPLIED) {
+        g->cursor = seq;
+    } else if (result == STREAM_REFUSED) {
+        g->failed++;
+    } else if (result == STREAM_DUPLICATE && stream_truncate(g->stream, seq - 1, now) == STORE_OK) {
+        g->losses = stream_losses(g->stream);
+        return false;
+    } else {
+        group_stop(g, STREAM_GROUP_BROKEN, "a message could not be replayed");
+    }
+    return true;
+}
+
+/* `following`: the number of messages after this one in its batch. */
+static void store(struct stream_group *g, const struct entry_message *m, const struct stream_entry *e,
+                  uint64_t following, int64_t now)
+{
+    struct store_state st = group_state(g);
+    uint64_t before = m->lseq - g->failed;
+    if (is_flow(m)) {
+        if (g->sink.flow != NULL)
+            g->sink.flow(g->sink.ctx, m->reply, m->hdr);
+        return;
+    }
+    if (before < g->cursor || (m->lseq == 0 && g->cursor != 0)) /* the snapshot covers it */
+        return;
+    if (e->kind == STREAM_STORE && !m->decided)
+        group_follow_configuration(g);
+    if (before < st.last && replay(g, e, before + 1, before + 1 + following >= st.last, now))
+        return;
+    st = group_state(g);
+    if (before != st.last && !begin_at(g, m->lseq, &st))
+        return;
+    enum stream_applied result = stream_apply(g->stream, e, now, NULL);
+    group_advance(g, group_state(g).last);
+    if (result == STREAM_REFUSED)
+        g->failed++;
+    else if (result == STREAM_BROKEN || result == STREAM_LATER) /* what was admitted waits for no read */
+        group_stop(g, STREAM_GROUP_BROKEN, "a message could not be stored");
+}
+
+static void store_message(struct stream_group *g, const struct entry_message *m, slice batch, uint64_t count,
+                          uint64_t following, int64_t now)
+{
+    const struct stream_entry gap = {.kind = STREAM_SKIP, .count = 1};
+    const struct stream_entry e = {
+        .kind = STREAM_STORE,
+        .decision = group_decision_of(m),
+        .sourced = m->sourced,
+        .admitted = true,
+        .recent = g->processed >= g->delayed_through && !group_is_replaying(g),
+        .more = following > 0,
+        .ts = m->ts,
+        .message = {.subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data},
+        .batch = batch,
+        .count = count};
+    store(g, m, is_gap(m) ? &gap : &e, following, now);
+}
+
+/* ---- batches ---- */
+
+/* It was interrupted: none of it is in the stream. */
+static void drop_batch(struct stream_group *g)
+{
+    g->failed += g->batch.count;
+    g->batch.count = 0;
+    g->batch.held.len = 0;
+}
+
+static void end_batch(struct stream_group *g, int64_t now)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&g->batch.held));
+    uint64_t count = g->batch.count;
+    struct entry e;
+    g->batch.count = 0;
+    for (uint64_t i = 1; i <= count && !g->stopped; i++) {
+        if (entry_read(take_bytes(&r, take_u32(&r)), &g->room, &e) == ENTRY_OK)
+            store_message(g, &e.message, e.batch.id, count, count - i, now);
+        else
+            group_stop(g, STREAM_GROUP_BROKEN, "out of memory for a batch");
+    }
+    g->batch.held.len = 0;
+}
+
+/* One that began before our state did, which has all of it. */
+static bool is_known(struct stream_group *g, const struct entry *e)
+{
+    return g->batch.count == 0 && e->batch.seq > 1 && e->message.lseq - g->failed < group_state(g).last;
+}
+
+static void take_batched(struct stream_group *g, const struct entry *e, slice bytes, uint64_t index,
+                         int64_t now)
+{
+    struct open_batch *b = &g->batch;
+    if (e->batch.seq == 1 || (b->count > 0 && !slice_eq(buf_view(&b->id), e->batch.id)))
+        drop_batch(g);
+    if (is_known(g, e))
+        return;
+    if (b->count == 0) {
+        b->before = index - 1;
+        b->id.len = 0;
+        buf_slice(&b->id, e->batch.id);
+    }
+    b->count++;
+    buf_u32(&b->held, (uint32_t)bytes.len);
+    buf_slice(&b->held, bytes);
+    if (b->id.failed || b->held.failed)
+        group_stop(g, STREAM_GROUP_BROKEN, "out of memory for a batch");
+    else if (e->batch.seq != b->count)
+        drop_batch(g);
+    else if (e->op == ENTRY_BATCH_END)
+        end_batch(g, now);
+}
+
+/* ---- removals ---- */
+
+static void take_range(struct stream_group *g, uint64_t first, uint64_t count, int64_t now)
+{
+    uint64_t last = group_state(g).last, end = first + count;
+    struct stream_entry e = {.kind = STREAM_SKIP, .seq = first > last ? first : last + 1};
+    if (count == 0)
+        return;
+    group_advance(g, end - 1);
+    if (end - 1 <= last)
+        return;
+    e.count = end - e.seq;
+    if (stream_apply(g->stream, &e, now, NULL) == STREAM_APPLIED)
+        return;
+    if (e.seq == last + 1)
+        group_stop(g, STREAM_GROUP_BROKEN, "a gap could not be stored");
+    else
+        group_stop(g, STREAM_GROUP_RESET, "a gap does not follow the last message");
+}
+
+static void take_remove(struct stream_group *g, const struct entry_remove *r, int64_t now)
+{
+    struct js_failure why = {0};
+    uint64_t gone = 0;
+    const struct stream_entry e = {.kind = STREAM_REMOVE, .seq = r->seq, .erase = !r->no_erase, .why = &why};
+    if (r->seq > g->cursor && group_is_replaying(g)) /* the message did not exist yet */
+        return;
+    if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
+        group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
+    if (g->leads && r->requester.client.len > 0)
+        g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
+}
+
+static void take_tier_record(struct stream_group *g, slice record)
+{
+    enum store_rc rc = stream_tier_apply(g->stream, record);
+    if (rc == STORE_BAD_STATE && !g->leads)
+        group_stop(g, STREAM_GROUP_RESET, "the tier's manifest does not match the log");
+    else if (rc != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+}
+
+/* Returns true if the request itself is at fault, so that every replica refuses it. */
+static bool is_refused_alike(const struct js_failure *why)
+{
+    return strstr(why->text, store_rc_text(STORE_INVALID)) != NULL ||
+           strstr(why->text, store_rc_text(STORE_NOT_SUPPORTED)) != NULL;
+}
+
+static void purged(void *ctx, const struct js_failure *why, uint64_t count)
+{
+    struct stream_group *g = ctx;
+    struct entry_scratch room = {0};
+    struct entry e;
+    uint64_t end = group_state(g).last + g->failed;
+    g->purging = false;
+    if (why != NULL && !is_refused_alike(why)) {
+        group_stop(g, STREAM_GROUP_BROKEN, why->text);
+        return;
+    }
+    group_advance(g, g->purge_reaches < group_state(g).last ? g->purge_reaches : group_state(g).last);
+    group_resume(g);
+    if (g->next < end) /* it may pass over sequences that nobody has had */
+        g->next = end;
+    if (g->leads && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK && e.purge.requester.reply.len > 0)
+        g->sink.purged(g->sink.ctx, &e.purge, why, count);
+    entry_scratch_free(&room);
+    buf_free(&g->purge);
+    g->sink.wake(g->sink.ctx);
+}
+
+/* A purge that is replayed must spare later messages. One with `keep` cannot, and need not: it was complete
+ * before they were stored. */
+static void take_purge(struct stream_group *g, const struct entry_purge *p, slice bytes, int64_t now)
+{
+    struct stream_purge_request r = {
+        .filter = p->request.filter, .seq = p->request.below, .keep = p->request.keep, .decided = true};
+    if (r.seq == 0 && r.keep == 0)
+        r.seq = p->last + 1;
+    bool everything = r.filter.len == 0 || slice_eq_str(r.filter, ">");
+    g->purge_reaches = everything && r.seq > 0 ? r.seq - 1 : 0;
+    if (group_is_replaying(g) && r.keep > 0)
+        return;
+    if (group_is_replaying(g) && !everything && r.seq > g->cursor)
+        r.seq = g->cursor + 1;
+    g->purge.len = 0;
+    buf_slice(&g->purge, bytes);
+    g->purging = true;
+    stream_purge(g->stream, &r, purged, g, now);
+}
+
+/* ---- entries ---- */
+
+/* Returns false if the entry has to be given again: it waits for earlier messages, or needs another turn. */
+static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int64_t now)
+{
+    struct entry e;
+    enum entry_rc rc = entry_read(bytes, &g->room, &e);
+    if (rc != ENTRY_OK) {
+        group_stop(g, STREAM_GROUP_BROKEN,
+                   rc == ENTRY_UNKNOWN     ? "unknown stream entry op type"
+                   : rc == ENTRY_NO_MEMORY ? "out of memory for an entry"
+                                           : entry_fault(bytes));
+        return true;
+    }
+    bool batched = e.op == ENTRY_BATCH || e.op == ENTRY_BATCH_END;
+    if ((e.op == ENTRY_MESSAGE || (batched && e.batch.seq == 1)) && lacks_all(g, &e.message, index, now))
+        return false;
+    if (!batched)
+        drop_batch(g);
+    switch (e.op) {
+    case ENTRY_MESSAGE:
+        store_message(g, &e.message, SLICE_EMPTY, 0, 0, now);
+        return true;
+    case ENTRY_BATCH:
+    case ENTRY_BATCH_END:
+        take_batched(g, &e, bytes, index, now);
+        return true;
+    case ENTRY_REMOVE_RANGE:
+        take_range(g, e.range.first, e.range.count, now);
+        return true;
+    case ENTRY_REMOVE:
+        if (e.remove.policy.len > 0)
+            return group_take_policy(g, e.remove.policy);
+        if (e.remove.tier.len > 0)
+            take_tier_record(g, e.remove.tier);
+        else
+            take_remove(g, &e.remove, now);
+        return true;
+    case ENTRY_PURGE:
+        take_purge(g, &e.purge, bytes, now);
+        return true;
+    default:
+        group_stop(g, STREAM_GROUP_BROKEN, "unknown stream entry op type");
+        return true;
+    }
+}
+
+/* ---- the state of a snapshot ---- */
+
+/* Moves the log position to that of a snapshot. Returns false if messages are missing and are being fetched.
+ * The store keeps what it has after the snapshot: the entries that follow are replayed. */
+static bool take_state(struct stream_group *g, uint64_t index, slice state, bool is_entry, int64_t now)
+{
+    struct stream_state_head h;
+    slice blocks;
+    enum entry_rc read = entry_read_state(state, &g->room, &h, &blocks);
+    if (read != ENTRY_OK) {
+        group_stop(g, read == ENTRY_NO_MEMORY ? STREAM_GROUP_BROKEN : STREAM_GROUP_RESET,
+                   "the state of the stream cannot be read");
+        return false;
+    }
+    if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
+        return true;
+    enum store_rc rc = group_state(g).last != h.last ? stream_suspend_policy(g->stream) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = stream_tier_install(g->stream, group_manifest_of(state), h.first);
+    if (rc == STORE_OK ||
+        rc == STORE_OLD_UPDATE) /* Since an old snapshot, messages may have returned from the tier. */
+        rc = stream_trim(g->stream, rc == STORE_OK ? h.first : 0, blocks);
+    bool complete = group_state(g).last >= h.last;
+    if (rc == STORE_OK && complete)
+        rc = group_restore(g, state, h.last);
+    if (rc != STORE_OK) {
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+        return false;
+    }
+    g->cursor = h.last;
+    g->failed = h.failed;
+    g->batch.count = 0;
+    g->batch.held.len = 0;
+    if (!complete)
+        group_fetch(g, h.last, index, now);
+    return complete;
+}
+
+/* ---- turns ---- */
+
+static bool is_held(const struct stream_group *g)
+{
+    return g->stopped || g->waits || g->purging || catchup_fetch_runs(&g->fetch);
+}
+
+static bool take_typed(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)
+{
+    if (e->type == RAFT_NORMAL)
+        return take_entry(g, index, e->data, now);
+    drop_batch(g);
+    return (e->type != RAFT_SNAPSHOT && e->type != RAFT_OLD_SNAPSHOT) ||
+           take_state(g, index, e->data, true, now);
+}
+
+void group_resume(struct stream_group *g)
+{
+    if (g->batch.count > 0 || g->purging || g->stopped || catchup_fetch_runs(&g->fetch) ||
+        group_is_replaying(g))
+        return;
+    enum store_rc rc = stream_resume_policy(g->stream);
+    if (rc != STORE_OK)
+        group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
+}
+
+/* Policy entries alone do not call for a first snapshot: every new stream would pay for one. */
+static bool has_more_than_removals(const struct committed *c)
+{
+    struct raft_entry e;
+    for (size_t at = c->at; committed_entry_at(c, &at, &e);) {
+        if (e.type != RAFT_NORMAL || e.data.len == 0 || e.data.ptr[0] != ENTRY_REMOVE)
+            return true;
+    }
+    return false;
+}
+
+/* As far as it goes now; true: all of it is done. */
+static bool take_committed(struct stream_group *g, struct committed *c, int64_t now, size_t *budget)
+{
+    struct raft_entry e;
+    if (c->is_state) {
+        bool done = take_state(g, c->index, slice_make(c->bytes, c->len), false, now);
+        store_commit(stream_store(g->stream)); /* the log that had what is not written yet has gone */
+        g->has_state = true;
+        g->saved_failed = g->failed;
+        return done;
+    }
+    if (!g->has_state && g->applied > 0 && has_more_than_removals(c)) {
+        group_report(g);
+        g->has_state = group_draft(g, now); /* Without the snapshot, a restart has more to do. */
+    }
+    if (c->len == 0) /* a new leader */
+        drop_batch(g);
+    while (!is_held(g) && committed_entry(c, &e)) {
+        if (!take_typed(g, c->index, &e, now))
+            return false;
+        committed_advance(c, &e);
+        group_resume(g);
+        g->since_bytes += e.data.len;
+        *budget -= *budget > 0;
+    }
+    return c->at == c->len && !is_held(g);
+}
+
+void stream_group_delayed(struct stream_group *g, uint64_t index)
+{
+    g->delayed_through = index;
+}
+
+bool group_apply(struct stream_group *g, int64_t now)
+{
+    size_t budget = STEP_SIZE;
+    while (g->log.first != NULL && budget > 0 && !is_held(g)) {
+        struct committed *c = g->log.first;
+        if (!take_committed(g, c, now, &budget))
+            break;
+        g->processed = c->index;
+        g->applied = g->batch.count > 0 ? g->batch.before : c->index;
+        g->since_entries += !c->is_state;
+        committed_drop(&g->log);
+        group_resume(g);
+    }
+    return g->log.first != NULL && !is_held(g);
+}

@@ -1,0 +1,122 @@
+/* Decides when a snapshot replaces the log (docs/spec/jetstream-cluster.md 4). The store must be durable
+ * before the log is compacted. Unless it is urgent, a snapshot is encoded first and saved once the store
+ * has caught up. */
+#include "jetstream/group_log/stream_group_private.h"
+
+#include "base/sync_exemption.h"
+#include "store/sync_mode.h"
+
+#include <stdlib.h>
+
+#define S             INT64_C(1000000000)
+#define STATE_ENTRIES 65536u
+#define STATE_BYTES   (8u << 20)
+#define STATE_EVERY   (120 * S)
+#define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
+#define STATE_RETRY   (15 * S)
+#define STATE_TRIES   5 /* then it is saved though others catch up */
+
+/* The stream is as the log has made it up to some index. */
+static bool is_between_entries(const struct stream_group *g)
+{
+    return g->batch.count == 0 && (g->log.first == NULL || g->log.first->at == 0) &&
+           !catchup_fetch_runs(&g->fetch) && !g->policy.expiring && !g->purging && !group_is_replaying(g) &&
+           g->processed >= g->ahead_through;
+}
+
+static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
+{
+    uint64_t spread = 0;
+    g->link.random(g->link.ctx, &spread, sizeof spread);
+    bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* that one: it says the same already */
+    g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * S : STATE_RETRY);
+    g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
+    g->unsaved = done ? 0 : g->unsaved + 1;
+    if (done)
+        g->since_entries = g->since_bytes = 0;
+    return done;
+}
+
+static bool save(struct stream_group *g, bool force, int64_t now)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
+    uint8_t *state = NULL;
+    enum raft_rc rc = RAFT_WRITE_ERROR;
+    if (!is_between_entries(g))
+        return false;
+    if (store_sync_now(stream_store(g->stream)) == STORE_OK &&
+        group_encode(g, &state, &g->state_len) == STORE_OK)
+        rc = g->sink.snapshot(g->sink.ctx, slice_make(state, g->state_len), force);
+    free(state);
+    g->has_state |= rc == RAFT_OK;
+    if (!plan_next(g, rc, now))
+        return false;
+    g->save_soon = g->snapshot_unsynced = g->snapshot_pending = false;
+    g->saved_failed = g->failed;
+    return true;
+}
+
+bool group_save(struct stream_group *g, int64_t now)
+{
+    return save(g, true, now);
+}
+
+bool group_draft(struct stream_group *g, int64_t now)
+{
+    struct store *store = stream_store(g->stream);
+    struct store_progress p;
+    uint8_t *state = NULL;
+    enum raft_rc rc = RAFT_WRITE_ERROR;
+    if (!is_between_entries(g))
+        return false;
+    if (store_commit(store) == STORE_OK && group_encode(g, &state, &g->state_len) == STORE_OK)
+        rc = g->sink.draft(g->sink.ctx, slice_make(state, g->state_len));
+    free(state);
+    store_progress(store, &p);
+    g->pending_snapshot_mark = p.written;
+    g->snapshot_pending = rc == RAFT_OK;
+    g->snapshot_unsynced |= rc == RAFT_OK;
+    return plan_next(g, rc, now);
+}
+
+/* A state with many gaps is large: the log that it replaces is to be no smaller. */
+static bool is_due(struct stream_group *g, int64_t now)
+{
+    if (g->since_entries == 0)
+        return false;
+    if (g->state_at == STORE_TIME_NONE)
+        g->state_at = now + STATE_EVERY;
+    bool full = g->since_entries >= STATE_ENTRIES ||
+                g->since_bytes >= (g->log_bytes > 0 ? g->log_bytes : STATE_BYTES);
+    return now >= g->state_at || (full && g->since_bytes >= g->state_len && now >= g->save_after);
+}
+
+void group_save_when_due(struct stream_group *g, int64_t now)
+{
+    /* A time in the past would fire the owner's timer again and again, for example during a long catch-up. */
+    if (g->state_at != STORE_TIME_NONE && g->state_at <= now && (g->stopped || !is_between_entries(g)))
+        g->state_at = now + S;
+    if (g->stopped)
+        return;
+    /* What was refused can not be found out again from the messages: that is saved at once. */
+    if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
+        (void)save(g, true, now);
+    if (!g->snapshot_pending && is_due(g, now)) {
+        if ((g->adopted && !store_syncs_each_commit(stream_store(g->stream))) || g->unsaved >= STATE_TRIES)
+            (void)save(g, g->unsaved >= STATE_TRIES, now);
+        else
+            (void)group_draft(g, now);
+    }
+    if (g->snapshot_pending && stream_losses(g->stream) == g->losses &&
+        stream_is_durable(g->stream, g->pending_snapshot_mark)) {
+        g->snapshot_pending = false;
+        g->sink.save_pending_snapshot(g->sink.ctx);
+    }
+}
+
+void stream_group_save_at_shutdown(struct stream_group *g, int64_t now)
+{
+    if (g->stream != NULL && stream_ready(g->stream) && !g->stopped &&
+        (g->since_entries > 0 || g->snapshot_unsynced))
+        (void)save(g, true, now);
+}

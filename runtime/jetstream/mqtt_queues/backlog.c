@@ -1,0 +1,349 @@
+/* The messages of a queue: how they are found in the stream, sent and released. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include "codec/sink.h"
+#include <assert.h>
+#include <midge/headers.h>
+
+#define RELEASE_DELAY    (20 * QUEUES_MS)
+#define CONGESTION_PAUSE (5 * QUEUES_MS)
+
+enum {
+    LISTED_OFFLINE = 64,  /* messages that a ring lists without a reader */
+    LISTED_UNSENT = 1024, /* and with one, beside those that were sent */
+    SENT_MAX = 1 << 17,   /* after the oldest one that is not acknowledged */
+    RECORD_OVERHEAD = 34,
+};
+
+/* ---- the ring ---- */
+
+static uint32_t expiry_of(slice hdr)
+{
+    slice text;
+    uint64_t ms = 0;
+    if (!codec_headers_get(hdr, SLICE_LIT("Nmqtt-Expires"), &text) || text.len > 18)
+        return 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < '0' || text.ptr[i] > '9')
+            return 0;
+        ms = ms * 10 + (uint64_t)(text.ptr[i] - '0');
+    }
+    return ms / 1000 < UINT32_MAX ? (uint32_t)((ms + 999) / 1000) : 0;
+}
+
+static struct queue_item item_of(const struct store_msg *m, bool shared)
+{
+    return (struct queue_item){.seq = m->seq,
+                               .expires = expiry_of(m->hdr),
+                               .size =
+                                   (m->subject.len + m->hdr.len + m->data.len + RECORD_OVERHEAD) & INT32_MAX,
+                               .shared = shared};
+}
+
+/* Returns false on allocation failure. */
+static bool list(struct queue *q, struct queue_item item)
+{
+    if (q->listed == q->capacity) {
+        uint32_t capacity = q->capacity == 0 ? 2 : 2 * q->capacity;
+        struct queue_item *ring = malloc(capacity * sizeof *ring);
+        if (ring == NULL)
+            return false;
+        for (uint32_t i = 0; i < q->listed; i++)
+            ring[i] = *queue_item_at(q, i);
+        free(q->ring);
+        q->ring = ring;
+        q->head = 0;
+        q->capacity = capacity;
+    }
+    *queue_item_at(q, q->listed++) = item;
+    q->listed_bytes += item.size;
+    return true;
+}
+
+static void free_ring(struct queue *q)
+{
+    free(q->ring);
+    q->ring = NULL;
+    q->head = q->listed = q->capacity = 0;
+    q->listed_bytes = 0;
+}
+
+static void append(const struct queues *t, struct queue *q, struct queue_item item)
+{
+    uint32_t most = q->reader.link != NULL ? q->reader.sent + LISTED_UNSENT : LISTED_OFFLINE;
+    if (queue_messages(q) == 0)
+        q->reader.progress_at = q->reader.heard_at = t->now;
+    q->newest = item.seq;
+    if (q->rest == 0 && q->listed < most && list(q, item))
+        return;
+    if (q->rest++ == 0)
+        q->rest_from = item.seq;
+    q->rest_bytes += item.size;
+}
+
+/* ---- releasing ---- */
+
+/* Retention asks every queue that matches a message. Many queues release a shared one at about the same
+ * time, so those releases are gathered. */
+static void release(struct queues *t, const struct queue_item *item)
+{
+    if (!item->shared) {
+        stream_settled(t->stream, item->seq);
+        return;
+    }
+    if (t->term.released.len == 0)
+        t->term.release_at = t->now + RELEASE_DELAY;
+    buf_u64(&t->term.released, item->seq);
+}
+
+static int compare_sequences(const void *a, const void *b)
+{
+    return (get_u64(a) > get_u64(b)) - (get_u64(a) < get_u64(b));
+}
+
+void queues_release(struct queues *t)
+{
+    struct byte_buf *b = &t->term.released;
+    if (b->failed)
+        stream_check_interest(t->stream);
+    if (b->len > 0)
+        qsort(b->ptr, b->len / 8, 8, compare_sequences);
+    for (size_t at = 0; at < b->len; at += 8) {
+        if (at == 0 || get_u64(b->ptr + at) != get_u64(b->ptr + at - 8))
+            stream_settled(t->stream, get_u64(b->ptr + at));
+    }
+    buf_free(b);
+}
+
+/* The removal of a message that only this queue held records the progress, so that costs no entry. */
+void queue_pop(struct queues *t, struct queue *q)
+{
+    assert(q->listed > 0);
+    const struct queue_item item = *queue_item_at(q, 0);
+    q->head++;
+    q->listed_bytes -= item.size;
+    if (--q->listed == 0)
+        free_ring(q);
+    if (q->reader.sent > 0) {
+        q->reader.sent--;
+        q->reader.sent_bytes -= item.size;
+    }
+    q->floor = item.seq;
+    release(t, &item);
+    if (item.shared) {
+        q->dirty = true;
+        queue_watch(t, q);
+    }
+}
+
+void queue_forget(struct queues *t, struct queue *q)
+{
+    for (uint32_t i = 0; i < q->listed; i++)
+        release(t, queue_item_at(q, i));
+    if (q->has_paused || q->rest > 0 || q->count_from != 0)
+        stream_check_interest_from(t->stream, q->has_paused ? 1 : q->rest > 0 ? q->rest_from : q->count_from);
+    if (t->state == QUEUES_SERVING && q->filter_count > 0)
+        t->term.orphans_through = stream_last_proposed(t->stream);
+    free_ring(q);
+    q->rest = q->rest_bytes = q->count_from = q->newest = q->excess = 0;
+}
+
+/* ---- reading the stream ---- */
+
+struct batch {
+    struct store_msg messages[QUEUES_BATCH];
+    size_t count;
+    uint64_t next; /* where to go on */
+};
+
+/* Reads some messages of from..last. With a queue, the store skips most of those that do not match it. */
+static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_t from, uint64_t last,
+                                struct batch *b)
+{
+    slice subjects[QUEUE_FEW_FILTERS];
+    struct store_filter filter = {.subjects = subjects};
+    for (; q != NULL && q->filter_count <= QUEUE_FEW_FILTERS && filter.count < q->filter_count;
+         filter.count++)
+        subjects[filter.count] = q->filters[filter.count].subject;
+    b->count = 0;
+    b->next = from;
+    if (t->budget <= 0)
+        return STORE_MORE;
+    enum store_rc rc =
+        store_batch(stream_store(t->stream), filter, from, b->messages, QUEUES_BATCH, &b->count, &b->next);
+    t->budget -= (int64_t)(q == NULL ? b->count + 1 : QUEUES_BATCH);
+    while (b->count > 0 && b->messages[b->count - 1].seq > last)
+        b->count--;
+    if (rc == STORE_EOF || b->next > last)
+        b->next = last + 1;
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
+struct matches {
+    const struct store_msg *message;
+    struct queue *first;
+    const struct queue *holder; /* any queue that holds the message */
+    bool shared;
+};
+
+static bool add_match(void *matches, void *filter)
+{
+    struct matches *m = matches;
+    const struct queue_filter *f = filter;
+    struct queue *q = f->queue;
+    if (!queue_filter_holds(f, m->message->seq, m->message->subject))
+        return true;
+    m->shared |= f->paused || (m->holder != NULL && m->holder != q);
+    m->holder = q->group == NULL ? q : m->holder;
+    if (!f->paused && q->count_from == 0 && q->newest != m->message->seq) {
+        q->newest = m->message->seq;
+        q->next_match = m->first;
+        m->first = q;
+    }
+    return true;
+}
+
+static void index_message(struct queues *t, const struct store_msg *message, bool shared)
+{
+    struct matches m = {.message = message, .shared = shared};
+    bool failed = false;
+    filter_index_each(t->term.filters, message->subject, add_match, &m, &failed);
+    if (failed)
+        t->state = QUEUES_STALE;
+    if (m.holder == NULL && message->seq <= t->term.orphans_through)
+        stream_settled(t->stream, message->seq);
+    if (m.first == NULL)
+        return;
+    const struct queue_item item = item_of(message, m.shared);
+    for (struct queue *q = m.first; q != NULL; q = q->next_match) {
+        append(t, q, item);
+        queue_wake(t, q);
+        t->budget--;
+    }
+}
+
+enum store_rc queues_index(struct queues *t)
+{
+    struct batch b;
+    uint64_t visible = stream_visible(t->stream);
+    bool shared = stream_consumer_count(t->stream) > 0 ||
+                  stream_config(t->stream)->retention == RETENTION_LIMITS || t->term.census == QUEUES_KEEPING;
+    enum store_rc rc = STORE_OK;
+    if (t->term.count + t->term.groups == 0 && t->term.indexed >= t->term.orphans_through)
+        t->term.indexed = visible;
+    while (rc == STORE_OK && t->term.indexed < visible) {
+        rc = read_batch(t, NULL, t->term.indexed + 1, visible, &b);
+        for (size_t i = 0; i < b.count; i++)
+            index_message(t, &b.messages[i], shared);
+        t->term.indexed = b.next - 1;
+    }
+    return rc;
+}
+
+void queue_recount(struct queues *t, struct queue *q)
+{
+    uint64_t lowest = t->term.indexed;
+    for (size_t i = 0; i < q->filter_count; i++) {
+        if (!q->filters[i].paused && q->filters[i].position < lowest)
+            lowest = q->filters[i].position;
+    }
+    q->count_from = lowest < t->term.indexed ? lowest + 1 : 0;
+    queue_wake(t, q);
+}
+
+enum store_rc queue_count(struct queues *t, struct queue *q)
+{
+    struct batch b;
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && q->count_from != 0) {
+        rc = read_batch(t, q, q->count_from, t->term.indexed, &b);
+        for (size_t i = 0; i < b.count; i++) {
+            if (queue_delivers(t, q, b.messages[i].seq, b.messages[i].subject))
+                append(t, q, item_of(&b.messages[i], true));
+        }
+        q->count_from = b.next > t->term.indexed ? 0 : b.next;
+    }
+    return rc;
+}
+
+enum store_rc queue_refill(struct queues *t, struct queue *q)
+{
+    struct batch b;
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && q->rest > 0 && q->listed == q->reader.sent) {
+        rc = read_batch(t, q, q->rest_from, q->newest, &b);
+        for (size_t i = 0; i < b.count; i++) {
+            if (!queue_delivers(t, q, b.messages[i].seq, b.messages[i].subject))
+                continue;
+            const struct queue_item item = item_of(&b.messages[i], true);
+            if (!list(q, item))
+                return STORE_NO_MEMORY;
+            q->rest_from = item.seq + 1;
+            q->rest -= q->rest > 1; /* Only the end of the range proves that none is left. */
+            q->rest_bytes -= item.size < q->rest_bytes ? item.size : q->rest_bytes;
+        }
+        q->rest_from = b.next;
+        if (b.next > q->newest)
+            q->rest = q->rest_bytes = 0;
+    }
+    return rc;
+}
+
+/* ---- sending ---- */
+
+static bool deliver(struct queues *t, const struct queue *q, const struct store_msg *m, uint64_t number)
+{
+    const uint64_t numbers[] = {q->reader.ticket, m->seq, number, 0, q->newest};
+    uint8_t room[160], digits[20];
+    struct codec_out reply = codec_out_on(room, sizeof room);
+    codec_out_put(&reply, SLICE_LIT("$JS.ACK." QUEUES_STREAM "."));
+    codec_out_put(&reply, q->item.key);
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        codec_out_byte(&reply, '.');
+        codec_out_put(&reply, sink_digits(digits, numbers[i]));
+    }
+    const struct stream_message out = {m->subject, codec_out_slice(&reply), m->hdr, m->data};
+    return t->sink.deliver(t->sink.ctx, q->reader.link->item.key, &out);
+}
+
+void queue_probe(struct queues *t, const struct queue *q)
+{
+    (void)deliver(t, q, &(struct store_msg){.seq = 0},
+                  q->reader.used.messages); /* The next tick repeats it. */
+}
+
+static bool may_send(const struct queues *t, const struct queue_reader *r)
+{
+    return r->answered && r->link->congested_until <= t->now && r->used.messages < r->credit.messages &&
+           r->used.bytes < r->credit.bytes && r->sent < SENT_MAX;
+}
+
+/* A message that has left the stream is delivered without contents, so that an ack moves the floor past it.
+ */
+enum store_rc queue_send(struct queues *t, struct queue *q)
+{
+    struct queue_reader *r = &q->reader;
+    struct store_msg m;
+    while (may_send(t, r)) {
+        enum store_rc rc = t->budget > 0 ? queue_refill(t, q) : STORE_MORE;
+        if (rc != STORE_OK || r->sent == q->listed)
+            return rc;
+        const struct queue_item *item = queue_item_at(q, r->sent);
+        rc = store_load(stream_store(t->stream), item->seq, &m);
+        if (rc == STORE_NOT_FOUND || rc == STORE_EOF)
+            m = (struct store_msg){.seq = item->seq};
+        else if (rc != STORE_OK)
+            return rc;
+        if (!deliver(t, q, &m, r->used.messages + 1)) {
+            r->link->congested_until = t->now + CONGESTION_PAUSE;
+            break;
+        }
+        r->used.messages++;
+        r->used.bytes += m.hdr.len + m.data.len;
+        r->sent++;
+        r->sent_bytes += item->size;
+        q->newest_sent = m.seq > q->newest_sent ? m.seq : q->newest_sent;
+        t->budget -= 1 + item->size / 4096;
+    }
+    return STORE_OK;
+}

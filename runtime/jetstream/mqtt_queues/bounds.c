@@ -1,0 +1,199 @@
+/* What bounds the queues: their limits, the expiry of messages, and the room in the store. A queue always
+ * drops its oldest messages, because that only moves its position. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include <midge/quote.h>
+#include <stdio.h>
+
+#define LOG_INTERVAL (60 * QUEUES_TICK)
+#define GROUP_GRACE  (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
+#define USAGE_DELAY  (5 * QUEUES_TICK) /* until other servers have reported what they freed */
+#define ROUND_PAUSE  (2 * QUEUES_MS)
+#define VAIN_PAUSE   (100 * QUEUES_MS)
+
+/* Parts of the storage limit. */
+enum {
+    NEARLY_FULL = 10, /* With less than this free, offline queues give way. */
+    RESERVE = 50,     /* With less than this free, publishers are refused. */
+    NEGLIGIBLE = 100, /* Neither happens for less than this, since something else has filled the store. */
+};
+
+/* ---- dropping ---- */
+
+void queue_note_drop(struct queues *t, struct queue *q)
+{
+    q->dropped++;
+    q->dirty = true;
+    t->term.dropped++;
+    t->sink.dropped(t->sink.ctx);
+    queue_watch(t, q);
+}
+
+bool queue_log_drops(struct queues *t, struct queue *q)
+{
+    char id[6 * QUEUE_LABEL_MAX], line[sizeof id + 200];
+    struct codec_out quoted = codec_out_on(id, sizeof id);
+    if (q->dropped == q->logged || t->now < q->log_at)
+        return false;
+    codec_quote(&quoted, q->label);
+    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s",
+             q->group != NULL ? "a shared subscription to" : "session", (int)quoted.len, id,
+             (unsigned long long)(q->dropped - q->logged), (unsigned long long)q->dropped, q->drop_reason);
+    t->sink.warn(t->sink.ctx, line);
+    q->logged = q->dropped;
+    q->log_at = t->now + LOG_INTERVAL;
+    return true;
+}
+
+static bool is_offline(const struct queues *t, const struct queue *q)
+{
+    int64_t waited = t->now - q->reader.progress_at;
+    return q->group != NULL ? waited >= GROUP_GRACE : q->reader.link == NULL || waited >= QUEUES_STUCK_AFTER;
+}
+
+/* Returns why the queue must drop a message, or NULL. */
+static const char *exceeded(const struct queues *t, const struct queue *q)
+{
+    const struct queue_limits *l = &t->term.limits;
+    if (l->messages > 0 && queue_messages(q) - q->reader.sent > l->messages)
+        return "max_queued_messages is reached";
+    if (l->bytes > 0 && queue_bytes(q) - q->reader.sent_bytes > l->bytes)
+        return "max_queued_bytes is reached";
+    return q->excess > 0 ? "the store is nearly full" : NULL;
+}
+
+enum store_rc queue_trim(struct queues *t, struct queue *q)
+{
+    int64_t seconds = stream_wall(t->stream, t->now) / QUEUES_TICK;
+    if (q->group != NULL && !is_offline(t, q))
+        return STORE_OK;
+    for (; t->budget > 0; t->budget--) {
+        enum store_rc rc = q->listed == 0 ? queue_refill(t, q) : STORE_OK;
+        if (queue_messages(q) == 0)
+            q->excess = 0;
+        if (rc != STORE_OK || q->listed == 0)
+            return rc;
+        const struct queue_item *item = queue_item_at(q, 0);
+        bool expired = item->expires != 0 && item->expires <= seconds && item->seq > q->newest_sent &&
+                       stream_may_expire(t->stream);
+        const char *reason = expired ? NULL : exceeded(t, q);
+        if (!expired && reason == NULL)
+            return STORE_OK;
+        if (reason != NULL && q->reader.sent > 0) {
+            q->reader.in_doubt++;
+            q->reader.last_in_doubt = item->seq;
+        } else if (reason != NULL) {
+            queue_note_drop(t, q);
+        }
+        q->drop_reason = reason != NULL ? reason : q->drop_reason;
+        q->excess -= item->size < q->excess ? item->size : q->excess;
+        if (q->group != NULL)
+            q->group->dropped_through = item->seq;
+        queue_pop(t, q);
+    }
+    return STORE_MORE;
+}
+
+/* ---- a store that is nearly full ---- */
+
+static uint64_t stream_bytes(const struct queues *t)
+{
+    struct store_state st;
+    store_state(stream_store(t->stream), &st);
+    return st.bytes;
+}
+
+bool queues_admit(const struct queues *t)
+{
+    const struct queues_room room = t->sink.room(t->sink.ctx);
+    return room.free >= room.limit / RESERVE || stream_bytes(t) <= room.limit / NEGLIGIBLE;
+}
+
+/* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
+static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
+{
+    return is_offline(t, q) && queue_bytes(q) > level ? queue_bytes(q) - level : 0;
+}
+
+static uint64_t all_above(const struct queues *t, uint64_t level)
+{
+    uint64_t sum = 0;
+    EACH_QUEUE(t, q)
+    {
+        sum += above(t, q, level);
+    }
+    return sum;
+}
+
+/* Cuts the largest queues to one level, to free about `to_free` bytes. `sharing` is the average number of
+ * queues that hold a message. Another round follows if that was too little. */
+static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
+{
+    uint64_t largest = 0, planned = 0, wanted = to_free * sharing;
+    EACH_QUEUE(t, q)
+    {
+        largest += above(t, q, largest);
+    }
+    uint64_t cut = to_free < largest / 2 ? to_free : (largest + 1) / 2;
+    while (cut > 1 && all_above(t, largest - cut / 2) >= wanted)
+        cut /= 2;
+    EACH_QUEUE(t, q)
+    {
+        q->excess = planned < wanted ? above(t, q, largest - cut) : 0;
+        if (q->excess == 0)
+            continue;
+        uint64_t first = q->listed > 0 ? queue_item_at(q, 0)->size : 0;
+        planned += q->excess > first ? q->excess : first;
+        memcpy(t->term.relief.victim, q->name, QUEUE_NAME);
+        queue_wake(t, q);
+    }
+    t->term.relief.dropping = true;
+}
+
+/* The stream's size says nothing until the round's removals are applied. An entry that follows them through
+ * the log shows when that is. A group has no entry, so the deletion of a queue that does not exist serves. */
+static void end_round(struct queues *t)
+{
+    struct queues_relief *r = &t->term.relief;
+    struct queue *q = queue_find(t, slice_make(r->victim, QUEUE_NAME));
+    queues_release(t);
+    if ((q != NULL && q->excess > 0) || stream_is_releasing(t->stream))
+        return;
+    if (q != NULL && q->group != NULL && (q = queue_slot(t, SLICE_LIT("-barrier"))) != NULL)
+        queue_watch(t, q);
+    if (q != NULL)
+        queue_write(t, q);
+    r->awaited = stream_last_proposed(t->stream);
+    r->dropping = false;
+}
+
+void queues_relieve(struct queues *t)
+{
+    struct queues_relief *r = &t->term.relief;
+    const struct stream_config *config = stream_config(t->stream);
+    if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
+        config->retention != RETENTION_INTEREST || t->term.census == QUEUES_KEEPING)
+        return;
+    if (r->dropping) {
+        r->next_at = t->now + ROUND_PAUSE;
+        end_round(t);
+        return;
+    }
+    const struct queues_room room = t->sink.room(t->sink.ctx);
+    uint64_t bytes = stream_bytes(t), usable = bytes + room.free, spare = room.limit / NEARLY_FULL;
+    /* In a store that others have filled, the queues may use half of what is left. */
+    uint64_t allowance = usable > 2 * spare ? usable - spare : usable / 2;
+    if (t->now >= r->measure_at || allowance > r->allowance)
+        r->allowance = allowance;
+    if (room.limit == 0 || bytes <= r->allowance || t->term.count + t->term.groups == 0)
+        return;
+    uint64_t held = all_above(t, 0);
+    if (held <= room.limit / NEGLIGIBLE) {
+        r->next_at = t->now + VAIN_PAUSE;
+        return;
+    }
+    if (config->num_replicas > 1 && t->now >= r->measure_at)
+        r->measure_at = t->now + USAGE_DELAY;
+    r->next_at = t->now + ROUND_PAUSE;
+    start_round(t, bytes - r->allowance + r->allowance / NEGLIGIBLE, 1 + held / bytes);
+}

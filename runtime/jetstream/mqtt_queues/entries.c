@@ -1,0 +1,182 @@
+/* The entries of the queues in the stream. Their subjects are outside those of the stream, so no client can
+ * publish one and no consumer of a topic gets one. An empty entry records a deletion. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include <stdio.h>
+
+enum { PREFIX = sizeof QUEUES_ENTRIES - 1, SUBJECT = PREFIX + QUEUE_NAME };
+
+static slice subject_of(const struct queue *q, uint8_t out[SUBJECT])
+{
+    memcpy(out, QUEUES_ENTRIES, PREFIX); /* NOLINT(bugprone-not-null-terminated-result) */
+    memcpy(out + PREFIX, q->name, QUEUE_NAME);
+    return slice_make(out, SUBJECT);
+}
+
+static void encode(const struct queue *q, struct byte_buf *b)
+{
+    queue_spec_write(b, &(struct queue_spec){.name = q->item.key,
+                                             .label = q->label,
+                                             .session = q->session,
+                                             .fence = q->fence,
+                                             .dropped = q->dropped,
+                                             .rules = q->rules});
+    for (size_t i = 0; i < q->filter_count; i++) {
+        const struct queue_filter *f = &q->filters[i];
+        queue_filter_write(
+            b, &(struct queue_filter_spec){.subject = slice_from(f->subject, sizeof QUEUES_TOPICS - 1),
+                                           .parent = f->parent,
+                                           .restricted = f->restricted,
+                                           .has_position = true,
+                                           .position = f->position});
+    }
+}
+
+void queue_write(struct queues *t, struct queue *q)
+{
+    uint8_t subject[SUBJECT];
+    struct byte_buf b = {0};
+    if (t->state != QUEUES_SERVING || q->group != NULL)
+        return;
+    queue_settle_positions(t, q);
+    if (!q->deleted)
+        encode(q, &b);
+    t->has_entries = true;
+    q->dirty = false;
+    q->writing++;
+    if (b.failed || !stream_store_own(t->stream, subject_of(q, subject), buf_view(&b), t->now))
+        t->state = QUEUES_STALE;
+    q->written = stream_last_proposed(t->stream);
+    buf_free(&b);
+}
+
+void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
+{
+    bool is_last = q->deleted && q->writing == 0;
+    if (q->entry != 0)
+        buf_u64(&t->term.obsolete, q->entry);
+    if (is_last)
+        buf_u64(&t->term.obsolete, seq);
+    q->entry = is_last ? 0 : seq;
+}
+
+void queues_remove_obsolete(struct queues *t)
+{
+    struct byte_buf list = t->term.obsolete;
+    struct byte_reader r = byte_reader_of(buf_view(&list));
+    t->term.obsolete = (struct byte_buf){0};
+    while (reader_left(&r) > 0 && t->state == QUEUES_SERVING) {
+        if (!stream_remove_own(t->stream, take_u64(&r)))
+            t->state = QUEUES_STALE;
+    }
+    if (list.failed)
+        t->state = QUEUES_STALE;
+    buf_free(&list);
+}
+
+/* An entry that cannot be read stays in the stream until its session writes another. */
+static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
+{
+    struct queue_spec spec;
+    struct queue *q = queue_slot(t, name);
+    if (q == NULL) {
+        t->state = QUEUES_STALE;
+        return;
+    }
+    queue_clear(t, q);
+    if (data.len > 0 && !queue_spec_read(data, &spec)) {
+        char line[100];
+        snprintf(line, sizeof line, "the queue entry at sequence %llu cannot be read",
+                 (unsigned long long)seq);
+        t->sink.warn(t->sink.ctx, line);
+        spec = (struct queue_spec){.label = name};
+    }
+    if (data.len > 0) {
+        queue_configure(t, q, &spec);
+        q->dropped = q->logged = spec.dropped;
+        t->term.dropped += spec.dropped;
+    }
+    q->written = seq;
+    queue_entry_stored(t, q, seq);
+}
+
+enum store_rc queues_load(struct queues *t)
+{
+    const slice entries = SLICE_LIT(QUEUES_ENTRIES "*");
+    const struct store_filter filter = {.subjects = &entries, .count = 1};
+    struct store_msg m;
+    while (t->budget > 0 && t->state == QUEUES_LOADING) {
+        enum store_rc rc = store_next(stream_store(t->stream), filter, t->term.loaded + 1, &m, NULL);
+        if (rc != STORE_OK)
+            return rc == STORE_EOF ? STORE_OK : rc;
+        struct byte_buf copy = {0}; /* load_entry calls the store */
+        buf_slice(&copy, m.subject);
+        buf_slice(&copy, m.data);
+        if (copy.failed)
+            t->state = QUEUES_STALE;
+        else if (m.subject.len == SUBJECT)
+            load_entry(t, slice_make(copy.ptr + PREFIX, QUEUE_NAME), m.seq,
+                       slice_from(buf_view(&copy), SUBJECT));
+        t->term.loaded = m.seq;
+        t->budget -= 1 + (int64_t)(copy.len / 32);
+        buf_free(&copy);
+    }
+    return t->state == QUEUES_LOADING ? STORE_MORE : STORE_NO_MEMORY;
+}
+
+/* A stream that was in use and has no entry at all may have been purged, or served by a Go server. */
+void queues_take_census(struct queues *t)
+{
+    if (stream_last_proposed(t->stream) == 0)
+        return;
+    if (stream_evicts_own(t->stream))
+        t->term.census = QUEUES_KEEPING;
+    else if (t->term.count == 0)
+        t->term.census = QUEUES_INCOMPLETE;
+}
+
+void queues_stop_keeping(struct queues *t, enum queues_census census)
+{
+    if (t->term.census == QUEUES_KEEPING)
+        stream_check_interest(t->stream);
+    t->term.census = census;
+}
+
+static void replace_missing_entries(struct queues *t)
+{
+    struct store_subject_state found;
+    uint8_t subject[SUBJECT];
+    t->term.must_find_entries = false;
+    EACH_QUEUE(t, q)
+    {
+        if (!q->deleted && q->writing == 0 &&
+            store_subject_state(stream_store(t->stream), subject_of(q, subject), &found) == STORE_NOT_FOUND) {
+            q->entry = 0;
+            queue_write(t, q);
+        }
+    }
+}
+
+/* The next leader of a stream without limits trusts the entries, so there they are replaced at once. */
+void queues_audit(struct queues *t)
+{
+    struct store_state st;
+    bool is_due = t->term.must_audit && t->now >= t->term.audit_at;
+    if (t->term.must_find_entries && (is_due || !stream_evicts_own(t->stream)))
+        replace_missing_entries(t);
+    if (!is_due)
+        return;
+    t->term.must_audit = t->term.must_find_entries;
+    t->term.audit_at = t->now + QUEUES_TICK;
+    store_state(stream_store(t->stream), &st);
+    EACH_QUEUE(t, q)
+    {
+        while (q->listed > 0 && queue_item_at(q, 0)->seq < st.first)
+            queue_pop(t, q);
+        if (q->rest > 0 && q->count_from == 0) {
+            q->count_from = q->rest_from;
+            q->rest = q->rest_bytes = 0;
+            queue_wake(t, q);
+        }
+    }
+}

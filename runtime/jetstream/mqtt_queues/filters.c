@@ -1,0 +1,179 @@
+/* The filters of a queue, and their positions. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include "account/read_rules.h"
+#include "codec/bytes.h"
+#include <midge/subject.h>
+
+enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
+
+/* ---- matching ---- */
+
+/* A filter that begins with a wildcard does not match a topic that begins with "$", but a group's
+ * consumer does. */
+bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
+{
+    return seq > f->position && (f->paused || seq > f->queue->floor) &&
+           (subject.ptr[PREFIX] != '$' || f->subject.ptr[PREFIX] == '$' || f->queue->group != NULL) &&
+           (!f->restricted || read_rules_admit(f->queue->rules, slice_from(subject, PREFIX)));
+}
+
+struct search {
+    const struct queue *queue;
+    uint64_t seq;
+    slice subject;
+};
+
+static bool is_not_it(void *search, void *filter)
+{
+    const struct search *s = search;
+    const struct queue_filter *f = filter;
+    return f->queue != s->queue || f->paused || !queue_filter_holds(f, s->seq, s->subject);
+}
+
+bool queue_delivers(struct queues *t, const struct queue *q, uint64_t seq, slice subject)
+{
+    struct search s = {q, seq, subject};
+    if (q->filter_count > QUEUE_FEW_FILTERS) {
+        bool failed = false, found = !filter_index_each(t->term.filters, subject, is_not_it, &s, &failed);
+        if (!failed)
+            return found;
+    }
+    for (size_t i = 0; i < q->filter_count; i++) {
+        if (codec_subject_matches(q->filters[i].subject, subject) && !is_not_it(&s, &q->filters[i]))
+            return true;
+    }
+    return false;
+}
+
+static int compare_spec(const void *spec, const void *filter)
+{
+    const struct queue_filter_spec *a = spec;
+    const struct queue_filter *b = filter;
+    return a->parent != b->parent ? a->parent - b->parent
+                                  : slice_cmp(a->subject, slice_from(b->subject, PREFIX));
+}
+
+static int compare_filters(const void *filter, const void *other)
+{
+    const struct queue_filter *f = filter;
+    return compare_spec(
+        &(struct queue_filter_spec){.subject = slice_from(f->subject, PREFIX), .parent = f->parent}, other);
+}
+
+struct queue_filter *queue_filter_find(const struct queue *q, const struct queue_filter_spec *spec)
+{
+    return q->filter_count == 0
+               ? NULL
+               : bsearch(spec, q->filters, q->filter_count, sizeof *q->filters, compare_spec);
+}
+
+/* ---- changes ---- */
+
+/* A position also passes the messages that do not match, so that a later count need not read them. */
+void queue_settle_positions(const struct queues *t, struct queue *q)
+{
+    uint64_t first = q->listed > 0        ? queue_item_at(q, 0)->seq
+                     : q->rest > 0        ? q->rest_from
+                     : q->count_from != 0 ? q->count_from
+                                          : t->term.indexed + 1;
+    uint64_t floor = first > q->floor ? first - 1 : q->floor;
+    for (size_t i = 0; i < q->filter_count; i++) {
+        if (!q->filters[i].paused && q->filters[i].position < floor)
+            q->filters[i].position = floor;
+    }
+    q->floor = 0;
+}
+
+void queue_remove_filters(struct queues *t, struct queue *q)
+{
+    for (size_t i = 0; i < q->filter_count; i++)
+        filter_index_remove(t->term.filters, q->filters[i].subject, &q->filters[i]);
+    free(q->filters);
+    q->filters = NULL;
+    q->filter_count = 0;
+    q->label = q->rules = SLICE_EMPTY;
+    q->has_paused = false;
+}
+
+/* Returns whether a filter that the queue lacks starts at the position of the spec. A record may have
+ * position 0 until its first save after the SUBSCRIBE. That is the right start if a limit has removed the
+ * entry, since the limit has then removed all older messages too. */
+static bool takes_position(const struct queues *t, const struct queue *q, const struct queue_filter_spec *f)
+{
+    return f->has_position ||
+           (f->resumes && q->deleted && (f->position > 0 || t->term.census == QUEUES_KEEPING));
+}
+
+/* A filter that the queue has already keeps its position. Returns false on allocation failure. */
+static bool replace_filters(struct queues *t, struct queue *q, const struct queue_spec *spec)
+{
+    struct queue_filter *all = malloc(spec->filter_count * (sizeof *all + PREFIX) + spec->filters.len +
+                                      spec->label.len + spec->rules.len + 1);
+    struct byte_reader r = byte_reader_of(spec->filters);
+    struct queue_filter_spec f;
+    size_t count = 0;
+    if (all == NULL)
+        return false;
+    uint8_t *text = (uint8_t *)&all[spec->filter_count];
+    uint64_t end = stream_last_proposed(t->stream);
+    while (queue_filter_next(&r, &f)) {
+        const struct queue_filter *old = queue_filter_find(q, &f);
+        uint64_t start = takes_position(t, q, &f) && f.position < end ? f.position : end;
+        slice subject = bytes_keep(&text, SLICE_LIT(QUEUES_TOPICS));
+        subject.len += bytes_keep(&text, f.subject).len;
+        all[count++] = (struct queue_filter){q,        subject,  old != NULL ? old->position : start,
+                                             f.parent, f.paused, f.restricted};
+    }
+    qsort(all, count, sizeof *all, compare_filters);
+    queue_remove_filters(t, q);
+    q->filters = all;
+    q->label = bytes_keep(&text, spec->label);
+    q->rules = bytes_keep(&text, spec->rules);
+    for (; q->filter_count < count; q->filter_count++) {
+        q->has_paused |= all[q->filter_count].paused;
+        if (!filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]))
+            return false;
+    }
+    return true;
+}
+
+bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec *spec)
+{
+    struct byte_reader r = byte_reader_of(spec->filters);
+    struct queue_filter_spec f;
+    size_t kept = 0;
+    bool other_messages = false, other_rules = !q->deleted && !slice_eq(q->rules, spec->rules);
+    while (queue_filter_next(&r, &f)) {
+        const struct queue_filter *old = queue_filter_find(q, &f);
+        kept += old != NULL;
+        other_messages |= old != NULL ? old->paused != f.paused : takes_position(t, q, &f);
+        other_rules |= old != NULL && old->restricted != f.restricted;
+    }
+    other_messages |= other_rules || kept != q->filter_count;
+    bool changed = q->deleted || other_rules || kept != q->filter_count || kept != spec->filter_count;
+    q->session = spec->session;
+    q->fence = spec->fence;
+    queue_settle_positions(t, q);
+    if (other_messages)
+        queue_forget(t, q);
+    if ((changed || other_messages) && !replace_filters(t, q, spec))
+        t->state = QUEUES_STALE;
+    t->term.count += q->deleted;
+    q->deleted = false;
+    if (other_messages)
+        queue_recount(t, q);
+    return changed;
+}
+
+void queue_unpause(struct queues *t, struct queue *q)
+{
+    if (!q->has_paused)
+        return;
+    queue_settle_positions(t, q);
+    for (size_t i = 0; i < q->filter_count; i++)
+        q->filters[i].paused = false;
+    q->has_paused = false;
+    queue_forget(t, q);
+    queue_recount(t, q);
+}

@@ -1,0 +1,99 @@
+/* Bounds for the groups of shared subscriptions, whose messages a consumer holds.
+ *
+ * Each such consumer has a queue in memory, without an entry or a reader. While the consumer delivers, that
+ * queue has no filter and costs nothing. When the consumer stands still, the queue counts the undelivered
+ * messages and drops them like any offline queue. Retention then no longer keeps them for the consumer. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include "store/format/hash.h"
+
+/* No session has such a name. */
+static slice name_for(slice consumer, char out[QUEUE_NAME])
+{
+    hash_name8(consumer, out);
+    out[0] = '_';
+    return slice_make(out, QUEUE_NAME);
+}
+
+static slice consumer_of(const struct queue *q)
+{
+    return slice_make(q->group->consumer, q->group->consumer_len);
+}
+
+/* The next tick tries again after an allocation failure. */
+static void add_group(struct queues *t, slice name, const struct holder_consumer *c)
+{
+    struct queue *q = queue_slot(t, name);
+    if (q == NULL)
+        return;
+    queue_watch(t, q);
+    q->group = malloc(sizeof *q->group + c->name.len);
+    if (q->group == NULL)
+        return;
+    *q->group =
+        (struct queue_group){.delivered = c->delivered, .moved_at = t->now, .consumer_len = c->name.len};
+    memcpy(q->group->consumer, c->name.ptr, c->name.len);
+    q->deleted = false;
+    t->term.groups++;
+}
+
+void queues_find_groups(struct queues *t)
+{
+    const slice prefix = SLICE_LIT(QUEUES_GROUPS);
+    struct holder_consumer c;
+    char room[QUEUE_NAME];
+    for (size_t i = 0; stream_consumer_from(t->stream, prefix, i, &c) && slice_starts(c.name, prefix); i++) {
+        slice name = name_for(c.name, room);
+        if (queue_find(t, name) == NULL)
+            add_group(t, name, &c);
+    }
+}
+
+/* Gives the queue the consumer's filter at its position, or no filter. */
+static void set_counting(struct queues *t, struct queue *q, const struct holder_consumer *c, bool counts)
+{
+    struct byte_buf b = {0};
+    slice subject = slice_from(c->filter, sizeof QUEUES_TOPICS - 1);
+    uint64_t position = c->delivered > q->group->dropped_through ? c->delivered : q->group->dropped_through;
+    queue_filter_write(
+        &b, &(struct queue_filter_spec){.subject = subject, .has_position = true, .position = position});
+    if (b.failed)
+        t->state = QUEUES_STALE;
+    else
+        queue_configure(t, q,
+                        &(struct queue_spec){.label = slice_first(subject, QUEUE_LABEL_MAX),
+                                             .filters = slice_first(buf_view(&b), counts ? b.len : 0),
+                                             .filter_count = counts});
+    buf_free(&b);
+}
+
+/* A count reads the whole backlog. Without limits that can be long, so a slow group is left alone longer. */
+void queue_follow_group(struct queues *t, struct queue *q)
+{
+    struct queue_group *g = q->group;
+    struct holder_consumer c;
+    if (!stream_consumer_from(t->stream, consumer_of(q), 0, &c) || !slice_eq(c.name, consumer_of(q)) ||
+        !slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS))) {
+        queue_log_drops(t, q);
+        queue_clear(t, q);
+        return;
+    }
+    if (c.delivered != g->delivered)
+        g->moved_at = t->now;
+    g->delivered = c.delivered;
+    bool limited = t->term.limits.messages > 0 || t->term.limits.bytes > 0;
+    bool counts = t->now - g->moved_at >= (limited ? QUEUES_TICK : QUEUES_STUCK_AFTER);
+    if (counts != (q->filter_count > 0))
+        set_counting(t, q, &c, counts);
+    queue_watch(t, q);
+}
+
+bool queues_group_dropped(const struct queues *t, slice consumer, uint64_t seq)
+{
+    char room[QUEUE_NAME];
+    if (!slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)))
+        return false;
+    const struct queue *q = queue_find(t, name_for(consumer, room));
+    return q != NULL && q->group != NULL && slice_eq(consumer_of(q), consumer) && seq > q->group->delivered &&
+           seq <= q->group->dropped_through;
+}

@@ -1,0 +1,430 @@
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include "store/format/hash.h"
+#include <stdio.h>
+
+#define FLUSH_TIMEOUT (200 * QUEUES_MS) /* for which other queues' work may delay the reply to a flush */
+#define WARN_INTERVAL (60 * QUEUES_TICK)
+
+enum { TURN_BUDGET = 4096, LOG_LINES_PER_TICK = 10 };
+
+/* ---- the table ---- */
+
+struct queue *queue_find(const struct queues *t, slice name)
+{
+    struct queue *q = table_get(&t->term.queues, name);
+    return q == NULL || q->deleted ? NULL : q;
+}
+
+struct queue *queue_slot(struct queues *t, slice name)
+{
+    struct queue *q = table_get(&t->term.queues, name);
+    if (q != NULL || (q = calloc(1, sizeof *q)) == NULL)
+        return q;
+    q->deleted = true;
+    memcpy(q->name, name.ptr, QUEUE_NAME);
+    table_put(&t->term.queues, &q->item, slice_make(q->name, QUEUE_NAME));
+    return q;
+}
+
+void queue_clear(struct queues *t, struct queue *q)
+{
+    queue_forget(t, q);
+    queue_remove_filters(t, q);
+    t->term.count -= !q->deleted && q->group == NULL;
+    t->term.groups -= q->group != NULL;
+    free(q->group);
+    q->group = NULL;
+    t->term.dropped -= q->dropped;
+    q->reader = (struct queue_reader){.link = NULL};
+    q->floor = q->newest_sent = q->dropped = q->logged = 0;
+    q->deleted = true;
+    q->dirty = false;
+    queue_watch(t, q);
+}
+
+void queue_wake(struct queues *t, struct queue *q)
+{
+    if (!q->ready)
+        QUEUE_APPEND(&t->term.ready, q, next_ready);
+    q->ready = true;
+}
+
+void queue_watch(struct queues *t, struct queue *q)
+{
+    if (q->watched_at == NULL)
+        DLIST_PUSH(&t->term.watched, q, next_watched, watched_at);
+}
+
+static void end_term(struct queues *t)
+{
+    EACH_QUEUE(t, q)
+    {
+        free(q->filters);
+        free(q->ring);
+        free(q->group);
+    }
+    t->kept_blindly |= t->term.queues.count > 0; /* Their last releases are lost. */
+    t->kept_blindly |= t->term.census == QUEUES_KEEPING;
+    table_free_items(&t->term.queues);
+    table_free_items(&t->term.links);
+    filter_index_free(t->term.filters);
+    queues_free_replies(&t->term.replies);
+    queues_free_replies(&t->term.flushes);
+    buf_free(&t->term.obsolete);
+    buf_free(&t->term.released);
+    t->term = (struct queues_term){.queues = {.seed = t->seed}, .links = {.seed = t->seed}};
+    t->state = QUEUES_IDLE;
+    t->has_entries = t->must_look = true;
+}
+
+/* ---- the stream's calls ---- */
+
+static struct queues *of_holder(struct stream_holder *h)
+{
+    return CONTAINER_OF(h, struct queues, holder);
+}
+
+static bool is_entry(slice subject)
+{
+    return subject.len == sizeof QUEUES_ENTRIES - 1 + QUEUE_NAME &&
+           slice_starts(subject, SLICE_LIT(QUEUES_ENTRIES));
+}
+
+static struct queue *queue_of_entry(const struct queues *t, slice subject)
+{
+    return table_get(&t->term.queues, slice_from(subject, sizeof QUEUES_ENTRIES - 1));
+}
+
+static bool lets_go(void *message, void *filter)
+{
+    const struct store_msg *m = message;
+    const struct queue_filter *f = filter;
+    return f->queue->group != NULL || !queue_filter_holds(f, m->seq, m->subject);
+}
+
+/* A server that has not read the entries keeps everything. */
+static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
+{
+    struct queues *t = of_holder(h);
+    struct store_msg m = {.seq = seq, .subject = subject};
+    bool failed = false;
+    if (is_entry(subject) || t->term.census == QUEUES_KEEPING)
+        return true;
+    if (t->state != QUEUES_SERVING) {
+        t->kept_blindly |= t->has_entries;
+        return t->has_entries;
+    }
+    return !filter_index_each(t->term.filters, subject, lets_go, &m, &failed) || failed;
+}
+
+static bool overrules(struct stream_holder *h, slice consumer, uint64_t seq)
+{
+    const struct queues *t = of_holder(h);
+    return t->state == QUEUES_SERVING && queues_group_dropped(t, consumer, seq);
+}
+
+static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
+{
+    struct queues *t = of_holder(h);
+    if (!is_entry(subject)) {
+        if (t->term.census == QUEUES_KEEPING && t->term.keep_until == 0)
+            t->term.keep_until = t->now + QUEUES_RESTORE_TIMEOUT;
+        return;
+    }
+    t->has_entries = true;
+    if (t->state != QUEUES_SERVING)
+        return;
+    struct queue *q = queue_of_entry(t, subject);
+    if (q == NULL || q->writing == 0) { /* It was submitted before the memory was last discarded. */
+        t->state = QUEUES_STALE;
+        return;
+    }
+    q->writing--;
+    queue_entry_stored(t, q, seq);
+}
+
+static void on_removed(struct stream_holder *h, uint64_t seq, slice subject)
+{
+    struct queues *t = of_holder(h);
+    if (seq != 0 && !is_entry(subject))
+        return;
+    struct queue *q = seq == 0 ? NULL : queue_of_entry(t, subject);
+    t->must_look = true;
+    t->term.must_audit |= seq == 0;
+    t->term.must_find_entries |= seq == 0;
+    if (q != NULL && q->entry == seq) {
+        q->entry = 0;
+        q->dirty = !q->deleted;
+        queue_watch(t, q);
+        if (q->dirty)
+            queue_wake(t, q);
+    }
+}
+
+static void on_interrupted(struct stream_holder *h)
+{
+    struct queues *t = of_holder(h);
+    t->state = QUEUES_STALE;
+    t->has_entries = t->must_look = true;
+}
+
+static void repeat_retention(struct queues *t)
+{
+    if (t->kept_blindly)
+        stream_check_interest(t->stream);
+    t->kept_blindly = false;
+}
+
+static void look_for_entries(struct queues *t)
+{
+    struct store_subject_state found;
+    if (!t->must_look || !stream_ready(t->stream) ||
+        store_filtered_state(stream_store(t->stream), SLICE_LIT(QUEUES_ENTRIES "*"), 0, &found) != STORE_OK)
+        return;
+    if (found.msgs == 0 && stream_evicts_own(t->stream)) /* The census decides. */
+        return;
+    if (found.msgs == 0)
+        repeat_retention(t);
+    t->has_entries = found.msgs > 0;
+    t->must_look = false;
+}
+
+static bool has_queues(struct queues *t)
+{
+    if (t->state == QUEUES_SERVING)
+        return t->term.count > 0;
+    look_for_entries(t);
+    return t->has_entries && !t->must_look;
+}
+
+static void write_state(struct stream_holder *h, struct codec_json_writer *w)
+{
+    struct queues *t = of_holder(h);
+    if (!t->sink.is_supported(t->sink.ctx) && !has_queues(t))
+        return;
+    codec_json_key(w, SLICE_LIT("midge_queues"));
+    codec_json_object(w);
+    codec_json_put_string(w, "address", slice_str(t->address));
+    if (t->state == QUEUES_SERVING) {
+        codec_json_put_uint(w, "count", t->term.count);
+        codec_json_put_uint(w, "dropped", t->term.dropped);
+    }
+    codec_json_object_end(w);
+}
+
+/* ---- the tick ---- */
+
+static void visit(struct queues *t, struct queue *q, unsigned *lines)
+{
+    if (q->deleted && q->writing == 0 && !q->ready) {
+        table_drop(&t->term.queues, &q->item);
+        free(q);
+        return;
+    }
+    if (q->dirty)
+        queue_write(t, q);
+    if (*lines < LOG_LINES_PER_TICK)
+        *lines += queue_log_drops(t, q);
+    if (q->reader.answered && queue_messages(q) > 0 && t->now - q->reader.heard_at >= QUEUES_TICK)
+        queue_probe(t, q);
+    if (q->deleted || q->dropped > q->logged)
+        queue_watch(t, q);
+    if (!q->deleted)
+        queue_wake(t, q);
+}
+
+static void tick(struct queues *t)
+{
+    struct queue *list = t->term.watched;
+    unsigned lines = 0;
+    t->term.tick_at = t->now + QUEUES_TICK;
+    t->term.watched = NULL;
+    for (struct queue *q = list, *next; q != NULL; q = next) {
+        next = q->next_watched;
+        q->watched_at = NULL;
+        visit(t, q, &lines);
+    }
+    queues_expire_links(t);
+    queues_find_groups(t);
+    /* The messages may all come from Go servers, which restore nothing. */
+    if (t->term.census == QUEUES_KEEPING && t->term.keep_until != 0 && t->now >= t->term.keep_until)
+        queues_stop_keeping(t, QUEUES_INCOMPLETE);
+    if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
+        t->term.warn_at = t->now + WARN_INTERVAL;
+    } else if (t->now >= t->term.warn_at) {
+        t->term.warn_at = t->now + 60 * WARN_INTERVAL;
+        t->sink.warn(t->sink.ctx,
+                     "a server of the cluster is not known to support session queues; set "
+                     "mqtt.session_form to consumers before Go servers or earlier releases join");
+    }
+}
+
+/* ---- the turn ---- */
+
+/* An entry that was removed is replaced at once. Under limits, in a stream that has mostly entries, that is
+ * left to the tick, because they could evict each other without end. */
+static void replace_entry(struct queues *t, struct queue *q)
+{
+    struct store_state st;
+    if (q->entry != 0 || !q->dirty || q->writing > 0)
+        return;
+    store_state(stream_store(t->stream), &st);
+    if (st.msgs >= 2 * t->term.count || !stream_evicts_own(t->stream))
+        queue_write(t, q);
+}
+
+static enum store_rc serve_queue(struct queues *t, struct queue *q)
+{
+    if (q->group != NULL)
+        queue_follow_group(t, q);
+    else
+        replace_entry(t, q);
+    enum store_rc rc = queue_count(t, q);
+    if (rc == STORE_OK)
+        rc = queue_send(t, q);
+    if (rc == STORE_OK)
+        rc = queue_trim(t, q);
+    bool expires = q->listed > 0 && queue_item_at(q, 0)->expires != 0;
+    if (rc != STORE_OK || expires || (q->reader.link != NULL && queue_messages(q) > 0))
+        queue_watch(t, q);
+    return rc;
+}
+
+/* A queue that waits for the disk stays first, so that the others cannot push its block out of the cache. */
+static enum store_rc serve_queues(struct queues *t)
+{
+    struct queues_term *term = &t->term;
+    for (struct queue *q; t->now >= term->retry_at && (q = term->congested.first) != NULL;) {
+        term->congested.first = q->next_ready;
+        QUEUE_APPEND(&term->ready, q, next_ready);
+    }
+    for (struct queue *q; (q = term->ready.first) != NULL;) {
+        if (--t->budget <= 0 || t->state != QUEUES_SERVING)
+            return STORE_MORE;
+        enum store_rc rc = serve_queue(t, q);
+        if (rc == STORE_AGAIN)
+            return rc;
+        term->ready.first = q->next_ready;
+        if (rc == STORE_MORE) {
+            QUEUE_APPEND(&term->ready, q, next_ready);
+        } else if (q->reader.link != NULL && q->reader.link->congested_until > t->now) {
+            term->retry_at = q->reader.link->congested_until;
+            QUEUE_APPEND(&term->congested, q, next_ready);
+        } else {
+            q->ready = false;
+        }
+    }
+    return STORE_OK;
+}
+
+static int64_t earlier_if(bool wanted, int64_t at, int64_t due)
+{
+    return wanted && (due == STORE_TIME_NONE || at < due) ? at : due;
+}
+
+static int64_t next_turn(const struct queues *t)
+{
+    const struct queues_term *term = &t->term;
+    bool ticks = term->queues.count + term->links.count + stream_consumer_count(t->stream) > 0 ||
+                 term->census == QUEUES_KEEPING;
+    int64_t due = earlier_if(ticks, term->tick_at, STORE_TIME_NONE);
+    due = earlier_if(term->released.len > 0, term->release_at, due);
+    due = earlier_if(term->congested.first != NULL, term->retry_at, due);
+    due = earlier_if(term->relief.next_at > t->now, term->relief.next_at, due);
+    return earlier_if(term->flushes.first != NULL, t->now + FLUSH_TIMEOUT, due);
+}
+
+static int64_t serve(struct queues *t, struct queue_limits limits)
+{
+    struct queues_term *term = &t->term;
+    uint64_t visible = stream_visible(t->stream);
+    if (limits.messages != term->limits.messages || limits.bytes != term->limits.bytes) {
+        term->limits = limits;
+        EACH_QUEUE(t, q)
+        {
+            queue_wake(t, q);
+        }
+    }
+    queues_send_replies(t, &term->replies, visible, t->now);
+    queues_audit(t);
+    if (t->now >= term->tick_at)
+        tick(t);
+    enum store_rc indexing = queues_index(t);
+    t->budget = TURN_BUDGET;
+    if (indexing == STORE_OK)
+        queues_relieve(t);
+    enum store_rc serving = serve_queues(t);
+    bool level = indexing == STORE_OK && serving == STORE_OK;
+    queues_send_replies(t, &term->flushes, visible, level ? t->now : t->now - FLUSH_TIMEOUT);
+    if (t->now >= term->release_at)
+        queues_release(t);
+    queues_remove_obsolete(t);
+    if (t->state != QUEUES_SERVING)
+        return t->now + QUEUES_TICK;
+    return indexing == STORE_MORE || serving == STORE_MORE ? STREAM_NOW : next_turn(t);
+}
+
+/* A follower sees entries go all the time, so it searches for the remaining ones only now and then. */
+static int64_t follow(struct queues *t)
+{
+    if (t->must_look && t->now >= t->term.tick_at) {
+        look_for_entries(t);
+        t->term.tick_at = t->now + 10 * QUEUES_TICK;
+    }
+    return t->must_look ? t->term.tick_at : STORE_TIME_NONE;
+}
+
+int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, int64_t now)
+{
+    t->now = now;
+    t->budget = TURN_BUDGET;
+    if (t->state == QUEUES_STALE || (!leads && t->state != QUEUES_IDLE))
+        end_term(t);
+    if (!leads)
+        return follow(t);
+    if (t->state == QUEUES_IDLE && (t->term.filters = filter_index_new(t->seed)) != NULL)
+        t->state = QUEUES_LOADING;
+    if (t->state == QUEUES_LOADING) {
+        enum store_rc rc = queues_load(t);
+        if (rc != STORE_OK)
+            return rc == STORE_MORE ? STREAM_NOW : now + QUEUES_TICK;
+        t->state = QUEUES_SERVING;
+        t->term.tick_at = now + QUEUES_TICK;
+        t->term.warn_at = now + WARN_INTERVAL;
+        queues_take_census(t);
+        repeat_retention(t);
+    }
+    return t->state == QUEUES_SERVING ? serve(t, limits) : now + QUEUES_TICK;
+}
+
+/* ---- lifetime ---- */
+
+struct queues *queues_new(struct stream *s, slice domain, uint64_t seed, const struct queues_sink *sink)
+{
+    struct queues *t = malloc(sizeof *t);
+    if (t == NULL)
+        return NULL;
+    *t = (struct queues){.holder = {needs, overrules, on_stored, on_removed, on_interrupted, write_state},
+                         .stream = s,
+                         .sink = *sink,
+                         .seed = seed,
+                         .last_id = hash_bytes(SLICE_LIT("tickets"), seed) >> 16,
+                         .address = QUEUES_ADDRESS};
+    hash_name8(domain, t->address + sizeof QUEUES_ADDRESS - 1);
+    end_term(t);
+    stream_set_holder(s, &t->holder);
+    return t;
+}
+
+void queues_free(struct queues *t)
+{
+    stream_set_holder(t->stream, NULL);
+    end_term(t);
+    free(t);
+}
+
+const char *queues_address(const struct queues *t)
+{
+    return t->address;
+}

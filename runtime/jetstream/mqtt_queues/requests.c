@@ -1,0 +1,335 @@
+/* The requests of wire.h, and the links and readers that they create. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#include "codec/bytes.h"
+#include "codec/sink.h"
+
+#define LINK_TIMEOUT (20 * QUEUES_TICK)
+
+enum { LINKS_MAX = 65536, REPLIES_MAX = 65536, BAD_REQUEST = 10003, UNAVAILABLE = 10008 };
+
+/* ---- replies ---- */
+
+struct queue_reply {
+    struct queue_reply *next;
+    uint64_t awaited;
+    int64_t came;
+    uint64_t ticket; /* that the reply gives to the reader of the queue `name`; 0: none */
+    slice name, to, data;
+    uint8_t bytes[];
+};
+
+static void put_number(struct byte_buf *b, const char *before, uint64_t n)
+{
+    uint8_t digits[20];
+    buf_slice(b, slice_str(before));
+    buf_slice(b, sink_digits(digits, n));
+}
+
+static void send_reply(struct queues *t, const struct queue_reply *r)
+{
+    struct queue *q = r->ticket == 0 ? NULL : queue_find(t, r->name);
+    if (r->to.len > 0)
+        t->sink.reply(t->sink.ctx, r->to, r->data);
+    if (q != NULL && q->reader.ticket == r->ticket) {
+        q->reader.answered = true;
+        queue_wake(t, q);
+    }
+}
+
+/* Ends the JSON object in `b`, sends it and frees the buffer. */
+static void reply_now(struct queues *t, slice to, struct byte_buf *b)
+{
+    buf_u8(b, '}');
+    if (!b->failed)
+        send_reply(t, &(struct queue_reply){.to = to, .data = buf_view(b)});
+    buf_free(b);
+}
+
+static void refuse(struct queues *t, slice to, unsigned code, const char *why, uint64_t seq)
+{
+    struct byte_buf b = {0};
+    put_number(&b, "{\"error\":{\"code\":400,\"err_code\":", code);
+    buf_slice(&b, SLICE_LIT(",\"description\":\""));
+    buf_slice(&b, slice_str(why));
+    put_number(&b, "\"},\"seq\":", seq);
+    reply_now(t, to, &b);
+}
+
+/* Keeps a copy of the reply until all that has been submitted to the stream is durable. */
+static void reply_later(struct queues *t, struct queue_replies *list, const struct queue_reply *reply)
+{
+    bool may = t->state == QUEUES_SERVING && list->count < REPLIES_MAX;
+    struct queue_reply *r =
+        may ? malloc(sizeof *r + reply->name.len + reply->to.len + reply->data.len) : NULL;
+    if (r == NULL) {
+        refuse(t, reply->to, UNAVAILABLE, "the queue cannot be stored now", 0);
+        return;
+    }
+    uint8_t *at = r->bytes;
+    r->awaited = stream_last_proposed(t->stream);
+    r->came = t->now;
+    r->ticket = reply->ticket;
+    r->name = bytes_keep(&at, reply->name);
+    r->to = bytes_keep(&at, reply->to);
+    r->data = bytes_keep(&at, reply->data);
+    QUEUE_APPEND(list, r, next);
+    list->count++;
+}
+
+void queues_send_replies(struct queues *t, struct queue_replies *list, uint64_t through, int64_t until)
+{
+    /* A proposal that the replicas refuse gets no sequence, so the awaited one may never come. */
+    bool all = list->first != NULL && through >= stream_last_proposed(t->stream);
+    for (struct queue_reply *r;
+         (r = list->first) != NULL && (all || r->awaited <= through) && r->came <= until;) {
+        list->first = r->next;
+        list->count--;
+        send_reply(t, r);
+        free(r);
+    }
+}
+
+void queues_free_replies(struct queue_replies *list)
+{
+    for (struct queue_reply *r = list->first, *next; r != NULL; r = next) {
+        next = r->next;
+        free(r);
+    }
+}
+
+/* ---- links and readers ---- */
+
+/* Returns the link of a valid inbox, or NULL if there is no room for another. */
+static struct queue_link *hear_from(struct queues *t, slice inbox)
+{
+    struct queue_link *l = table_get(&t->term.links, inbox);
+    if (l == NULL) {
+        if (t->term.links.count >= LINKS_MAX || (l = calloc(1, sizeof *l)) == NULL)
+            return NULL;
+        l->id = ++t->last_id;
+        memcpy(l->inbox, inbox.ptr, inbox.len);
+        table_put(&t->term.links, &l->item, slice_make(l->inbox, inbox.len));
+    }
+    l->heard_at = t->now;
+    return l;
+}
+
+static void end_reader(struct queues *t, struct queue *q)
+{
+    for (; q->reader.in_doubt > 0; q->reader.in_doubt--)
+        queue_note_drop(t, q);
+    q->reader = (struct queue_reader){.link = NULL};
+}
+
+static void go_offline(struct queues *t, struct queue *q)
+{
+    end_reader(t, q);
+    queue_unpause(t, q);
+    if (q->dirty)
+        queue_write(t, q);
+    queue_wake(t, q);
+}
+
+static bool keep_link(void *queues, struct table_link *item)
+{
+    struct queues *t = queues;
+    struct queue_link *l = CONTAINER_OF(item, struct queue_link, item.link);
+    if (t->now - l->heard_at < LINK_TIMEOUT)
+        return true;
+    EACH_QUEUE(t, q)
+    {
+        if (q->reader.link == l)
+            go_offline(t, q);
+    }
+    free(l);
+    return false;
+}
+
+void queues_expire_links(struct queues *t)
+{
+    table_sweep(&t->term.links, keep_link, t);
+}
+
+/* ---- the verbs ---- */
+
+static void answer_open(struct queues *t, const struct queue *q, const struct queue_spec *spec, slice to,
+                        bool created)
+{
+    struct byte_reader r = byte_reader_of(spec->filters);
+    struct queue_filter_spec f;
+    struct byte_buf b = {0};
+    put_number(&b, "{\"success\":true,\"ticket\":", q->reader.ticket);
+    put_number(&b, ",\"link\":", q->reader.link != NULL ? q->reader.link->id : 0);
+    put_number(&b, ",\"delivered\":{\"stream_seq\":", q->newest_sent);
+    put_number(&b, "},\"seq\":", stream_last_proposed(t->stream));
+    buf_slice(&b,
+              created ? SLICE_LIT(",\"did_create\":true,\"positions\":[") : SLICE_LIT(",\"positions\":["));
+    for (const char *comma = ""; queue_filter_next(&r, &f); comma = ",")
+        put_number(&b, comma, queue_filter_find(q, &f)->position);
+    buf_slice(&b, SLICE_LIT("]}"));
+    const struct queue_reply reply = {
+        .ticket = q->reader.ticket, .name = spec->name, .to = to, .data = buf_view(&b)};
+    if (b.failed)
+        refuse(t, to, UNAVAILABLE, "out of memory", 0);
+    else if (q->written <= stream_visible(t->stream))
+        send_reply(t, &reply);
+    else
+        reply_later(t, &t->term.replies, &reply);
+    buf_free(&b);
+}
+
+static void open_queue(struct queues *t, const struct queue_spec *spec, slice to, bool creates)
+{
+    struct queue_link *link = spec->inbox.len > 0 ? hear_from(t, spec->inbox) : NULL;
+    struct queue *q = link != NULL || spec->inbox.len == 0 ? queue_slot(t, spec->name) : NULL;
+    if (q == NULL) {
+        refuse(t, to, UNAVAILABLE, "out of memory", 0);
+        return;
+    }
+    if (creates)
+        queue_clear(t, q);
+    /* A session that opens its queue again has not thereby made progress. */
+    int64_t progress_at = q->reader.link != NULL && q->reader.link == link ? q->reader.progress_at : t->now;
+    end_reader(t, q);
+    if (queue_configure(t, q, spec))
+        queue_write(t, q);
+    if (link != NULL)
+        q->reader = (struct queue_reader){.link = link,
+                                          .ticket = ++t->last_id,
+                                          .credit = spec->credit,
+                                          .heard_at = t->now,
+                                          .progress_at = progress_at};
+    if (t->state == QUEUES_SERVING)
+        answer_open(t, q, spec, to, creates);
+    else
+        refuse(t, to, UNAVAILABLE, "the queue cannot be stored now", 0);
+}
+
+static void on_open(struct queues *t, const struct stream_message *m)
+{
+    struct queue_spec spec;
+    if (m->data.len == 0 || !queue_spec_read(m->data, &spec)) {
+        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    const struct queue *q = queue_find(t, spec.name);
+    bool creates = q == NULL || q->session != spec.session;
+    if (spec.fence == 0) /* A server is restoring queues, so the timeout starts again. */
+        t->term.keep_until = 0;
+    if (q != NULL && spec.fence < q->fence)
+        refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
+    else if (creates && !spec.may_create)
+        refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
+    else
+        open_queue(t, &spec, m->reply, creates);
+}
+
+static void on_ack(struct queues *t, const struct stream_message *m)
+{
+    struct queue_ack ack;
+    struct queue *q = queue_ack_read(m->data, &ack) ? queue_find(t, ack.name) : NULL;
+    if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket)
+        return;
+    struct queue_reader *r = &q->reader;
+    r->heard_at = r->link->heard_at = t->now;
+    r->credit = ack.credit;
+    if (ack.floor >= r->last_in_doubt)
+        r->in_doubt = 0;
+    while (r->sent > 0 && queue_item_at(q, 0)->seq <= ack.floor) {
+        queue_pop(t, q);
+        r->progress_at = t->now;
+    }
+    if (ack.leaves)
+        go_offline(t, q);
+    else if (queue_messages(q) > r->sent)
+        queue_wake(t, q);
+}
+
+/* The deletion is written even if there is no queue, because only a write proves that this server leads. */
+static void on_delete(struct queues *t, const struct stream_message *m)
+{
+    slice name = slice_first(m->data, QUEUE_NAME);
+    struct byte_reader r = byte_reader_of(slice_from(m->data, name.len));
+    uint64_t fence = reader_left(&r) > 0 ? take_uv(&r) : UINT64_MAX;
+    struct queue *q = queue_name_is_valid(name) && !r.bad ? queue_slot(t, name) : NULL;
+    if (q == NULL) {
+        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+    } else if (!q->deleted && fence < q->fence) {
+        refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
+    } else {
+        queue_log_drops(t, q);
+        queue_clear(t, q);
+        queue_write(t, q);
+        reply_later(t, &t->term.replies,
+                    &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
+    }
+}
+
+static void on_info(struct queues *t, const struct stream_message *m)
+{
+    const struct queue *q = queue_find(t, m->data);
+    struct byte_buf b = {0};
+    if (q == NULL) {
+        refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
+        return;
+    }
+    put_number(&b, "{\"num_pending\":", queue_messages(q));
+    put_number(&b, ",\"bytes\":", queue_bytes(q));
+    put_number(&b, ",\"dropped\":", q->dropped);
+    reply_now(t, m->reply, &b);
+}
+
+static void on_ping(struct queues *t, const struct stream_message *m)
+{
+    const struct queue_link *l = queue_inbox_is_valid(m->data) ? hear_from(t, m->data) : NULL;
+    struct byte_buf b = {0};
+    if (l == NULL) {
+        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    put_number(&b, "{\"link\":", l->id);
+    if (t->term.census != QUEUES_COMPLETE)
+        put_number(&b, ",\"incomplete\":true,\"seq\":", stream_last_proposed(t->stream));
+    reply_now(t, m->reply, &b);
+}
+
+/* The link id shows that the whole pass has spoken to this leader. */
+static void on_whole(struct queues *t, const struct stream_message *m)
+{
+    struct byte_reader r = byte_reader_of(m->data);
+    uint64_t id = take_uv(&r);
+    const struct queue_link *l = r.bad ? NULL : table_get(&t->term.links, slice_make(r.p, reader_left(&r)));
+    if (l == NULL || l->id != id) {
+        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    queues_stop_keeping(t, QUEUES_COMPLETE);
+    send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
+}
+
+static void on_flush(struct queues *t, const struct stream_message *m)
+{
+    reply_later(t, &t->term.flushes,
+                &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
+}
+
+bool queues_request(struct queues *t, const struct stream_message *m, int64_t now)
+{
+    static const struct {
+        const char *name;
+        void (*serve)(struct queues *, const struct stream_message *);
+    } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete}, {"flush", on_flush},
+                 {"ping", on_ping}, {"info", on_info}, {"whole", on_whole}};
+    if (t->state != QUEUES_SERVING)
+        return false;
+    t->now = now;
+    for (size_t i = 0; m->subject.len > sizeof t->address && i < sizeof verbs / sizeof verbs[0]; i++) {
+        if (slice_eq_str(slice_from(m->subject, sizeof t->address), verbs[i].name)) {
+            verbs[i].serve(t, m);
+            return true;
+        }
+    }
+    refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+    return true;
+}

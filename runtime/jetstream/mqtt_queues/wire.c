@@ -1,0 +1,131 @@
+#include "jetstream/mqtt_queues/wire.h"
+
+#include "account/read_rules.h"
+#include "store/store.h"
+#include <midge/subject.h>
+
+enum { VERSION_PLAIN = 1, VERSION_RULES = 2 };
+enum { FLAG_PARENT = 1, FLAG_PAUSED = 2, FLAG_POSITION = 4, FLAG_RESUMES = 8, FLAG_RESTRICTED = 16 };
+
+static void put_text(struct byte_buf *b, slice text)
+{
+    buf_uv(b, text.len);
+    buf_slice(b, text);
+}
+
+static slice take_text(struct byte_reader *r)
+{
+    return take_bytes(r, take_uv(r));
+}
+
+static bool is_alphanumeric(slice text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t b = text.ptr[i];
+        if ((b < '0' || b > '9') && ((b | 0x20) < 'a' || (b | 0x20) > 'z'))
+            return false;
+    }
+    return text.len > 0;
+}
+
+bool queue_name_is_valid(slice name)
+{
+    return name.len == QUEUE_NAME && is_alphanumeric(name);
+}
+
+bool queue_inbox_is_valid(slice inbox)
+{
+    return inbox.len <= QUEUE_INBOX_MAX && slice_starts(inbox, SLICE_LIT(QUEUES_INBOX)) &&
+           is_alphanumeric(slice_from(inbox, sizeof QUEUES_INBOX - 1));
+}
+
+void queue_spec_write(struct byte_buf *b, const struct queue_spec *s)
+{
+    buf_u8(b, s->rules.len > 0 ? VERSION_RULES : VERSION_PLAIN);
+    buf_slice(b, s->name);
+    put_text(b, slice_first(s->label, QUEUE_LABEL_MAX));
+    buf_uv(b, s->session);
+    buf_uv(b, s->fence);
+    buf_uv(b, s->dropped);
+    buf_u8(b, s->may_create);
+    put_text(b, s->inbox);
+    buf_uv(b, s->credit.messages);
+    buf_uv(b, s->credit.bytes);
+    if (s->rules.len > 0)
+        put_text(b, s->rules);
+}
+
+void queue_filter_write(struct byte_buf *b, const struct queue_filter_spec *f)
+{
+    buf_u8(b, (uint8_t)((f->parent ? FLAG_PARENT : 0) | (f->paused ? FLAG_PAUSED : 0) |
+                        (f->has_position ? FLAG_POSITION : 0) | (f->resumes ? FLAG_RESUMES : 0) |
+                        (f->restricted ? FLAG_RESTRICTED : 0)));
+    buf_uv(b, f->has_position || f->resumes ? f->position : 0);
+    put_text(b, f->subject);
+}
+
+bool queue_filter_next(struct byte_reader *r, struct queue_filter_spec *f)
+{
+    if (reader_left(r) == 0)
+        return false;
+    uint8_t flags = take_u8(r);
+    f->parent = flags & FLAG_PARENT;
+    f->paused = flags & FLAG_PAUSED;
+    f->has_position = flags & FLAG_POSITION;
+    f->resumes = flags & FLAG_RESUMES;
+    f->restricted = flags & FLAG_RESTRICTED;
+    f->position = take_uv(r);
+    f->subject = take_text(r);
+    return !r->bad;
+}
+
+bool queue_spec_read(slice bytes, struct queue_spec *s)
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    struct queue_filter_spec f;
+    uint8_t version = take_u8(&r);
+    if (version != VERSION_PLAIN && version != VERSION_RULES)
+        return false;
+    s->name = take_bytes(&r, QUEUE_NAME);
+    s->label = take_text(&r);
+    s->session = take_uv(&r);
+    s->fence = take_uv(&r);
+    s->dropped = take_uv(&r);
+    s->may_create = take_u8(&r) != 0;
+    s->inbox = take_text(&r);
+    s->credit.messages = take_uv(&r);
+    s->credit.bytes = take_uv(&r);
+    s->rules = version == VERSION_RULES ? take_text(&r) : SLICE_EMPTY;
+    s->filters = slice_make(r.p, reader_left(&r));
+    for (s->filter_count = 0; queue_filter_next(&r, &f); s->filter_count++) {
+        if (!codec_subject_is_subscription(f.subject) || f.position > STORE_SEQUENCE_MAX)
+            return false;
+    }
+    return !r.bad && s->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(s->rules) &&
+           is_alphanumeric(s->name) && s->label.len <= QUEUE_LABEL_MAX && s->fence <= STORE_SEQUENCE_MAX &&
+           (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
+}
+
+void queue_ack_write(struct byte_buf *b, const struct queue_ack *a)
+{
+    buf_slice(b, a->name);
+    buf_uv(b, a->ticket);
+    buf_uv(b, a->floor);
+    buf_uv(b, a->credit.messages);
+    buf_uv(b, a->credit.bytes);
+    buf_u8(b, a->leaves);
+}
+
+bool queue_ack_read(slice bytes, struct queue_ack *a)
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    if (bytes.len < QUEUE_NAME)
+        return false;
+    a->name = take_bytes(&r, QUEUE_NAME);
+    a->ticket = take_uv(&r);
+    a->floor = take_uv(&r);
+    a->credit.messages = take_uv(&r);
+    a->credit.bytes = take_uv(&r);
+    a->leaves = take_u8(&r) != 0;
+    return !r.bad;
+}

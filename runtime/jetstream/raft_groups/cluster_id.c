@@ -1,0 +1,457 @@
+/* Keeps the meta groups of two installations apart, although their servers have the same names.
+ *
+ * The *cluster ID* names the history of a meta log, and is stored beside it (owner.h). The Go server's Raft
+ * messages have no room for it, so a server states it in a *hello*: before each vote request and append entry
+ * of the meta group, and on request. A server is *foreign* while its latest hello has another ID than ours. A
+ * server without an ID is foreign to nobody, and nobody is foreign to it.
+ *
+ *   1. The leader chooses the ID after every member has stated, in the leader's term, that it has none. If
+ *      some have one and agree, the leader takes theirs. So a leader that crashes causes no second ID.
+ *   2. A follower takes its leader's ID when it is current.
+ *   3. The vote requests and append entries of a foreign server are dropped, and it counts as offline.
+ *   4. A server with an ID comes online, and opens its streams, only after it has compared IDs.
+ *   5. A server without a quorum is *kept out* if a foreign server has a leader. That ends without a restart,
+ *      when a quorum has its ID or the foreign servers have gone.
+ *   6. An *outsider* is a server that is no member of our meta group. A foreign outsider's API requests are
+ *      dropped, because its own cluster serves them. So are those of all servers with its cluster name,
+ * unless one of them is a member.
+ *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
+ * *rival* if one of us two is blank, and the other has an ID that no member of the blank one's group has
+ * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
+ *   8. A group can have streams and no ID, because rule 1 waits for every member. So members of two founded
+ *      groups are also rivals if the groups share no member, one of the two has no ID, and one is not blank.
+ *
+ * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
+ * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
+ */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "jetstream/config/document.h"
+#include "jetstream/directory/owner.h"
+#include "raft/wire.h"
+
+#include <midge/raft.h>
+#include <stdio.h>
+
+#define HELLO_TTL (5 * RAFT_S)
+#define GRACE     RAFT_S /* for the replies to a hello; the Go server and midge 0.2.0 send none */
+
+/* The offsets in a hello. Later releases may append fields. */
+enum {
+    AT_SERVER = 0,
+    AT_ID = 8,
+    AT_LEADER = 16,
+    AT_TERM = 24,
+    AT_WANTS_REPLY = 32,
+    AT_BLANK,
+    AT_CLUSTER,
+    HELLO_SIZE = AT_CLUSTER + 8,  /* the minimum */
+    AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
+    AT_MEMBERS = AT_MEMBER_COUNT + 8,
+    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id)
+};
+
+static struct js_wire *wire_of(const struct js_cluster *c)
+{
+    return &c->wires[c->api_loop->index];
+}
+
+static struct store_root root_of(const struct js_cluster *c)
+{
+    return (struct store_root){.disk = c->options.env->disk, .dir = c->options.dir};
+}
+
+/* Returns the creation time of the oldest stream, or 0 while the cluster has none. */
+static int64_t oldest_stream(const struct js_cluster *c)
+{
+    const struct js_meta_upper *upper = c->options.meta;
+    return upper == NULL || upper->oldest_stream == NULL ? 0 : upper->oldest_stream(c->options.meta_ctx);
+}
+
+static bool is_member(const struct js_cluster *c, raft_id server)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        if (s.peers.ids[i] == server)
+            return true;
+    }
+    return false;
+}
+
+static bool is_founded(const struct js_cluster *c)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    return s.pindex > 0 && s.peers.count > 1 && is_member(c, c->self);
+}
+
+static bool is_blank(const struct js_cluster *c)
+{
+    return c->identity.id == 0 && is_founded(c) && oldest_stream(c) == 0;
+}
+
+static void send_hello(struct js_cluster *c, bool wants_reply)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    uint8_t body[HELLO_MAX] = {[AT_WANTS_REPLY] = wants_reply, [AT_BLANK] = is_blank(c)};
+    memcpy(body + AT_SERVER, &c->self, sizeof c->self);
+    memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
+    memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
+    raft_id cluster = js_peer_id(c->options.cluster);
+    memcpy(body + AT_CLUSTER, &cluster, sizeof cluster);
+    put_u64(body + AT_TERM, s.term);
+    size_t members = is_founded(c) ? s.peers.count : 0;
+    put_u64(body + AT_MEMBER_COUNT, members);
+    for (size_t i = 0; i < members; i++)
+        memcpy(body + AT_MEMBERS + i * sizeof(raft_id), &s.peers.ids[i], sizeof(raft_id));
+    js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
+                    slice_make(body, AT_MEMBERS + members * sizeof(raft_id)));
+}
+
+/* Lets the gateways refuse other IDs (gateway_identity.c). A server that is kept out serves no requests, so
+ * its clients may use the gateways of the cluster around it. */
+static void report_id(const struct js_cluster *c)
+{
+    if (c->options.identified != NULL)
+        c->options.identified(c->options.connected_ctx, c->identity.kept_out ? 0 : c->identity.id);
+}
+
+/* ---- what the others have stated ---- */
+
+/* Returns the server's latest hello, or NULL if it has expired at that time. */
+static const struct js_hello *hello_of(const struct js_cluster *c, raft_id server, int64_t now)
+{
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->server == server)
+            return h->until > now ? h : NULL;
+    }
+    return NULL;
+}
+
+/* Replaces the server's earlier hello or, in a full table, the oldest one. */
+static void keep_hello(struct js_identity *d, const struct js_hello *h)
+{
+    size_t at = 0, oldest = 0;
+    for (; at < d->count && d->hellos[at].server != h->server; at++)
+        oldest = d->hellos[at].until < d->hellos[oldest].until ? at : oldest;
+    d->count += at == d->count && at < RAFT_PEERS_MAX;
+    d->hellos[at < RAFT_PEERS_MAX ? at : oldest] = *h;
+}
+
+static bool is_foreign(const struct js_cluster *c, const struct js_hello *h)
+{
+    return h != NULL && h->id != 0 && c->identity.id != 0 && h->id != c->identity.id;
+}
+
+/* Returns true if the hello's sender and we are in founded groups that share no member. */
+static bool is_disjoint(const struct js_cluster *c, slice hello)
+{
+    uint64_t count = hello.len < AT_MEMBERS ? 0 : get_u64(hello.ptr + AT_MEMBER_COUNT);
+    if (count == 0 || count > RAFT_PEERS_MAX || hello.len < AT_MEMBERS + count * sizeof(raft_id))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (is_member(c, raft_id_of((const char *)hello.ptr + AT_MEMBERS + i * sizeof(raft_id))))
+            return false;
+    }
+    return is_founded(c);
+}
+
+/* Applies rules 7 and 8. */
+static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
+{
+    if (h != NULL && h->disjoint && (h->id == 0 || c->identity.id == 0) && !(h->blank && is_blank(c)))
+        return true;
+    if (h == NULL || (c->identity.id != 0 ? !h->blank : h->id == 0) || is_member(c, h->server))
+        return false;
+    if (c->identity.id != 0)
+        return true;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        if (c->identity.hellos[i].id == h->id && is_member(c, c->identity.hellos[i].server))
+            return false;
+    }
+    return is_blank(c);
+}
+
+static bool has_rival(const struct js_cluster *c)
+{
+    for (size_t i = 0; i < c->identity.count; i++) {
+        if (c->identity.hellos[i].until > c->api_loop->now && is_rival(c, &c->identity.hellos[i]))
+            return true;
+    }
+    return false;
+}
+
+struct census {
+    const struct js_hello *foreign; /* one with a leader, if there is one; or NULL */
+    bool quorum_agrees;             /* a quorum has stated our ID */
+    bool quorum_possible;           /* a quorum is online and not foreign */
+};
+
+static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
+{
+    const struct js_hello *foreign = NULL;
+    int64_t now = c->api_loop->now;
+    uint32_t agree = 0, possible = 0;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->until > now && is_foreign(c, h) && (foreign == NULL || h->leader != 0))
+            foreign = h;
+    }
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        const struct js_hello *h = hello_of(c, s->peers.ids[i], now);
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c), s->peers.ids[i]);
+        agree += s->peers.ids[i] == c->self || (h != NULL && h->id == c->identity.id);
+        possible += h != NULL ? !is_foreign(c, h) : p != NULL && p->online;
+    }
+    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum};
+}
+
+/* ---- agreeing on the ID ---- */
+
+/* A server that crashes before the write is durable has no ID again, which the rules allow at any time. */
+static void record(struct js_cluster *c, raft_id id)
+{
+    const struct store_root root = root_of(c);
+    char text[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(id, text);
+    enum store_rc rc =
+        owner_write_cluster_id(&root, c->options.ports[c->api_loop->index], wire_of(c)->account->name, text);
+    if (rc != STORE_OK) { /* The next hello repeats the attempt. */
+        log_limited(c->options.log, LOG_WRN, "JetStream could not record the cluster ID: %s",
+                    store_rc_text(rc));
+        return;
+    }
+    c->identity.id = id;
+    report_id(c);
+    log_inf(c->options.log, "JetStream cluster ID is %s", text);
+    send_hello(c, false);
+}
+
+/* Returns 0 while the cluster has neither a stream nor a rival. */
+static raft_id derive(const struct js_cluster *c)
+{
+    int64_t created = has_rival(c) ? env_wall_ns(c->options.env) : oldest_stream(c);
+    uint8_t bytes[8];
+    put_u64(bytes, (uint64_t)created);
+    return created == 0 ? 0 : js_peer_id(slice_make(bytes, sizeof bytes));
+}
+
+static void choose(struct js_cluster *c, const struct raft_status *s)
+{
+    raft_id id = 0;
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        const struct js_hello *h = hello_of(c, s->peers.ids[i], c->api_loop->now);
+        if (s->peers.ids[i] == c->self)
+            continue;
+        if (h == NULL || h->leader != c->self || h->term != s->term || (h->id != 0 && id != 0 && h->id != id))
+            return;
+        id = h->id != 0 ? h->id : id;
+    }
+    id = id != 0 ? id : derive(c);
+    if (id != 0)
+        record(c, id);
+}
+
+/* ---- keeping out ---- */
+
+static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign)
+{
+    const struct store_root root = root_of(c);
+    struct codec_out command = js_out();
+    char ours[OWNER_CLUSTER_ID_MAX], theirs[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(c->identity.id, ours);
+    raft_id_text(foreign->id, theirs);
+    owner_put_command(&command, &root, "make-single");
+    log_err(c->options.log,
+            JS_KEPT_OUT_TEXT ": the cluster ID is %s in the store and %s in the cluster. Correct the volume, "
+                             "store_dir or the routes, or stop the server and move its streams to this "
+                             "cluster on purpose with: %.*s",
+            ours, theirs, ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
+    free(command.ptr);
+}
+
+/* The server's name is known after its first STATSZ event. */
+static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
+{
+    const struct js_peer *p = js_peers_find(js_cluster_peers(c), h->server);
+    char ours[OWNER_CLUSTER_ID_MAX], theirs[OWNER_CLUSTER_ID_MAX];
+    raft_id_text(c->identity.id, ours);
+    raft_id_text(h->id, theirs);
+    if (p != NULL && !c->identity.kept_out)
+        log_wrn(c->options.log,
+                "JetStream ignores server \"%.*s\": its store has the cluster ID %s, and ours has %s",
+                LOG_SLICE(p->name), theirs, ours);
+    return p != NULL;
+}
+
+/* Applies rule 5. */
+static struct census review(struct js_cluster *c)
+{
+    struct js_identity *d = &c->identity;
+    const struct raft_status s = js_group_state(c->meta.group);
+    const struct census seen = take_census(c, &s);
+    bool out = seen.foreign != NULL && s.leader == 0 && !seen.quorum_agrees &&
+               (d->kept_out || seen.foreign->leader != 0);
+    if (out == d->kept_out)
+        return seen;
+    d->kept_out = out;
+    report_id(c);
+    if (out)
+        log_kept_out(c, seen.foreign);
+    else
+        log_inf(c->options.log, "JetStream is no longer kept out by servers with another cluster ID");
+    if (c->options.meta != NULL && c->options.meta->kept_out_changed != NULL)
+        c->options.meta->kept_out_changed(c->options.meta_ctx);
+    return seen;
+}
+
+bool js_cluster_is_kept_out(const struct js_cluster *c)
+{
+    return c->identity.kept_out;
+}
+
+bool js_identity_may_join(struct js_cluster *c, bool connected)
+{
+    struct js_identity *d = &c->identity;
+    if (d->id == 0 || c->meta.group == NULL)
+        return connected;
+    const struct census seen = review(c);
+    if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
+        d->join_at = c->api_loop->now + GRACE;
+    send_hello(c, !seen.quorum_agrees);
+    return connected && (seen.quorum_agrees || c->api_loop->now >= d->join_at);
+}
+
+/* ---- messages ---- */
+
+bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
+{
+    struct js_identity *d = &c->identity;
+    const char *body = (const char *)m->data.ptr;
+    if (c->meta.group == NULL || m->data.len < HELLO_SIZE)
+        return false;
+    const struct raft_status s = js_group_state(c->meta.group);
+    struct js_hello h = {.server = raft_id_of(body + AT_SERVER),
+                         .id = raft_id_of(body + AT_ID),
+                         .leader = raft_id_of(body + AT_LEADER),
+                         .cluster = raft_id_of(body + AT_CLUSTER),
+                         .term = get_u64(m->data.ptr + AT_TERM),
+                         .blank = body[AT_BLANK] != 0,
+                         .disjoint = is_disjoint(c, m->data),
+                         .until = m->came + HELLO_TTL};
+    const struct js_hello *before = hello_of(c, h.server, m->came);
+    bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
+    h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));
+    keep_hello(d, &h);
+    if (foreign || was_foreign)
+        js_peers_linked(c->peers, h.server, !foreign);
+    if (d->id == 0 && s.leading)
+        choose(c, &s);
+    else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
+             s.current)
+        record(c, h.id);
+    if (body[AT_WANTS_REPLY] != 0)
+        send_hello(c, false);
+    return d->id != 0 && s.leader == 0 && review(c).quorum_agrees;
+}
+
+static enum raft_place place_of(slice subject)
+{
+    return raft_wire_address(subject, SLICE_LIT("_meta_")).place;
+}
+
+void js_identity_precede(struct js_cluster *c, slice subject)
+{
+    enum raft_place to = place_of(subject);
+    if ((to == RAFT_TO_VOTE || to == RAFT_TO_APPEND) && (c->identity.id != 0 || is_founded(c)))
+        send_hello(c, false);
+}
+
+/* Returns the sender of a vote request or a live append entry, and otherwise 0. All other messages of the
+ * group follow from one of these. */
+static raft_id sender_of(const struct internal_msg *m)
+{
+    enum raft_place to = place_of(m->subject);
+    struct codec_raft_event vote;
+    if (to == RAFT_TO_VOTE && codec_raft_decode(CODEC_RAFT_VOTE_REQUEST, m->data, &vote))
+        return raft_id_of((const char *)vote.vote_request.candidate);
+    return to == RAFT_TO_APPEND && m->data.len >= CODEC_RAFT_ID_LEN ? raft_id_of((const char *)m->data.ptr)
+                                                                    : 0;
+}
+
+bool js_identity_admits(const struct js_cluster *c, const struct internal_msg *m)
+{
+    const struct js_hello *h = hello_of(c, sender_of(m), m->came);
+    return !c->identity.kept_out && !is_foreign(c, h) && !is_rival(c, h);
+}
+
+static bool has_member_in(const struct js_cluster *c, slice cluster)
+{
+    const struct js_peers *peers = js_cluster_peers(c);
+    for (size_t i = 0; i < peers->count; i++) {
+        if (slice_eq(peers->list[i].cluster, cluster) && is_member(c, peers->list[i].id))
+            return true;
+    }
+    return false;
+}
+
+bool js_cluster_admits_request(const struct js_cluster *c, slice origin, slice cluster,
+                               const struct internal_msg *m)
+{
+    if ((m->from != FROM_ROUTE && m->from != FROM_GATEWAY) || c->meta.group == NULL)
+        return true;
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->until <= m->came || !(is_foreign(c, h) || is_rival(c, h)) || is_member(c, h->server))
+            continue;
+        if (origin.len > 0 && h->server == js_peer_id(origin))
+            return false;
+        if (cluster.len > 0 && h->cluster == js_peer_id(cluster) && !has_member_in(c, cluster))
+            return false;
+        /* The system account's requests name no origin, and both clusters may have the account. */
+        if (origin.len == 0 && slice_starts(m->subject, SLICE_LIT("$JS.API.ACCOUNT."))) {
+            log_limited(
+                c->options.log, LOG_WRN,
+                "JetStream dropped a request to purge an account or move a stream, which may be for a "
+                "connected cluster with another ID. Connect to the meta leader to send it");
+            return false;
+        }
+    }
+    return true;
+}
+
+void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
+{
+    /* Followers hear only their leader. Beside a foreign server they must know their quorum before an
+     * election. */
+    bool has_foreign = review(c).foreign != NULL;
+    if (c->identity.id != 0 ? s->leader == 0 || has_foreign : has_rival(c) || (s->leading && derive(c) != 0))
+        send_hello(c, true);
+}
+
+/* ---- lifecycle ---- */
+
+bool js_identity_open(struct js_cluster *c)
+{
+    struct js_identity *d = &c->identity;
+    struct js_wire *w = wire_of(c);
+    const struct store_root root = root_of(c);
+    char text[OWNER_CLUSTER_ID_MAX];
+    enum store_rc rc = owner_read_cluster_id(&root, w->account->name, text);
+    if (rc == STORE_OK)
+        d->id = raft_id_of(text);
+    else if (rc != STORE_NOT_FOUND)
+        log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
+                store_rc_text(rc));
+    report_id(c);
+    d->sub =
+        internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);
+    return d->sub != NULL;
+}
+
+void js_identity_close(struct js_cluster *c)
+{
+    if (c->identity.sub != NULL)
+        internal_sub_unsubscribe(&wire_of(c)->box, wire_of(c)->account, c->identity.sub);
+    c->identity.sub = NULL;
+}

@@ -1,0 +1,248 @@
+/* manager.h: the Raft group manager of a clustered server. It opens the groups of streams and consumers, runs
+ * the meta group, and carries their traffic on $NRG.* subjects.
+ *
+ * A group is a struct raft_group (raft/shard.h; see also raft/node.h and raft/raft.h). It stays on one
+ * loop, that of its stream, where its callbacks (struct raft_upper) run. Its user proposes with
+ * raft_group_propose and ends it with raft_group_close.
+ *
+ * The callbacks run inside calls to the group. They may call only js_group_applied, and must defer other
+ * work to a later turn (net_post). Every index of the log is applied once and in order, possibly with no
+ * entries, and the user must report each with js_group_applied.
+ *
+ * A group's files are in <store>/jetstream/<system account>/_js_/<group>/. A memory group has such a
+ * directory too, but no log in it.
+ *
+ * Each function names its thread: [any] is any loop of the server, [shard] is the group's loop, and [API
+ * loop] is the last loop, which runs the JetStream API and the meta group. A `loop` argument is the index
+ * of a loop. */
+#ifndef JETSTREAM_CLUSTER_MANAGER_H
+#define JETSTREAM_CLUSTER_MANAGER_H
+
+#include "jetstream/raft_groups/peers.h"
+#include "raft/shard.h"
+
+struct account;
+struct codec_json_writer;
+struct js_cluster;
+struct js_failure;
+struct js_step_down_request;
+
+/* ---- groups ---- */
+
+struct js_group_config {
+    slice name;           /* from the assignment, such as "S-R3F-iVyzGNSn" */
+    slice account;        /* the stream's account, which may carry the group's traffic */
+    bool memory;          /* the log is kept in memory */
+    const raft_id *peers; /* from the assignment, including this server */
+    size_t peer_count;
+    bool fresh;                     /* newly assigned, not recovered at startup: an empty log is no loss */
+    bool preferred;                 /* chosen as the first leader, so it campaigns at once */
+    bool learner;                   /* joins a group that has data, and does not vote until it is a member */
+    const struct raft_upper *upper; /* copied */
+    void *ctx;
+};
+
+/* [shard] Opens and starts a group on that loop, and blocks on the disk. It sets *out before it applies
+ * the entries that are already committed, inside this call. Returns 0 or -errno. */
+int js_group_open(struct js_cluster *, unsigned loop, const struct js_group_config *,
+                  struct raft_group **out);
+
+/* [shard] Returns whether a group of that loop was closed and still has its files open. */
+bool js_cluster_is_closing_groups(const struct js_cluster *, unsigned loop);
+
+/* [shard] Gets the group's Raft status. */
+static inline void js_group_status(const struct raft_group *g, struct raft_status *out)
+{
+    raft_get_status(raft_node_raft(raft_group_node(g)), out);
+}
+/* [shard] Returns the same status by value. */
+static inline struct raft_status js_group_state(const struct raft_group *g)
+{
+    struct raft_status s;
+    js_group_status(g, &s);
+    return s;
+}
+/* Returns whether the status lists that server as a member. */
+static inline bool js_group_has_member(const struct raft_status *s, raft_id id)
+{
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        if (s->peers.ids[i] == id)
+            return true;
+    }
+    return false;
+}
+/* [shard] Returns true if another server is known to lead the group. Returns false for NULL. */
+static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
+{
+    struct raft_status s;
+    if (g == NULL)
+        return false;
+    js_group_status(g, &s);
+    return s.leader != 0 && s.role != RAFT_LEADER;
+}
+/* [shard] Returns true if another server leads the group and has sent something recently, so that it can
+ * be expected to reply to requests. */
+bool js_group_has_live_leader(const struct raft_group *);
+enum { JS_HEALTH_TEXT = 512 };
+/* [shard] Returns NULL if the replica is healthy, or an error for health checks, which may lie in `text`. */
+const char *js_group_health_error(const struct js_cluster *, const struct raft_group *,
+                                  char text[JS_HEALTH_TEXT]);
+/* [shard] Logs for which members the group waits, at RAFT_NOTE_WAITING. `stream` is empty for the meta group,
+ * and `consumer` unless it is a consumer's group. */
+void js_group_log_waiting(const struct js_cluster *, const struct raft_group *, slice account, slice stream,
+                          slice consumer);
+/* [shard] Reports that entries up to `processed` were handled, and that a snapshot would include those up
+ * to `applied`. */
+static inline void js_group_applied(struct raft_group *g, uint64_t processed, uint64_t applied)
+{
+    raft_node_applied(raft_group_node(g), raft_group_now(g), processed, applied);
+}
+/* [shard] Saves `state` as the snapshot at the applied index and compacts the log. With `force` it does so
+ * even while other members are catching up. */
+static inline enum raft_rc js_group_snapshot(struct raft_group *g, slice state, bool force)
+{
+    return raft_node_snapshot(raft_group_node(g), raft_group_now(g), state, force);
+}
+/* [shard] Passes an event to the group, such as RAFT_EV_ADD_PEER or RAFT_EV_PAUSE, and fills in its time. */
+static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_event e)
+{
+    e.now = raft_group_now(g);
+    return raft_node_event(raft_group_node(g), &e, NULL);
+}
+/* [shard] Returns the account that carries the group's traffic. It is valid until the accounts change. */
+struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
+/* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best one that is online. */
+enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
+/* [shard] Transfers leadership to a peer that matches the request's placement. Returns false with the failure
+ * if there is no such peer, or Raft refuses. */
+bool js_group_step_down_as(struct js_cluster *, struct raft_group *, const struct js_step_down_request *,
+                           struct js_failure *);
+
+/* [shard] Writes the `replicas` array of an info reply, sorted by name, and returns its length. It omits
+ * this server unless `all` is set or the group has no leader. */
+size_t js_group_put_replicas(const struct js_cluster *, const struct raft_group *, bool all,
+                             struct codec_json_writer *);
+
+/* [shard] Writes the fields `system_account` and `traffic_account` into an open JSON object. */
+void js_group_put_traffic(const struct js_cluster *, const struct raft_group *, struct codec_json_writer *);
+
+/* [shard] Writes the group's JSON object for /raftz. */
+void js_group_put(const struct js_cluster *, const struct raft_group *, struct codec_json_writer *);
+/* [any] Returns the number of Raft groups on this server, including the meta group. */
+unsigned js_cluster_groups(const struct js_cluster *);
+
+/* [shard] Reserves a share of the loop's budget for checking message files in the background. Returns the
+ * monotonic time at which so many bytes may be read. */
+int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t bytes);
+
+/* ---- clocks ---- */
+
+struct js_cluster_time {
+    int64_t offset; /* from this server's monotonic clock */
+    bool known;     /* false after a step of the wall clock, until the peers have confirmed or disputed it */
+};
+/* [any] Returns the time of replicated streams, given the offset of this server's wall clock. That is its own
+ * time, unless a majority of the servers has another. The cluster may be NULL. */
+struct js_cluster_time js_cluster_time(const struct js_cluster *, int64_t own);
+
+/* [shard] Returns whether the wall clocks of a quorum of the group are within 10 s of the one that is
+ * `offset` ahead of this server's monotonic clock. A peer whose clock is unknown does not count. */
+bool js_cluster_quorum_agrees_on_time(const struct js_cluster *, const struct raft_group *, int64_t offset);
+/* [API loop] Returns how far this server's wall clock is ahead of the median of the online servers, in ns. */
+int64_t js_cluster_clock_ahead(const struct js_cluster *);
+
+/* ---- servers ---- */
+
+/* [shard] Returns whether a quorum of the group's members is online, as far as this server knows. */
+bool js_cluster_quorum_is_online(const struct js_cluster *, const struct raft_group *);
+/* [any] Returns the current table of servers. It is valid until the end of the loop's turn. */
+const struct js_peers *js_cluster_peers(const struct js_cluster *);
+/* [any] Returns this server's id. */
+raft_id js_cluster_self(const struct js_cluster *);
+
+/* ---- the meta group ---- */
+
+/* The callbacks of the meta group's user. They run on the API loop. */
+struct js_meta_upper {
+    struct raft_upper raft;
+    /* Reports that a server has come online, gone offline, or become eligible for placement. May be NULL. */
+    void (*peers_changed)(void *ctx);
+    /* Returns the earliest creation time of the committed streams, or 0 if there are none. May be NULL. */
+    int64_t (*oldest_stream)(void *ctx);
+    /* Reports a change of js_cluster_is_kept_out. May be NULL. */
+    void (*kept_out_changed)(void *ctx);
+};
+
+/* [API loop] Returns the meta group, or NULL if it is not open. */
+struct raft_group *js_cluster_meta(const struct js_cluster *);
+/* [API loop] Returns NULL if this server is current with the meta leader, or else an error that begins with
+ * the Go server's text and may lie in `text`. */
+const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEALTH_TEXT]);
+/* [API loop] Returns whether the store belongs to another cluster than the one around this server, which must
+ * then run no streams and serve no requests. */
+bool js_cluster_is_kept_out(const struct js_cluster *);
+/* [API loop] Returns false if an API request is for a connected cluster with another ID. `origin` and
+ * `cluster` name the server at which it entered, or are empty. */
+struct internal_msg;
+bool js_cluster_admits_request(const struct js_cluster *, slice origin, slice cluster,
+                               const struct internal_msg *);
+/* [API loop] Returns true if this server leads the meta group. */
+bool js_cluster_leads(const struct js_cluster *);
+/* [API loop] Writes the fields of `meta_cluster` in jsz, or of `meta` in statsz, into an open JSON object.
+ * The meta group must be open. */
+void js_cluster_put_meta(const struct js_cluster *, struct codec_json_writer *);
+
+/* ---- lifecycle, for node/ ---- */
+
+struct js_cluster_options {
+    struct env *env;
+    struct log *log;
+    struct net_loops *loops;
+    struct delivery_host *delivery;
+    const struct accounts_ref *accounts;
+    const char *dir;                   /* <store>/jetstream */
+    struct storage_port *const *ports; /* indexed by loop */
+    const struct raft_log_keys *keys;  /* NULL: logs are not encrypted; must outlive the manager */
+    slice server, cluster, domain;     /* names */
+    /* [API loop] Returns true if a connection to another server exists. Groups neither vote nor campaign
+     * before that. */
+    bool (*connected)(void *ctx);
+    void *connected_ctx;
+    /* [API loop] Reports the cluster ID, or 0 while the server is kept out. It gets connected_ctx, and may be
+     * NULL. */
+    void (*identified)(void *ctx, uint64_t id);
+    /* This server is a leaf node whose hub may share its JetStream domain. It does not campaign for the
+     * meta group until js_cluster_joins has found that the hub is separate. */
+    bool has_hub;
+    const struct js_meta_upper *meta; /* NULL: the meta group's entries are stored but ignored */
+    void *meta_ctx;
+    /* [each loop] Reports that js_cluster_time is known again after a step. It gets meta_ctx, and may be
+     * NULL. */
+    void (*time_is_known)(struct net_loop *, void *ctx);
+};
+
+/* Creates the manager and copies the strings of the options. Returns NULL on allocation failure. */
+struct js_cluster *js_cluster_new(const struct js_cluster_options *);
+/* [each loop] Prepares the loop for groups. Call it there before any other function. Returns false if
+ * there is no system account. */
+bool js_cluster_begin(struct js_cluster *, unsigned loop);
+/* [API loop] Subscribes to the other servers' events and opens the meta group. Call it after the store
+ * directory has been recovered. `expected` is the initial size of a new meta group. Returns 0 or -errno. */
+int js_cluster_start(struct js_cluster *, unsigned expected);
+/* [each loop] Chooses the traffic account of the loop's groups again, after the accounts have changed. */
+void js_cluster_reloaded(struct js_cluster *, unsigned loop);
+/* [any] Reports that the first connection to that server was established (`there`), or that the last one
+ * has closed. */
+void js_cluster_linked(struct js_cluster *, slice server_name, bool there);
+/* [any] Reports a connection to a hub. Returns true if this server joins the hub's meta group. A server
+ * that has once been independent stays so, because it has assignments of its own. */
+bool js_cluster_joins(struct js_cluster *, bool same_domain);
+/* [each loop] Transfers the leadership of the loop's groups. Call it before a shutdown, while connections
+ * still work. */
+void js_cluster_leave(struct js_cluster *, unsigned loop);
+/* [each loop] Closes the loop's groups when the loop ends, and waits for the disk. */
+void js_cluster_stop(struct js_cluster *, unsigned loop);
+/* Frees the manager after all loops have ended. */
+void js_cluster_free(struct js_cluster *);
+
+#endif

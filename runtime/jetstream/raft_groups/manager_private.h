@@ -1,0 +1,271 @@
+/* manager_private.h: the state of the Raft group manager and the functions that its source files share.
+ * Private to this directory. manager.h defines the thread marks; [its loop] is the loop of the transport or
+ * group that is passed. */
+#ifndef JETSTREAM_CLUSTER_MANAGER_PRIVATE_H
+#define JETSTREAM_CLUSTER_MANAGER_PRIVATE_H
+
+#include "base/log.h"
+#include "base/table.h"
+#include "delivery/internal_sub.h"
+#include "jetstream/raft_groups/manager.h"
+#include "raft/log.h"
+#include <midge/json.h>
+
+/* ---- transport.c: the transport of one loop's groups, over $NRG subjects ---- */
+
+enum { WIRE_BUCKETS = 1024 };
+
+struct group_sub; /* a subscription of a group */
+struct traffic;   /* a group and the account that carries its traffic (traffic_account.c) */
+
+struct js_group_load;
+
+struct js_wire {
+    struct internal_sub box; /* first */
+    struct js_cluster *cluster;
+    struct delivery *delivery;
+    struct account *account;       /* a reference to the system account */
+    struct group_sub *subs;        /* indexed by the tag of their messages */
+    uint32_t count, free;          /* the size of that array, and its first unused slot */
+    uint32_t groups[WIRE_BUCKETS]; /* by hash of the group: its first subscription */
+    struct table traffics;         /* keyed by the group's address; the meta group has none */
+    struct raft_group **offline;   /* groups that were opened before the server was online */
+    size_t offline_count, offline_cap;
+    bool open;
+    int64_t read_through;          /* the arrival time of the last message that was read */
+    struct js_group_load *offered; /* see js_group_load_offer; may be NULL */
+    int64_t scrub_free_at;         /* see js_cluster_reserve_scrub */
+};
+
+extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */
+
+/* [its loop] Opens the transport. Returns false if there is no system account. */
+bool js_wire_open(struct js_wire *, struct js_cluster *, unsigned loop);
+/* Call the first on the transport's loop when it ends, and the second after all loops have ended. */
+void js_wire_close(struct js_wire *);
+void js_wire_free(struct js_wire *);
+/* [its loop] Publishes a message that this transport does not receive itself. */
+void js_wire_publish(struct js_wire *, struct account *, slice subject, slice reply, slice body);
+/* [its loop] Lets the group vote and campaign, at once or when the server comes online. */
+void js_wire_join(struct js_wire *, struct raft_group *);
+/* [its loop] Releases the groups that waited for the server to come online. */
+void js_wire_online(struct js_wire *);
+
+/* ---- group_info.c ---- */
+
+/* [shard] Returns `error`, or if this server has lost its vote in the group, `text` with that error and the
+ * members for which it waits. */
+const char *js_group_explain(const struct js_cluster *, const struct raft_group *, const char *error,
+                             char text[JS_HEALTH_TEXT]);
+
+/* ---- traffic_account.c: which account carries a group's traffic ---- */
+
+/* Allocates the record for a group whose stream belongs to the account `owner`. Returns NULL on allocation
+ * failure. */
+struct traffic *js_traffic_new(slice owner);
+/* [its loop] Attaches the record to the group, takes ownership of it, and chooses the account. */
+void js_traffic_attach(struct js_wire *, struct traffic *, struct raft_group *);
+/* [its loop] Frees the group's record, if it has one. */
+void js_traffic_detach(struct js_wire *, const struct raft_group *);
+/* [its loop] Returns the account that carries the group's traffic. */
+struct account *js_wire_account(const struct js_wire *, const struct raft_group *);
+/* [any] Makes all loops choose their groups' accounts again, after a server's capabilities have changed. */
+void js_traffic_recheck(struct js_cluster *);
+
+/* ---- peers.c: the table of servers ---- */
+
+struct peer_table;
+
+/* Creates a table that contains only this server. Returns NULL on allocation failure. */
+struct peer_table *js_peers_new(struct js_cluster *);
+/* [API loop] Subscribes to the servers' events. Returns false on allocation failure; some subscriptions
+ * may exist then. */
+bool js_peers_listen(struct peer_table *, struct account *system);
+void js_peers_close(struct peer_table *); /* [API loop] Unsubscribes. */
+/* Frees the table after all loops have ended. */
+void js_peers_free(struct peer_table *);
+/* [any] Returns the current version of the table, which is valid until the end of the turn. */
+const struct js_peers *js_peers_now(const struct peer_table *);
+/* [API loop] Marks a known server as online or offline, because its connection was established or closed. */
+void js_peers_linked(struct peer_table *, raft_id, bool there);
+
+/* A server's parsed STATSZ, SHUTDOWN or LAMEDUCK event (peer_event.c). */
+struct peer_event {
+    struct epoch_node dead; /* retired through the epoch, because other loops read its strings */
+    struct event_document {
+        void *memory;
+        struct event_server {
+            slice name, id, cluster, domain, version, time;
+            struct codec_json_strings tags;
+            bool jetstream;
+            uint64_t flags;
+        } server;
+        struct event_stats {
+            bool has_jetstream;
+            struct event_jetstream {
+                bool has_config, has_stats;
+                struct event_config {
+                    int64_t max_memory, max_storage;
+                } config;
+                struct event_usage {
+                    uint64_t memory, storage, reserved_memory, reserved_storage, ha_assets;
+                    struct event_api {
+                        uint64_t level;
+                    } api;
+                } stats;
+                struct event_limits {
+                    int64_t max_ha_assets;
+                } limits;
+            } jetstream;
+        } stats;
+    } doc;
+};
+/* Parses an event. `bare` means that the JSON is only the server object, as in SHUTDOWN and LAMEDUCK.
+ * Returns NULL if it is invalid or an allocation fails. */
+struct peer_event *peer_event_read(slice json, bool bare);
+void peer_event_free(struct peer_event *);
+/* Fills in a struct js_peer whose strings point into the event. `now` is the monotonic clock. */
+void peer_event_to_peer(const struct peer_event *, int64_t now, struct js_peer *out);
+
+/* ---- peer_clocks.c: this server's wall clock against its peers'; all on the API loop ---- */
+
+struct js_clocks {
+    int64_t ahead;             /* of the median of the online servers, in ns */
+    unsigned differing_checks; /* in a row */
+    /* [any] Offsets from the monotonic clock: the time of the replicated streams, and this server's wall
+     * clock when that was chosen. */
+    _Atomic int64_t chosen, checked;
+};
+/* Gives the replicated streams this server's time. Call it before they start. */
+void js_clocks_trust_own(struct js_cluster *);
+/* Compares the clocks, logs a change of the result, and hands over the groups while this server's clock is
+ * wrong. Call it once a second. */
+void js_clocks_check(struct js_cluster *);
+/* Returns whether several checks in a row have found this server's clock far from the median, or from
+ * those of at least half of the servers. */
+bool js_clocks_differ(const struct js_cluster *);
+
+/* ---- meta_group.c: the meta group; all on the API loop ---- */
+
+struct js_meta_group {
+    struct raft_group *group;
+    struct net_timer watch;      /* fires once a second */
+    struct net_task leader_task; /* handles a change of leader outside the Raft callback */
+    bool leader_task_posted;
+    raft_id leader;            /* the leader that was last logged */
+    bool led;                  /* `leader` and `leads` are valid */
+    bool leads;                /* this server leads */
+    struct net_timer campaign; /* for the first election */
+    unsigned campaigns;
+    bool boots; /* the group had no files at startup */
+    int64_t size_checked;
+    uint64_t saved;   /* index of the last snapshot */
+    int64_t saved_at; /* its Unix time in ns, if it was saved since startup */
+};
+/* Opens or bootstraps the meta group. Returns 0 or -errno. */
+int js_meta_open(struct js_cluster *, unsigned expected);
+/* Requests the other servers' statistics, and starts the first election of a new group. Call it when the
+ * server comes online. */
+void js_meta_online(struct js_cluster *);
+/* Requests a STATSZ event from every server. */
+void js_meta_request_statsz(const struct js_cluster *);
+/* Sends a heartbeat, so that a leader adds a new server to the group at once. */
+void js_meta_heartbeat(struct js_cluster *);
+void js_meta_close(struct js_cluster *);
+/* Schedules a few quick campaigns, which stop once the group has had a leader. */
+void js_meta_campaign(struct js_cluster *);
+
+/* ---- leaf_hub.c: whether a leaf node belongs to its hub's meta group ---- */
+
+struct js_hub {
+    atomic_int known;     /* an enum hub of leaf_hub.c */
+    atomic_bool unsaved;  /* `known` is not on disk yet */
+    struct net_task free; /* lets this server campaign, once the hub is known to be separate */
+    struct net_task joined;
+};
+/* Loads what earlier runs have learned about the hub. */
+void js_hub_open(struct js_cluster *);
+/* [API loop] Saves what is known of the hub, if that has changed. It is called before each message of the
+ * meta group is handled. */
+void js_hub_save(struct js_cluster *);
+/* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
+bool js_hub_leads(const struct js_cluster *);
+
+/* ---- cluster_id.c: keeps out the stores of other installations; all on the API loop ---- */
+
+/* Hellos share the queue of the meta group's messages, which keeps their order. */
+#define JS_HELLO_SUBJECT "$NRG.ID._meta_"
+#define JS_HELLO_TAG     UINT32_MAX
+#define JS_KEPT_OUT_TEXT "JetStream is disabled, because the store belongs to another cluster"
+
+struct js_hello {
+    raft_id server, id, leader; /* 0: the server has no ID, or no leader */
+    raft_id cluster;            /* the hash of its cluster's name */
+    uint64_t term;
+    int64_t until; /* monotonic */
+    bool blank;    /* the server has neither an ID nor a stream */
+    bool logged;
+    bool disjoint; /* its meta group and ours share no member */
+};
+struct js_identity {
+    raft_id id; /* eight characters, like a server's; 0: none yet */
+    bool kept_out;
+    int64_t join_at; /* when this server comes online although no quorum has stated its ID */
+    struct sub *sub;
+    struct js_hello hellos[RAFT_PEERS_MAX];
+    size_t count;
+};
+/* Reads the ID and subscribes, before the meta group opens. Returns false on allocation failure. */
+bool js_identity_open(struct js_cluster *);
+void js_identity_close(struct js_cluster *);
+/* Returns whether this server may come online, and otherwise requests the others' IDs. */
+bool js_identity_may_join(struct js_cluster *, bool connected);
+/* Handles a hello. Returns true if this server has no leader, and a quorum has stated its ID. */
+bool js_identity_receive(struct js_cluster *, const struct internal_msg *);
+/* Sends a hello if the meta group's next message, on that subject, needs one. */
+void js_identity_precede(struct js_cluster *, slice subject);
+/* Returns whether the meta group may receive the message. */
+bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
+/* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
+void js_identity_tick(struct js_cluster *, const struct raft_status *);
+
+/* ---- manager.c ---- */
+
+struct js_cluster {
+    struct js_cluster_options options; /* its strings are in `arena` */
+    struct arena *arena;
+    raft_id self;
+    struct net_loop *api_loop;
+    struct js_wire *wires; /* indexed by loop */
+    struct raft_shard **shards;
+    unsigned count;
+    struct peer_table *peers;
+    struct js_meta_group meta;
+    struct js_hub hub;
+    struct js_identity identity;
+    struct js_clocks clocks;
+    atomic_bool online;        /* another server has been connected, so groups may vote */
+    atomic_bool parent_synced; /* the parent directory of the groups has been fsynced */
+    struct net_timer look;
+};
+
+/* [API loop] Checks in the next turn whether this server can come online, unless it is. */
+void js_cluster_look_now(struct js_cluster *);
+/* Converts a group's configuration to that of its Raft node. The result points into the argument. */
+struct raft_node_config js_group_node_config(const struct js_group_config *);
+/* [that loop] Completes the configuration with the server's settings, and writes the group's directory
+ * into `dir`. Returns 0 or -errno. */
+int js_cluster_configure_group(const struct js_cluster *, unsigned loop, struct raft_node_config *,
+                               char dir[DISK_PATH_MAX]);
+/* [any] Creates the parent of a group's directory, and blocks on the disk. Returns 0 or -errno. */
+int js_cluster_make_group_parent(struct js_cluster *, const char *dir);
+/* [its loop] Takes the node that group_load.c offers for the group, or sets *node to NULL. Returns the
+ * load's error, or 0. */
+int js_group_load_take(struct js_wire *, slice group, struct raft_node **node);
+
+/* Opens a group for js_group_open, or the meta group, whose traffic record is NULL. The caller keeps the
+ * record on failure. Returns 0 or -errno. */
+int js_cluster_open_group(struct js_cluster *, unsigned loop, struct raft_node_config *,
+                          const struct raft_upper *, void *ctx, struct traffic *, struct raft_group **out);
+
+#endif

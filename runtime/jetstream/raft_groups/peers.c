@@ -1,0 +1,348 @@
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "base/container_of.h"
+#include "store/format/hash.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECOND      INT64_C(1000000000)
+#define CHECK_EVERY (90 * SECOND)
+#define SILENT      (150 * SECOND) /* then it is gone */
+
+enum {
+    LETTERS_MAX = 16384,
+    PEERS_MAX = 4096, /* more are not remembered */
+};
+#define LETTERS_BYTES ((size_t)64 << 20)
+
+enum tag { TAG_STATS, TAG_GONE, TAG_DUCK, TAGS };
+
+/* What readers see. */
+struct shown {
+    struct epoch_node dead; /* first */
+    struct js_peers peers;
+    struct js_peer list[];
+};
+
+struct known {
+    struct js_peer peer;
+    struct peer_event *told;
+    int64_t heard;
+    bool ended; /* the process with peer.server_id has announced its shutdown */
+};
+
+struct peer_table {
+    struct internal_sub box; /* first */
+    struct js_cluster *cluster;
+    struct account *account;
+    struct sub *subs[TAGS];
+    struct net_timer check;
+    struct known *list;
+    size_t count, cap;
+    _Atomic(struct shown *) shown;
+};
+
+raft_id js_peer_id(slice server_name)
+{
+    char text[8];
+    hash_name8(server_name, text);
+    return raft_id_of(text);
+}
+
+const struct js_peer *js_peers_find(const struct js_peers *all, raft_id id)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->list[i].id == id)
+            return &all->list[i];
+    }
+    return NULL;
+}
+
+const struct js_peer *js_peers_named(const struct js_peers *all, slice name_or_id)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (slice_eq(all->list[i].name, name_or_id))
+            return &all->list[i];
+    }
+    return name_or_id.len == sizeof(raft_id) ? js_peers_find(all, raft_id_of((const char *)name_or_id.ptr))
+                                             : NULL;
+}
+
+bool js_peer_is_older(const struct js_peer *p, unsigned version)
+{
+    char text[32];
+    unsigned v[3] = {0};
+    snprintf(text, sizeof text, "%.*s", (int)p->version.len, (const char *)slice_ptr(p->version));
+    return sscanf(text, "%u.%u.%u", &v[0], &v[1], &v[2]) >= 2 &&
+           v[0] * 1000000 + v[1] * 1000 + v[2] < version;
+}
+
+const struct js_peers *js_peers_now(const struct peer_table *b)
+{
+    return &atomic_load_explicit(&b->shown, memory_order_acquire)->peers;
+}
+
+/* ---- what readers see ---- */
+
+static void free_shown(struct epoch_node *n)
+{
+    free(n);
+}
+
+static void free_told(struct epoch_node *n)
+{
+    peer_event_free(CONTAINER_OF(n, struct peer_event, dead));
+}
+
+/* false without memory: they see what was before. */
+static bool show(struct peer_table *b)
+{
+    struct epoch_reader *r = &b->cluster->api_loop->reader;
+    struct shown *s = malloc(sizeof *s + b->count * sizeof s->list[0]);
+    if (s == NULL)
+        return false;
+    for (size_t i = 0; i < b->count; i++)
+        s->list[i] = b->list[i].peer;
+    s->peers = (struct js_peers){.count = b->count, .list = s->list};
+    struct shown *old = atomic_exchange(&b->shown, s);
+    if (old != NULL)
+        epoch_retire(r, &old->dead, free_shown);
+    return true;
+}
+
+/* ---- what is known ---- */
+
+static struct known *find(struct peer_table *b, raft_id id)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        if (b->list[i].peer.id == id)
+            return &b->list[i];
+    }
+    return NULL;
+}
+
+static struct known *add(struct peer_table *b)
+{
+    if (b->count == b->cap) {
+        size_t cap = b->cap == 0 ? 8 : 2 * b->cap;
+        struct known *grown = b->count >= PEERS_MAX ? NULL : realloc(b->list, cap * sizeof *grown);
+        if (grown == NULL)
+            return NULL;
+        b->list = grown;
+        b->cap = cap;
+    }
+    b->list[b->count] = (struct known){.told = NULL};
+    return &b->list[b->count++];
+}
+
+static void notify_meta(struct peer_table *b)
+{
+    const struct js_cluster_options *o = &b->cluster->options;
+    if (o->meta != NULL && o->meta->peers_changed != NULL)
+        o->meta->peers_changed(o->meta_ctx);
+}
+
+static bool same_domain(const struct peer_table *b, slice domain)
+{
+    slice ours = b->cluster->options.domain;
+    return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
+}
+
+static void on_stats(struct peer_table *b, const struct internal_msg *l)
+{
+    struct peer_event *told = peer_event_read(l->data, false);
+    if (told == NULL || !same_domain(b, told->doc.server.domain)) {
+        if (told != NULL)
+            peer_event_free(told);
+        return;
+    }
+    struct js_peer peer;
+    peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
+    peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
+    struct known *k = find(b, peer.id);
+    if (k != NULL && k->ended && slice_eq(k->peer.server_id, peer.server_id)) {
+        peer_event_free(told);
+        return;
+    }
+    /* The Go server and release 0.3.0 announce lame duck mode only by their event. */
+    peer.lame_duck |= k != NULL && k->peer.lame_duck && slice_eq(k->peer.server_id, peer.server_id);
+    bool news = k == NULL || k->peer.lame_duck != peer.lame_duck || k->peer.selectable != peer.selectable ||
+                !k->peer.online;
+    bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
+    if (k == NULL && (k = add(b)) == NULL) {
+        peer_event_free(told);
+        return;
+    }
+    struct known before = *k;
+    *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
+    if (!show(b)) { /* what readers may still see has to stay */
+        *k = before;
+        b->count -= before.peer.id == 0;
+        peer_event_free(told);
+        return;
+    }
+    if (before.told != NULL)
+        epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_told);
+    if (other_traffic)
+        js_traffic_recheck(b->cluster);
+    if (news) {
+        notify_meta(b);
+        js_meta_heartbeat(b->cluster);
+    }
+}
+
+static void set_offline(struct peer_table *b, struct known *k)
+{
+    if (k == NULL || !k->peer.online || k->peer.id == b->cluster->self)
+        return;
+    k->peer.online = false;
+    if (show(b))
+        notify_meta(b);
+    else
+        k->peer.online = true; /* its silence tells it later */
+}
+
+void js_peers_linked(struct peer_table *b, raft_id id, bool there)
+{
+    struct known *k = find(b, id);
+    if (!there) {
+        set_offline(b, k);
+    } else if (k != NULL && !k->peer.online) {
+        k->peer.online = true;
+        k->peer.lame_duck &= !k->ended;
+        k->ended = false;
+        k->heard = b->cluster->api_loop->now;
+        if (show(b))
+            notify_meta(b);
+        else
+            k->peer.online = false; /* its statistics tell it later */
+    }
+}
+
+static void on_gone(struct peer_table *b, const struct internal_msg *l)
+{
+    struct peer_event *told = peer_event_read(l->data, true);
+    if (told == NULL)
+        return;
+    struct known *k = find(b, js_peer_id(told->doc.server.name));
+    if (k != NULL && l->tag == TAG_DUCK) {
+        k->peer.lame_duck = true;
+        if (show(b)) /* Otherwise the next STATSZ publishes the change. */
+            notify_meta(b);
+    } else if (k != NULL) {
+        k->ended |= slice_eq(k->peer.server_id, told->doc.server.id);
+        set_offline(b, k);
+    }
+    peer_event_free(told);
+}
+
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+{
+    struct peer_table *b = CONTAINER_OF(box, struct peer_table, box);
+    if (l->tag == TAG_STATS)
+        on_stats(b, l);
+    else
+        on_gone(b, l);
+    return true;
+}
+
+static void check(void *ctx)
+{
+    struct peer_table *b = ctx;
+    struct net_loop *api_loop = b->cluster->api_loop;
+    for (size_t i = 0; i < b->count; i++) {
+        if (api_loop->now - b->list[i].heard > SILENT)
+            set_offline(b, &b->list[i]);
+    }
+    net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
+}
+
+/* ---- life ---- */
+
+/* Ourselves, until our own statistics come by. */
+static bool add_self(struct peer_table *b)
+{
+    const struct js_cluster_options *o = &b->cluster->options;
+    struct known *k = add(b);
+    if (k == NULL)
+        return false;
+    k->peer = (struct js_peer){.id = b->cluster->self,
+                               .name = o->server,
+                               .cluster = o->cluster,
+                               .domain = o->domain,
+                               .online = true,
+                               .jetstream = true,
+                               .account_nrg = true,
+                               .mqtt_queues = true,
+                               .consumer_settings = true};
+    k->heard = env_mono_ns(o->env);
+    return true;
+}
+
+static bool listen_to_servers(struct peer_table *b)
+{
+    static const char *const subjects[TAGS] = {
+        [TAG_STATS] = "$SYS.SERVER.*.STATSZ",
+        [TAG_GONE] = "$SYS.SERVER.*.SHUTDOWN",
+        [TAG_DUCK] = "$SYS.SERVER.*.LAMEDUCK",
+    };
+    for (uint32_t i = 0; i < TAGS; i++) {
+        b->subs[i] = internal_sub_subscribe(&b->box, b->account, slice_str(subjects[i]), SLICE_EMPTY, i);
+        if (b->subs[i] == NULL)
+            return false;
+    }
+    return true;
+}
+
+struct peer_table *js_peers_new(struct js_cluster *c)
+{
+    struct peer_table *b = calloc(1, sizeof *b);
+    if (b == NULL)
+        return NULL;
+    b->cluster = c;
+    if (add_self(b) && show(b))
+        return b;
+    js_peers_free(b);
+    return NULL;
+}
+
+bool js_peers_listen(struct peer_table *b, struct account *system)
+{
+    struct net_loop *api_loop = b->cluster->api_loop;
+    b->account = account_ref(system);
+    internal_sub_init(&b->box, delivery_on(b->cluster->options.delivery, api_loop), LETTERS_MAX,
+                      LETTERS_BYTES, on_internal_msg);
+    net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
+    return listen_to_servers(b);
+}
+
+static void box_gone(struct internal_sub *box)
+{
+    (void)box; /* its memory stays until the end */
+}
+
+void js_peers_close(struct peer_table *b)
+{
+    if (b->account == NULL)
+        return;
+    net_disarm(b->cluster->api_loop, &b->check);
+    for (size_t i = 0; i < TAGS; i++) {
+        if (b->subs[i] != NULL)
+            internal_sub_unsubscribe(&b->box, b->account, b->subs[i]);
+    }
+    internal_sub_close(&b->box, box_gone);
+    account_unref(b->account, &b->cluster->api_loop->reader);
+    b->account = NULL;
+}
+
+void js_peers_free(struct peer_table *b)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        if (b->list[i].told != NULL)
+            peer_event_free(b->list[i].told);
+    }
+    free(atomic_load(&b->shown));
+    free(b->list);
+    free(b);
+}

@@ -1,0 +1,125 @@
+/* Chooses the account that carries a group's Raft traffic. That is the stream's account if it has
+ * `cluster_traffic: owner` and all members support it, and otherwise the system account (docs/spec/raft.md
+ * 2.2). All members reach the same result once they know each other. */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "account/accounts.h"
+
+#include <stdlib.h>
+
+struct traffic {
+    struct table_link link;
+    struct raft_group *group;
+    struct account *account; /* that carries it now: a reference */
+    size_t len;
+    uint8_t owner[]; /* a name */
+};
+
+struct traffic *js_traffic_new(slice owner)
+{
+    struct traffic *s = calloc(1, sizeof *s + owner.len);
+    if (s == NULL)
+        return NULL;
+    s->len = owner.len;
+    memcpy(s->owner, slice_ptr(owner), owner.len);
+    return s;
+}
+
+static struct traffic *find(const struct js_wire *w, const struct raft_group *g)
+{
+    struct table_link *link = table_first(&w->traffics, table_hash_u64(&w->traffics, (uintptr_t)g));
+    while (link != NULL && CONTAINER_OF(link, struct traffic, link)->group != g)
+        link = table_next(link);
+    return CONTAINER_OF(link, struct traffic, link);
+}
+
+struct account *js_wire_account(const struct js_wire *w, const struct raft_group *g)
+{
+    const struct traffic *s = find(w, g);
+    return s == NULL ? w->account : s->account;
+}
+
+/* Servers that were never heard of are not counted against it. */
+static bool all_can(const struct js_cluster *c, const struct raft_group *g)
+{
+    const struct js_peers *known = js_cluster_peers(c);
+    struct raft_status s;
+    js_group_status(g, &s);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_peers_find(known, s.peers.ids[i]);
+        if (p != NULL && !p->account_nrg)
+            return false;
+    }
+    return true;
+}
+
+static struct account *carrier(const struct js_wire *w, const struct traffic *s)
+{
+    const struct accounts *t = accounts_now(w->cluster->options.accounts);
+    slice owner = slice_make(s->owner, s->len);
+    const struct account_jetstream *js = t == NULL ? NULL : accounts_jetstream_of(t, owner);
+    bool own = js != NULL && js->enabled && js->owner_traffic && all_can(w->cluster, s->group);
+    return own ? accounts_find(t, owner) : w->account;
+}
+
+/* With new inboxes, so that nothing that is on its way in the other account is taken for an answer. */
+static void reconsider(struct js_wire *w, struct traffic *s)
+{
+    struct account *to = carrier(w, s), *from = s->account;
+    if (to == from || (to = account_ref(to)) == NULL)
+        return;
+    s->account = to;
+    js_group_event(s->group, (struct raft_event){.type = RAFT_EV_RESUBSCRIBE});
+    account_unref(from, &w->delivery->loop->reader);
+}
+
+void js_traffic_attach(struct js_wire *w, struct traffic *s, struct raft_group *g)
+{
+    s->group = g;
+    s->account = account_ref(w->account);
+    table_add(&w->traffics, &s->link, table_hash_u64(&w->traffics, (uintptr_t)g));
+    reconsider(w, s);
+}
+
+void js_traffic_detach(struct js_wire *w, const struct raft_group *g)
+{
+    struct traffic *s = find(w, g);
+    if (s == NULL)
+        return;
+    table_remove(&w->traffics, &s->link);
+    account_unref(s->account, &w->delivery->loop->reader);
+    free(s);
+}
+
+void js_cluster_reloaded(struct js_cluster *c, unsigned loop)
+{
+    struct js_wire *w = &c->wires[loop];
+    if (!w->open)
+        return;
+    for (struct table_link *l = table_after(&w->traffics, NULL); l != NULL; l = table_after(&w->traffics, l))
+        reconsider(w, CONTAINER_OF(l, struct traffic, link));
+}
+
+static void look_here(struct net_loop *l, void *ctx)
+{
+    js_cluster_reloaded(ctx, l->index);
+}
+
+void js_traffic_recheck(struct js_cluster *c)
+{
+    if (net_gather(c->options.loops, look_here, NULL, c) != 0)
+        log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");
+}
+
+struct account *js_group_account(const struct js_cluster *c, const struct raft_group *g)
+{
+    return js_wire_account(&c->wires[raft_group_loop(g)], g);
+}
+
+void js_group_put_traffic(const struct js_cluster *c, const struct raft_group *g, struct codec_json_writer *w)
+{
+    const struct account *a = js_group_account(c, g);
+    if (a == c->wires[raft_group_loop(g)].account)
+        codec_json_put_bool(w, "system_account", true);
+    codec_json_put_string(w, "traffic_account", a->name);
+}

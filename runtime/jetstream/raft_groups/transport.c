@@ -1,0 +1,237 @@
+/* Carries Raft traffic on $NRG subjects, usually in the system account. Each loop has one mailbox for all
+ * its groups. A message belongs to the subscription that its tag names, but only if the subjects match,
+ * because tags are reused. A group's messages are not echoed to its own server. */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "account/accounts.h"
+#include "base/container_of.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define LETTERS_MAX   ((size_t)1 << 20) /* more than that a network may lose */
+#define LETTERS_BYTES ((size_t)512 << 20)
+
+#define BACKLOG_MIN 64 /* letters */
+
+#define NONE UINT32_MAX
+
+struct group_sub {
+    struct sub *sub;         /* NULL: unused */
+    struct account *account; /* in which it hears: a reference */
+    struct raft_group *group;
+    uint32_t next; /* of those of the same hash, or unused */
+};
+
+/* The ears are not in a base/table.h: they move when their array grows, so their chains hold indexes. */
+static size_t bucket_of(const struct raft_group *g)
+{
+    uint64_t h = (uint64_t)(uintptr_t)g * UINT64_C(0x9e3779b97f4a7c15);
+    return (size_t)(h >> 54) & (WIRE_BUCKETS - 1);
+}
+
+/* ---- subscriptions ---- */
+
+static uint32_t take_unused(struct js_wire *w)
+{
+    if (w->free == NONE) {
+        uint32_t count = w->count == 0 ? 16 : 2 * w->count;
+        struct group_sub *grown = realloc(w->subs, count * sizeof *grown);
+        if (grown == NULL)
+            return NONE;
+        w->subs = grown;
+        for (; w->count < count; w->count++) {
+            grown[w->count] = (struct group_sub){.next = w->free};
+            w->free = w->count;
+        }
+    }
+    uint32_t i = w->free;
+    w->free = w->subs[i].next;
+    return i;
+}
+
+static void put_back(struct js_wire *w, uint32_t i)
+{
+    w->subs[i] = (struct group_sub){.next = w->free};
+    w->free = i;
+}
+
+static void add(struct js_wire *w, struct raft_group *g, slice subject)
+{
+    uint32_t i = take_unused(w);
+    struct account *a = i == NONE ? NULL : account_ref(js_wire_account(w, g));
+    struct sub *sub = a == NULL ? NULL : internal_sub_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
+    if (sub != NULL) {
+        uint32_t *first = &w->groups[bucket_of(g)];
+        w->subs[i] = (struct group_sub){sub, a, g, *first};
+        *first = i;
+        return;
+    }
+    log_err(w->cluster->options.log, "out of memory: a raft group is not subscribed to \"%.*s\"",
+            LOG_SLICE(subject));
+    raft_node_fail(raft_group_node(g), -ENOMEM);
+    account_unref(a, &w->delivery->loop->reader);
+    if (i != NONE)
+        put_back(w, i);
+}
+
+/* All of the group's, or (not empty) that of one subject. */
+static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
+{
+    for (uint32_t *at = &w->groups[bucket_of(g)]; *at != NONE;) {
+        uint32_t i = *at;
+        struct group_sub *e = &w->subs[i];
+        if (e->group != g || (subject.len > 0 && !slice_eq(sub_subject(e->sub), subject))) {
+            at = &e->next;
+            continue;
+        }
+        *at = e->next;
+        internal_sub_unsubscribe(&w->box, e->account, e->sub);
+        account_unref(e->account, &w->delivery->loop->reader);
+        put_back(w, i);
+    }
+}
+
+/* ---- the transport of raft/shard.h ---- */
+
+static void wire_subscribe(void *ctx, struct raft_group *g, slice subject, bool on)
+{
+    struct js_wire *w = ctx;
+    if (on)
+        add(w, g, subject);
+    else
+        drop(w, g, subject);
+}
+
+void js_wire_publish(struct js_wire *w, struct account *a, slice subject, slice reply, slice body)
+{
+    struct origin from = {.from = FROM_INTERNAL, .self = &w->box, .no_echo = true};
+    struct message_sizes sizes;
+    struct message m = {.subject = subject, .reply = reply, .data = body};
+    message_sizes(&m, &sizes);
+    delivery_publish(w->delivery, &from, a, &m);
+}
+
+static bool is_meta(const struct js_wire *w, const struct raft_group *g)
+{
+    return w->delivery->loop == w->cluster->api_loop && g == w->cluster->meta.group;
+}
+
+static void wire_send(void *ctx, struct raft_group *g, slice subject, slice reply, slice body)
+{
+    struct js_wire *w = ctx;
+    if (is_meta(w, g))
+        js_identity_precede(w->cluster, subject);
+    js_wire_publish(w, js_wire_account(w, g), subject, reply, body);
+}
+
+static void forget_offline(struct js_wire *w, const struct raft_group *g)
+{
+    for (size_t i = 0; i < w->offline_count; i++) {
+        if (w->offline[i] == g) {
+            w->offline[i] = w->offline[--w->offline_count];
+            return;
+        }
+    }
+}
+
+static void wire_forget(void *ctx, struct raft_group *g)
+{
+    drop(ctx, g, SLICE_EMPTY);
+    js_traffic_detach(ctx, g);
+    forget_offline(ctx, g);
+}
+
+/* More letters wait than a quiet shard ever has, and the last one that was read is older than `since`. */
+static bool wire_lags(void *ctx, int64_t since)
+{
+    struct js_wire *w = ctx;
+    return w->open && w->read_through < since && mailbox_count(&w->box.mail) > BACKLOG_MIN;
+}
+
+const struct raft_transport js_wire_transport = {wire_subscribe, wire_send, wire_forget, wire_lags};
+
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+{
+    struct js_wire *w = CONTAINER_OF(box, struct js_wire, box);
+    const struct group_sub *e = l->tag < w->count ? &w->subs[l->tag] : NULL;
+    w->read_through = l->came;
+    if (w->delivery->loop == w->cluster->api_loop)
+        js_hub_save(w->cluster);
+    if (l->tag == JS_HELLO_TAG && js_identity_receive(w->cluster, l))
+        js_cluster_look_now(w->cluster);
+    if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject) &&
+        (!is_meta(w, e->group) || js_identity_admits(w->cluster, l)))
+        raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
+    return true;
+}
+
+/* ---- the way to the others ---- */
+
+static void join(struct raft_group *g)
+{
+    js_group_event(g, (struct raft_event){.type = RAFT_EV_NETWORK, .on = true});
+}
+
+void js_wire_join(struct js_wire *w, struct raft_group *g)
+{
+    if (atomic_load(&w->cluster->online)) {
+        join(g);
+        return;
+    }
+    if (w->offline_count == w->offline_cap) {
+        size_t cap = w->offline_cap == 0 ? 8 : 2 * w->offline_cap;
+        struct raft_group **grown = realloc(w->offline, cap * sizeof *grown);
+        if (grown == NULL) {
+            join(g); /* too early, which costs it an election at the most */
+            return;
+        }
+        w->offline = grown;
+        w->offline_cap = cap;
+    }
+    w->offline[w->offline_count++] = g;
+}
+
+void js_wire_online(struct js_wire *w)
+{
+    while (w->offline_count > 0)
+        join(w->offline[--w->offline_count]);
+}
+
+/* ---- life ---- */
+
+bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
+{
+    struct account *system = accounts_system(accounts_now(c->options.accounts));
+    w->cluster = c;
+    w->delivery = delivery_on(c->options.delivery, &c->options.loops->loops[loop]);
+    w->free = NONE;
+    for (size_t i = 0; i < WIRE_BUCKETS; i++)
+        w->groups[i] = NONE;
+    if (system == NULL)
+        return false;
+    w->account = account_ref(system);
+    internal_sub_init(&w->box, w->delivery, LETTERS_MAX, LETTERS_BYTES, on_internal_msg);
+    w->open = true;
+    return true;
+}
+
+static void box_gone(struct internal_sub *box)
+{
+    (void)box; /* its memory stays until the end */
+}
+
+void js_wire_close(struct js_wire *w)
+{
+    if (!w->open)
+        return;
+    w->open = false;
+    internal_sub_close(&w->box, box_gone);
+    account_unref(w->account, &w->delivery->loop->reader);
+}
+
+void js_wire_free(struct js_wire *w)
+{
+    free(w->subs);
+    free(w->offline);
+}
