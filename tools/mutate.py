@@ -7,7 +7,7 @@ dropped. All are compiled into one copy of HEAD in build/mutate, and the variabl
 A first run of the gate, with none on, records which test reaches which mutation. Then each test, the quickest first,
 runs with all surviving mutations that it reaches. After a failure the set is halved, so a mutation counts as caught
 only if a test fails with that one alone. The log names the test, and ends with the survivors. A test that takes
-four times as long as in the first run counts as hanging, so the machine's load must not rise meanwhile.
+four times as long as in the first run counts as hanging, if it then passes in half that limit without the mutation.
 """
 import argparse
 import concurrent.futures
@@ -118,11 +118,14 @@ class Trial:
 
     def hunt(self, test: str, suspects: set[int]) -> None:
         numbers = sorted(suspects & self.alive)
-        if not numbers or self.passes(test, 10 + 4 * self.seconds[test], MUTANTS="".join(f"[{n}]" for n in numbers)):
+        limit, began = 10 + 4 * self.seconds[test], time.monotonic()
+        if not numbers or self.passes(test, limit, MUTANTS="".join(f"[{n}]" for n in numbers)):
             return
         if len(numbers) > 1:
             self.hunt(test, set(numbers[::2]))
             self.hunt(test, set(numbers[1::2]))
+        elif time.monotonic() - began > limit - 1 and not self.passes(test, limit / 2):
+            print(f"{numbers[0]} is undecided, because the machine has become too slow for {test}", flush=True)
         elif numbers[0] in self.alive:
             self.alive.discard(numbers[0])
             print(f"{numbers[0]} caught by {test}: {self.mutations[numbers[0]].title}", flush=True)
