@@ -334,12 +334,16 @@ enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_u
         return RAFT_NO_MEMORY;
     if (e->now > r->now)
         r->now = e->now;
+    uint64_t term = r->term;
     raft_out_begin(r);
     enum raft_rc rc = r->write_error ? RAFT_WRITE_ERROR : RAFT_IS_CLOSED;
     if (r->role != RAFT_CLOSED)
         rc = dispatch(r, e, u);
     else
         record_setting(r, e);
+    assert(!r->leading || r->role == RAFT_LEADER);
+    assert(r->role != RAFT_LEADER || r->leader == r->cfg.id);
+    assert(r->term >= term);
     raft_out_end(r, u);
     return rc;
 }

@@ -70,6 +70,7 @@ void raft_adopt_term(struct raft *r, uint64_t term)
 
 static void leave_leadership(struct raft *r)
 {
+    assert(r->role == RAFT_LEADER);
     r->leading = false;
     r->leader_since = 0;
     r->heartbeat_at = r->quorum_check_at = r->stream_check_at = RAFT_NEVER;
@@ -116,6 +117,7 @@ void raft_become_candidate(struct raft *r)
 
 void raft_become_leader(struct raft *r)
 {
+    assert(r->role == RAFT_CANDIDATE);
     r->role = RAFT_LEADER;
     r->transfer_pending = false;
     r->resend_vote_at = r->election_at = RAFT_NEVER;

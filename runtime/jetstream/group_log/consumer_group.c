@@ -54,10 +54,11 @@ void consumer_group_leave(struct consumer_group *g)
 {
     follow_wall_clock(g); /* The state may be saved next, or go on without the group. */
     consumer_group_forget(g);
-    if (g->leads) {
-        g->leads = false;
+    bool served = g->lead.role == GROUP_LEADER;
+    if (group_leads(g))
+        group_lead_become(&g->lead, GROUP_FOLLOWER);
+    if (served)
         g->sink.lead(g->sink.ctx, NULL);
-    }
     forget_ahead(g);
 }
 
@@ -83,14 +84,15 @@ void consumer_group_stop(struct consumer_group *g, const char *why)
 
 void consumer_group_on_leader_change(struct consumer_group *g, bool we, uint64_t term)
 {
-    if (we || g->leads || g->changed) {
-        if (!g->changed)
-            g->led_to = g->log.last != NULL ? g->log.last->index : g->processed;
-        g->changed = true;
-        g->will_lead = we;
-        g->will_term = term;
-    }
+    if (!group_lead_is_lost(&g->lead))
+        g->led_to = g->log.last != NULL ? g->log.last->index : g->processed;
+    g->lead.won = we ? term : 0;
     g->sink.wake(g->sink.ctx);
+}
+
+const struct group_lead *consumer_group_lead(const struct consumer_group *g)
+{
+    return &g->lead;
 }
 
 void consumer_group_join(struct consumer_group *g, struct consumer *c)
@@ -104,7 +106,7 @@ static bool open_ahead(struct consumer_group *g, int64_t now)
     const struct consumer_store_options o = {.policy = g->options.policy};
     struct consumer_state copy = {0};
     char why[64] = "";
-    assert(g->leads && g->ahead == NULL);
+    assert(group_leads(g) && g->ahead == NULL);
     if (consumer_store_open(&o, &g->ahead, why) != STORE_OK)
         return false;
     if (!consumer_store_has_state(g->options.state))
@@ -127,28 +129,22 @@ static void found(struct consumer_group *g, int64_t now)
     struct byte_buf b = {0};
     const struct raft_entry e = {RAFT_SNAPSHOT, encode(g, &b, now)};
     if (e.data.len > 0)
-        (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
+        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1); /* if not, another one leads */
     buf_free(&b);
 }
 
 static void take_lead(struct consumer_group *g, int64_t now)
 {
-    g->changed = false;
-    if (g->leads)
-        consumer_group_release(g, now);
-    consumer_group_leave(g);
-    g->leads = g->will_lead;
-    g->term = g->will_term;
+    group_lead_become(&g->lead, GROUP_ELECTED);
     g->decided = g->committed = 0;
-    if (!g->leads)
-        return;
     bool is_new = !consumer_store_has_state(g->options.state);
     if (!open_ahead(g, now) || !g->sink.lead(g->sink.ctx, g->ahead)) {
-        g->leads = false;
         consumer_group_leave(g);
+        g->lead.won = 0; /* It gives this term up. */
         g->sink.step_down(g->sink.ctx);
         return;
     }
+    group_lead_become(&g->lead, GROUP_LEADER);
     if (is_new)
         consumer_group_skip(g, consumer_store_state(g->ahead)->delivered.stream + 1);
     else if (!g->has_state)
@@ -207,15 +203,19 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
     consumer_adopt_times(g->options.state, group_wall(g, now));
     consumer_group_apply(g, now);
     report(g); /* which may make us the leader */
-    if (g->changed)
+    if (group_lead_is_lost(&g->lead)) {
+        consumer_group_release(g, now);
+        consumer_group_leave(g);
+    }
+    if (group_lead_is_due(&g->lead))
         take_lead(g, now);
-    assert(g->leads == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
-    if (g->leads) {
+    assert(group_leads(g) == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
+    if (group_leads(g)) {
         consumer_group_propose(g);
         consumer_group_release(g, now);
     }
     save_when_due(g, now);
-    if (g->changed || g->out_count > 0 || (g->log.first != NULL && !g->stopped))
+    if (g->out_count > 0 || (g->log.first != NULL && !g->stopped))
         g->sink.wake(g->sink.ctx);
 }
 
@@ -227,5 +227,5 @@ int64_t consumer_group_deadline(const struct consumer_group *g)
 void consumer_group_status(const struct consumer_group *g, struct consumer_group_status *out)
 {
     *out = (struct consumer_group_status){
-        .leads = g->leads, .broken = g->stopped, .term = g->term, .applied = g->processed};
+        .leads = group_leads(g), .broken = g->stopped, .term = g->lead.term, .applied = g->processed};
 }

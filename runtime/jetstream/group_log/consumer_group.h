@@ -24,6 +24,7 @@
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 
 #include "jetstream/group_log/committed.h"
+#include "jetstream/group_log/role.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/stream/stream.h"
 
@@ -80,6 +81,8 @@ void consumer_group_committed(struct consumer_group *, uint64_t index, const str
 void consumer_group_state(struct consumer_group *, uint64_t index, slice snapshot);
 /* Records that this replica has become the leader in `term` (`we`), or is not the leader. */
 void consumer_group_on_leader_change(struct consumer_group *, bool we, uint64_t term);
+/* Returns the role and its terms. The pointer is valid as long as the group. */
+const struct group_lead *consumer_group_lead(const struct consumer_group *);
 
 /* ---- turns ---- */
 

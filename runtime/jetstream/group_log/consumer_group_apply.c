@@ -66,7 +66,7 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
         g->requests.len -= 4 + s.len;
         break;
     }
-    if (!waits || g->leads || g->requests.len + reply.len + 4 > REQUESTS_MAX)
+    if (!waits || group_leads(g) || g->requests.len + reply.len + 4 > REQUESTS_MAX)
         return; /* whoever is not told runs into its own time limit */
     buf_u32(&g->requests, (uint32_t)reply.len);
     buf_slice(&g->requests, reply);
@@ -168,9 +168,10 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
             bool is_state = e.type == RAFT_SNAPSHOT || e.type == RAFT_OLD_SNAPSHOT;
             if (e.type == RAFT_NORMAL)
                 take_entry(g, e.data, now);
-            else if (is_state && !g->leads)
+            else if (is_state && !group_leads(g))
                 take_state(g, e.data, now);
-            g->committed += g->leads && e.type == RAFT_NORMAL && (!g->changed || c->index <= g->led_to);
+            g->committed += group_leads(g) && e.type == RAFT_NORMAL &&
+                            (!group_lead_is_lost(&g->lead) || c->index <= g->led_to);
             g->since_bytes += e.data.len;
             committed_advance(c, &e);
         }

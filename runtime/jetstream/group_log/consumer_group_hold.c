@@ -31,7 +31,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
 {
     struct consumer_group *g = ctx;
     const struct entry_delivery d = {e->consumer, e->stream, e->count, e->ts};
-    if (!g->leads)
+    if (!group_leads(g))
         return;
     size_t at = out_begin(g);
     switch (e->kind) {
@@ -67,7 +67,7 @@ void consumer_group_skip(struct consumer_group *g, uint64_t seq)
 static void on_waits(void *ctx, slice reply, bool waits)
 {
     struct consumer_group *g = ctx;
-    if (!g->leads || (g->sink.notes_requests != NULL && !g->sink.notes_requests(g->sink.ctx)))
+    if (!group_leads(g) || (g->sink.notes_requests != NULL && !g->sink.notes_requests(g->sink.ctx)))
         return;
     size_t at = out_begin(g);
     entry_put_request(&g->out, reply, waits);
@@ -83,7 +83,7 @@ void consumer_group_propose(struct consumer_group *g)
     struct raft_entry *list = malloc(count * sizeof *list);
     for (size_t i = 0; list != NULL && i < count; i++)
         list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
-    if (list == NULL || g->sink.propose(g->sink.ctx, g->term, list, count) != RAFT_OK)
+    if (list == NULL || g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
         g->sink.step_down(g->sink.ctx); /* the consumer knows more than the log will */
     free(list);
     g->out_count = 0;
@@ -94,7 +94,7 @@ void consumer_group_propose(struct consumer_group *g)
 
 static bool is_emitted_at_once(const struct consumer_group *g, uint64_t mark)
 {
-    return !g->leads || (g->held == NULL && mark <= g->committed);
+    return !group_leads(g) || (g->held == NULL && mark <= g->committed);
 }
 
 static struct held *hold(struct consumer_group *g, enum held_kind kind, uint64_t mark,

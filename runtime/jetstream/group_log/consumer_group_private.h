@@ -37,10 +37,9 @@ struct consumer_group {
     int64_t saved_at, save_at;
     struct byte_buf requests; /* reply subjects of the leader's waiting pulls, each after a u32 length */
 
-    /* Leadership. With `changed`, the next turn adopts `will_lead` and `will_term`. */
-    bool changed, will_lead, leads;
-    uint64_t will_term, term;
-    uint64_t led_to;              /* with `changed`: entries after this index are another leader's */
+    /* Leadership. */
+    struct group_lead lead;
+    uint64_t led_to;              /* after the lead is lost: entries after this index are another leader's */
     struct consumer_store *ahead; /* the leader's copy of the state */
     struct consumer *engine;
     const struct consumer_sink *real;
@@ -53,6 +52,11 @@ struct consumer_group {
     bool full;   /* deliveries are paused because too many bytes are held */
     bool behind; /* the first held delivery has met backpressure */
 };
+
+static inline bool group_leads(const struct consumer_group *g)
+{
+    return group_role_proposes(g->lead.role);
+}
 
 static inline int64_t group_wall(const struct consumer_group *g, int64_t now)
 {

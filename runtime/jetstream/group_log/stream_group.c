@@ -37,7 +37,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
 
 void stream_group_join(struct stream_group *g, struct stream *s)
 {
-    assert(g->stream == NULL && !g->leads);
+    assert(g->stream == NULL && !group_leads(g));
     g->stream = s;
     g->losses = stream_losses(s);
 }
@@ -45,7 +45,8 @@ void stream_group_join(struct stream_group *g, struct stream *s)
 void stream_group_adopt(struct stream_group *g, struct stream *s)
 {
     stream_group_join(g, s);
-    g->alone = g->adopted = true;
+    g->adopted = true;
+    group_lead_become(&g->lead, GROUP_ALONE);
 }
 
 /* After the creation, only the server that assigns sequences applies first_seq, because an update may have
@@ -66,11 +67,16 @@ bool stream_group_release(struct stream_group *g, int64_t now)
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     g->leaving = true;
     bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
-                               (!g->leads || g->sink.has_settled(g->sink.ctx)));
+                               (!group_leads(g) || g->sink.has_settled(g->sink.ctx)));
     if (idle)
         apply_first_seq(g);
     return idle && store_sync_now(stream_store(g->stream)) == STORE_OK &&
            stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
+}
+
+bool stream_group_is_leaving(const struct stream_group *g)
+{
+    return g->leaving;
 }
 
 void stream_group_free(struct stream_group *g)
@@ -157,7 +163,7 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
 /* Room for one more proposal; its length is written behind it (out_end). */
 static bool out_begin(struct stream_group *g, size_t *at)
 {
-    if (!g->leads || g->stopped || g->leaving || g->gap.count > 0)
+    if (!group_leads(g) || g->stopped || g->leaving || g->gap.count > 0)
         return false;
     if (g->out_count == 0)
         g->out_from = g->next;
@@ -213,7 +219,7 @@ static bool on_propose(void *ctx, const struct stream_entry *e)
     struct stream_group *g = ctx;
     if (!g->one_by_one || e->kind != STREAM_SKIP || e->count <= 1)
         return propose_one(g, e);
-    if (!g->leads || g->stopped || g->leaving || g->gap.count > 0)
+    if (!group_leads(g) || g->stopped || g->leaving || g->gap.count > 0)
         return false;
     g->gap.first = e->seq != 0 ? e->seq : g->next - g->failed + 1;
     g->gap.count = e->count;
@@ -292,9 +298,9 @@ static void propose_all(struct stream_group *g)
     struct raft_entry *list = malloc(count * sizeof *list);
     for (size_t i = 0; list != NULL && i < count; i++)
         list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
-    enum raft_rc rc = !g->leads      ? RAFT_NOT_LEADER
-                      : list == NULL ? RAFT_NO_MEMORY
-                                     : g->sink.propose(g->sink.ctx, g->term, list, count);
+    enum raft_rc rc = !group_leads(g) ? RAFT_NOT_LEADER
+                      : list == NULL  ? RAFT_NO_MEMORY
+                                      : g->sink.propose(g->sink.ctx, g->lead.term, list, count);
     if (rc != RAFT_OK) { /* they were the last ones: the numbers are free again */
         g->next = g->out_from;
         g->policy.owed = true; /* a policy entry may have been among them */
@@ -315,12 +321,19 @@ static void propose_all(struct stream_group *g)
 
 void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t term)
 {
-    if (we || g->leads || g->changed) {
-        g->changed = true;
-        g->will_lead = we;
-        g->will_term = term;
-    }
+    g->lead.won = we ? term : 0;
     g->sink.wake(g->sink.ctx);
+}
+
+const struct group_lead *stream_group_lead(const struct stream_group *g)
+{
+    return &g->lead;
+}
+
+void stream_group_serve(struct stream_group *g)
+{
+    assert(!g->stopped);
+    group_lead_become(&g->lead, GROUP_LEADER);
 }
 
 /* Returns whether the stream has anything that a new replica lacks. A tier has a manifest before the stream
@@ -342,51 +355,60 @@ static bool found(struct stream_group *g, int64_t now)
 {
     uint8_t *state = NULL;
     size_t len = 0;
-    assert(g->leads && !g->alone);
+    assert(g->lead.role == GROUP_ELECTED);
     enum store_rc rc = group_encode(g, &state, &len);
     if (rc == STORE_OK) {
         const struct raft_entry e = {RAFT_SNAPSHOT, slice_make(state, len)};
-        (void)g->sink.propose(g->sink.ctx, g->term, &e, 1); /* if not, another one leads */
+        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1); /* if not, another one leads */
     }
     free(state);
     g->has_state = rc != STORE_NO_MEMORY && group_save(g, now);
     return rc != STORE_NO_MEMORY;
 }
 
-/* All before our first entry is applied, and nobody else proposes: the numbers go on from here. */
-static void take_lead(struct stream_group *g, int64_t now)
+/* Drops the unsent proposals, numbers the next ones from the stream's end, and tells the stream. */
+static void begin_role(struct stream_group *g, int64_t now)
 {
-    assert(g->changed && stream_ready(g->stream));
-    if (g->alone && g->will_lead) {
-        if (!stream_set_log(g->stream, stream_group_log(g), now))
-            return; /* in a later turn */
-        g->alone = false;
-        g->losses = stream_losses(g->stream);
-    }
-    if (g->will_lead)
-        apply_first_seq(g);
-    g->changed = false;
     g->out_count = 0;
     g->out.len = 0;
     g->out_batch = 0;
     g->gap.count = 0;
-    g->leads = g->will_lead;
-    g->term = g->will_term;
     g->next = group_state(g).last + g->failed;
-    if (!g->alone)
-        stream_set_leader(g->stream, g->leads, now);
-    if (!g->leads)
-        return;
+    stream_set_leader(g->stream, group_leads(g), now);
+}
+
+static void become_follower(struct stream_group *g, int64_t now)
+{
+    group_lead_become(&g->lead, GROUP_FOLLOWER);
+    begin_role(g, now);
+}
+
+static bool may_take_lead(const struct stream_group *g)
+{
+    return group_lead_is_due(&g->lead) && (g->sink.may_lead == NULL || g->sink.may_lead(g->sink.ctx));
+}
+
+/* Raft reports an election after all entries of earlier terms are applied, so the stream's end is the log's.
+ * If a step fails, the next turn tries again. */
+static void take_lead(struct stream_group *g, int64_t now)
+{
+    assert(!group_leads(g) && stream_ready(g->stream));
+    if (g->lead.role == GROUP_ALONE) {
+        if (!stream_set_log(g->stream, stream_group_log(g), now))
+            return;
+        g->losses = stream_losses(g->stream);
+    }
+    group_lead_become(&g->lead, GROUP_ELECTED);
+    apply_first_seq(g);
+    begin_role(g, now);
     bool beyond_log = group_is_replaying(g) || (!g->has_state && has_contents(g));
     group_advance(g, group_state(g).last);
     g->ahead_through = 0;
     if (!g->decides)
         group_follow_configuration(g);
     group_resume(g);
-    if (beyond_log && !found(g, now)) { /* The next turn tries again. */
-        g->leads = false;
-        g->changed = true;
-        stream_set_leader(g->stream, false, now);
+    if (beyond_log && !found(g, now)) {
+        become_follower(g, now);
         return;
     }
     group_policy_restart(g);
@@ -399,6 +421,7 @@ void group_report(struct stream_group *g)
 {
     if (g->processed == g->reported_processed && g->applied == g->reported_applied)
         return;
+    assert(g->applied <= g->processed);
     g->reported_processed = g->processed;
     g->reported_applied = g->applied;
     g->sink.applied(g->sink.ctx, g->processed, g->applied);
@@ -409,14 +432,15 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     bool more = false;
     if (g->stream == NULL)
         return;
-    assert(!g->alone || (g->adopted && !g->leads)); /* A leader proposes every change. */
-    if (stream_losses(g->stream) != g->losses && !g->alone)
+    if (stream_losses(g->stream) != g->losses && g->lead.role != GROUP_ALONE)
         group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
     if (stream_ready(g->stream)) {
         group_subscribe_sync(g, true);
         more = group_apply(g, now);
         group_report(g); /* which may make us the leader */
-        if (g->changed)
+        if (group_lead_is_lost(&g->lead))
+            become_follower(g, now);
+        if (may_take_lead(g))
             take_lead(g, now);
         more |= group_peers_turn(g, now);
         stream_tier_hold_reads(g->stream, catchup_fetch_runs(&g->fetch) || g->processed < g->ahead_through);
@@ -429,7 +453,9 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     group_propose_policy(g, now);
     propose_all(g);
     group_save_when_due(g, now);
-    if (more || g->changed || g->out_count > 0)
+    if (g->stopped && g->lead.role == GROUP_LEADER)
+        group_lead_become(&g->lead, GROUP_ELECTED);
+    if (more || may_take_lead(g) || g->out_count > 0)
         g->sink.wake(g->sink.ctx);
 }
 
@@ -445,11 +471,12 @@ int64_t stream_group_deadline(const struct stream_group *g)
 void stream_group_status(const struct stream_group *g, struct stream_group_status *out)
 {
     const struct committed *now = g->log.first;
-    *out = (struct stream_group_status){.leads = g->leads,
-                                        .term = g->term,
+    *out = (struct stream_group_status){.leads = group_leads(g),
+                                        .term = g->lead.term,
                                         .failed = g->failed,
                                         .catching_up = catchup_fetch_runs(&g->fetch),
-                                        .replaying = g->stream != NULL && !g->alone && group_is_replaying(g),
+                                        .replaying = g->stream != NULL && g->lead.role != GROUP_ALONE &&
+                                                     group_is_replaying(g),
                                         .broken = g->stopped,
                                         .applied = g->applied,
                                         .processed = g->processed,

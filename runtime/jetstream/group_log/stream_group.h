@@ -26,6 +26,7 @@
 #define JETSTREAM_CLUSTER_STREAM_GROUP_H
 
 #include "jetstream/group_log/catchup.h"
+#include "jetstream/group_log/role.h"
 #include "raft/raft.h"
 
 struct stream_group;
@@ -39,8 +40,8 @@ enum stream_group_trouble {
     STREAM_GROUP_BROKEN,
 };
 
-/* The callbacks of a group. Only `flow` and `may_extend` may be NULL. A callback must not call the group
- * unless its comment allows it. */
+/* The callbacks of a group. Only `flow`, `may_lead` and `may_extend` may be NULL. A callback must not call
+ * the group unless its comment allows it. */
 struct stream_group_sink {
     void *ctx;
     /* Proposes the entries in that term and in order, either all or none. */
@@ -77,6 +78,8 @@ struct stream_group_sink {
     /* Returns true if snapshots may carry midge's extension, which servers before 2.15 refuse. NULL means
      * false. */
     bool (*may_extend)(void *ctx);
+    /* Returns false while the replica must not act on an election that it has won. NULL means true. */
+    bool (*may_lead)(void *ctx);
 };
 
 struct stream_group_options {
@@ -107,6 +110,8 @@ void stream_group_adopt(struct stream_group *, struct stream *);
  * all entries are durable in the store and the stream no longer needs the group. Otherwise call it again
  * in a later turn. */
 bool stream_group_release(struct stream_group *, int64_t now);
+/* Returns whether stream_group_release has been called. */
+bool stream_group_is_leaving(const struct stream_group *);
 /* Suspends applying entries while `on` is true, as long as the stream's consumers are not all known. */
 void stream_group_hold(struct stream_group *, bool on);
 /* Ends all catch-ups and frees the group. Call it before the stream ends. */
@@ -130,6 +135,13 @@ void stream_group_abandon_catchup(struct stream_group *, int64_t now);
 /* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
  * leader. */
 void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);
+
+/* ---- the role (role.h) ---- */
+
+/* Returns the role and its terms. The pointer is valid as long as the group. */
+const struct group_lead *stream_group_lead(const struct stream_group *);
+/* Makes an ELECTED replica the LEADER, when its host begins to serve clients. */
+void stream_group_serve(struct stream_group *);
 
 /* ---- the configuration, which comes from the meta group ---- */
 

@@ -2,6 +2,7 @@
  * (docs/spec/jetstream-cluster.md 4 and 5). */
 #include "jetstream/group_log/stream_group_private.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,7 +60,7 @@ static bool begin_at(struct stream_group *g, uint64_t lseq, const struct store_s
 /* The stream had messages before it had this log, and here are none of them: they come first. */
 static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
 {
-    if (g->leads || group_state(g).last > 0 || m->lseq <= g->failed ||
+    if (group_leads(g) || group_state(g).last > 0 || m->lseq <= g->failed ||
         m->lseq - g->failed >= STORE_SEQUENCE_MAX || may_begin_after(g, m->lseq - g->failed) || is_flow(m))
         return false;
     if (stream_suspend_policy(g->stream) == STORE_OK)
@@ -150,6 +151,7 @@ static void end_batch(struct stream_group *g, int64_t now)
     struct byte_reader r = byte_reader_of(buf_view(&g->batch.held));
     uint64_t count = g->batch.count;
     struct entry e;
+    assert(count > 0 && !g->batch.held.failed);
     g->batch.count = 0;
     for (uint64_t i = 1; i <= count && !g->stopped; i++) {
         if (entry_read(take_bytes(&r, take_u32(&r)), &g->room, &e) == ENTRY_OK)
@@ -219,14 +221,14 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
-    if (g->leads && r->requester.client.len > 0)
+    if (group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
 
 static void take_tier_record(struct stream_group *g, slice record)
 {
     enum store_rc rc = stream_tier_apply(g->stream, record);
-    if (rc == STORE_BAD_STATE && !g->leads)
+    if (rc == STORE_BAD_STATE && !group_leads(g))
         group_stop(g, STREAM_GROUP_RESET, "the tier's manifest does not match the log");
     else if (rc != STORE_OK)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
@@ -254,7 +256,8 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     group_resume(g);
     if (g->next < end) /* it may pass over sequences that nobody has had */
         g->next = end;
-    if (g->leads && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK && e.purge.requester.reply.len > 0)
+    if (group_leads(g) && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK &&
+        e.purge.requester.reply.len > 0)
         g->sink.purged(g->sink.ctx, &e.purge, why, count);
     entry_scratch_free(&room);
     buf_free(&g->purge);
@@ -275,6 +278,7 @@ static void take_purge(struct stream_group *g, const struct entry_purge *p, slic
         return;
     if (group_is_replaying(g) && !everything && r.seq > g->cursor)
         r.seq = g->cursor + 1;
+    assert(!g->purging && g->batch.count == 0); /* A purge holds the log, and interrupts a batch. */
     g->purge.len = 0;
     buf_slice(&g->purge, bytes);
     g->purging = true;
@@ -287,6 +291,7 @@ static void take_purge(struct stream_group *g, const struct entry_purge *p, slic
 static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int64_t now)
 {
     struct entry e;
+    assert(!g->stopped && !g->purging && !catchup_fetch_runs(&g->fetch));
     enum entry_rc rc = entry_read(bytes, &g->room, &e);
     if (rc != ENTRY_OK) {
         group_stop(g, STREAM_GROUP_BROKEN,
@@ -443,6 +448,7 @@ bool group_apply(struct stream_group *g, int64_t now)
         struct committed *c = g->log.first;
         if (!take_committed(g, c, now, &budget))
             break;
+        assert(!g->purging); /* An index counts as applied only when its effects are complete. */
         g->processed = c->index;
         g->applied = g->batch.count > 0 ? g->batch.before : c->index;
         g->since_entries += !c->is_state;

@@ -58,14 +58,14 @@ static void take_request(struct stream_group *g, slice inbox, slice body, int64_
     struct catchup_request r;
     struct entry_scratch room = {0};
     size_t count = 0;
-    if ((!g->leads && g->sink.has_leader(g->sink.ctx)) || inbox.len == 0 ||
+    if ((!group_leads(g) && g->sink.has_leader(g->sink.ctx)) || inbox.len == 0 ||
         catchup_read_request(body, &room, &r) != ENTRY_OK || g->applied < r.min_applied) {
         entry_scratch_free(&room); /* it asks again */
         return;
     }
     if (group_state(g).last < r.last) {
         entry_scratch_free(&room);
-        if (g->leads)
+        if (group_leads(g))
             g->sink.step_down(g->sink.ctx);
         return;
     }

@@ -26,7 +26,7 @@ void group_policy_write(const struct stream_group *g, struct byte_buf *out)
 static void update_informed(struct stream_group *g)
 {
     const struct group_policy *p = &g->policy;
-    if (g->decides && !g->alone)
+    if (g->decides && g->lead.role != GROUP_ALONE)
         stream_set_informed(g->stream, p->seen_index > 0 && p->seen_index >= p->meta_index);
 }
 
@@ -119,7 +119,7 @@ static bool propose(struct stream_group *g, int64_t now)
     struct byte_buf bytes = {0};
     int64_t wall = stream_may_expire(g->stream) ? stream_wall(g->stream, now) : 0;
     buf_u8(&bytes, VERSION);
-    put_record(&bytes, g->term, g->policy.proposed_index, &g->policy.proposed);
+    put_record(&bytes, g->lead.term, g->policy.proposed_index, &g->policy.proposed);
     buf_sv(&bytes, wall);
     buf_uv(&bytes, stream_age_bound(g->stream, &g->policy.proposed, wall));
     const struct entry_remove e = {.requester = {.stream = stream_config(g->stream)->name},
@@ -133,7 +133,7 @@ static bool propose(struct stream_group *g, int64_t now)
 void group_propose_policy(struct stream_group *g, int64_t now)
 {
     struct group_policy *p = &g->policy;
-    if (!g->decides || !g->leads)
+    if (!g->decides || !group_leads(g))
         return;
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
     p->owed |= stream_take_expiry_request(g->stream) && !p->expiring;
@@ -158,7 +158,7 @@ bool stream_group_lags_meta(const struct stream_group *g)
 bool stream_group_awaits_meta(const struct stream_group *g)
 {
     const struct group_policy *p = &g->policy;
-    if (!g->decides || !g->leads)
+    if (!g->decides || !group_leads(g))
         return false;
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
     return p->seen_index == 0 || stream_group_lags_meta(g) || !stream_policy_equal(&configured, &p->proposed);
@@ -180,7 +180,7 @@ uint64_t stream_group_interest_index(const struct stream_group *g)
 
 bool stream_group_awaits_policy(const struct stream_group *g, uint64_t term)
 {
-    return !g->leads && !g->alone && g->stream != NULL &&
+    return g->lead.role == GROUP_FOLLOWER && g->stream != NULL &&
            (group_is_replaying(g) || (g->policy.term < term && stream_ordered_policy(g->stream) != NULL));
 }
 

@@ -68,15 +68,10 @@ struct stream_group {
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
     /* Leadership. */
-    bool leads;
-    bool alone;      /* the adopted stream does not use the log yet */
-    bool new_leader; /* see stream_group_new_leader */
-    bool adopted;    /* see stream_group_adopt; the store may sync by a timer */
-    bool leaving;    /* see stream_group_release */
-    uint64_t term;
-    bool changed; /* the next turn adopts `will_lead` and `will_term` */
-    bool will_lead;
-    uint64_t will_term;
+    struct group_lead lead;
+    bool new_leader;     /* see stream_group_new_leader */
+    bool adopted;        /* see stream_group_adopt; the store may sync by a timer */
+    bool leaving;        /* see stream_group_release */
     uint64_t next;       /* the number of the next proposed message (clseq) */
     struct byte_buf out; /* proposals of this turn, a u32 length before each */
     size_t out_count;
@@ -105,6 +100,11 @@ struct stream_group {
     bool serves_catchup; /* subscribed to the catch-up requests of other replicas */
     struct feed *feeds;
 };
+
+static inline bool group_leads(const struct stream_group *g)
+{
+    return group_role_proposes(g->lead.role);
+}
 
 static inline struct store_state group_state(const struct stream_group *g)
 {

@@ -159,7 +159,7 @@ void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
                                  .messages = st.msgs,
                                  .bytes = st.bytes,
                                  .consumers = stream_consumer_count(h->engine),
-                                 .leads = atomic_load(&h->leads),
+                                 .leads = hosted_stream_leads(h),
                                  .consumers_led = h->consumers.count,
                                  .engine = h->engine};
 }

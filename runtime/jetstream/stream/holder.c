@@ -7,6 +7,11 @@ void stream_set_holder(struct stream *s, struct stream_holder *holder)
     s->consumer_registry.holder = holder;
 }
 
+bool stream_leads(const struct stream *s)
+{
+    return s->leads;
+}
+
 bool stream_evicts_own(const struct stream *s)
 {
     return s->leads && (s->config.max_age > 0 || s->config.max_msgs > 0 || s->config.max_bytes > 0);

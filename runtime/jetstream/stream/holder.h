@@ -34,6 +34,8 @@ struct holder_consumer {
  * false if there is none. */
 bool stream_consumer_from(const struct stream *, slice name, size_t skip, struct holder_consumer *);
 
+/* Returns whether the engine acts as the leader, or as the only replica. */
+bool stream_leads(const struct stream *);
 /* Returns whether this server leads the stream, and the stream has limits that can remove the holder's own
  * messages. */
 bool stream_evicts_own(const struct stream *);

@@ -71,7 +71,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
         return API_LEADERLESS;
     if (a != NULL) /* on its loop it is known who leads: the others say nothing */
         return API_LEADS;
-    return h == NULL || atomic_load(&h->leads) ? API_LEADS : API_FOLLOWS;
+    return h == NULL || hosted_stream_leads(h) ? API_LEADS : API_FOLLOWS;
 }
 
 /* After accounts were added, the server of a stream of the default account may bring it in one of them. It

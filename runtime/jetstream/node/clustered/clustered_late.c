@@ -195,7 +195,7 @@ static int64_t responsible_since(const struct js_clustered *c, slice account, sl
     if (stream.len == 0)
         return c->lead != NULL ? c->led_since : 0;
     struct hosted_stream *h = js_node_hosted(c->node, account, stream);
-    return h != NULL && atomic_load(&h->leads) ? atomic_load(&h->led_since) : 0;
+    return h != NULL ? atomic_load(&h->led_since) : 0;
 }
 
 bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin, const struct internal_msg *m)

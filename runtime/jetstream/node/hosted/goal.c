@@ -244,7 +244,7 @@ static void end_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     const struct raft_group *group = replica_group(h);
-    g->led = atomic_load(&h->leads) || group == NULL || !js_group_has_live_leader(group);
+    g->led = hosted_stream_leads(h) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
     if (g->want == JS_WANT_REMOVED && g->why == JS_REMOVAL_DIVERGED)

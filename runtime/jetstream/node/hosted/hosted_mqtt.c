@@ -128,7 +128,7 @@ bool hosted_queues_listen(struct hosted_stream *h, bool leads, uint32_t tag)
 
 bool hosted_queues_take(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
-    return h->queues == NULL || !atomic_load(&h->leads) || queues_request(h->queues->engine, m, now);
+    return h->queues == NULL || !hosted_stream_leads(h) || queues_request(h->queues->engine, m, now);
 }
 
 static void on_timer(void *ctx)
@@ -146,7 +146,7 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
     /* The queues must release no message that a consumer which has yet to open may need. */
     bool waits = h->prepared_consumers.count > 0 || h->awaits_table;
     int64_t due =
-        waits ? now + START_POLL : queues_turn(h->queues->engine, atomic_load(&h->leads), limits, now);
+        waits ? now + START_POLL : queues_turn(h->queues->engine, hosted_stream_leads(h), limits, now);
     if (due == STREAM_NOW)
         hosted_stream_wake(h);
     else if (h->queues->timer.slot == 0 || due != h->queues->timer.at)

@@ -256,7 +256,7 @@ static void call_waiter(void *ctx)
 /* An update may just have given the stream its first source. */
 static struct hosted_source *started(struct hosted_stream *h)
 {
-    if (h->source == NULL && atomic_load(&h->leads))
+    if (h->source == NULL && hosted_stream_leads(h))
         hosted_source_turn(h, js_shard_now(h->shard));
     return h->source;
 }

@@ -35,6 +35,11 @@ static void set_state(struct hosted_stream *h, enum hosted_stream_state next)
     h->state = next;
 }
 
+void hosted_stream_publish_role(struct hosted_stream *h)
+{
+    atomic_store(&h->led_since, replica_leads(h->replica) ? h->shard->loop->now : 0);
+}
+
 /* ---- effects ---- */
 
 #define FULL_PAUSE_NS (1 * NS_PER_MS)
@@ -105,11 +110,13 @@ void hosted_stream_run(struct hosted_stream *h)
     hosted_queues_turn(h, now);
     hosted_ids_turn(h, now);
     hosted_schedules_turn(h, now);
-    if (atomic_load(&h->leads))
+    if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     if (!was_ready && stream_ready(h->engine))
         wake_consumers(h);
     resume_waiting(h);
+    if (h->shard->checked)
+        replica_check_role(h);
 }
 
 static void run_turn(struct net_task *task, struct net_loop *l)
@@ -308,7 +315,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct stream_config *c = stream_config(h->engine);
-    bool leads = atomic_load(&h->leads);
+    bool leads = hosted_stream_leads(h);
     size_t count = leads ? c->subjects.count : 0;
     size_t known_count;
     struct known_sub *known = sort_known(h, &known_count);
@@ -431,7 +438,6 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->shard = s;
     h->js_account = a;
     h->requester.tell = describe_requester;
-    atomic_init(&h->leads, true);
     atomic_init(&h->led_since, s->node->api_loop->now);
     h->turn.fn = run_turn;
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
@@ -583,8 +589,6 @@ static bool is_listed(const struct hosted_stream *h)
 static void forget_predecessor(struct hosted_stream *h)
 {
     atomic_store(&h->leaderless, 0);
-    atomic_store(&h->led_since, h->shard->loop->now);
-    atomic_store(&h->leads, h->replica == NULL);
     h->ids_due = h->schedules_due = 0;
     h->ids_losses = 0;
     free(h->dir);
@@ -599,6 +603,7 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
         DLIST_PUSH(&h->shard->streams, h, next, link);
     else
         forget_predecessor(h);
+    hosted_stream_publish_role(h);
     h->engine = make_engine(h, c, created);
     if (h->engine != NULL)
         set_state(h, HOSTED_STREAM_PREPARED);

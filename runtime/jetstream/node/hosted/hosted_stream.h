@@ -52,9 +52,8 @@ struct hosted_stream {
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
-    /* Any loop may read these three. */
-    atomic_bool leads;          /* this server leads the stream, or has its only replica */
-    _Atomic int64_t led_since;  /* since when (monotonic); it is stored before `leads` */
+    /* Any loop may read these two. */
+    _Atomic int64_t led_since;  /* since when (monotonic) it serves clients here; 0: it follows */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
 
     struct replica *replica;      /* NULL for an R1 stream */
@@ -141,6 +140,14 @@ static inline bool hosted_stream_is_open(const struct hosted_stream *h)
 {
     return h->state == HOSTED_STREAM_OPEN;
 }
+
+/* [any loop] Returns whether this server leads the stream, or has its only replica. */
+static inline bool hosted_stream_leads(const struct hosted_stream *h)
+{
+    return atomic_load(&h->led_since) != 0;
+}
+/* Shows other loops that the stream's role has changed. */
+void hosted_stream_publish_role(struct hosted_stream *);
 
 /* Returns whether the stream is open and has recovered its state from the store. */
 static inline bool hosted_stream_is_ready(const struct hosted_stream *h)

@@ -144,6 +144,17 @@ static bool is_about_to_run(const struct consumer_replica *r)
     return c != NULL && c->run_queued;
 }
 
+/* Asserts that the consumer runs here exactly while Raft and the group say that this replica leads. */
+static void check_role(const struct consumer_replica *r)
+{
+    const struct group_lead *lead = consumer_group_lead(r->engine);
+    const struct hosted_consumer *c = hosted_consumer_find(r->member.stream, slice_str(r->name));
+    group_member_check(&r->member, lead);
+    assert(lead->role == (c != NULL ? GROUP_LEADER : GROUP_FOLLOWER));
+    assert(c == NULL || c->replica == r);
+    assert(!group_lead_is_lost(lead) || r->turn_queued);
+}
+
 static void run_turn(struct net_task *task, struct net_loop *l)
 {
     struct consumer_replica *r = CONTAINER_OF(task, struct consumer_replica, turn);
@@ -159,6 +170,8 @@ static void run_turn(struct net_task *task, struct net_loop *l)
         /* A stream that is not ready wakes its consumers later. */
         consumer_group_turn(r->engine, js_shard_now(r->shard));
         js_shard_arm(r->shard, &r->timer, consumer_group_deadline(r->engine), consumer_replica_wake, r);
+        if (r->shard->checked)
+            check_role(r);
     }
 }
 
@@ -367,7 +380,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
 
 bool consumer_replica_is_follower(const struct consumer_replica *r)
 {
-    return hosted_consumer_find(r->member.stream, slice_str(r->name)) == NULL;
+    return consumer_group_lead(r->engine)->role == GROUP_FOLLOWER;
 }
 
 void consumer_replica_view(const struct consumer_replica *r, struct codec_json_writer *w, bool config)

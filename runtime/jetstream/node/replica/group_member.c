@@ -49,6 +49,15 @@ void group_member_put(const struct group_member *m, raft_id leader, bool leads, 
     js_group_put_replicas(m->node->cluster, m->group, false, w);
 }
 
+void group_member_check(const struct group_member *m, const struct group_lead *lead)
+{
+    const struct raft_status s = js_group_state(m->group);
+    assert(s.applied <= s.processed && s.processed <= s.commit && s.commit <= s.pindex);
+    assert(!s.leading || (s.role == RAFT_LEADER && s.leader == js_cluster_self(m->node->cluster)));
+    /* A member that has failed is about to close, and no longer reports an election. */
+    assert(lead->won == (s.leading ? s.term : 0) || raft_node_error(raft_group_node(m->group)) != 0);
+}
+
 /* ---- the engines' callbacks ---- */
 
 enum raft_rc group_member_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)

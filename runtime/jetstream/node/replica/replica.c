@@ -1,25 +1,10 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/stream/holder.h"
 #include "tier/members.h"
 
 #define QUEUED_MSGS  ((size_t)1 << 20)
 #define QUEUED_BYTES ((size_t)512 << 20)
 #define TIMEOUT      (10 * NS_PER_SECOND) /* for the consumer replicas to open */
-
-enum replica_state {
-    REPLICA_NEW,      /* It has not joined its group, and the stream takes no publishes. */
-    REPLICA_ADOPTED,  /* The stream ran as R1 before, and keeps serving alone until it leads the new group. */
-    REPLICA_FOLLOWER, /* This includes an elected server that is not ready to lead the stream yet. */
-    REPLICA_LEADER,
-    REPLICA_CLOSED, /* It has no engine and no group, and will be freed. */
-};
-
-static const struct js_state states[] = {
-    [REPLICA_NEW] = {"new replica", JS_TO(REPLICA_ADOPTED) | JS_TO(REPLICA_FOLLOWER) | JS_TO(REPLICA_CLOSED)},
-    [REPLICA_ADOPTED] = {"adopted replica", JS_TO(REPLICA_LEADER) | JS_TO(REPLICA_CLOSED)},
-    [REPLICA_FOLLOWER] = {"follower", JS_TO(REPLICA_LEADER) | JS_TO(REPLICA_CLOSED)},
-    [REPLICA_LEADER] = {"leader", JS_TO(REPLICA_FOLLOWER) | JS_TO(REPLICA_CLOSED)},
-    [REPLICA_CLOSED] = {"closed replica", 0},
-};
 
 struct replica {
     struct group_member member; /* must be first */
@@ -27,9 +12,6 @@ struct replica {
     struct account *system;
     struct names subs; /* of the catch-ups, by subject */
     struct stream_group *engine;
-    enum replica_state state;
-    /* These two are independent of the state. */
-    bool leaving;   /* replica_release waits for the outstanding entries */
     bool regrouped; /* the group's members have changed since the last turn */
     size_t awaited; /* consumers, without which nothing is applied before the deadline */
     int64_t consumers_deadline;
@@ -41,21 +23,20 @@ struct replica {
     raft_id room[]; /* for group_member_init */
 };
 
-static void set_state(struct replica *r, enum replica_state next)
+static enum group_role role_of(const struct replica *r)
 {
-    js_check_transition(r->member.stream->shard, states, r->state, next, r->member.stream->name);
-    r->state = next;
+    return stream_group_lead(r->engine)->role;
 }
 
 static bool is_leader(const struct replica *r)
 {
-    return r->state == REPLICA_LEADER;
+    return role_of(r) == GROUP_LEADER;
 }
 
 /* Returns whether other servers may have acknowledged messages that this one lacks. NULL is an R1 stream. */
 static bool needs_read_index(const struct replica *r)
 {
-    return r != NULL && (r->state == REPLICA_FOLLOWER || r->state == REPLICA_LEADER);
+    return r != NULL && r->member.group != NULL && role_of(r) != GROUP_ALONE;
 }
 
 /* ---- the transport of catch-ups ---- */
@@ -173,6 +154,11 @@ static bool has_leader(void *ctx)
     return r->member.group != NULL && js_group_state(r->member.group).leader != 0;
 }
 
+static bool may_lead(void *ctx)
+{
+    return !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair);
+}
+
 static bool has_settled(void *ctx)
 {
     const struct replica *r = ctx;
@@ -227,7 +213,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     switch (note->note) {
     case RAFT_NOTE_LEADER:
         atomic_store(&h->leaderless, 0);
-        replica_repair_led(&r->repair, true, note->term);
+        stream_group_on_leader_change(r->engine, true, note->term);
         return;
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
@@ -235,7 +221,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
             js_waiters_free(&r->member.waiters); /* the leader replies */
             stream_group_new_leader(r->engine);
         }
-        replica_repair_led(&r->repair, false, note->term);
+        stream_group_on_leader_change(r->engine, false, note->term);
         return;
     case RAFT_NOTE_LEADER_LOST:
         if (atomic_load(&h->leaderless) == 0)
@@ -275,24 +261,56 @@ static void on_note(void *ctx, const struct raft_effect *note)
 
 /* ---- the lead ---- */
 
-static void follow_lead(struct replica *r, bool leads, int64_t now)
+static void stop_serving(struct replica *r)
 {
     struct hosted_stream *h = r->member.stream;
-    if (leads == is_leader(r))
-        return;
-    set_state(r, leads ? REPLICA_LEADER : REPLICA_FOLLOWER);
-    atomic_store(&h->led_since, h->shard->loop->now);
-    atomic_store(&h->leads, leads);
-    reads_lead(&r->reads, leads);
+    hosted_stream_publish_role(h);
+    reads_lead(&r->reads, false);
     hosted_stream_resubscribe(h);
-    if (!leads) {
-        hosted_source_close(h);
-        return;
-    }
+    hosted_source_close(h);
+}
+
+static void start_serving(struct replica *r, int64_t now)
+{
+    struct hosted_stream *h = r->member.stream;
+    stream_group_serve(r->engine);
+    hosted_stream_publish_role(h);
+    reads_lead(&r->reads, true);
+    hosted_stream_resubscribe(h);
     r->member.since = stream_wall(r->member.stream->engine, now);
     log_inf(r->member.node->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
     group_advise(&r->member, NULL, GROUP_LEADER_ELECTED);
+}
+
+/* Makes the host follow the role, which was `before` when the group's turn began. A stream that was alone
+ * serves without a break if it is ready to lead. */
+static void follow_role(struct replica *r, enum group_role before, int64_t now)
+{
+    struct hosted_stream *h = r->member.stream;
+    struct stream_group_status s;
+    stream_group_status(r->engine, &s);
+    bool starts = role_of(r) == GROUP_ELECTED && !s.broken && config_watch_may_lead(&r->watch, h, r->engine);
+    if (role_of(r) != before && (before == GROUP_LEADER || (before == GROUP_ALONE && !starts)))
+        stop_serving(r);
+    if (starts)
+        start_serving(r, now);
+    if (group_lead_is_due(stream_group_lead(r->engine)) && stream_ready(h->engine) && may_lead(r))
+        hosted_stream_wake(h); /* A repair has ended in this turn. */
+}
+
+void replica_check_role(const struct hosted_stream *h)
+{
+    const struct replica *r = h->replica;
+    bool serves = replica_leads(r);
+    assert(stream_leads(h->engine) == (r == NULL || role_of(r) != GROUP_FOLLOWER));
+    assert(hosted_stream_leads(h) == serves);
+    assert(serves || h->source == NULL);
+    assert(h->lacks_memory || atomic_load(&h->accepts_publishes) == serves);
+    if (replica_group(h) == NULL)
+        return;
+    group_member_check(&r->member, stream_group_lead(r->engine));
+    assert(!group_lead_is_lost(stream_group_lead(r->engine)) || h->turn_queued || !stream_ready(h->engine));
 }
 
 static bool awaits_consumers(struct replica *r, int64_t now)
@@ -325,7 +343,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
 {
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    struct stream_group_status s;
+    enum group_role before = role_of(r);
     if (r->member.group == NULL) {
         stream_turn(h->engine, now);
         return;
@@ -336,9 +354,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     config_watch_before(&r->watch, h, r->engine);
     stream_group_turn(r->engine, now);
     replica_repair_after(&r->repair);
-    stream_group_status(r->engine, &s);
-    follow_lead(r, s.leads && !s.broken && (is_leader(r) || config_watch_may_lead(&r->watch, h, r->engine)),
-                now);
+    follow_role(r, before, now);
     if (is_leader(r) && r->member.waiters.count > 0 && stream_group_is_configured(r->engine) &&
         hosted_source_is_settled(h))
         js_waiters_reply_info(&r->member.waiters);
@@ -410,7 +426,7 @@ bool replica_defer_read(struct hosted_stream *h, const struct stream_message *m,
 {
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r == NULL || r->state != REPLICA_FOLLOWER || !reads_enqueue(&r->reads, m, then))
+    if (!needs_read_index(r) || is_leader(r) || !reads_enqueue(&r->reads, m, then))
         return false;
     hosted_stream_wake(h);
     return true;
@@ -429,7 +445,7 @@ void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
 {
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    if (r == NULL || r->state == REPLICA_ADOPTED)
+    if (r == NULL || role_of(r) == GROUP_ALONE)
         w->fn(w, LEADER_CONFIRMED);
     else if (!is_leader(r))
         w->fn(w, LEADER_UNCONFIRMED);
@@ -439,7 +455,7 @@ void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
 
 bool replica_leads(const struct replica *r)
 {
-    return r == NULL || r->state == REPLICA_ADOPTED || is_leader(r);
+    return r == NULL || group_role_serves(role_of(r));
 }
 
 bool replica_has_leader(const struct replica *r)
@@ -503,6 +519,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .flow = on_flow,
                                               .trouble = on_trouble,
                                               .has_leader = has_leader,
+                                              .may_lead = may_lead,
                                               .has_settled = has_settled,
                                               .may_extend = may_extend,
                                               .step_down = group_member_step_down,
@@ -547,7 +564,6 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     r->awaited = c->consumers;
     r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;
     internal_sub_init(&r->box, h->shard->delivery, QUEUED_MSGS, QUEUED_BYTES, on_internal_msg);
-    atomic_store(&h->leads, false);
     return r;
 }
 
@@ -568,20 +584,15 @@ bool replica_open(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     stream_group_join(h->replica->engine, h->engine);
-    if (!join(h))
-        return false;
-    set_state(h->replica, REPLICA_FOLLOWER);
-    return true;
+    return join(h);
 }
 
 bool replica_adopt(struct hosted_stream *h, const struct replica_config *c, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     h->replica = replica_new(h, c);
-    atomic_store(&h->leads, true);
     if (h->replica == NULL)
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    set_state(h->replica, REPLICA_ADOPTED);
     stream_group_adopt(h->replica->engine, h->engine);
     if (join(h))
         return true;
@@ -593,22 +604,20 @@ bool replica_release(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
-    r->leaving = true;
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
         return false;
     if (r->member.group != NULL)
         raft_group_sync_removal(r->member.group);
     replica_close(h, true);
     atomic_store(&h->leaderless, 0);
-    atomic_store(&h->led_since, h->shard->loop->now);
-    atomic_store(&h->leads, true);
+    hosted_stream_publish_role(h);
     hosted_stream_resubscribe(h);
     return true;
 }
 
 bool replica_is_leaving(const struct hosted_stream *h)
 {
-    return h->replica != NULL && h->replica->leaving;
+    return h->replica != NULL && stream_group_is_leaving(h->replica->engine);
 }
 
 static void free_replica(struct epoch_node *n)
@@ -640,17 +649,16 @@ void replica_close(struct hosted_stream *h, bool destroy)
     if (r->member.group != NULL && !destroy)
         stream_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
     /* The peers then elect a leader without waiting for a timeout. */
-    if (r->member.group != NULL && destroy && is_leader(r) && !r->leaving)
+    if (r->member.group != NULL && destroy && is_leader(r) && !replica_is_leaving(h))
         group_member_step_down(r);
     leader_check_close(&r->member);
     replica_repair_close(&r->repair);
-    reads_close(&r->reads, r->leaving);
+    reads_close(&r->reads, replica_is_leaving(h));
     stream_group_free(r->engine);
     r->engine = NULL;
     if (r->member.group != NULL)
         raft_group_close(r->member.group, destroy, group_gone, h->shard);
     r->member.group = NULL;
-    set_state(r, REPLICA_CLOSED);
     while (r->subs.count > 0)
         link_subscribe(r, r->subs.items[0].name, false);
     free(r->subs.items);

@@ -4,9 +4,7 @@
  * Only the leader subscribes to the stream's subjects, but any replica serves direct gets. The stream owns
  * its replica. A function that takes a stream requires it to have one, unless its comment says otherwise.
  *
- *     NEW --open--> FOLLOWER <--> LEADER <-- ADOPTED <--adopt-- NEW
- *
- * A replica can close in any state. replica.c has the states and their table.
+ * Whether it leads is the role of its group (group_log/role.h).
  *
  *   replica.c           a stream's replica        replica_reads.c   linearizable reads
  *   consumer_replica.c  a consumer's replica      replica_repair.c  repair and scrub
@@ -75,7 +73,7 @@ bool group_member_stays(struct group_member *, const struct replica_config *want
 
 /* ---- lifecycle ---- */
 
-/* Returns a NEW replica, which the caller stores in the stream before hosted_stream_prepare. Returns NULL on
+/* Returns a replica, which the caller stores in the stream before hosted_stream_prepare. Returns NULL on
  * allocation failure or without a system account. */
 struct replica *replica_new(struct hosted_stream *, const struct replica_config *);
 /* Joins the Raft group, after hosted_stream_open. Returns false after logging the reason; the caller must
@@ -98,6 +96,9 @@ void replica_close(struct hosted_stream *, bool destroy);
 /* Runs the stream's turn in place of stream_turn: applies committed entries, follows changes of the leader,
  * and serves waiting reads. */
 void replica_turn(struct hosted_stream *, int64_t now);
+/* For checked builds, at the end of a turn of any open stream: asserts that Raft, the group, the stream's
+ * engine and its host agree on whether this server leads. */
+void replica_check_role(const struct hosted_stream *);
 /* Reports that the stream's configuration changes at that index of the meta group's log. */
 void replica_updated(struct replica *, uint64_t meta_index);
 

@@ -29,6 +29,10 @@ void group_member_add_waiter(struct group_member *, struct js_waiter *, bool lea
 /* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
 void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
 
+/* For checked builds: asserts that Raft and the group agree on the term in which this member leads, and that
+ * Raft's indexes are in order. */
+void group_member_check(const struct group_member *, const struct group_lead *);
+
 /* The callbacks that both replication engines need. Their context is a member. */
 enum raft_rc group_member_propose(void *, uint64_t term, const struct raft_entry *, size_t count);
 void group_member_applied(void *, uint64_t processed, uint64_t applied);
@@ -131,7 +135,6 @@ struct replica_repair {
     char sync[CATCHUP_SUBJECT_MAX];
     struct repair *engine; /* NULL before the first turn */
     struct sub *subs[2];
-    uint64_t won_term;   /* an election that was not passed on to the stream yet; 0: none */
     uint64_t current_at; /* the store reflects no entry above this index; 0: not known yet */
     bool was_catching_up;
     int64_t stuck_since; /* since when it catches up without a leader while all members are online; or 0 */
@@ -152,9 +155,8 @@ bool replica_repair_before(struct replica_repair *);
 void replica_repair_after(struct replica_repair *);
 /* Handles an internal message with REPAIR_TAG. */
 void replica_repair_receive(struct replica_repair *, const struct internal_msg *);
-/* Calls stream_group_on_leader_change, but delays an election that this server won (`we`) while the replica
- * is blocked. */
-void replica_repair_led(struct replica_repair *, bool we, uint64_t term);
+/* Returns whether the replica must not act on an election yet. */
+bool replica_repair_blocks_lead(const struct replica_repair *);
 /* Returns whether the replica may save a Raft snapshot now. */
 bool replica_repair_allows_snapshot(const struct replica_repair *);
 /* Returns a static text for the health check, or NULL if the store is intact and verified. */

@@ -160,18 +160,9 @@ static void set_guard(struct replica_repair *r)
                                                                         : STORE_GUARD_ALL);
 }
 
-static bool is_blocked(const struct replica_repair *r)
+bool replica_repair_blocks_lead(const struct replica_repair *r)
 {
     return r->engine != NULL && repair_is_blocked(r->engine);
-}
-
-static void pass_on_election(struct replica_repair *r)
-{
-    uint64_t term = r->won_term;
-    if (term == 0 || is_blocked(r))
-        return;
-    r->won_term = 0;
-    stream_group_on_leader_change(r->reads->engine, true, term);
 }
 
 bool replica_repair_before(struct replica_repair *r)
@@ -229,7 +220,6 @@ void replica_repair_after(struct replica_repair *r)
     end_stuck_catchup(r, &v);
     int64_t at = repair_turn(r->engine, &v);
     set_guard(r);
-    pass_on_election(r);
     store_repair_status(store_of(r), &d);
     r->reads->damaged = d.damaged;
     if (held && !repair_holds_log(r->engine))
@@ -248,16 +238,6 @@ void replica_repair_receive(struct replica_repair *r, const struct internal_msg 
         return;
     const struct repair_view v = look(r);
     repair_message(r->engine, &v, l->subject, l->reply, l->data);
-    hosted_stream_wake(stream_of(r));
-}
-
-void replica_repair_led(struct replica_repair *r, bool we, uint64_t term)
-{
-    r->won_term = we ? term : 0;
-    if (we)
-        pass_on_election(r);
-    else
-        stream_group_on_leader_change(r->reads->engine, false, term);
     hosted_stream_wake(stream_of(r));
 }
 
