@@ -4,6 +4,8 @@
 #include "sim/conditions.h"
 #include "sim/sim_server_private.h"
 
+#include <errno.h>
+
 static const struct {
     const char *name;
     unsigned traits;
@@ -151,6 +153,8 @@ void events_end(struct event_site *s)
         s->servers[a]->end_in = 0;
         if (sim_server_disk(s->servers[a]) != NULL)
             sim_disk_limit(sim_server_disk(s->servers[a]), 0, 0);
+        if (s->applied[EVENT_FAILING_DISK] > 0)
+            sim_disk_heal(sim_server_disk(s->servers[a]));
         for (unsigned b = 0; b < s->count; b++)
             sim_cut(sim_server_host(s->servers[a]), sim_server_host(s->servers[b]), false);
     }
@@ -244,6 +248,19 @@ enum event_result event_apply_full_disk(struct event_site *s, struct event e)
 {
     struct sim_disk *disk = sim_server_disk(s->servers[e.server]);
     sim_disk_limit(disk, sim_disk_used(disk) + (e.dice % 2 == 0 ? 1 : e.dice % 1000), 0);
+    return EVENT_APPLIED;
+}
+
+/* The server's writes or fsyncs begin to fail with EIO: once, or until the event ends. */
+enum event_result event_apply_failing_disk(struct event_site *s, struct event e)
+{
+    static const unsigned calls[] = {SIM_OP(SIM_SYNC) | SIM_OP(SIM_SYNC_DIR), SIM_OP(SIM_WRITE),
+                                     SIM_CHANGING_OPS & ~SIM_OP(SIM_OPEN)};
+    sim_disk_fail(sim_server_disk(s->servers[e.server]),
+                  (struct sim_disk_rule){.ops = calls[e.dice % 3],
+                                         .after = e.dice / 3 % 2 == 0 ? 0 : e.dice / 12 % 6,
+                                         .times = e.dice / 6 % 2,
+                                         .error = -EIO});
     return EVENT_APPLIED;
 }
 

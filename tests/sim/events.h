@@ -39,6 +39,7 @@ enum event_trait {
     X(POWER_CUT_IN_WRITE, power_cut_in_write, EVENT_TROUBLE | EVENT_DOWN | EVENT_LOSES_UNSYNCED) \
     X(RELOAD, reload, 0)                                                                        \
     X(FULL_DISK, full_disk, EVENT_TROUBLE)                                                      \
+    X(FAILING_DISK, failing_disk, EVENT_TROUBLE)                                                \
     X(FAILED_ALLOCATION, failed_allocation, EVENT_TROUBLE)                                      \
     X(CONDITION, condition, EVENT_TROUBLE | EVENT_CLUSTERED)                                    \
     X(CUT_LINK, cut_link, EVENT_TROUBLE | EVENT_CLUSTERED)                                      \

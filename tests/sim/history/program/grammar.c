@@ -73,6 +73,7 @@ const struct feature program_features[] = {
     {"restores", 40, ""},
     {"recreates", 25, ""},
     {"full_disks", 20, ""},
+    {"failing_disks", 20, ""},
     {"allocations", 25, ""},
     {"encryption", 35, ""},
     {"elections", 50, "cluster"},
@@ -132,6 +133,7 @@ const struct production program_grammar[] = {
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
     {"step", 3, "", "~trouble;~change"},
+    {"step", 6, "failing_disks", "event S failing_disk {~where};~change"},
     {"step", 6, "allocations", "event S failed_allocation {~where};(~change|~change|~query)"},
 
     /* A change is one request, which takes effect whole or not at all. */

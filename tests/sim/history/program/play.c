@@ -148,6 +148,7 @@ static bool is_inconclusive(const struct json *replies)
 {
     static const char *const causes[] = {"memory",
                                          "no space left",
+                                         "input/output error",
                                          "insufficient",
                                          "temporarily unavailable",
                                          "offline",
