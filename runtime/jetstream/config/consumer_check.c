@@ -98,7 +98,8 @@ static bool settle_from_limits(struct consumer_check *k)
     bool pedantic = k->rules->pedantic;
     if (c->max_ack_pending == 0 && stream->max_ack_pending > 0 && pedantic)
         return insist(k, "max_ack_pending must be set if it's configured in stream limits");
-    if (c->max_ack_pending == 0)
+    /* The limit would make a mirror's or source's consumer without acks invalid. */
+    if (c->max_ack_pending == 0 && !((c->direct || c->sourcing) && c->ack_policy == CONSUMER_ACK_NONE))
         c->max_ack_pending = stream->max_ack_pending;
     if (c->inactive_threshold == 0 && stream->inactive_threshold > 0 && pedantic)
         return insist(k, "inactive_threshold must be set if it's configured in stream limits");
