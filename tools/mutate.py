@@ -83,7 +83,7 @@ def prepare(seed: int, count: int, build_type: str) -> list[Mutation]:
     print(f"seed {seed}: {count} of {len(possible)} possible mutations", flush=True)
     plant(chosen)
     subprocess.run([COPY / "build.sh", "build", build_type], check=True,
-                   env={**os.environ, "CCACHE_BASEDIR": str(COPY)})
+                   env={**os.environ, "CCACHE_BASEDIR": str(COPY), "MIDGE_WERROR": "OFF"})
     subprocess.run([COPY / "tests/certs.sh", COPY / "build" / build_type / "certs"], check=True)
     return chosen
 
