@@ -84,14 +84,23 @@ static bool may_be_live(const struct tier_segment *s, uint64_t seq)
     return i < s->row_count;
 }
 
+/* A local removal can fail after the message has gone, as when its bytes cannot be overwritten. */
+static bool has_left_the_disk(struct tier *t, uint64_t seq)
+{
+    return !t->saving.rolled_back && seq > t->manifest.split &&
+           tier_local_gaps(t, (struct store_range){seq, seq}, NULL, NULL) == 0;
+}
+
 static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_remove_how how, bool *removed)
 {
     struct tier *t = tier_of(store);
     struct tier_segment *s = manifest_find(&t->manifest, seq);
     bool erase = how == STORE_REMOVE_ERASE;
+    if (s != NULL && !segment_reserve_dead(s))
+        return STORE_NO_MEMORY;
     enum store_rc rc = store_remove(t->local, seq, how, removed);
     t->leading.no_erase &= !erase;
-    if (rc != STORE_OK || s == NULL || !may_be_live(s, seq))
+    if (s == NULL || !may_be_live(s, seq) || (rc != STORE_OK && !has_left_the_disk(t, seq)))
         return rc;
     if (!manifest_remove(&t->manifest, s, seq))
         return STORE_NO_MEMORY;
@@ -101,7 +110,7 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     buf_uv(&record, seq);
     buf_u8(&record, erase);
     save_removal(t, &record);
-    return STORE_OK;
+    return rc;
 }
 
 static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,

@@ -372,13 +372,24 @@ bool manifest_cut(struct manifest *m, slice filter, uint64_t below)
     return any;
 }
 
-bool segment_add_dead(struct tier_segment *s, struct store_range r)
+bool segment_reserve_dead(struct tier_segment *s)
 {
-    assert(s->first <= r.first && r.first <= r.last && r.last <= s->last);
+    if (s->dead_count < s->dead_cap)
+        return true;
     struct store_range *dead = realloc(s->dead, (s->dead_count + 1) * sizeof *dead);
     if (dead == NULL)
         return false;
     s->dead = dead;
+    s->dead_cap = s->dead_count + 1;
+    return true;
+}
+
+bool segment_add_dead(struct tier_segment *s, struct store_range r)
+{
+    assert(s->first <= r.first && r.first <= r.last && r.last <= s->last);
+    if (!segment_reserve_dead(s))
+        return false;
+    struct store_range *dead = s->dead;
     size_t from = dead_position(s, r.first - 1), to = from;
     for (; to < s->dead_count && dead[to].first <= r.last + 1; to++) {
         r.first = dead[to].first < r.first ? dead[to].first : r.first;

@@ -66,7 +66,7 @@ struct tier_segment {
     struct tier_row *rows; /* sorted by subject */
     size_t row_count;
     struct store_range *dead; /* ascending and disjoint */
-    size_t dead_count;
+    size_t dead_count, dead_cap;
 
     /* These follow from the rows. */
     uint64_t msgs, bytes;
@@ -158,6 +158,9 @@ void manifest_raise_split(struct manifest *, uint64_t split);
 
 /* Removes the matches below a sequence. An empty filter matches all. Returns whether anything has changed. */
 bool manifest_cut(struct manifest *, slice filter, uint64_t below);
+/* Makes room for one dead range, so that the next manifest_remove cannot fail. Returns false without memory.
+ */
+bool segment_reserve_dead(struct tier_segment *);
 /* Adds a dead range and changes no count. Returns false on allocation failure. */
 bool segment_add_dead(struct tier_segment *, struct store_range);
 /* Removes one message. Returns false on allocation failure. */

@@ -11,7 +11,7 @@
 
 #define SCRIPTS "tests/sim/history/scripts/"
 
-enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, ATTEMPTS_TO_SHOW = 400 };
+enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, ALLOCATIONS = 96, ATTEMPTS_TO_SHOW = 400 };
 
 static const char *play(uint64_t seed, bool clustered)
 {
@@ -70,16 +70,25 @@ static struct program_result play_script(const char *path, unsigned seed, unsign
     return r;
 }
 
+static void expect_pass(const char *path, unsigned seed, unsigned dice)
+{
+    const struct program_result r = play_script(path, seed, dice, false);
+    if (r.failure[0] != '\0')
+        printf("%s, seed %u, dice %u: %s\n", path, seed, dice, r.failure);
+    CU_ASSERT(r.failure[0] == '\0' && r.steps > 0);
+}
+
+/* Any change of the server moves the allocation that an event hits, so a script about memory fails each in
+ * turn. */
 static void saved_scripts_pass(void)
 {
     glob_t files;
     CU_ASSERT_FATAL(glob(SCRIPTS "*.txt", 0, NULL, &files) == 0);
-    for (size_t i = 0; i < files.gl_pathc * SCHEDULES; i++) {
-        const struct program_result r =
-            play_script(files.gl_pathv[i / SCHEDULES], (unsigned)(i % SCHEDULES), 0, false);
-        if (r.failure[0] != '\0')
-            printf("%s, schedule %zu: %s\n", files.gl_pathv[i / SCHEDULES], i % SCHEDULES, r.failure);
-        CU_ASSERT(r.failure[0] == '\0' && r.steps > 0);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        for (unsigned seed = 0; seed < SCHEDULES; seed++)
+            expect_pass(files.gl_pathv[i], seed, 0);
+        for (unsigned n = 1; n <= ALLOCATIONS && strstr(files.gl_pathv[i], "without-memory") != NULL; n++)
+            expect_pass(files.gl_pathv[i], 0, 4 * n);
     }
     globfree(&files);
 }

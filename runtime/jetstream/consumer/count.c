@@ -81,10 +81,11 @@ bool count_step(struct consumer *c)
     enum store_rc rc = count_some(c);
     if (c->counting)
         return false;
-    if (rc != STORE_OK) { /* Another attempt would hold the deliveries again. */
+    if (rc != STORE_OK)
         consumer_log(c, 3, "could not count what is pending: %s", store_rc_text(rc));
+    /* count_new tries again after a lack of memory. Damage would hold the deliveries at each attempt. */
+    if (rc != STORE_OK && rc != STORE_NO_MEMORY)
         c->counted = last_of(c);
-    }
     make_ready(c);
     return true;
 }
