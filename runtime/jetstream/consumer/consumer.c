@@ -355,7 +355,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     apply_settings(c);
     c->original = js_out();
     warn_of_settings(c, !c->is_new);
-    c->pending_checked = c->is_new;
+    c->unchecked_from = c->is_new ? UINT64_MAX : 1;
     if (!c->is_new)
         go_on(c, now);
     else if (c->stream->config->retention == RETENTION_WORKQUEUE)

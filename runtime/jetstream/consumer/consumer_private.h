@@ -127,8 +127,8 @@ struct consumer {
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
-    int64_t stamp_offset; /* the delivery times in the state minus their monotonic times */
-    bool pending_checked; /* the pending messages were checked against the store since the start */
+    int64_t stamp_offset;    /* the delivery times in the state minus their monotonic times */
+    uint64_t unchecked_from; /* pending messages from here on may have left the stream; UINT64_MAX: none */
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
     struct dead_letters *dead; /* NULL: there has been no dead letter */

@@ -37,6 +37,8 @@ void consumer_fetched(struct consumer *c)
         return;
     c->fetching = false;
     make_ready(c);
+    if (c->unchecked_from != UINT64_MAX)
+        set_timer(c, TIMER_FLOOR, CONSUMER_NOW);
     if (c->dead != NULL)
         set_timer(c, TIMER_DEAD_LETTERS, CONSUMER_NOW);
 }

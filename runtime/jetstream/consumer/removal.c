@@ -64,14 +64,42 @@ struct gap {
     bool all;
 };
 
+static bool take_first_range(void *ctx, uint64_t first, uint64_t last)
+{
+    *(struct store_range *)ctx = (struct store_range){first, last};
+    return false;
+}
+
+/* Returns STORE_NOT_FOUND if the message is gone, and STORE_OK if it is there. Reads no message. `deleted`
+ * keeps the next range of deletes between calls with rising sequences. */
+static enum store_rc look_up(struct store *store, uint64_t seq, struct store_range *deleted)
+{
+    slice subject;
+    if (seq > deleted->last) {
+        *deleted = (struct store_range){UINT64_MAX, UINT64_MAX};
+        enum store_rc rc = store_deleted_from(store, seq, take_first_range, deleted);
+        if (rc != STORE_OK)
+            return rc;
+    }
+    /* A message that a peer has yet to repair is among the deletes, but is not gone. */
+    return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
+}
+
+/* If the store cannot tell yet, as when a tier has to load an index, check_floor continues from there. */
 static void forget_in(struct consumer *c, const struct seqmap *map, struct gap gap, slice reason, int64_t now)
 {
     const struct seqmap_entry *e;
-    slice subject;
+    struct store_range deleted = {0};
     for (uint64_t seq = gap.first - 1; (e = seqmap_after(map, seq)) != NULL && e->key <= gap.last;) {
         seq = e->key;
-        if (gap.all || store_subject_at(c->stream->store, seq, &subject) == STORE_NOT_FOUND)
+        enum store_rc rc = gap.all ? STORE_NOT_FOUND : look_up(c->stream->store, seq, &deleted);
+        if (rc == STORE_NOT_FOUND) {
             forget(c, seq, reason, now);
+        } else if (rc != STORE_OK) {
+            c->unchecked_from = seq < c->unchecked_from ? seq : c->unchecked_from;
+            c->fetching |= rc == STORE_AGAIN;
+            return;
+        }
     }
 }
 
@@ -81,16 +109,18 @@ static void forget_gap(struct consumer *c, struct gap gap, slice reason, int64_t
     forget_in(c, &state_of(c)->redelivered, gap, reason, now);
 }
 
-/* Drops what the store no longer has through `last`. Only a store with interior deletes is asked about single
- * messages. */
-static void forget_missing(struct consumer *c, uint64_t last, slice reason, int64_t now)
+/* Drops what the store no longer has: all before its first message, and its interior deletes from `first`
+ * through `last`. */
+static void forget_missing(struct consumer *c, uint64_t first, uint64_t last, slice reason, int64_t now)
 {
     struct store_state st;
     store_state(c->stream->store, &st);
     if (store_trusted_first(c->stream->store) > 1)
         forget_gap(c, (struct gap){1, st.first - 1, true}, reason, now);
     if (st.num_deleted > 0)
-        forget_gap(c, (struct gap){st.first, last < st.last ? last : st.last, false}, SLICE_EMPTY, now);
+        forget_gap(c,
+                   (struct gap){first > st.first ? first : st.first, last < st.last ? last : st.last, false},
+                   SLICE_EMPTY, now);
 }
 
 /* Returns true if `ahead` includes the sequence, provided that its subject matches. */
@@ -114,9 +144,9 @@ void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
  * at every pending message. */
 void check_floor(struct consumer *c, int64_t now)
 {
-    forget_missing(c, c->pending_checked ? 0 : UINT64_MAX, SLICE_LIT("Message deleted by stream limits"),
-                   now);
-    c->pending_checked = true;
+    uint64_t first = c->unchecked_from;
+    c->unchecked_from = UINT64_MAX;
+    forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
 /* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. */
@@ -173,7 +203,7 @@ void consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, ui
     if (overlap == OVERLAP_NONE && state_of(c)->pending.count + state_of(c)->redelivered.count == 0)
         return;
     /* Messages that were delivered under an earlier filter may have any subject. */
-    forget_missing(c, last, SLICE_EMPTY, now);
+    forget_missing(c, 1, last, SLICE_EMPTY, now);
     if (overlap == OVERLAP_NONE || first > last)
         return;
     bool subtracted = subtract_listed(c, list);
@@ -191,7 +221,7 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
-    forget_missing(c, UINT64_MAX, SLICE_EMPTY, now);
+    forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, now);
     count_restart(c);
 }
