@@ -155,8 +155,6 @@ static const struct exemption exemptions[] = {
      {"^consumer <C> .*('num_replicas':1|named)"}},
     {"filter-update-depends-on-restarts", DEFECT, "^[SD] state: ", "^edit.*filter_subject|it has changed ..C.",
      {"^edit.*filter_subject", "expire_after|'interest'", EVENT}},
-    {"restored-source-copies-a-queue-again", DEFECT, "^G state: /message.*Stream-Source", CRASH,
-     {"'workqueue'", "^event [ST] restore", "^event G restore"}},
     {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
      {"^update <S> .*max_msg_size"}},
     {"rollup-is-not-atomic", DEFECT, "^. state: /message", "^publish.*(Rollup|Schedule).*during (kill|power)",
@@ -184,7 +182,9 @@ static const struct exemption exemptions[] = {
     {"delete-without-memory-is-undone", DEFECT, " state: |^. unhealthy: the list",
      EVENT "|^(stream|consumer) <C> ", {"^(drop|delete) <C> .*during failed_allocation"}},
     {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
-     "^(publish|api.*MSG.DELETE).*during (failed|full).*\\[it has changed ..C.]", {NULL}},
+     "^(publish|api.*MSG.DELETE).*during (fail|full).*\\[it has changed ..C.]", {NULL}},
+    {"refused-removal-reaches-consumers", DEFECT, "^. lost: ", "",
+     {"^api <S> STREAM.MSG.DELETE.*during (fail|full).*\\[it has changed ..C.]", "'(interest|workqueue)'"}},
 };
 /* clang-format on */
 
