@@ -431,7 +431,7 @@ static bool only_removes(const struct storage_edits *l)
     bool removes = false;
     for (size_t i = 0; i < l->count; i++) {
         if (l->items[i].kind != JOURNAL_REMOVE &&
-            (l->items[i].kind != JOURNAL_WRITE || replaces(&l->items[i])))
+            (l->items[i].kind != JOURNAL_WRITE || l->items[i].bytes.len > 0))
             return false;
         removes |= l->items[i].kind == JOURNAL_REMOVE;
     }

@@ -1,4 +1,5 @@
 #include "sim/crash_world.h"
+#include "store/loss.h"
 
 #include "store/meta_file.h"
 
@@ -190,6 +191,8 @@ enum store_rc crash_open_stream(struct crash_stream *t)
         t->s = NULL;
         return rc;
     }
+    if (store_loss_of(t->s).of_files)
+        crash_fail(&t->book, "a block file is reported as missing or truncated");
     store_state(t->s, &st);
     t->msgs = (int64_t)st.msgs;
     t->bytes = (int64_t)st.bytes;

@@ -90,7 +90,8 @@ static void test_full(void)
                                    .now = FIXTURE_NOW};
     struct store *s;
     CU_ASSERT_EQUAL_FATAL(file_store_open(&o, &s), STORE_OK);
-    uint64_t last = fill(s, 0), again;
+    /* If the journal meets the full disk first, the rollback returns the space that a block had reserved. */
+    uint64_t last = fill(s, fill(s, 0)), again;
     CU_ASSERT(last > 50);
     check_all(s, last); /* reads go on, most of them from the disk */
     CU_ASSERT_EQUAL(append(s, last + 1, &again), STORE_NO_SPACE);

@@ -145,8 +145,10 @@ static void check_own(struct store *s, const struct damage_case *c)
     check_reads(s, 0);
 }
 
-/* After recovery and a stop the store opens without a complaint and with the same state. */
-static void check_settled(struct fixture *f, const struct json *config, const struct store_state *was)
+/* After recovery and a stop the store opens without a complaint and with the same state. It remembers
+ * the damaged message `lost`, if that is not 0. */
+static void check_settled(struct fixture *f, const struct json *config, const struct store_state *was,
+                          uint64_t lost)
 {
     struct store_state st;
     f->log[0] = 0;
@@ -154,7 +156,7 @@ static void check_settled(struct fixture *f, const struct json *config, const st
     store_state(s, &st);
     CU_ASSERT_EQUAL(memcmp(&st, was, sizeof st), 0);
     CU_ASSERT_STRING_EQUAL(f->log, "");
-    check_lost(s, 0, 0, 0);
+    check_lost(s, lost, lost, 0);
     CU_ASSERT_EQUAL(store_close(s, FIXTURE_NOW), STORE_OK);
 }
 
@@ -204,7 +206,7 @@ static void test_golden_damages(void)
             store_state(s, &st);
             CU_ASSERT_EQUAL(store_close(s, FIXTURE_NOW), STORE_OK);
             if (!flipped)
-                check_settled(&f, config, &st);
+                check_settled(&f, config, &st, k == 0 ? c->lost_first : 0);
             if (CU_get_number_of_failures() > before)
                 printf("in case %s, stream %s\n%s", c->name, streams[k], f.log);
         }

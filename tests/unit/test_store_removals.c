@@ -179,7 +179,8 @@ static uint64_t written_by_erase(unsigned msgs)
     up(&r);
     for (unsigned i = 0; i < msgs; i++)
         put(&r, "a");
-    sync_and_die(&r);
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    die(&r, false); /* After a power cut the first commit could also write blocks.db again. */
     uint64_t before = sim_disk_counts(r.sim)->bytes_written;
     drop(&r, 50, STORE_REMOVE_ERASE);
     uint64_t written = sim_disk_counts(r.sim)->bytes_written - before;

@@ -205,7 +205,7 @@ static bool is_replaceable(const struct block_job *j)
     const struct block *b = j->block;
     return j->is_staged && fs->unlink_count + fs->commit.unlink_count == 0 && fs->failed == STORE_OK &&
            removals_are_synced(j) && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
-           !b->needs_sync && !b->new_name && !block_awaits_erase(b) &&
+           !b->needs_sync && !b->new_name && !block_awaits_erase(b) && inventory_has_released(b) &&
            !(fs->commit.out && fs->commit.block == b);
 }
 
@@ -240,6 +240,7 @@ static enum store_rc settle(struct block_job *j)
         return rc;
     if (j->mark == UINT64_MAX)
         j->mark = fs->written;
+    j->block->shrinks = true;
     if (j->ops->kind == BLOCK_JOB_COMPACT)
         fs_drop_index(fs);
     if (block_job_can_swap(j))
@@ -248,6 +249,9 @@ static enum store_rc settle(struct block_job *j)
     if (!removals_are_synced(j) || fs->unlink_count > 0)
         rc = fs_commit(&fs->base);
     if (rc != STORE_OK || j->block == NULL || fs->upkeep.out || fs->commit.block == j->block)
+        return rc;
+    rc = inventory_release(fs);
+    if (rc != STORE_OK || fs->upkeep.out)
         return rc;
     if (!is_replaceable(j) || block_job_can_swap(j))
         return upkeep_settle_block(j->block);

@@ -88,7 +88,8 @@ static void settle_block(struct block *b)
         storage_file_truncate(b->file, b->raw); /* a failure costs a little space, nothing else */
     storage_file_release(b->file);
     b->file = NULL;
-    b->disk = b->raw;
+    if (!b->compressed)
+        b->disk = b->raw;
 }
 
 static void release_bytes(struct commit *c)
@@ -189,6 +190,10 @@ static bool take_result(struct file_store *fs, int rc)
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
     bool has_edits = job->edits.count > 0, voided = job->voids != 0, unlinks = c->unlink_count > 0;
+    inventory_job_ended(fs, job, rc);
+    fs->inventory.due |= named != 0 || (synced && !grew && !has_edits && !is_last(b));
+    if (rc == 0 && grew && !journaled && fs->sync == STORE_SYNC_ALWAYS)
+        inventory_note_direct(b, c->write.at);
     release_job(fs);
     if (safe) {
         fs->backlog -= end - b->durable;
@@ -465,6 +470,8 @@ static enum store_rc name_by_journal(struct file_store *fs, struct commit *c)
     if (!(purges || fs_names_by_journal(fs)) || (j->unlink_count == 0 && (j->direct || !c->block->new_name)))
         return STORE_OK;
     enum store_rc rc = c->block->new_name ? add_name(c->block, &j->edits) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = inventory_join(fs, j, c->block);
     for (size_t i = 0; i < j->unlink_count; i++) {
         if (j->unlinks[i] != NULL)
             storage_edits_add(&j->edits, JOURNAL_REMOVE, j->unlinks[i], NULL, 0, SLICE_EMPTY);
@@ -500,11 +507,13 @@ static bool submit_one(struct file_store *fs)
     fs->unlinks_lead &= fs->unlink_count > 0;
     if (c->out || (fs->upkeep.out && unlinks_due(fs) > 0)) /* They may name the index.db that it writes. */
         return false;
-    enum store_rc renewed = fs_renew_suspects(fs);
-    if (renewed != STORE_OK) {
-        fs_start_again(fs, renewed);
+    enum store_rc ready = fs_renew_suspects(fs);
+    if (ready == STORE_OK && unlinks_due(fs) > 0 && !fs_names_by_journal(fs) && !fs->unlinks_purge)
+        ready = inventory_release(fs);
+    if (ready != STORE_OK)
+        fs_start_again(fs, ready);
+    if (ready != STORE_OK || (fs->upkeep.out && unlinks_due(fs) > 0))
         return false;
-    }
     if (fs->erases != NULL && fs_erase_is_due(fs))
         return continue_erase(fs);
     if (b == NULL && unlinks_due(fs) == 0) {
@@ -540,6 +549,7 @@ static bool submit_one(struct file_store *fs)
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
     if (rc != STORE_OK) {
+        inventory_job_ended(fs, &c->job, files_errno(rc));
         release_job(fs);
         fs_start_again(fs, rc);
         return false;

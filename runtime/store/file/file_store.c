@@ -138,6 +138,8 @@ void fs_free_state(struct file_store *fs)
     free(fs->unlinks);
     free(fs->cuts);
     free(fs->lost.ranges);
+    free(fs->inventory.listed.items);
+    seqset_free(&fs->repair.unbounded);
     seqmap_free(&fs->handed_up);
     if (fs->subjects != NULL)
         subject_index_free(fs->subjects);
@@ -375,6 +377,8 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
     if (rc == STORE_OK)
         rc = start_at(fs, o->first_seq);
     bool recovered = rc == STORE_OK;
+    if (recovered && fs->inventory.losses_due)
+        inventory_submit(fs);
     if (recovered)
         rc = fs_settle(fs);
     fs->durable_seq = fs->last;

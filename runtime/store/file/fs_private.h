@@ -223,6 +223,7 @@ struct block {
     bool needs_sync;  /* bytes were written that are not synced */
     bool in_journal;  /* the journal may hold bytes of it */
     bool new_name;    /* its folder entry is not synced */
+    bool shrinks;     /* a job is about to replace its file, so the inventory claims no size */
     bool unrecorded;  /* no record tells of some of its removals, so only the unlink does */
     bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
     bool damaged;    /* some of its records are: what is lost was reported, and it is not rewritten unasked */
@@ -375,6 +376,7 @@ struct file_store {
     int64_t opened_at;        /* a reload repeats the expiry that the opening did */
     uint64_t age_from;        /* every message below it is exempt from max_age */
     struct repair_state repair;
+    struct inventory inventory;
 
     uint64_t backlog; /* bytes of records that are not durable yet */
     uint64_t written; /* mark */

@@ -89,7 +89,7 @@ static enum store_rc read_file(struct block *b, struct block_file *f, struct byt
     if (unreadable_is_damage(fs, rc) && (rc = unreadable_read(fs, path, BLOCK_FILE_MAX, out)) == STORE_OK)
         rc = decode_file(f, out);
     f->path = NULL;
-    b->compressed = f->compressed;
+    b->compressed = f->compressed || (b->compressed && files_trouble(rc));
     if (f->size > 0 && (!is_last(b) || b->durable == b->raw))
         b->disk = f->size;
     return rc;
@@ -268,6 +268,8 @@ enum store_rc block_load(struct block *b, struct image **out)
         /* The content is gone for good: an image without it says so, and reports it once. */
         if (!b->damaged)
             fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, store_rc_text(rc));
+        if (!b->damaged && rc == STORE_NOT_FOUND && b->msgs > 0)
+            fs_note_lost_file(b->fs, b->first, b->last);
         plain.len = 0;
         rc = STORE_OK;
     }

@@ -25,16 +25,37 @@ static void push_range(struct lost_list *l, struct store_lost what)
         l->ranges[l->count++] = what;
 }
 
+static bool is_listed(const struct lost_list *l, uint64_t first, uint64_t last)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (covers(&l->ranges[i], first, last))
+            return true;
+    }
+    return false;
+}
+
+/* Sequences that are listed already become a part of the new range. */
+static void list_range(struct file_store *fs, struct store_lost what)
+{
+    if (what.first != 0)
+        fs_not_lost(fs, what.first, what.last);
+    push_range(&fs->lost, what);
+}
+
+void fs_relist_lost(struct file_store *fs, uint64_t first, uint64_t last)
+{
+    if (!is_listed(&fs->lost, first, last))
+        list_range(fs, (struct store_lost){first, last, 0});
+}
+
 void fs_add_lost(struct file_store *fs, uint64_t first, uint64_t last, uint64_t bytes)
 {
     struct lost_list *l = &fs->lost;
-    for (size_t i = 0; i < l->count; i++) {
-        if (covers(&l->ranges[i], first, last))
-            return;
-    }
+    if (is_listed(l, first, last))
+        return;
     l->bytes += bytes;
     struct store_lost what = {first, last, bytes};
-    push_range(l, what);
+    list_range(fs, what);
     fs_repair_note_lost(fs, first);
     if (fs->hooks.lost != NULL)
         fs->hooks.lost(fs->hooks.ctx, what);
@@ -52,6 +73,7 @@ void fs_not_lost(struct file_store *fs, uint64_t first, uint64_t last)
             i++;
             continue;
         }
+        fs->inventory.losses_due = true;
         if (r->first < first) {
             struct store_lost rest = {last + 1, r->last, 0};
             bool split = r->last > last;
@@ -116,19 +138,11 @@ enum store_rc fs_recount(struct file_store *fs)
 
 /* ---- repair ---- */
 
-static bool is_lost(const struct file_store *fs, uint64_t seq)
-{
-    for (size_t i = 0; i < fs->lost.count; i++) {
-        if (covers(&fs->lost.ranges[i], seq, seq))
-            return true;
-    }
-    return false;
-}
-
 enum store_rc fs_repair(struct store *s, const struct store_msg *m)
 {
     uint64_t restored = 0;
     if (fs_of(s)->closed)
         return STORE_CLOSED;
-    return is_lost(fs_of(s), m->seq) ? store_repair_insert(s, m, 1, &restored) : STORE_INVALID;
+    return is_listed(&fs_of(s)->lost, m->seq, m->seq) ? store_repair_insert(s, m, 1, &restored)
+                                                      : STORE_INVALID;
 }

@@ -187,6 +187,7 @@ static void close_idle(struct file_store *fs, int64_t now)
     storage_file_release(b->file);
     b->file = NULL;
     b->reserved = 0;
+    b->disk = b->raw;
 }
 
 static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
@@ -262,7 +263,8 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         rc = care_for_some(fs, now);
     if (rc == STORE_OK)
         rc = index_by_timer(fs, now);
-    if (rc == STORE_OK && fs->written != written) /* files that were dropped are deleted by a commit */
+    /* Files that were dropped are deleted by a commit. */
+    if (rc == STORE_OK && (inventory_maintain(fs) || fs->written != written))
         rc = fs_commit(s);
     if (rc != STORE_OK)
         fs->maintain_left = fs->compact_left = 0;

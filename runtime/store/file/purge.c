@@ -104,7 +104,8 @@ static enum store_rc unlink_oldest(struct file_store *fs, size_t count)
     fs_drop_index(fs);
     for (size_t i = 0; i < l.count; i++) {
         bool of_block = fs_block_number(l.names[i], ".blk") != 0 || fs_block_number(l.names[i], ".key") != 0;
-        if (!of_block && !l.is_dir[i] && files_path(path, fs->msgs, l.names[i]))
+        if (!of_block && !l.is_dir[i] && strcmp(l.names[i], INVENTORY_WITNESS) != 0 &&
+            files_path(path, fs->msgs, l.names[i]))
             fs_unlink_path_later(fs, path);
     }
     files_free_list(&l);
@@ -170,8 +171,8 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
     if (first_seq > STORE_SEQUENCE_MAX + 1)
         return STORE_INVALID;
     *purged = msgs;
-    if (msgs == 0 && first_seq <= fs->last + 1)
-        return STORE_OK;
+    if (msgs == 0 && first_seq <= fs->last + 1) /* The next steps wait for earlier removals. */
+        return rest != NULL ? fs_commit(&fs->base) : STORE_OK;
     uint64_t last = first_seq > fs->last + 1 ? first_seq - 1 : fs->last;
     bool moved = last > fs->last;
     enum store_rc rc = write_pending(fs);
@@ -188,6 +189,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
         return rc;
     }
     forget_blocks(fs, count);
+    fs_forget_losses(fs);
     struct block *b = last_block(fs);
     b->first = last + 1;
     b->last = last;

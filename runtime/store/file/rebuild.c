@@ -82,6 +82,8 @@ static void report_damage(struct rebuild *rb, const struct block *b, const struc
     fs_log(rb->fs, 2, "%zu damaged bytes at offset %zu between sequences %llu and %llu", d->len, d->at,
            (unsigned long long)before, (unsigned long long)after);
     rb->fs->repair.damaged = true;
+    if (after == 0 && rb->fs->repair.has_peers)
+        fs_note_lost_from(rb->fs, before + 1);
     bool may_be = after != 0 ? d->seq > before && d->seq < after : d->seq == before + 1;
     if (d->one && may_be && !seqset_has(&rb->tombs, d->seq))
         fs_add_lost(rb->fs, d->seq, d->seq, d->len);

@@ -135,6 +135,7 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
         bool gone = false;
         for (size_t k = 0; k < sizeof stale / sizeof stale[0]; k++)
             gone |= fs_block_number(l->names[i], stale[k]) != 0;
+        gone &= strcmp(l->names[i], INVENTORY_WITNESS) != 0;
         if (gone && !l->is_dir[i] && files_path(path, fs->msgs, l->names[i]))
             disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
@@ -255,6 +256,8 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     if (told.last > prior->last)
         *prior = told;
     fs->from_index = fits = fits && !blocks_alone;
+    if (rc == STORE_OK)
+        rc = inventory_check(fs, fits, prior);
     if (rc == STORE_OK && starting && !fits)
         rc = doubt_renew_last(fs, &n);
     if (rc == STORE_OK && !fits) {
@@ -264,6 +267,8 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     } else if (rc == STORE_OK)
         rc = fs_add_unlisted(fs, &n);
     free(n.numbers);
+    if (rc == STORE_OK)
+        rc = inventory_check_loaded(fs);
     if (rc == STORE_OK)
         rc = check_last_block(fs);
     if (rc == STORE_OK)
@@ -280,14 +285,25 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
 enum store_rc fs_recover(struct file_store *fs, int64_t now)
 {
     struct store_state prior = {0};
-    enum store_rc rc;
+    struct listed_losses losses = {0};
+    enum store_rc rc = fs->generation == 0 ? inventory_load(fs, &losses) : STORE_OK;
+    bool gaps_are_known = fs->inventory.complete && fs->repair.has_peers && !fs->repair.unverified;
     int tries = 0;
+    if (rc != STORE_OK) {
+        free(losses.ranges);
+        return rc;
+    }
+    fs->repair.first_seen = 0;
     do { /* again when a message that had to go was found to be lost */
         fs->recount = false;
         rc = recover_once(fs, now, &prior, tries > 0);
         if (fs->recount)
             fs_forget_all(fs);
     } while (fs->recount && ++tries < RECOVER_MAX);
+    fs->repair.unverified &= !(gaps_are_known && fs->inventory.complete);
+    if (rc == STORE_OK)
+        fs_restore_losses(fs, &losses);
+    free(losses.ranges);
     return rc;
 }
 
@@ -328,6 +344,9 @@ enum store_rc fs_cut_file(const struct block *b, uint64_t size)
 {
     char path[DISK_PATH_MAX];
     struct disk_file *f;
+    enum store_rc released = inventory_release_now(b, size);
+    if (released != STORE_OK)
+        return released;
     block_path(b, ".blk", path);
     int rc = disk_open(b->fs->host.disk, path, DISK_WRITE, &f);
     if (rc < 0)

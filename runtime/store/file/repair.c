@@ -22,7 +22,8 @@ static void wake_owner(struct file_store *fs)
 void fs_repair_note_lost(struct file_store *fs, uint64_t first)
 {
     fs->repair.damaged |= first != 0;
-    fs->repair.unverified = true;
+    fs->repair.unverified |= first == 0;
+    fs->inventory.losses_due |= fs->repair.damaged;
     wake_owner(fs);
 }
 
@@ -91,8 +92,7 @@ static const struct store_lost *lost_from(const struct lost_list *l, uint64_t se
     return lo < l->count ? &l->ranges[lo] : NULL;
 }
 
-/* The first run of sequences at or above `from` that the store counts as messages. */
-static struct block *live_run(const struct file_store *fs, uint64_t from, struct store_range *run)
+struct block *fs_live_run(const struct file_store *fs, uint64_t from, struct store_range *run)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
         if (block_live_run(fs->blocks[i], from, &run->first, &run->last))
@@ -106,7 +106,7 @@ uint64_t fs_repair_unreadable_below(const struct file_store *fs, uint64_t below)
     struct store_range run;
     for (size_t i = 0; fs->repair.damaged && i < fs->lost.count; i++) {
         const struct store_lost *r = &fs->lost.ranges[i];
-        const struct block *b = r->first == 0 || r->first >= below ? NULL : live_run(fs, r->first, &run);
+        const struct block *b = r->first == 0 || r->first >= below ? NULL : fs_live_run(fs, r->first, &run);
         if (b != NULL && b->damaged && run.first <= r->last && run.first < below)
             return run.first;
     }
@@ -178,7 +178,7 @@ uint64_t store_trusted_first(struct store *s)
 
 void store_repair_mark_damaged(struct store *s)
 {
-    file_of(s)->repair.damaged = true;
+    fs_repair_note_lost(file_of(s), 1);
 }
 
 enum store_rc store_repair_mark_lost_tail(struct store *s, uint64_t last)
@@ -197,7 +197,7 @@ static struct store_range next_gap(const struct file_store *fs, uint64_t from, b
 {
     struct store_range run;
     const struct block *b;
-    while ((b = live_run(fs, from, &run)) != NULL) {
+    while ((b = fs_live_run(fs, from, &run)) != NULL) {
         if (run.first > from && !(whole_blocks && from > b->first))
             return (struct store_range){from, run.first - 1};
         from = (whole_blocks ? b->last : run.last) + 1;
@@ -249,7 +249,7 @@ enum store_rc store_repair_read(struct store *s, struct store_range range, struc
     struct block *b;
     enum store_rc rc = STORE_NOT_FOUND;
     fs_may_ask(fs, true);
-    while (rc == STORE_NOT_FOUND && (b = live_run(fs, range.first, &run)) != NULL &&
+    while (rc == STORE_NOT_FOUND && (b = fs_live_run(fs, range.first, &run)) != NULL &&
            run.first <= range.last) {
         rc = block_message(b, run.first, m);
         range.first = run.first + 1;
@@ -312,6 +312,8 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
         return rc;
     if (deleted)
         fs->lost.bytes = fs->lost.count = 0;
+    fs->inventory.losses_due |= fs->repair.damaged || fs->repair.unverified;
+    fs->repair.files = (struct store_range){0, 0};
     fs->repair.damaged = fs->repair.unverified = false;
     if (fs->hooks.ready != NULL)
         fs->hooks.ready(fs->hooks.ctx);

@@ -3,7 +3,8 @@
 #ifndef STORE_FILE_REPAIR_STATE_H
 #define STORE_FILE_REPAIR_STATE_H
 
-#include "store/repair.h"
+#include "store/file/inventory.h"
+#include "store/format/seqset.h"
 
 struct block;
 struct file_store;
@@ -13,6 +14,10 @@ struct repair_state {
     bool has_peers;               /* unreadable.h; from the options until the first guard is set */
     bool damaged, unverified;     /* struct store_damage */
     struct store_range lost_tail; /* only index.db knew of these sequences; first 0: none */
+    struct store_range files;     /* see struct listed_losses */
+    struct store_range doubted;   /* see fs_doubt_losses */
+    struct seqset unbounded;      /* see fs_note_lost_from */
+    uint64_t first_seen;          /* the first sequence at the last maintenance; 0: none since the recovery */
     struct scrub *scrub;          /* the check that the pool is making, or NULL */
     uint32_t scrubbed;            /* number of the last block that was checked in this pass */
 };
@@ -36,5 +41,27 @@ enum store_rc fs_repair_check_subjects(struct file_store *);
 enum store_rc fs_repair_clean_block(struct block *, bool *whole);
 /* The store is being freed: the result of a running check is dropped. */
 void fs_scrub_forget(struct file_store *);
+/* Finds the first run of messages at or above `from` that the store counts. Returns its block, or NULL. */
+struct block *fs_live_run(const struct file_store *, uint64_t from, struct store_range *run);
+/* Lists a loss that was reported before. */
+void fs_relist_lost(struct file_store *, uint64_t first, uint64_t last);
+
+/* ---- loss_record.c ---- */
+/* The file of the block with these sequences is missing or truncated. */
+void fs_note_lost_file(struct file_store *, uint64_t first, uint64_t last);
+/* A recovery has found damage that may have taken all messages from `seq` to the next intact one.
+ * fs_bound_losses reports them after the blocks are loaded. */
+void fs_note_lost_from(struct file_store *, uint64_t seq);
+void fs_bound_losses(struct file_store *);
+/* Keeps the losses so far out of the record. They come from an index.db, and one that the Go server has left
+ * in a crash also names blocks that it has deleted. A replica's peers settle that. */
+void fs_doubt_losses(struct file_store *);
+/* Adds the recorded losses to those that the recovery has found. */
+void fs_restore_losses(struct file_store *, const struct listed_losses *);
+/* Fills in what is to be recorded. The caller frees out->ranges. Returns false on allocation failure. */
+bool fs_list_losses(const struct file_store *, struct listed_losses *out);
+void fs_forget_losses(struct file_store *);
+/* Forgets the losses that removals from the front have passed, unless they still await a decision. */
+void fs_expire_losses(struct file_store *);
 
 #endif

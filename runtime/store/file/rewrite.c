@@ -59,7 +59,8 @@ static void note_new_file(struct block *b, uint64_t size, bool compressed)
 {
     b->disk = size;
     b->compressed = compressed;
-    b->needs_sync = false;
+    b->needs_sync = b->shrinks = false;
+    b->fs->inventory.due = true;
     b->new_name = true;
     b->reserved = 0;
     if (b->file != NULL)
@@ -70,6 +71,10 @@ static void note_new_file(struct block *b, uint64_t size, bool compressed)
 static enum store_rc swap_file(struct block *b, const struct block_job *j, uint64_t size, bool compressed)
 {
     char path[DISK_PATH_MAX];
+    enum store_rc released =
+        inventory_release_now(b, size); /* That costs nothing after block_job_can_swap. */
+    if (released != STORE_OK)
+        return released;
     block_path(b, ".blk", path);
     int rc = disk_rename(b->fs->host.disk, j->staged_path, path);
     if (rc < 0)
@@ -89,6 +94,8 @@ static enum store_rc replace_file(struct block *b, struct byte_buf *content, boo
     char path[DISK_PATH_MAX];
     /* The pending key belongs to the current file, so a newer key must not take its name. */
     enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = inventory_release_now(b, content->len);
     if (rc == STORE_OK && fs->encrypted)
         rc = put_new_key(b, &key);
     if (rc == STORE_OK && fs->encrypted && !crypt_block(&key, 0, content->ptr, content->ptr, content->len))

@@ -81,6 +81,9 @@ static size_t first_block_beyond(const struct file_store *fs, uint64_t last)
 /* Remove the files of blocks first..end-1, the highest first. */
 static enum store_rc remove_blocks(struct file_store *fs, size_t first, size_t end)
 {
+    enum store_rc withdrawn = first < end ? inventory_withdraw(fs) : STORE_OK;
+    if (withdrawn != STORE_OK)
+        return withdrawn;
     for (size_t i = end; i-- > first;) {
         char path[DISK_PATH_MAX];
         block_path(fs->blocks[i], ".blk", path);
@@ -172,7 +175,9 @@ static enum store_rc cut_files(struct file_store *fs, struct cut *c)
 /* Back to "never used": files from the last one down, then a first block. */
 static enum store_rc reset(struct file_store *fs, int64_t now)
 {
-    enum store_rc rc = remove_blocks(fs, 0, fs->block_count);
+    enum store_rc rc = inventory_delete(fs);
+    if (rc == STORE_OK)
+        rc = remove_blocks(fs, 0, fs->block_count);
     enum store_rc reloaded = fs_reload(fs);
     if (rc == STORE_OK)
         rc = reloaded;
@@ -281,6 +286,7 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
         return rc;
     if (last == 0)
         return reset(fs, now);
+    fs_not_lost(fs, last + 1, UINT64_MAX);
     struct cut c = {.last = last};
     struct live_runs live = {0};
     rc = note_live(fs, last, &live);

@@ -120,6 +120,7 @@ static void release(struct file_store *fs, bool synced, int rc)
     if (synced && u->syncing != 0)
         u->synced = u->syncing;
     u->syncing = 0;
+    fs->inventory.due |= synced;
     u->out = false;
 }
 
@@ -355,9 +356,14 @@ enum store_rc upkeep_start(struct file_store *fs)
     bool always = fs->sync == STORE_SYNC_ALWAYS;
     bool indexes = u->index.len > 0 && fs->durable >= u->index_mark;
     bool unlinks = fs_defers_unlinks(fs) && fs->unlink_count > 0;
+    if (!fs->quiet)
+        inventory_submit(fs);
     if (u->out || fs->quiet || !(indexes || unlinks || u->sync_wanted) ||
         (!always && (fs->commit.out || fs->durable != fs->written)))
         return STORE_OK;
+    enum store_rc released = unlinks ? inventory_release(fs) : STORE_OK;
+    if (released != STORE_OK || u->out)
+        return released;
     u->job = (struct storage_job){
         .sync = true, .direct = true, .then = indexes ? write_index : NULL, .done = on_done};
     enum store_rc rc = always ? STORE_OK : add_blocks(fs, indexes || u->sync_wanted);

@@ -1,0 +1,87 @@
+/* inventory.h: the durable list of a store's block files, and of the messages that it has lost.
+ *
+ * The inventory is the file blocks.db (format/blocks_db.h), which changes by edits in the journal. It lets a
+ * start tell a lost or truncated block from one that was deleted or compacted.
+ *
+ * Invariants:
+ *  1. The file is a lower bound. It lists a block with or after the job that makes its name durable, and
+ * claims only durable bytes.
+ *  2. It gives up its claim before or with the job that unlinks the block, and before a shorter file replaces
+ *     the block.
+ *  3. Its list counts only while the *witness* exists, an empty file among the blocks. The Go server and
+ * earlier releases delete a file of that name whenever they open a store, so what they remove raises no
+ * alarm.
+ *  4. The journal never creates the witness. So the store can *withdraw* the list by unlinking the witness,
+ *     which needs no space. It does so where it cannot keep invariant 2 by a write, and writes a new list
+ * later.
+ *  5. At most one job changes the file at a time.
+ *
+ * Included by fs_private.h. All functions run on the store's thread. A change takes one pass over the block
+ * descriptions, and appends only the difference. */
+#ifndef STORE_FILE_INVENTORY_H
+#define STORE_FILE_INVENTORY_H
+
+#include "store/format/blocks_db.h"
+
+#define INVENTORY_FILE    "blocks.db"
+#define INVENTORY_WITNESS "4294967295.idx"
+
+struct block;
+struct file_store;
+struct storage_job;
+
+enum inventory_state {
+    INVENTORY_NONE,     /* No start would find a list that counts. */
+    INVENTORY_CURRENT,  /* The file has `listed`, after the end of `job`. */
+    INVENTORY_OUTDATED, /* The file may claim anything, so the next write replaces it. */
+    INVENTORY_FAILED,   /* The same after a failed write. Only maintenance tries another. */
+};
+
+struct inventory {
+    enum inventory_state state;
+    struct block_list listed;
+    const struct storage_job *job; /* that changes the file now, or NULL */
+    uint64_t size, first_frame;    /* bytes of the file */
+    bool due;                      /* the blocks may differ from `listed` */
+    bool losses_due;               /* the losses have changed */
+    bool complete;                 /* `listed` has every block that a recovery must find */
+    /* The first byte of the last block that the journal does not have. A replay creates a lost file again,
+     * but without that byte. */
+    uint32_t direct_block;
+    uint64_t direct_at;
+};
+
+/* ---- inventory_check.c: recovery ---- */
+/* Reads the file at a start. The caller hands `losses` to fs_restore_losses after the recovery. */
+enum store_rc inventory_load(struct file_store *, struct listed_losses *losses);
+/* Reports the messages of listed blocks that are missing or too short, and raises prior->last to theirs. Call
+ * it after reading index.db, which had that last sequence. With `fits`, the blocks are as index.db has them.
+ */
+enum store_rc inventory_check(struct file_store *, bool fits, struct store_state *prior);
+/* Completes those reports after the blocks were loaded. */
+enum store_rc inventory_check_loaded(struct file_store *);
+
+/* ---- inventory.c: changes ---- */
+/* Adds the changes to a commit that goes through the journal. `named` is the block that it writes. */
+enum store_rc inventory_join(struct file_store *, struct storage_job *, const struct block *named);
+/* Must follow every commit, also one that was not submitted after all. */
+void inventory_job_ended(struct file_store *, const struct storage_job *, int rc);
+/* A commit has synced the block's own file from that offset on. */
+void inventory_note_direct(const struct block *, uint64_t at);
+/* Submits the changes that are due as the upkeep's job, unless that is out. */
+void inventory_submit(struct file_store *);
+/* Allows another write after a failure. Returns true if changes wait for the next commit. */
+bool inventory_maintain(struct file_store *);
+/* Gives up the claims to blocks that have left the store or have `shrinks` set. If the upkeep's job is out
+ * afterwards, the caller waits for it and calls again. It must not be out before. */
+enum store_rc inventory_release(struct file_store *);
+/* Returns true if a shorter file may replace the block now. */
+bool inventory_has_released(const struct block *);
+/* Lets a file of `size` bytes replace the block at once. The store must be idle. May wait for an fsync. */
+enum store_rc inventory_release_now(const struct block *, uint64_t size);
+/* Withdraws the list, which takes an fsync. No job may be changing the file. */
+enum store_rc inventory_withdraw(struct file_store *);
+/* Deletes the file and waits for that, before the store begins again without any block. */
+enum store_rc inventory_delete(struct file_store *);
+
+#endif

@@ -1,0 +1,159 @@
+/* Compares blocks.db with the files during a recovery (inventory.h). It costs one stat for each block. */
+#include "store/file/fs_private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define FILE_MAX (UINT64_C(1) << 30)
+
+/* No server leaves a stream that had messages without any block, so then the witness was lost with them. A
+ * replica needs no such rule, because its log has it fetch everything. */
+static enum store_rc has_lost_all(struct file_store *fs, bool *all)
+{
+    const struct block_list *l = &fs->inventory.listed;
+    struct block_numbers present;
+    enum store_rc rc = fs_list_blocks(fs, &present);
+    *all = !fs->repair.has_peers && present.count == 0 && l->count > 0 && l->items[0].size > 0;
+    free(present.numbers);
+    return rc;
+}
+
+static enum store_rc list_counts(struct file_store *fs, bool *counts)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    *counts = false;
+    if (storage_lost_claims(fs->host.port)) /* The damaged journal may have had later changes of the file. */
+        return STORE_OK;
+    files_path(path, fs->msgs, INVENTORY_WITNESS);
+    int rc = disk_stat(fs->host.disk, path, &st);
+    *counts = rc == 0;
+    if (rc == 0)
+        fs->inventory.state = INVENTORY_CURRENT;
+    return rc == -ENOENT ? has_lost_all(fs, counts) : files_rc(rc);
+}
+
+enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses)
+{
+    char path[DISK_PATH_MAX];
+    struct inventory *v = &fs->inventory;
+    struct byte_buf file = {0};
+    *losses = (struct listed_losses){0};
+    files_path(path, fs->dir, INVENTORY_FILE);
+    enum store_rc rc = files_read(fs->host.disk, path, FILE_MAX, &file);
+    if (rc == STORE_OK)
+        rc = blocks_db_read(buf_view(&file), &fs->hash, &v->listed, losses);
+    v->state = rc == STORE_NOT_FOUND ? INVENTORY_NONE : INVENTORY_OUTDATED;
+    if (rc == STORE_OK) {
+        v->size = file.len;
+        v->first_frame = get_u32(file.ptr);
+        rc = list_counts(fs, &v->complete);
+    } else if (rc == STORE_CORRUPT || rc == files_rc(-EIO)) {
+        fs_log(fs, 2, INVENTORY_FILE " cannot be read (%s), so this start cannot notice a missing block",
+               store_rc_text(rc));
+        rc = STORE_OK;
+    }
+    buf_free(&file);
+    if (!v->complete)
+        v->listed.count = 0;
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
+static int stat_block(const struct file_store *fs, uint32_t number, struct disk_stat *st)
+{
+    char path[DISK_PATH_MAX];
+    snprintf(path, sizeof path, "%s/%u.blk", fs->msgs, number);
+    return disk_stat(fs->host.disk, path, st);
+}
+
+static struct block *loaded_block(const struct file_store *fs, uint32_t number, size_t *at)
+{
+    while (*at < fs->block_count && fs->blocks[*at]->index < number)
+        ++*at;
+    return *at < fs->block_count && fs->blocks[*at]->index == number ? fs->blocks[*at] : NULL;
+}
+
+/* Reports the block's messages from that sequence on. The recovery takes back those that it finds. */
+static void report_from(struct file_store *fs, const struct listed_block *e, uint64_t first)
+{
+    if (first <= e->last)
+        fs_add_lost(fs, first, e->last, 0);
+    if (!e->sealed)
+        fs_note_lost_from(fs, first);
+}
+
+/* The file keeps its claim until the loss takes its place there. */
+static void note_damage(struct file_store *fs, struct listed_block *e)
+{
+    fs_note_lost_file(fs, e->first, e->last);
+    fs->inventory.state = INVENTORY_OUTDATED;
+    *e = (struct listed_block){.number = 0};
+}
+
+static void drop_damaged(struct block_list *l)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->items[i].number != 0)
+            l->items[kept++] = l->items[i];
+    }
+    l->count = kept;
+}
+
+enum store_rc inventory_check(struct file_store *fs, bool fits, struct store_state *prior)
+{
+    struct block_list *l = &fs->inventory.listed;
+    uint64_t indexed = prior->last;
+    enum store_rc rc = STORE_OK;
+    if (!fs->inventory.complete && fs->generation == 0)
+        fs_doubt_losses(fs);
+    for (size_t i = 0, at = 0; rc == STORE_OK && i < l->count; i++) {
+        struct listed_block *e = &l->items[i];
+        struct disk_stat st;
+        struct image *m;
+        int found = stat_block(fs, e->number, &st);
+        rc = found == -ENOENT ? STORE_OK : files_rc(found);
+        if (rc != STORE_OK || (found == 0 && st.size >= e->size))
+            continue;
+        fs_log(fs, 3, "Block file %u.blk is %s; its messages begin at sequence %" PRIu64, e->number,
+               found == 0 ? "truncated" : "missing", e->first);
+        /* index.db knows better which messages the block still had, and has reported those of a missing file.
+         */
+        const struct store_range range = {e->first, e->sealed ? e->last : indexed};
+        struct block *b = fits ? loaded_block(fs, e->number, &at) : NULL;
+        if (b != NULL)
+            rc = block_load(b, &m);
+        else if (!fits)
+            report_from(fs, e,
+                        indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
+                                                                                           : e->first);
+        prior->last = e->last > prior->last ? e->last : prior->last;
+        note_damage(fs, e);
+    }
+    drop_damaged(l);
+    return rc;
+}
+
+/* A recovery renames a block that it cannot read at all. */
+static enum store_rc check_skipped(struct file_store *fs)
+{
+    const struct block_list *l = &fs->inventory.listed;
+    for (size_t i = 0, at = 0; i < l->count; i++) {
+        struct disk_stat st;
+        const struct listed_block *e = &l->items[i];
+        int rc = loaded_block(fs, e->number, &at) != NULL ? 0 : stat_block(fs, e->number, &st);
+        if (rc == -ENOENT)
+            report_from(fs, e, e->first);
+        else if (rc < 0)
+            return files_rc(rc);
+    }
+    return STORE_OK;
+}
+
+enum store_rc inventory_check_loaded(struct file_store *fs)
+{
+    enum store_rc rc = check_skipped(fs);
+    fs_bound_losses(fs);
+    fs->inventory.due = true;
+    return rc;
+}

@@ -1,0 +1,144 @@
+/* The lost messages that blocks.db remembers, and when it forgets them (store/loss.h). */
+#include "store/loss.h"
+
+#include "store/file/fs_private.h"
+
+static void widen(struct store_range *r, uint64_t first, uint64_t last)
+{
+    r->first = r->first == 0 || first < r->first ? first : r->first;
+    r->last = last > r->last ? last : r->last;
+}
+
+/* ---- during a recovery ---- */
+
+void fs_note_lost_file(struct file_store *fs, uint64_t first, uint64_t last)
+{
+    widen(&fs->repair.files, first, last > first ? last : first);
+    fs_repair_note_lost(fs, first);
+}
+
+void fs_note_lost_from(struct file_store *fs, uint64_t seq)
+{
+    if (!seqset_insert(&fs->repair.unbounded, seq))
+        fs->inventory.complete = false; /* A replica then compares all its gaps. */
+}
+
+void fs_doubt_losses(struct file_store *fs)
+{
+    for (size_t i = 0; !fs->repair.has_peers && i < fs->lost.count; i++) {
+        if (fs->lost.ranges[i].first != 0)
+            widen(&fs->repair.doubted, fs->lost.ranges[i].first, fs->lost.ranges[i].last);
+    }
+}
+
+/* Takes the messages that the store has off the list. A damaged block still counts those that it lacks. */
+static void forget_found(struct file_store *fs, struct store_range r)
+{
+    struct store_range run;
+    for (const struct block *b; (b = fs_live_run(fs, r.first, &run)) != NULL && run.first <= r.last;
+         r.first = run.last + 1) {
+        if (!b->damaged)
+            fs_not_lost(fs, run.first, run.last);
+    }
+}
+
+void fs_bound_losses(struct file_store *fs)
+{
+    struct store_range run;
+    uint64_t first, last;
+    for (uint64_t from = 0; seqset_next_run(&fs->repair.unbounded, from, &first, &last); from = first + 1) {
+        last = fs_live_run(fs, first, &run) != NULL ? run.first - 1 : fs->last;
+        if (first <= last)
+            fs_add_lost(fs, first, last, 0);
+    }
+    seqset_free(&fs->repair.unbounded);
+    if (fs->repair.files.first != 0)
+        forget_found(fs, fs->repair.files);
+}
+
+void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        struct store_range r = {l->ranges[i].first,
+                                l->ranges[i].last < fs->last ? l->ranges[i].last : fs->last};
+        struct store_range run;
+        struct image *m;
+        if (r.first > r.last)
+            continue;
+        /* index.db may be older than the damage, or the record older than the repair. The block decides. */
+        struct block *b = fs_live_run(fs, r.first, &run);
+        bool decided = b == NULL || run.first > r.last || block_load(b, &m) == STORE_OK;
+        fs_relist_lost(fs, r.first, r.last);
+        if (decided)
+            forget_found(fs, r);
+    }
+    if (l->files.first != 0)
+        widen(&fs->repair.files, l->files.first, l->files.last);
+    fs->repair.damaged |= l->state.damaged;
+    fs->repair.unverified |= l->state.unverified && fs->repair.has_peers;
+    /* The recovery may have written the file without them. */
+    fs->inventory.losses_due |=
+        l->count > 0 || l->files.first != 0 || l->state.damaged || l->state.unverified;
+}
+
+/* ---- the record ---- */
+
+static bool is_recorded(const struct file_store *fs, const struct store_lost *r)
+{
+    return r->first != 0 && (r->first < fs->repair.doubted.first || r->last > fs->repair.doubted.last);
+}
+
+bool fs_list_losses(const struct file_store *fs, struct listed_losses *out)
+{
+    const struct repair_state *r = &fs->repair;
+    *out = (struct listed_losses){.files = r->files};
+    if (fs->lost.count > 0 && (out->ranges = malloc(fs->lost.count * sizeof *out->ranges)) == NULL)
+        return false;
+    for (size_t i = 0; i < fs->lost.count; i++) {
+        if (is_recorded(fs, &fs->lost.ranges[i]))
+            out->ranges[out->count++] =
+                (struct store_range){fs->lost.ranges[i].first, fs->lost.ranges[i].last};
+    }
+    out->state.damaged = r->damaged && (r->has_peers || out->count > 0);
+    out->state.unverified = r->unverified && r->has_peers;
+    return true;
+}
+
+void fs_forget_losses(struct file_store *fs)
+{
+    fs->inventory.losses_due |= fs->lost.count > 0 || fs->repair.files.first != 0;
+    fs->lost.bytes = fs->lost.count = 0;
+    fs->repair.files = fs->repair.doubted = (struct store_range){0, 0};
+}
+
+/* The first sequence also moves when the oldest messages are lost, so only a move between two calls without a
+ * reload counts. */
+void fs_expire_losses(struct file_store *fs)
+{
+    struct repair_state *r = &fs->repair;
+    if (r->first_seen != 0 && r->first_seen < fs->first && r->files.first == 0 && !fs_repair_is_pending(fs))
+        fs_not_lost(fs, 1, r->first_seen);
+    r->first_seen = fs->first;
+}
+
+struct store_loss store_loss_of(struct store *s)
+{
+    if (s->kind != STORE_FILE)
+        return (struct store_loss){0};
+    const struct file_store *fs = fs_of(store_local(s));
+    struct store_loss loss = {.span = fs->repair.files, .of_files = fs->repair.files.first != 0};
+    for (size_t i = 0; i < fs->lost.count; i++) {
+        if (is_recorded(fs, &fs->lost.ranges[i]))
+            widen(&loss.span, fs->lost.ranges[i].first, fs->lost.ranges[i].last);
+    }
+    return loss;
+}
+
+bool store_accept_loss(struct store *s, struct store_range accepted)
+{
+    const struct store_range span = store_loss_of(s).span;
+    if (span.first == 0 || span.first < accepted.first || span.last > accepted.last)
+        return false;
+    fs_forget_losses(fs_of(store_local(s)));
+    return true;
+}

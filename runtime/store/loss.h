@@ -1,0 +1,21 @@
+/* loss.h: the record of the messages that damage has taken from a store. It outlasts restarts.
+ *
+ * For all stores; only a file store ever has a loss. Owner thread: the store's. No call waits for the disk.
+ */
+#ifndef STORE_LOSS_H
+#define STORE_LOSS_H
+
+#include "store/repair.h"
+
+struct store_loss {
+    /* From the first to the last lost sequence; `first` is 0 without a loss. If the last block is missing,
+     * only its beginning may be known. */
+    struct store_range span;
+    bool of_files; /* a block file is missing or truncated, and no repair has dealt with that */
+};
+struct store_loss store_loss_of(struct store *);
+
+/* Forgets the loss if `accepted` includes all of its span, and then returns true. */
+bool store_accept_loss(struct store *, struct store_range accepted);
+
+#endif

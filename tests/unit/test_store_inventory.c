@@ -1,0 +1,199 @@
+/* A store tells a lost block file from a deleted one, and remembers what it has lost. test_store_crash checks
+ * that no crash raises a false alarm. */
+#include "store_rig.h"
+#include "store/file/inventory.h"
+#include "store/files.h"
+#include "store/loss.h"
+
+#define MSGS "/js/S/msgs/"
+
+static void sync_all(struct rig *r)
+{
+    CU_ASSERT_EQUAL(store_sync_now(r->s), STORE_OK);
+}
+
+/* Leaves the store closed, with 11 messages in four blocks and without index.db. */
+static void fill(struct rig *r, enum store_sync sync)
+{
+    start(r, 1);
+    r->o.sync = sync;
+    up(r);
+    put(r, "abcabcabcab");
+    down(r);
+    CU_ASSERT_EQUAL(disk_unlink(r->disk, MSGS "index.db"), 0);
+}
+
+static void cut_file(struct rig *r, const char *path, uint64_t size)
+{
+    struct disk_file *f;
+    CU_ASSERT_EQUAL_FATAL(disk_open(r->disk, path, DISK_WRITE, &f), 0);
+    CU_ASSERT(disk_truncate(f, size) == 0 && disk_sync(f) == 0);
+    disk_close(f);
+}
+
+static void remove_file(struct rig *r, const char *path)
+{
+    CU_ASSERT(disk_unlink(r->disk, path) == 0 && disk_sync_dir(r->disk, "/js/S/msgs") == 0);
+}
+
+static bool lacks_files(struct rig *r, uint64_t first, uint64_t last)
+{
+    const struct store_loss loss = store_loss_of(r->s);
+    return loss.of_files && loss.span.first == first && loss.span.last == last;
+}
+
+static bool is_whole(struct rig *r)
+{
+    return store_loss_of(r->s).span.first == 0;
+}
+
+static void a_missing_file_is_reported_until_the_loss_is_accepted(void)
+{
+    static const char *const files[] = {MSGS "1.blk", MSGS "2.blk", MSGS "3.blk", MSGS "4.blk"};
+    for (uint64_t i = 0; i < 8; i++) {
+        struct rig r;
+        uint64_t first = 1 + 3 * (i % 4), last = i % 4 == 3 ? first : first + 2;
+        fill(&r, i < 4 ? STORE_SYNC_ALWAYS : STORE_SYNC_INTERVAL);
+        remove_file(&r, files[i % 4]);
+        up(&r);
+        CU_ASSERT(lacks_files(&r, first, last));
+        die(&r, true);
+        CU_ASSERT(lacks_files(&r, first, last));
+        down(&r);
+        up(&r);
+        CU_ASSERT_FALSE(store_accept_loss(r.s, (struct store_range){first + 1, 99}));
+        CU_ASSERT(lacks_files(&r, first, last));
+        CU_ASSERT(store_accept_loss(r.s, (struct store_range){first, last}));
+        sync_all(&r);
+        die(&r, true);
+        CU_ASSERT(is_whole(&r));
+        stop(&r);
+    }
+}
+
+static void a_file_that_is_cut_between_records_is_damage(void)
+{
+    for (uint64_t kept = 0; kept < 3; kept++) {
+        struct rig r;
+        fill(&r, STORE_SYNC_ALWAYS);
+        cut_file(&r, MSGS "2.blk", 100 * kept);
+        up(&r);
+        CU_ASSERT(lacks_files(&r, 4, 6));
+        CU_ASSERT_EQUAL(store_repair_missing(r.s), 3 - kept);
+        stop(&r);
+    }
+}
+
+static void the_sequences_of_lost_full_blocks_are_not_used_again(void)
+{
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    CU_ASSERT_EQUAL(files_remove_tree(r.disk, "/js/S/msgs"), STORE_OK);
+    up(&r);
+    CU_ASSERT(lacks_files(&r, 1, 10));
+    check_next(&r, 10);
+    stop(&r);
+}
+
+/* The journal has the name and the first records of a lone stream's block, but not the later ones. */
+static void a_replay_does_not_hide_a_lost_last_block(void)
+{
+    struct rig r;
+    start(&r, 1);
+    r.o.block_size = STORE_BLOCK_MAX;
+    up(&r);
+    for (int i = 0; i < 100; i++) {
+        put(&r, "a");
+        sync_all(&r);
+    }
+    sim_disk_kill(r.sim);
+    down(&r);
+    sim_disk_start(r.sim);
+    remove_file(&r, MSGS "1.blk");
+    up(&r);
+    CU_ASSERT(store_loss_of(r.s).of_files);
+    stop(&r);
+}
+
+static void what_another_server_removes_raises_no_alarm(void)
+{
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    remove_file(&r, MSGS INVENTORY_WITNESS);
+    remove_file(&r, MSGS "1.blk");
+    cut_file(&r, MSGS "2.blk", 100);
+    up(&r);
+    CU_ASSERT(is_whole(&r));
+    down(&r);
+    remove_file(&r, MSGS "3.blk");
+    up(&r);
+    CU_ASSERT(lacks_files(&r, 7, 9));
+    stop(&r);
+}
+
+static void a_damaged_list_raises_no_alarm(void)
+{
+    struct rig r;
+    struct byte_buf file = {0};
+    uint64_t purged;
+    fill(&r, STORE_SYNC_ALWAYS);
+    up(&r);
+    CU_ASSERT_EQUAL(store_compact(r.s, 7, &purged), STORE_OK);
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    CU_ASSERT_EQUAL_FATAL(files_read(r.disk, "/js/S/" INVENTORY_FILE, 9999, &file), STORE_OK);
+    for (size_t i = 0; i < file.len; i++) {
+        down(&r);
+        file.ptr[i] ^= 1;
+        CU_ASSERT_EQUAL(files_write_plain(r.disk, "/js/S/" INVENTORY_FILE, buf_view(&file)), STORE_OK);
+        file.ptr[i] ^= 1;
+        up(&r);
+        CU_ASSERT(is_whole(&r));
+    }
+    buf_free(&file);
+    stop(&r);
+}
+
+static void a_replica_knows_its_gaps_after_a_crash(void)
+{
+    struct rig r;
+    struct store_damage found;
+    uint64_t purged;
+    fill(&r, STORE_SYNC_ALWAYS);
+    r.o.has_peers = true;
+    up(&r);
+    CU_ASSERT_EQUAL(store_compact(r.s, 7, &purged), STORE_OK);
+    sync_all(&r);
+    die(&r, true);
+    store_repair_status(r.s, &found);
+    CU_ASSERT(!found.damaged && !found.unverified);
+    stop(&r);
+}
+
+static void the_list_stays_small_while_blocks_come_and_go(void)
+{
+    struct rig r;
+    struct disk_stat st;
+    start(&r, 1);
+    r.o.limits.max_msgs = 9;
+    up(&r);
+    for (int i = 0; i < 500; i++) {
+        put(&r, "abc");
+        sync_all(&r);
+    }
+    CU_ASSERT(disk_stat(r.disk, "/js/S/" INVENTORY_FILE, &st) == 0 && st.size < 4500);
+    die(&r, true);
+    CU_ASSERT(is_whole(&r));
+    stop(&r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
+    UNIT_TEST(a_file_that_is_cut_between_records_is_damage),
+    UNIT_TEST(the_sequences_of_lost_full_blocks_are_not_used_again),
+    UNIT_TEST(a_replay_does_not_hide_a_lost_last_block),
+    UNIT_TEST(what_another_server_removes_raises_no_alarm),
+    UNIT_TEST(a_damaged_list_raises_no_alarm),
+    UNIT_TEST(a_replica_knows_its_gaps_after_a_crash),
+    UNIT_TEST(the_list_stays_small_while_blocks_come_and_go),
+};
+UNIT_MAIN("the inventory of a store", tests)
