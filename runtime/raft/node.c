@@ -178,16 +178,31 @@ static bool handed_up(const struct raft_entry *e)
            (change && e->data.len == sizeof(raft_id));
 }
 
+void raft_node_refuse(struct raft_node *n)
+{
+    assert(n->busy);
+    n->refused = true;
+}
+
+/* Records that the upper layer has taken the index, or returns -ENOMEM if it has refused it. */
+static int note_handed(struct raft_node *n, uint64_t index)
+{
+    if (n->refused)
+        return -ENOMEM;
+    n->upper.handed = index;
+    return 0;
+}
+
 /* The list is changed. */
-static void hand_up(struct raft_node *n, uint64_t index, uint64_t term, struct raft_entry *list, size_t count)
+static int hand_up(struct raft_node *n, uint64_t index, uint64_t term, struct raft_entry *list, size_t count)
 {
     size_t kept = 0;
-    n->upper.handed = index;
     for (size_t i = 0; i < count; i++) {
         if (handed_up(&list[i]))
             list[kept++] = list[i];
     }
     n->host.apply(n->ctx, index, term, list, kept);
+    return note_handed(n, index);
 }
 
 /* 0, or why the entry cannot be read. */
@@ -197,17 +212,16 @@ static int apply_one(struct raft_node *n, uint64_t index)
     struct raft_msg m;
     struct recent_append *kept = raft_recent_take(&n->recent, index);
     if (kept != NULL) {
-        hand_up(n, index, kept->term, kept->entries, kept->count);
+        int refused = hand_up(n, index, kept->term, kept->entries, kept->count);
         free(kept);
-        return 0;
+        return refused;
     }
     int rc = raft_log_read(n->log, index, &stored);
     if (rc != 0)
         return rc;
     if (!raft_wire_decode((struct raft_addr){.place = RAFT_TO_APPEND}, stored, &n->applied, &m))
         return n->applied.no_memory ? -ENOMEM : -EBADMSG;
-    hand_up(n, index, m.append.term, n->applied.list, m.append.count);
-    return 0;
+    return hand_up(n, index, m.append.term, n->applied.list, m.append.count);
 }
 
 static void do_apply(struct raft_node *n, const struct raft_effect *f)
@@ -233,8 +247,8 @@ static int do_apply_snapshot(struct raft_node *n, const struct raft_effect *f)
     raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
     int rc = ids == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, f->index, &s, ids);
     if (rc == 0) {
-        n->upper.handed = f->index;
         n->host.apply_snapshot(n->ctx, f->index, s.data);
+        rc = note_handed(n, f->index);
         free(s.bytes);
     }
     free(ids);

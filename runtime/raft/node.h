@@ -116,6 +116,9 @@ bool raft_node_await_drafts(struct raft_node *n, void (*ended)(void *ctx));
 /* Closes the member after the current event, as a failed write does. The host calls it from an effect that it
  * cannot carry out. `error` is a negative errno. */
 void raft_node_fail(struct raft_node *n, int error);
+/* Lets `apply` or `apply_snapshot` refuse its index for lack of memory. The member closes, and hands that
+ * index up again after it has reopened. */
+void raft_node_refuse(struct raft_node *n);
 /* The errno of the write that closed the member, 0 when none did. */
 int raft_node_error(const struct raft_node *n);
 

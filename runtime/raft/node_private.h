@@ -63,7 +63,8 @@ struct raft_ahead {
 struct raft_node {
     struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
     struct upper_progress upper;
-    bool online; /* RAFT_EV_NETWORK */
+    bool refused; /* see raft_node_refuse */
+    bool online;  /* RAFT_EV_NETWORK */
     struct raft *raft;
     struct raft_log *log;
     struct raft_recent recent;

@@ -519,7 +519,7 @@ static void test_an_applied_move_replies_with_the_stream_info(void)
     world_open(&w);
     CU_ASSERT(has(ask(&w, "STREAM.CREATE.S", "{\"name\":\"S\"}"), "did_create"));
     world_forget(&w);
-    js_api_reply_applied(w.api, &r, SLICE_EMPTY, NULL, w.now);
+    js_api_reply_applied(w.api, &r, SLICE_EMPTY, &(struct js_task_result){.state = SLICE_LIT("{}")}, w.now);
     CU_ASSERT_FATAL(w.sent_count > 0);
     CU_ASSERT(
         has(w.sent[w.sent_count - 1].data, TYPE("stream_update_response") ",\"config\":{\"name\":\"S\""));

@@ -219,10 +219,7 @@ void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, sl
     call->told = true;
     call->verdict = META_SAME; /* nothing is to be taken back */
     call->serial = c != NULL ? c->serial : s != NULL ? s->serial : 0;
-    if (answer != NULL)
-        route->finish(call, answer);
-    else
-        call_run_one(call, c != NULL ? JS_CONSUMER_INFO : JS_STREAM_INFO);
+    route->finish(call, answer);
 }
 
 /* --------------------------------------------------------------------------------- what a call knows */

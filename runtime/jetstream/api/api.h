@@ -109,16 +109,11 @@ struct js_task {
     slice account;
     slice stream;
     slice consumer;
-    slice client;         /* the requester as a JSON object, for advisories */
-    slice subject, reply; /* of the request */
-    slice group;          /* the name of its group in a cluster's assignment, even with one replica */
+    slice client;                       /* the requester as a JSON object, for advisories */
+    slice subject, reply;               /* of the request */
     struct stream_config stream_config; /* owned by the task, like `consumer_config` */
     struct consumer_config consumer_config;
     int64_t created;
-    bool unanswered; /* no client waits for the reply: the task replays an entry of the meta group's log */
-    bool replayed; /* its assignment may have run before this start, so a failure must not delete the asset */
-    bool quiet;    /* a stream's consumers go without advisories: it moves, or the deletion is an old one */
-    bool moves;    /* only this copy of the stream is deleted, so its tier stays */
     union {
         struct js_info_request info;
         struct js_purge_request purge;
@@ -258,7 +253,7 @@ void js_api_request(struct js_api *, const struct js_api_request *, int64_t now)
 /* Replies to a request with an error instead. It ignores and drops the same requests. */
 void js_api_refuse(struct js_api *, const struct js_api_request *, enum js_error, int64_t now);
 /* Replies to a request that the meta leader has decided and this server has carried out. The reply is
- * built from the given result or, if that is NULL, from a new info task. `consumer` names the consumer if
+ * built from the given result. `consumer` names the consumer if
  * there is one, because the subject may not. */
 void js_api_reply_applied(struct js_api *, const struct js_api_request *, slice consumer,
                           const struct js_task_result *, int64_t now);

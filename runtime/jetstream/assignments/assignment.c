@@ -204,6 +204,12 @@ static struct consumer_assignment *read_consumer(slice json, struct js_failure *
     return a;
 }
 
+static bool fail_to_unpack(struct js_failure *why, enum s2_rc rc)
+{
+    return rc == S2_NO_MEMORY ? js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)
+                              : js_fail_text(why, JS_ERR_INVALID_JSON, "%s", s2_rc_text(rc));
+}
+
 struct consumer_assignment *consumer_assignment_read(enum meta_op op, slice body, struct js_failure *why)
 {
     uint8_t *json;
@@ -212,7 +218,7 @@ struct consumer_assignment *consumer_assignment_read(enum meta_op op, slice body
         return read_consumer(body, why);
     enum s2_rc rc = s2_stream_decode(body, META_ENTRY_MAX, &json, &len);
     if (rc != S2_OK) {
-        js_fail_text(why, JS_ERR_INVALID_JSON, "%s", s2_rc_text(rc));
+        fail_to_unpack(why, rc);
         return NULL;
     }
     struct consumer_assignment *a = read_consumer(slice_make(json, len), why);
@@ -519,8 +525,7 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (rc == S2_OK)
         rc = s2_block_decode(block, json, len);
-    bool ok = rc == S2_OK ? each(slice_make(json, len), take_stream, &r, why)
-                          : js_fail_text(why, JS_ERR_INVALID_JSON, "%s", s2_rc_text(rc));
+    bool ok = rc == S2_OK ? each(slice_make(json, len), take_stream, &r, why) : fail_to_unpack(why, rc);
     free(json);
     return ok;
 }

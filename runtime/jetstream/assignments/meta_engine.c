@@ -212,8 +212,13 @@ bool meta_engine_fail(struct meta_engine *e, struct js_failure *why)
         e->why = *why;
     else
         *why = e->why;
-    e->failed = true;
+    e->failed = why->error != JS_ERR_INSUFFICIENT_RESOURCES;
     return false;
+}
+
+bool meta_engine_has_failed(const struct meta_engine *e)
+{
+    return e->failed;
 }
 
 bool meta_engine_no_memory(struct meta_engine *e, struct js_failure *why)

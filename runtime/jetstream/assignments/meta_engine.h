@@ -10,8 +10,9 @@
  * follows each entry, but nothing is reported. At the end the engine reports the net result in this order:
  * removed consumers, removed streams, new streams, changed streams, and new or changed consumers.
  *
- * Failure. After an invalid entry or an allocation failure, this server's table would differ from the
- * others. The engine has then *failed*, and changes and reports nothing more.
+ * Failure. After an invalid entry, this server's table would differ from the
+ * others. The engine has then *failed*, and changes and reports nothing more. After an allocation failure the
+ * same call may be repeated.
  *
  * The engine has no I/O or clock, and belongs to the meta group's thread. Pointers into the table are
  * valid until the next call that changes it. */
@@ -68,15 +69,18 @@ void meta_engine_free(struct meta_engine *);
 /* Starts staging. With `start`, the entries are a replay at startup, and their assignments are marked
  * `recovered`. */
 void meta_engine_stage(struct meta_engine *, bool start);
-/* Ends staging and reports the net changes. */
-void meta_engine_settle(struct meta_engine *);
+/* Ends staging and reports the net changes. Returns false if some remain unreported. */
+bool meta_engine_settle(struct meta_engine *);
+/* Lets the sink refuse the change that it is being given. The engine stages that one and all later ones. */
+void meta_engine_defer(struct meta_engine *);
+bool meta_engine_has_failed(const struct meta_engine *);
 /* Says whether the entries that follow may have been made before this server started (`predates_start`). */
 void meta_engine_old_entries(struct meta_engine *, bool old);
 /* Marks the assignment of a stream in the table as `recovered`, so that its restore does not begin again. */
 void meta_engine_note_restored(struct meta_engine *, slice account, slice stream);
 
 /* Applies the data of a normal Raft entry. `why` must be zeroed. Returns false, with the original cause in
- * `why`, if the engine has failed. */
+ * `why`, if the engine has failed or memory is short. */
 bool meta_engine_apply(struct meta_engine *, slice entry, struct js_failure *why);
 /* Replaces the table with a snapshot. Returns false if the engine has failed, as it does on a damaged
  * snapshot. Nothing is reported then, so no data is deleted. */

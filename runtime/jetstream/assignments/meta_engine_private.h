@@ -30,6 +30,7 @@ struct meta_engine {
     uint8_t id[16];
     slice self;
     bool staged, start, failed;
+    bool deferred;    /* see meta_engine_defer */
     bool old_entries; /* see meta_engine_old_entries */
     struct js_failure why;
 };
@@ -82,8 +83,8 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *);
 bool meta_node_put_stream(struct stream_node *, struct stream_assignment *);
 bool meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
 
-/* Mark the engine as failed, with *why or with an allocation failure, and return false. If it had failed
- * before, *why receives the first cause. */
+/* Return false with *why or with an allocation failure. Any other cause marks the engine as failed. If it had
+ * failed before, *why receives the first cause. */
 bool meta_engine_fail(struct meta_engine *, struct js_failure *why);
 bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 

@@ -103,7 +103,7 @@ void meta_failure_write(struct codec_out *out, const struct js_task *t, const st
     codec_json_key(&w, SLICE_LIT("error"));
     js_failure_write(&w, why);
     codec_json_object_end(&w);
-    if (t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE || t->replayed)
+    if (t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE)
         codec_json_put_bool(&w, "is_update", true);
     codec_json_object_end(&w);
 }

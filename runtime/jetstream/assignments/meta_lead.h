@@ -134,7 +134,8 @@ void meta_consumer_request_write(struct codec_out *, const struct asset_stream *
 typedef void (*meta_reply_fn)(void *ctx, slice to, slice body);
 void meta_lead_assignment_failed(struct meta_lead *, slice body, int64_t now, meta_reply_fn reply, void *ctx);
 struct js_task;
-/* [any server] Appends the body of such a report, for the task that has failed. */
+/* [any server] Appends the body of such a report, for the task that has failed. After an update the asset
+ * stays. */
 void meta_failure_write(struct codec_out *, const struct js_task *, const struct js_failure *);
 /* Works like meta_lead_adopt_consumer, but only if the stream has that creation time. */
 bool meta_lead_adopt_consumer_of(struct meta_lead *, int64_t stream_created, slice body, struct js_failure *);

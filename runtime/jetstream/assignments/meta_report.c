@@ -4,14 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void report(const struct meta_engine *e, struct meta_change *c, bool has_group,
+/* Returns false if the change is deferred, and so must not count as reported. */
+static bool report(const struct meta_engine *e, struct meta_change *c, bool has_group,
                    const struct asset_group *group)
 {
     c->member = has_group && asset_group_has(group, e->self);
     if (c->effect != META_REMOVED)
         c->effect = c->stopped != NULL ? META_STOP : c->member ? META_RUN : META_ELSEWHERE;
-    if (e->sink.change != NULL)
+    if (e->sink.change != NULL && !e->deferred)
         e->sink.change(e->sink.ctx, c);
+    return !e->deferred;
 }
 
 /* ---- a stream ---- */
@@ -44,16 +46,17 @@ static void report_stream_gone(struct meta_engine *e, struct stream_node *s)
 {
     struct stream_assignment *removed = s->removed;
     bool gone = stream_has_gone(s);
-    s->removed = NULL;
     if (gone) {
         const struct stream_assignment *how = removed != NULL ? removed : s->reported;
         struct meta_change c = {
             .effect = META_REMOVED, .account = s->shown.account, .stream = how, .old_stream = s->reported};
-        report(e, &c, how->has_group, &how->group);
+        if (!report(e, &c, how->has_group, &how->group))
+            return;
         forget_stream(s);
         for (size_t i = 0; i < s->shown.consumers.count; i++)
             forget_consumer(consumer_node_at(s, i));
     }
+    s->removed = NULL;
     stream_assignment_free(removed);
 }
 
@@ -71,14 +74,15 @@ static void forget_consumers(struct stream_node *s)
 static void report_stream(struct meta_engine *e, struct stream_node *s)
 {
     struct stream_assignment *now = stream_now(s), *old = s->reported;
-    if (now == NULL || now == old)
+    if (now == NULL || now == old || e->deferred)
         return;
     if (asset_group_has(&now->group, e->self) && (old == NULL || !asset_group_has(&old->group, e->self)))
         forget_consumers(s);
     struct meta_change c = {
         .account = s->shown.account, .stream = now, .old_stream = old, .stopped = s->shown.stopped};
+    if (!report(e, &c, now->has_group, &now->group))
+        return;
     s->reported = now;
-    report(e, &c, now->has_group, &now->group);
     stream_assignment_free(old);
 }
 
@@ -95,7 +99,8 @@ static void report_consumer_gone(struct meta_engine *e, struct stream_node *s, s
                                      .consumer = how,
                                      .old_stream = s->reported,
                                      .old_consumer = c->reported};
-        report(e, &change, how->has_group, &how->group);
+        if (!report(e, &change, how->has_group, &how->group))
+            return;
         forget_consumer(c);
     }
     consumer_assignment_free(c->removed);
@@ -113,9 +118,10 @@ static void report_consumer(struct meta_engine *e, struct stream_node *s, struct
                                  .old_stream = s->reported,
                                  .old_consumer = old,
                                  .stopped = c->shown.stopped != NULL ? c->shown.stopped : s->shown.stopped};
-    c->reported = now;
     /* It can only be where its stream is. */
-    report(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group);
+    if (!report(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group))
+        return;
+    c->reported = now;
     consumer_assignment_free(old);
 }
 
@@ -201,10 +207,9 @@ static void each_stream(struct meta_engine *e, stream_step step)
 
 static void check_all_supported(struct meta_engine *e, struct stream_node *s)
 {
-    struct js_failure why = {0};
     for (size_t i = 0; i < s->shown.consumers.count; i++) {
         if (!check_supported(s, consumer_node_at(s, i)))
-            meta_engine_no_memory(e, &why);
+            meta_engine_defer(e);
     }
 }
 
@@ -228,17 +233,23 @@ void meta_engine_stage(struct meta_engine *e, bool start)
     e->start = start;
 }
 
-void meta_engine_settle(struct meta_engine *e)
+void meta_engine_defer(struct meta_engine *e)
 {
-    e->staged = e->start = false;
+    e->staged = e->deferred = true;
+}
+
+bool meta_engine_settle(struct meta_engine *e)
+{
+    e->deferred = e->staged = e->start = false;
     if (!e->failed)
         each_stream(e, check_all_supported);
     if (e->failed)
-        return;
+        return false;
     each_stream(e, report_consumers_gone);
     each_stream(e, report_stream_gone);
     each_stream(e, report_new_stream);
     each_stream(e, report_stream);
     each_stream(e, report_consumers);
     each_stream(e, clean_stream);
+    return !e->deferred;
 }

@@ -136,7 +136,8 @@ bool meta_engine_restore(struct meta_engine *e, slice block, struct js_failure *
     if (!ok)
         return why->error != JS_OK ? meta_engine_fail(e, why) : meta_engine_no_memory(e, why);
     if (!e->staged) {
-        meta_engine_settle(e);
+        if (!meta_engine_settle(e))
+            return meta_engine_no_memory(e, why);
         if (e->sink.sweep != NULL)
             e->sink.sweep(e->sink.ctx);
     }

@@ -27,12 +27,11 @@ static void keep(struct tombstones *d, const uint8_t one[TOMBSTONE_SIZE])
         d->kept.len -= TOMBSTONES_MAX / 16;
         memmove(d->kept.ptr, d->kept.ptr + TOMBSTONES_MAX / 16, d->kept.len);
     }
-    d->kept.failed = false; /* Without its tombstone a stream is only set aside. */
     buf_bytes(&d->kept, one, TOMBSTONE_SIZE);
     d->unsaved = true;
 }
 
-void tombstones_note(struct tombstones *d, const struct meta_engine *table, slice entry)
+bool tombstones_note(struct tombstones *d, const struct meta_engine *table, slice entry)
 {
     struct js_failure why = {0};
     uint8_t one[TOMBSTONE_SIZE];
@@ -40,20 +39,23 @@ void tombstones_note(struct tombstones *d, const struct meta_engine *table, slic
                                       ? stream_assignment_read(slice_from(entry, 1), &why)
                                       : NULL;
     if (a == NULL)
-        return; /* The table reports an entry that cannot be read. */
+        return why.error != JS_ERR_INSUFFICIENT_RESOURCES; /* The table reports an invalid entry. */
+    d->kept.failed = false;
     slice account = client_info_owner(&a->client);
     const struct asset_stream *s = meta_engine_stream(table, account, a->config.name);
     const struct stream_assignment *last = s != NULL ? s->now : a;
     tombstone_make(one, account, a->config.name, js_time_ns(last->created), SLICE_EMPTY);
     if (!tombstone_is_in(buf_view(&d->kept), one)) {
-        keep(d, one);
+        uint8_t of_peer[TOMBSTONE_SIZE];
         for (size_t i = 0; i < last->group.peers.count; i++) {
-            tombstone_make(one, account, a->config.name, js_time_ns(last->created),
+            tombstone_make(of_peer, account, a->config.name, js_time_ns(last->created),
                            last->group.peers.items[i]);
-            keep(d, one);
+            keep(d, of_peer);
         }
+        keep(d, one); /* It comes last, so that a repetition adds what a failure has left out. */
     }
     stream_assignment_free(a);
+    return !d->kept.failed;
 }
 
 bool tombstones_have(const struct tombstones *d, slice account, slice stream, int64_t created, slice peer)

@@ -22,8 +22,9 @@ struct tombstones {
     bool unsaved;
 };
 
-/* Notes the stream that a meta entry removes, if it does. Call it before the table applies the entry. */
-void tombstones_note(struct tombstones *, const struct meta_engine *, slice entry);
+/* Notes the stream that a meta entry removes, if it does. Call it before the table applies the entry. Returns
+ * false on allocation failure. */
+bool tombstones_note(struct tombstones *, const struct meta_engine *, slice entry);
 /* Returns whether the stream with that creation time is known to be deleted, while it was assigned to `peer`
  * unless that is empty. Only such a delete covers a server's copy: after a server is removed, its streams
  * with one replica start again elsewhere, empty, and a delete of those does not mean its messages. */

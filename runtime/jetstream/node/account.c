@@ -112,12 +112,6 @@ void js_account_loaded(struct js_account *a)
 
 /* ---- closing or deleting all streams ---- */
 
-struct closing {
-    struct net_task post; /* first */
-    struct js_goal goal;
-    char name[JS_NAME_MAX + 1];
-};
-
 static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc rc)
 {
     struct js_failure why = {0};
@@ -148,24 +142,12 @@ static void one_closed(struct js_account *a, enum store_rc rc)
     apply_config(a);
 }
 
-static void run_closed(struct net_task *t, struct net_loop *l)
+static void closed(struct js_goal *g)
 {
-    struct closing *c = (struct closing *)t;
-    const struct js_account *a = c->goal.account;
-    js_goal_finish(&c->goal);
-    if (c->goal.want == JS_WANT_REMOVED && c->goal.result == JS_GOAL_ENDED)
-        js_api_stream_deleted(a->node->api, a->account->name, c->goal.name, env_wall_ns(l->env));
-    one_closed(c->goal.account, c->goal.rc);
-    free(c);
-}
-
-/* [stream's loop] */
-static void closed(struct js_goal *g, enum js_goal_result result)
-{
-    struct closing *c = CONTAINER_OF(g, struct closing, goal);
-    (void)result;
-    c->post.fn = run_closed;
-    net_post(g->account->node->api_loop, &c->post);
+    struct js_account *a = g->account;
+    if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED)
+        js_api_stream_deleted(a->node->api, a->account->name, g->name, js_node_wall(a->node));
+    one_closed(a, g->rc);
 }
 
 static void close_all(struct js_account *a, bool destroy)
@@ -175,19 +157,17 @@ static void close_all(struct js_account *a, bool destroy)
     a->closing_rc = STORE_OK;
     while (a->streams.count > 0) {
         slice name = a->streams.items[a->streams.count - 1].name;
-        struct closing *c = calloc(1, sizeof *c);
-        if (c == NULL) {
+        struct js_goal *g = js_goal_new(destroy ? JS_WANT_REMOVED : JS_WANT_CLOSED, name, SLICE_EMPTY);
+        if (g != NULL) {
+            g->advises = destroy;
+            g->why = JS_REMOVAL_DELETED;
+            g->finished = closed;
+            a->closing += js_goal_post(g, a); /* It cannot fail for a hosted stream. */
+        } else {
             log_err(a->node->options.log, "out of memory: JetStream stream %.*s stays open", LOG_SLICE(name));
-            names_take(&a->streams, name);
-            continue;
+            a->closing_rc = STORE_NO_MEMORY; /* A purge must not remove the files under it. */
         }
-        c->goal = (struct js_goal){.want = destroy ? JS_WANT_REMOVED : JS_WANT_CLOSED,
-                                   .name = slice_make(memcpy(c->name, name.ptr, name.len), name.len),
-                                   .advises = destroy,
-                                   .last = true,
-                                   .why = JS_REMOVAL_DELETED,
-                                   .reached = closed};
-        a->closing += js_goal_post(&c->goal, a);
+        names_take(&a->streams, name);
     }
     one_closed(a, STORE_OK);
 }

@@ -4,7 +4,7 @@
  *   node.c        lifecycle and options        task.c     API tasks          view.c         monitoring
  *   account.c     accounts                     removal.c  removal of files   view_health.c  health checks
  *   shard.c       worker loops and clocks      checks.c   assertions
- *   held_queue.c  requests that wait
+ *   held_queue.c  requests that wait           waiter.c   clients that wait
  *   post.c        calls between loops          set_aside_watch.c  what is set aside
  *
  * Each subdirectory has one header with the map of its files: hosted.h, replica.h, clustered.h, recovery.h
@@ -167,7 +167,7 @@ void js_check_transition(const struct js_shard *, const struct js_state *table, 
 
 /* ==== task.c: runs the tasks of the JetStream API (api/api.h) on the loops of their streams.
  *
- * A task is a checked request, or an R1 assignment of the meta group. The API loop posts it to the stream's
+ * A task is a checked request. The API loop posts it to the stream's
  * loop, where the tasks of one stream start in order. The result returns to the API loop, which completes the
  * task exactly once, unless the server stops first. One that creates, updates or deletes becomes a goal
  * (hosted/goal.h). A task must stay valid until then. If its stream does

@@ -1,87 +1,22 @@
 #include "jetstream/node/backup/backup.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/waiter.h"
 
-/* A task as it is posted to the stream's loop, and back with its result. */
-struct work {
-    struct net_task post; /* first */
-    struct js_node *node;
-    struct js_task *task;
-    struct hosted_stream *stream;
-    struct js_shard *shard;
-    struct js_account *account;
-    struct js_failure failure;
-    bool failed;
-    bool elsewhere; /* the leader replies, or the server that applies the log entry */
-    struct codec_out state, mirror, sources, object, cluster;
-    uint64_t count;
-    struct js_goal goal; /* if `goal.reached` is set */
-    struct consumer_waiter counted;
-    struct leader_waiter checked;
-    bool stale;                 /* no quorum has confirmed that the info is current */
-    struct js_restore *restore; /* gets the result instead of the API; or NULL */
-    struct found_consumer *consumers;
-    struct js_saved_consumer *saved; /* for a backup */
-    uint64_t known; /* consumers of the stream on all servers; 0: it is asked how many it has */
-    /* It is in hosted_stream.works while it runs, so that it ends with the stream at the latest. */
-    struct work *next, **link;
-};
+static bool creates(const struct js_task *t)
+{
+    return t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
+}
+
+/* Returns whether the task creates or updates something. */
+static bool configures(const struct js_task *t)
+{
+    return creates(t) || t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE ||
+           t->kind == JS_CONSUMER_PAUSE;
+}
 
 /* ---- returning the result ---- */
 
-static void free_work(struct work *w)
-{
-    free(w->state.ptr);
-    free(w->mirror.ptr);
-    free(w->sources.ptr);
-    free(w->object.ptr);
-    free(w->cluster.ptr);
-    stored_free_consumers(w->consumers);
-    js_saved_free(w->saved);
-    free(w);
-}
-
-/* A task without a call comes from an assignment, and not from the API. */
-static void complete_task(struct js_node *n, struct js_task *t, const struct js_task_result *answer)
-{
-    if (t->call == NULL)
-        js_clustered_done(n, t, answer);
-    else if (n->clustered != NULL)
-        js_clustered_task_done(n->clustered, t, answer);
-    else
-        js_api_done(t, answer, js_node_wall(n));
-}
-
-static void run_done(struct net_task *t, struct net_loop *l)
-{
-    (void)l;
-    struct work *w = (struct work *)t;
-    if (w->cluster.len > 0)
-        js_converge_add_info(w->node->clustered, w->task->account, w->task->stream, &w->cluster);
-    const struct js_task_result answer = {.failure = w->failed ? &w->failure : NULL,
-                                          .state = codec_out_slice(&w->state),
-                                          .mirror = codec_out_slice(&w->mirror),
-                                          .sources = codec_out_slice(&w->sources),
-                                          .object = codec_out_slice(&w->object),
-                                          .cluster = codec_out_slice(&w->cluster),
-                                          .elsewhere = w->elsewhere,
-                                          .stale = w->stale,
-                                          .count = w->count};
-    enum js_task_kind kind = w->task->kind;
-    if (w->goal.reached != NULL)
-        js_goal_finish(&w->goal);
-    if (kind == JS_STREAM_CREATE && !w->failed)
-        js_load_mark_recovered(w->account, w->task->stream);
-    if (w->restore != NULL)
-        js_restore_opened(w->restore, &answer, w->consumers);
-    else
-        complete_task(w->node, w->task, &answer);
-    if (kind == JS_STREAM_SNAPSHOT && !w->failed)
-        js_snapshot_start_sending(w->shard, w->stream);
-    free_work(w);
-}
-
 /* [stream's loop] */
-static void finish(struct work *w)
+static void finish(struct js_waiter *w)
 {
     JS_ASSERT_OWNER(w->shard);
     DLIST_UNLINK(w, next, link);
@@ -89,15 +24,14 @@ static void finish(struct work *w)
         !codec_out_ok(&w->sources) || !codec_out_ok(&w->cluster)) {
         w->state.len = w->object.len = w->mirror.len = w->sources.len = w->cluster.len = 0;
         /* A goal that was reached gets no reply, because an error would take it out of the catalog. */
-        w->elsewhere |= w->goal.reached != NULL && !w->failed;
-        if (w->restore == NULL)
+        w->elsewhere |= configures(w->task) && !w->failed;
+        if (w->with.restore == NULL)
             w->failed = !js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     }
-    w->post.fn = run_done;
-    net_post(w->node->api_loop, &w->post);
+    js_waiter_return(w);
 }
 
-static void finish_as(struct work *w, bool ok)
+static void finish_as(struct js_waiter *w, bool ok)
 {
     w->failed = !ok;
     finish(w);
@@ -106,20 +40,20 @@ static void finish_as(struct work *w, bool ok)
 void js_task_abandon(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    for (struct work *w = h->works, *next; w != NULL; w = next) {
+    for (struct js_waiter *w = h->running, *next; w != NULL; w = next) {
         next = w->next;
         if (!h->shard->stopped) {
             finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
             continue;
         }
         DLIST_UNLINK(w, next, link); /* the API frees the tasks when it ends */
-        free_work(w);
+        js_waiter_free(w);
     }
 }
 
 static void when_done(void *ctx, const struct js_failure *failure, uint64_t count)
 {
-    struct work *w = ctx;
+    struct js_waiter *w = ctx;
     w->count = count;
     if (failure != NULL)
         w->failure = *failure;
@@ -127,14 +61,14 @@ static void when_done(void *ctx, const struct js_failure *failure, uint64_t coun
 }
 
 /* Info tasks also serve lists and the replies to other requests. */
-static bool asks_for_info(const struct work *w)
+static bool asks_for_info(const struct js_waiter *w)
 {
     return slice_starts(w->task->subject, SLICE_LIT("$JS.API.STREAM.INFO.")) ||
            slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
 }
 
 /* Marks an info that may not be current. With `stale_reads: false` it fails the task and returns false. */
-static bool accept_info(struct work *w, bool current)
+static bool accept_info(struct js_waiter *w, bool current)
 {
     if (!current && atomic_load(&w->node->no_stale_reads)) {
         finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
@@ -146,12 +80,12 @@ static bool accept_info(struct work *w, bool current)
 
 /* ---- streams ---- */
 
-static int64_t now_of(const struct work *w)
+static int64_t now_of(const struct js_waiter *w)
 {
     return js_shard_now(w->stream->shard);
 }
 
-static void write_state(struct work *w, const struct stream_info_options *o)
+static void write_state(struct js_waiter *w, const struct stream_info_options *o)
 {
     struct codec_json_writer json = codec_json_writer_on(&w->state);
     stream_state_write(w->stream->engine, &json, o);
@@ -161,35 +95,26 @@ static void write_state(struct work *w, const struct stream_info_options *o)
         replica_put(w->stream, &json);
 }
 
-/* Completes the task after the mirror or sources have settled. */
-static void stream_made(void *ctx)
-{
-    struct work *w = ctx;
-    const struct stream_info_options plain = {0};
-    write_state(w, &plain);
-    finish_as(w, true);
-}
-
 static void stream_listed(void *ctx, const struct js_failure *failure, const struct stream_lists *lists)
 {
-    struct work *w = ctx;
+    struct js_waiter *w = ctx;
     if (failure == NULL)
-        write_state(w, &(struct stream_info_options){.lists = lists, .consumers = w->known});
+        write_state(w, &(struct stream_info_options){.lists = lists, .consumers = w->consumer_count});
     when_done(w, failure, failure == NULL ? lists->matches : 0);
 }
 
-static void list_stream(struct work *w)
+static void list_stream(struct js_waiter *w)
 {
     const struct js_info_request *r = &w->task->info;
     const struct stream_list_options o = {r->deleted, r->subjects, r->offset, r->limit};
     stream_list(w->stream->engine, &o, stream_listed, w, now_of(w));
 }
 
-static void snapshot_stream(struct work *w)
+static void snapshot_stream(struct js_waiter *w)
 {
     const struct stream_info_options plain = {0};
-    bool ok = js_snapshot_begin(w->stream, w->task, w->saved, &w->failure);
-    w->saved = NULL;
+    bool ok = js_snapshot_begin(w->stream, w->task, w->with.saved, &w->failure);
+    w->with.saved = NULL;
     if (ok)
         write_state(w, &plain);
     finish_as(w, ok);
@@ -197,32 +122,32 @@ static void snapshot_stream(struct work *w)
 
 static void purged(void *ctx, const struct js_failure *failure, uint64_t count)
 {
-    struct work *w = ctx;
+    struct js_waiter *w = ctx;
     hosted_source_save(w->stream, true);
     when_done(w, failure, count);
 }
 
 /* Ends a task that was proposed. The server that leads when the entry is applied replies. */
-static void finish_in_log(struct work *w, bool proposed)
+static void finish_in_log(struct js_waiter *w, bool proposed)
 {
     w->elsewhere = proposed;
     finish_as(w, proposed || js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
 }
 
-static void get_message(struct work *w);
-static void carry_out(struct work *w);
+static void get_message(struct js_waiter *w);
+static void carry_out(struct js_waiter *w);
 
 /* Repeats a request after the store has read from the disk or the tier. */
 static void try_again(void *ctx, const struct js_failure *failure, uint64_t count)
 {
-    struct work *w = ctx;
+    struct js_waiter *w = ctx;
     if (failure == NULL)
         (w->task->kind == JS_MSG_GET ? get_message : carry_out)(w);
     else
         when_done(w, failure, count);
 }
 
-static void purge_stream(struct work *w)
+static void purge_stream(struct js_waiter *w)
 {
     struct js_purge_request *r = &w->task->purge;
     if (!stream_prepare_purge(w->stream->engine, r->filter, &r->seq, &r->keep, try_again, w))
@@ -237,7 +162,7 @@ static void purge_stream(struct work *w)
 
 /* ---- messages ---- */
 
-static void get_message(struct work *w)
+static void get_message(struct js_waiter *w)
 {
     const struct js_get_request *r = &w->task->get;
     const struct stream_get_request get = {r->seq, r->last_by_subj, r->next_by_subj, r->start_time};
@@ -261,14 +186,14 @@ static void get_message(struct work *w)
 
 static void get_if_current(void *ctx, bool current)
 {
-    struct work *w = ctx;
+    struct js_waiter *w = ctx;
     if (current)
         get_message(w);
     else
         finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
 }
 
-static void delete_message(struct work *w)
+static void delete_message(struct js_waiter *w)
 {
     if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, try_again, w))
         return;
@@ -281,7 +206,7 @@ static void delete_message(struct work *w)
 
 /* ---- who leads ---- */
 
-static void step_down(struct work *w, struct raft_group *g)
+static void step_down(struct js_waiter *w, struct raft_group *g)
 {
     /* The only replica would be elected again at once. */
     finish_as(w, g == NULL || js_group_step_down_as(w->node->cluster, g, &w->task->step_down, &w->failure));
@@ -291,7 +216,7 @@ static void step_down(struct work *w, struct raft_group *g)
 
 static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_consumer *c)
 {
-    struct work *w = CONTAINER_OF(waiter, struct work, counted);
+    struct js_waiter *w = CONTAINER_OF(waiter, struct js_waiter, counted);
     if (c != NULL && asks_for_info(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
         return;
     if (c != NULL)
@@ -304,13 +229,13 @@ static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_co
  * delivery to restart after the ack floor, with consumer sequence 1. */
 static bool restarts_sourcing(const struct js_task *t, const struct consumer_config *c)
 {
-    return c->sourcing && !c->direct && !t->unanswered &&
+    return c->sourcing && !c->direct &&
            (slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.CREATE.")) ||
             slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.DURABLE.CREATE.")));
 }
 
 /* Replies with the consumer's info after it has counted what is pending. It may be deleted meanwhile. */
-static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
+static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
 {
     if (restarts_sourcing(w->task, consumer_config(c->engine))) {
         uint64_t first;
@@ -326,7 +251,7 @@ static void answer_consumer_info(struct work *w, struct hosted_consumer *c)
 }
 
 /* Serves an info, an unpin or a step-down. */
-static void ask_consumer(struct work *w)
+static void ask_consumer(struct js_waiter *w)
 {
     struct hosted_consumer *c = hosted_consumer_find(w->stream, w->task->consumer);
     if (c == NULL) {
@@ -342,59 +267,29 @@ static void ask_consumer(struct work *w)
     }
 }
 
-/* ---- tasks that are goals ---- */
+/* ---- the reply to a creation or an update ---- */
 
-/* [stream's loop] Adds what the reply needs. */
-static void goal_reached(struct js_goal *g, enum js_goal_result result)
+static void describe(struct js_waiter *w)
 {
-    struct work *w = CONTAINER_OF(g, struct work, goal);
-    enum js_task_kind kind = w->task->kind;
-    w->stream = g->stream;
-    w->shard = g->shard;
-    w->failure = g->failure;
-    w->elsewhere = result == JS_GOAL_INTERRUPTED;
-    if (result != JS_GOAL_OPENED && result != JS_GOAL_UPDATED) {
-        finish_as(w, result == JS_GOAL_ENDED);
-        return;
-    }
-    DLIST_PUSH(&w->stream->works, w, next, link);
-    if (g->consumer.len == 0)
-        hosted_source_when_settled(w->stream, stream_made, w);
-    else if (result == JS_GOAL_OPENED || kind == JS_CONSUMER_UPDATE)
-        ask_consumer(w);
+    if (w->task->consumer.len == 0)
+        write_state(w, &(struct stream_info_options){.consumers = w->consumer_count});
+    if (w->task->consumer.len == 0 || w->task->kind == JS_CONSUMER_PAUSE)
+        finish(w);
     else
-        finish(w); /* It is a pause, or the cluster has learned of a consumer that a backup brought. */
+        ask_consumer(w);
 }
 
-/* Fills in the goal, if the task creates, updates or deletes something. Returns whether it does. */
-static bool make_goal(struct work *w)
+void js_task_describe(struct js_waiter *w, struct hosted_stream *h)
 {
-    const struct js_task *t = w->task;
-    bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
-    bool updates =
-        t->kind == JS_STREAM_UPDATE || t->kind == JS_CONSUMER_UPDATE || t->kind == JS_CONSUMER_PAUSE;
-    if (!creates && !updates && t->kind != JS_STREAM_DELETE && t->kind != JS_CONSUMER_DELETE)
-        return false;
-    w->goal = (struct js_goal){.want = creates   ? JS_WANT_RUNNING
-                                       : updates ? JS_WANT_UPDATED
-                                                 : JS_WANT_REMOVED,
-                               .name = t->stream,
-                               .consumer = t->consumer,
-                               .config = &t->stream_config,
-                               .consumer_config = &t->consumer_config,
-                               .created = t->created,
-                               .group = t->group,
-                               .advises = !t->quiet,
-                               .why = t->moves ? JS_REMOVAL_REQUESTED : JS_REMOVAL_DELETED,
-                               .consumers = w->consumers,
-                               .restored = w->restore != NULL ? js_restore_dir(w->restore) : NULL,
-                               .reached = goal_reached};
-    return true;
+    w->stream = h;
+    w->shard = h->shard;
+    DLIST_PUSH(&h->running, w, next, link);
+    describe(w);
 }
 
 /* ---- info requests ---- */
 
-static void answer_info(struct work *w)
+static void answer_info(struct js_waiter *w)
 {
     if (w->task->kind == JS_STREAM_INFO)
         list_stream(w);
@@ -404,7 +299,7 @@ static void answer_info(struct work *w)
 
 static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict verdict)
 {
-    struct work *w = CONTAINER_OF(waiter, struct work, checked);
+    struct js_waiter *w = CONTAINER_OF(waiter, struct js_waiter, checked);
     bool moved =
         w->task->kind == JS_CONSUMER_INFO && hosted_consumer_find(w->stream, w->task->consumer) == NULL;
     if (verdict == LEADER_CLOSED && w->shard->stopped)
@@ -419,7 +314,7 @@ static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict 
 
 /* A leader may have been replaced without knowing it. A consumer without replicas of its own depends only on
  * its stream; on a follower of that, hosted_consumer_when_counted waits for the stream's leader. */
-static void check_leader_for_info(struct work *w)
+static void check_leader_for_info(struct js_waiter *w)
 {
     struct hosted_stream *h = w->stream;
     bool of_stream = w->task->kind == JS_STREAM_INFO, asks = asks_for_info(w);
@@ -435,7 +330,7 @@ static void check_leader_for_info(struct work *w)
 
 /* ---- posting a task ---- */
 
-static void carry_out(struct work *w)
+static void carry_out(struct js_waiter *w)
 {
     switch (w->task->kind) {
     case JS_STREAM_INFO:
@@ -465,12 +360,14 @@ static void carry_out(struct work *w)
         return;
     case JS_STREAM_CREATE:
     case JS_STREAM_UPDATE:
-    case JS_STREAM_DELETE:
     case JS_CONSUMER_CREATE:
-    case JS_STREAM_RESTORE:
     case JS_CONSUMER_UPDATE:
-    case JS_CONSUMER_DELETE:
     case JS_CONSUMER_PAUSE:
+        describe(w); /* Its goal is reached. */
+        return;
+    case JS_STREAM_DELETE:
+    case JS_STREAM_RESTORE:
+    case JS_CONSUMER_DELETE:
     case JS_ACCOUNT_PURGE:
     case JS_REPLACE_PEER:
     case JS_CANCEL_MOVE:
@@ -482,16 +379,16 @@ static void carry_out(struct work *w)
                               (int)w->task->kind));
 }
 
-static bool only_reads(const struct work *w)
+static bool only_reads(const struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
-    return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET;
+    return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET || configures(w->task);
 }
 
 /* [stream's loop] */
-static void run_work(struct net_task *t, struct net_loop *l)
+static void run_task(struct net_task *t, struct net_loop *l)
 {
-    struct work *w = (struct work *)t;
+    struct js_waiter *w = (struct js_waiter *)t;
     struct hosted_stream *h = w->stream;
     (void)l;
     if (w->shard->stopped) {
@@ -502,7 +399,7 @@ static void run_work(struct net_task *t, struct net_loop *l)
     } else if (h->engine == NULL) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else {
-        DLIST_PUSH(&w->stream->works, w, next, link);
+        DLIST_PUSH(&w->stream->running, w, next, link);
         carry_out(w);
         if (hosted_stream_is_open(h))
             hosted_stream_wake(h);
@@ -511,11 +408,10 @@ static void run_work(struct net_task *t, struct net_loop *l)
 
 bool js_task_look_ahead(struct net_task *t)
 {
-    return t->fn == run_work && only_reads((struct work *)t);
+    return t->fn == run_task && only_reads((struct js_waiter *)t);
 }
 
-/* Returns the stream's consumers in the whole cluster, or 0 on a standalone server. */
-static uint64_t count_consumers(const struct js_node *n, const struct js_task *t)
+uint64_t js_task_count_consumers(const struct js_node *n, const struct js_task *t)
 {
     const struct meta_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);
     uint64_t count = 0;
@@ -526,84 +422,130 @@ static uint64_t count_consumers(const struct js_node *n, const struct js_task *t
     return count;
 }
 
-size_t js_task_room(void)
+void js_task_post(struct js_waiter *w, struct hosted_stream *h)
 {
-    return sizeof(struct work);
-}
-
-/* Posts the task to its stream, which takes ownership of the attachments. Returns STREAM_NOT_FOUND only if
- * this server does not host the stream, and INSUFFICIENT_RESOURCES on allocation failure. */
-static enum js_error start(struct js_node *n, struct js_account *a, struct js_task *t,
-                           const struct js_task_extras *with)
-{
-    struct hosted_stream *h = a != NULL ? names_get(&a->streams, t->stream) : NULL;
-    if (h == NULL && t->kind != JS_STREAM_CREATE)
-        return JS_ERR_STREAM_NOT_FOUND;
-    struct work *w = a == NULL ? NULL : t->room != NULL ? t->room : malloc(sizeof *w);
-    if (w == NULL)
-        return JS_ERR_INSUFFICIENT_RESOURCES;
-    t->room = NULL;
-    *w = (struct work){.post = {.fn = run_work},
-                       .node = n,
-                       .task = t,
-                       .account = a,
-                       .state = js_out(),
-                       .mirror = js_out(),
-                       .sources = js_out(),
-                       .object = js_out(),
-                       .cluster = js_out(),
-                       .restore = with->restore,
-                       .consumers = with->consumers,
-                       .saved = with->saved,
-                       .known = count_consumers(n, t)};
-    if (make_goal(w)) {
-        if (js_goal_post(&w->goal, a))
-            return JS_OK;
-        free(w);
-        return JS_ERR_INSUFFICIENT_RESOURCES;
-    }
-    assert(h != NULL);
     w->stream = h;
     w->shard = h->shard;
-    net_post(w->shard->loop, &w->post);
-    return JS_OK;
+    w->post.fn = run_task;
+    net_post(h->shard->loop, &w->post);
+}
+
+/* ---- starting a task, on the API loop ---- */
+
+size_t js_task_room(void)
+{
+    return sizeof(struct js_goal);
+}
+
+static void deleted(struct js_goal *g)
+{
+    const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
+                                          .elsewhere = g->result == JS_GOAL_INTERRUPTED};
+    js_api_done(g->ctx, &result, js_node_wall(g->account->node));
+}
+
+/* The catalog has dropped the name already, so this allocates nothing: the goal lies in the task's room. */
+static void start_delete(struct js_account *a, struct js_task *t)
+{
+    struct js_goal *g = t->room;
+    assert(g != NULL && a->node->clustered == NULL);
+    *g = (struct js_goal){.want = JS_WANT_REMOVED,
+                          .name = t->stream,
+                          .consumer = t->consumer,
+                          .advises = true,
+                          .why = JS_REMOVAL_DELETED,
+                          .finished = deleted,
+                          .ctx = t};
+    if (js_goal_post(g, a)) {
+        t->room = NULL;
+        return;
+    }
+    const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
+    bool removed =
+        t->kind == JS_STREAM_DELETE && t->stream.len > 0 && js_remove(a->node, &offline) == STORE_OK;
+    js_task_end(a->node, t, removed ? JS_OK : JS_ERR_STREAM_NOT_FOUND);
+}
+
+static void start_restore(struct js_account *a, struct js_task *t)
+{
+    struct codec_out subject = js_out();
+    if (js_restore_begin(a, t, &subject))
+        js_api_done(t, &(struct js_task_result){.object = codec_out_slice(&subject)}, js_node_wall(a->node));
+    else
+        js_task_end(a->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
+    free(subject.ptr);
+}
+
+/* Posts the goal of a creation or an update, which takes the waiter. Returns false with the waiter's failure.
+ */
+static bool post_goal(struct js_account *a, struct js_waiter *w)
+{
+    const struct js_task *t = w->task;
+    struct js_goal *g = js_goal_new(creates(t) ? JS_WANT_RUNNING : JS_WANT_UPDATED, t->stream, t->consumer);
+    if (g == NULL)
+        return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    g->config = &t->stream_config;
+    g->consumer_config = &t->consumer_config;
+    g->created = t->created;
+    g->advises = true;
+    g->consumers = w->with.consumers;
+    g->restored = w->with.restore != NULL ? js_restore_dir(w->with.restore) : NULL;
+    g->client = w;
+    if (js_goal_post(g, a))
+        return true;
+    w->failure = g->failure;
+    g->client = NULL;
+    js_goal_free(g);
+    return false;
+}
+
+/* Sends the waiter to its stream. Returns false with its failure. */
+static bool dispatch(struct js_account *a, struct js_waiter *w)
+{
+    if (a != NULL && configures(w->task))
+        return post_goal(a, w);
+    struct hosted_stream *h = a != NULL ? names_get(&a->streams, w->task->stream) : NULL;
+    if (h == NULL)
+        return js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND);
+    if (w->task->kind == JS_STREAM_INFO)
+        w->consumer_count = js_task_count_consumers(w->node, w->task);
+    js_task_post(w, h);
+    return true;
 }
 
 void js_task_start(struct js_node *n, struct js_task *t, const struct js_task_extras *with)
 {
     JS_ASSERT_API_LOOP(n);
-    struct js_account *a = js_account_find(n, t->account);
-    struct js_failure f = {0};
-    const struct js_task_result refused = {.failure = &f};
-    if (t->kind == JS_ACCOUNT_PURGE) {
-        js_account_purge(n, t);
+    struct js_failure why = {0};
+    struct js_waiter *w = js_waiter_new(n, t);
+    if (w != NULL) {
+        w->with = *with;
+        if (!dispatch(js_account_find(n, t->account), w)) {
+            w->failed = true;
+            js_waiter_complete(w);
+        }
         return;
     }
-    if (t->kind == JS_STREAM_RESTORE && a != NULL) {
-        js_restore_begin(n, a, t);
-        return;
-    }
-    enum js_error error = start(n, a, t, with);
-    if (error == JS_OK)
-        return;
     stored_free_consumers(with->consumers);
     js_saved_free(with->saved);
-    const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
-    if (error == JS_ERR_STREAM_NOT_FOUND && t->kind == JS_STREAM_DELETE && a != NULL && t->stream.len > 0 &&
-        !n->options.clustering.on && js_remove(n, &offline) == STORE_OK) {
-        complete_task(n, t, &(struct js_task_result){0}); /* The stream was offline. */
-        return;
-    }
-    js_fail(&f, error);
+    js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (with->restore != NULL)
-        js_restore_opened(with->restore, &refused, NULL);
+        js_restore_opened(with->restore, &(struct js_task_result){.failure = &why}, NULL);
     else
-        complete_task(n, t, &refused);
+        js_task_end(n, t, why.error);
 }
 
 void js_task_run(void *node, struct js_task *t)
 {
-    js_task_start(node, t, &(struct js_task_extras){.restore = NULL});
+    struct js_account *a = js_account_find(node, t->account);
+    if (t->kind == JS_ACCOUNT_PURGE)
+        js_account_purge(node, t);
+    else if (a != NULL && t->kind == JS_STREAM_RESTORE)
+        start_restore(a, t);
+    else if (a != NULL && (t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE))
+        start_delete(a, t);
+    else
+        js_task_start(node, t, &(struct js_task_extras){.restore = NULL});
 }
 
 void js_task_end(const struct js_node *n, struct js_task *t, enum js_error error)

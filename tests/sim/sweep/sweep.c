@@ -119,8 +119,7 @@ static void restart_unhealthy(struct run *r)
     struct cluster_rig *rig = &r->sweep.rig;
     for (unsigned i = 0; i < rig->count; i++) {
         const char *health = rig_monitor(rig, i, "HEALTHZ");
-        if (strstr(health, "meta layer apply error") == NULL &&
-            strstr(health, "could not be recovered") == NULL)
+        if (strstr(health, "could not be recovered") == NULL)
             continue;
         rig_stop(rig, i);
         rig_start(rig, i);

@@ -50,9 +50,9 @@ void js_snapshots_end(struct hosted_stream *);
  *
  * Owner thread: the API loop, unless a function names another. */
 
-/* Starts the restore of a stream whose name is reserved in catalog/. Completes the task before it returns,
- * with the subject for the chunks or with an error. */
-void js_restore_begin(struct js_node *, struct js_account *, struct js_task *);
+/* Starts the restore of a stream whose name is reserved in the catalog, and appends the subject for its
+ * chunks as a JSON string. Keeps nothing of the task. Returns false on allocation failure. */
+bool js_restore_begin(struct js_account *, const struct js_task *, struct codec_out *quoted);
 /* Returns whether that stream is being restored. */
 bool js_restore_is_running(const struct js_node *, slice account, slice stream);
 /* Returns the creation time that the stream's running restore began with, or STORE_TIME_NONE if there is
@@ -61,8 +61,6 @@ int64_t js_restore_created(const struct js_node *, slice account, slice stream);
 /* Ends a restore whose assignment has gone, without a reply or a report. It still runs until its current disk
  * job is done. The stream must not be open. */
 void js_restore_cancel(struct js_node *, slice account, slice stream);
-/* Has the assignment with that creation time run after the end of a restore, which must be running. */
-void js_restore_precede(struct js_node *, slice account, slice stream, int64_t successor);
 /* Ends a restore with the result of opening its stream, and replies to the last chunk. A failure deletes the
  * files. The caller keeps the list of consumers, and must not use the restore again. */
 void js_restore_opened(struct js_restore *, const struct js_task_result *, const struct found_consumer *);

@@ -53,7 +53,6 @@ struct js_restore {
     struct codec_out last_reply;
     uint64_t bytes;
     int64_t start;
-    int64_t successor; /* see js_clustered_name_freed */
     struct net_timer stall;
     struct unpacker unpacker;
     struct js_task task; /* to open it in the end */
@@ -210,7 +209,8 @@ static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(vo
 static void release(struct js_restore *r)
 {
     SLIST_UNLINK(&r->node->restores, r, next);
-    js_clustered_name_freed(r->account, r->name, r->successor);
+    if (r->node->clustered != NULL)
+        js_clustered_name_freed(r->account, slice_str(r->name), r->start);
     js_unsubscribe(&r->box, r->account->account, &r->sub, 1);
     net_disarm(r->node->api_loop, &r->stall);
     run_job(r, clean, cleaned);
@@ -321,11 +321,6 @@ int64_t js_restore_created(const struct js_node *n, slice account, slice stream)
 {
     const struct js_restore *r = find(n, account, stream);
     return r == NULL ? STORE_TIME_NONE : r->start;
-}
-
-void js_restore_precede(struct js_node *n, slice account, slice stream, int64_t successor)
-{
-    find(n, account, stream)->successor = successor;
 }
 
 void js_restore_cancel(struct js_node *n, slice account, slice stream)
@@ -508,7 +503,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
     if (!stream_config_copy(&r->config, &t->stream_config) || !name_places(r))
         return false;
     s->created = t->created;
-    s->assigned = t->call == NULL;
+    s->assigned = r->node->clustered != NULL;
     stream_meta_write(&s->meta, t->created, &r->config);
     s->host = r->node->api_shard->host;
     s->host.port = NULL;
@@ -554,37 +549,29 @@ static struct js_restore *make(struct js_node *n, struct js_account *a, const st
     return r;
 }
 
-void js_restore_begin(struct js_node *n, struct js_account *a, struct js_task *t)
+bool js_restore_begin(struct js_account *a, const struct js_task *t, struct codec_out *quoted)
 {
+    struct js_node *n = a->node;
     JS_ASSERT_API_LOOP(n);
     struct js_restore *r = make(n, a, t);
-    struct js_failure why = {0};
     char subject[JS_NAME_MAX + 64];
-    struct codec_out quoted = js_out();
     if (r != NULL && prepare(r, t)) {
         int len =
             snprintf(subject, sizeof subject, "$JS.SNAPSHOT.RESTORE.%s.%.*s", r->name, JS_ID_LEN, r->id);
         slice to = slice_make(subject, (size_t)len);
-        codec_quote(&quoted, to);
-        if (codec_out_ok(&quoted))
+        codec_quote(quoted, to);
+        if (codec_out_ok(quoted))
             r->sub = internal_sub_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
     }
     bool ok = r != NULL && r->sub != NULL;
-    if (!ok)
-        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    const struct js_task_result answer = {.failure = ok ? NULL : &why, .object = codec_out_slice(&quoted)};
     if (ok) {
         log_inf(n->options.log, "Starting restore for stream '%.*s > %s'", LOG_SLICE(a->account->name),
                 r->name);
         watch(r);
     }
-    if (t->call == NULL)
-        js_clustered_done(n, t, &answer);
-    else
-        js_api_done(t, &answer, js_node_wall(n));
-    free(quoted.ptr);
     if (r != NULL && !ok)
         release(r);
+    return ok;
 }
 
 void js_restores_stop(struct js_node *n)

@@ -92,7 +92,7 @@ static int start_meta_group(struct js_clustered *c)
 {
     const struct js_node *n = c->node;
     js_deleted_open(c);
-    if (!js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
+    if (!js_marks_open(c) || !js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
         return -ENOMEM;
     return js_cluster_start(n->cluster, n->options.clustering.expected);
 }
@@ -140,6 +140,7 @@ void js_clustered_free(struct js_node *n)
     js_adopt_free(c);
     announcements_free(&c->announcements);
     buf_free(&c->deleted.kept);
+    free(c->marks);
     free(c);
 }
 

@@ -12,9 +12,9 @@
  * table assigns it, because another server may have the stream by now.
  *
  *   clustered.c           lifecycle                 clustered_run.c        changes of the table
- *   clustered_meta.c      the meta group            clustered_replicas.c   replicated assets
- *   clustered_api.c       incoming requests         clustered_reopen.c     replicas that have failed
- *   clustered_accounts.c  accounts to be fetched    clustered_waiter.c     replies after a commit
+ *   clustered_meta.c      the meta group            clustered_goals.c      goals from assignments
+ *   clustered_api.c       incoming requests         clustered_reopen.c     streams that have failed
+ *   clustered_accounts.c  accounts to be fetched    clustered_marks.c      how far the goals reach
  *   clustered_late.c      delayed requests          clustered_converge.c   moving and scaling
  *   clustered_deferred.c  requests that wait        clustered_usage.c      usage reports
  *   clustered_decide.c    proposals and reports     clustered_restored.c   restored streams
@@ -70,7 +70,10 @@ struct js_clustered {
     struct meta_engine *table;    /* the committed assignments */
     struct meta_lead *lead;       /* NULL unless this server is the meta leader */
     bool settled;                 /* the table has all that was committed before this server started */
-    bool failed;                  /* an entry could not be applied to the table */
+    bool failed;                  /* an entry could not be applied, or not be acted on */
+    bool lost_goal;               /* see js_clustered_lost_goal */
+    uint64_t refused_index;       /* the last one that Raft has to hand up again */
+    size_t next_entry;            /* within the index that is being applied */
     bool staging;                 /* a catch-up is running, and the table's changes are not acted on yet */
     uint64_t applied;             /* the index of the meta group's log that the table reflects */
     int64_t leaderless;           /* since when (monotonic) the meta group has no leader; 0: it has one */
@@ -80,12 +83,11 @@ struct js_clustered {
     struct placement_member members[RAFT_PEERS_MAX]; /* the input of placement */
     raft_id met[PEER_SET_MAX]; /* the servers that the leader last found available for placement */
     size_t met_count;
-    /* [any loop] All changes through this index were posted to their streams. */
-    _Atomic uint64_t ordered_index;
-    /* [any loop] The meta group has a leader, and `ordered_index` follows its log. */
+    /* [any loop] The meta group has a leader, and the goals follow its log. */
     atomic_bool is_led;
 
     struct net_timer snapshot, late, usage;
+    struct clustered_marks *marks;       /* clustered_marks.c */
     struct clustered_stored *stored;     /* clustered_stored.c */
     struct clustered_adoption *adoption; /* clustered_adopt.c */
     struct announcements announcements;  /* also this server's own */
@@ -153,9 +155,12 @@ extern const struct js_meta_upper js_clustered_upper;
 bool js_clustered_open_table(struct js_clustered *);
 /* Stops the snapshots and frees the leader's state. The table stays until js_clustered_free. */
 void js_clustered_close_table(struct js_clustered *);
-/* Records that this server had no memory for a committed change. Until its restart it fails the health check,
- * and neither leads the meta group nor saves a snapshot of it. Any callback may call this. */
+/* Records that this server had no memory for a committed change. It tries again every second. Meanwhile it
+ * fails the health check, and neither leads the meta group nor saves a snapshot of it. Any callback may call
+ * this. */
 void js_clustered_out_of_memory(struct js_clustered *);
+/* Does the same for a goal that the table will not report again. The retry then runs all assignments. */
+void js_clustered_lost_goal(struct js_clustered *);
 /* On the meta leader, gives groups that lack peers the servers that have become available since the last
  * call. Call it periodically. */
 void js_clustered_use_new_servers(struct js_clustered *);
@@ -271,9 +276,9 @@ void js_clustered_drop_deferred(struct js_clustered *);
 /* Starts a task, and completes it now or later. It is the `run` callback of struct js_api_sink, and `node` is
  * a struct js_node. */
 void js_clustered_task(void *node, struct js_task *);
-/* Completes an API task that ran on this server. A stream that is assigned but not open here is never
- * reported as not found. */
-void js_clustered_task_done(struct js_clustered *, struct js_task *, const struct js_task_result *);
+/* Corrects the failure of a task that ran on this server: a stream that is assigned but not open here is
+ * never reported as not found. Returns false if the reply is left to another replica. */
+bool js_clustered_amend_failure(const struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles another server's message on $SYS.JSC.>. Only the meta leader acts on it. */
 void js_clustered_report(struct js_clustered *, slice subject, slice body);
 
@@ -359,9 +364,7 @@ void js_clustered_advise(const struct js_shard *, slice subject, const char *typ
 /* ==== clustered_run.c: acts on changes of the table. It updates the view, and creates, updates or deletes
  * the assets of this server (clustered.h defines these terms).
  *
- * An R1 asset is changed by a task (task.c), and a replicated one by an order (clustered_replicas.c).
- * Both set a goal (hosted/goal.h). What
- * becomes of files that are there already, clustered_stored.c decides. A `void *clustered` is a struct
+ * What becomes of files that are there already, clustered_stored.c decides. A `void *clustered` is a struct
  * js_clustered, and callers keep their meta_change. */
 
 /* Applies one change to the view. */
@@ -372,32 +375,45 @@ void js_clustered_rebuild_view(struct js_clustered *, const struct meta_engine *
 void js_clustered_run(void *clustered, const struct meta_change *);
 /* Acts on the current assignments of a stream and its consumers, as if they were new. */
 void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
+/* Posts the goals of all this server's assets again, as after a restart. */
+void js_clustered_run_all_again(struct js_clustered *);
 /* Acts on all assignments of an account for which JetStream has just been enabled. */
 void js_clustered_account(struct js_node *, struct js_account *);
 /* Returns whether the change takes an asset from this server, which must keep running it until the new peers
  * have its data. */
 bool js_clustered_lingers(const struct js_clustered *, const struct meta_change *);
 
-/* Completes and frees a task that this file has created, which is one whose `call` is NULL. It replies to the
- * client, if one waits, or reports the failure to the meta leader. */
-void js_clustered_done(struct js_node *, struct js_task *, const struct js_task_result *);
-/* Reports to the meta leader that this server could not run an assignment. The caller keeps the task. */
-void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
 /* Asks the meta leader once to delete the consumer, if it still has that creation time. */
 void js_clustered_delete_consumer(struct js_clustered *, slice account, slice stream, slice consumer,
                                   int64_t created);
 
-/* ==== clustered_replicas.c: creates, updates, deletes and reopens the replicated streams and consumers of
- * this server.
+/* ==== clustered_goals.c: turns an assignment into a goal (hosted/goal.h), whatever its number of replicas.
  *
- * An "order" is a goal (hosted/goal.h) with its copy of the assignment. The client gets its reply from the
- * asset's leader. An order is logged and dropped on allocation failure. */
+ *     the goal fails for     the client gets                  afterwards
+ *     a new R1 asset         the error from the meta leader   the meta leader deletes the assignment
+ *     lack of memory         no reply from this server        this server tries again (clustered_reopen.c)
+ *     a stream's replica     the reply of another replica     the same
+ *     anything else          the error                        the same */
 
-/* Orders a stream to be created or updated for META_RUN, and otherwise to be removed from this server for
- * that reason. */
-void js_replicas_stream(struct js_clustered *, const struct meta_change *, enum js_removal_reason);
-/* Does the same for a consumer, if its stream is on this server. */
-void js_replicas_consumer(struct js_clustered *, const struct meta_change *);
+/* Posts the goal for a change: to run for META_RUN, and otherwise to be removed from this server. With
+ * `again` the assignment has run before, and no client waits. Returns false on allocation failure. */
+bool js_clustered_want(struct js_clustered *, const struct meta_change *, bool again);
+/* Returns a waiter (waiter.h) for the request that an assignment names, or NULL on allocation failure. */
+struct js_waiter *js_clustered_client(const struct js_clustered *, const struct meta_change *,
+                                      enum js_task_kind);
+/* Reports to the meta leader that this server could not run an assignment. The caller keeps the task. */
+void js_clustered_failed(struct js_clustered *, const struct js_task *, const struct js_failure *why);
+
+/* ==== clustered_reopen.c: posts the goals of a stream and its consumers again after a failure.
+ *
+ * The delay begins at one second and doubles up to 30. It is reset after two minutes without a failure. */
+
+/* Schedules a try, unless `h`, which may be freed, has ended. With `closes` the try waits until the replica
+ * can write, and closes it first. */
+void js_reopen_schedule(struct js_account *, slice stream, const struct hosted_stream *h, bool closes);
+/* Cancel the tries of a stream that leaves this server, or all tries. */
+void js_reopen_cancel(struct js_clustered *, slice account, slice stream);
+void js_reopen_end(struct js_clustered *);
 
 /* [stream's loop] Discards a replica whose store does not match its log. In later turns its files are
  * deleted, and it is created again and catches up from its peers. */
@@ -406,47 +422,42 @@ void js_replicas_reset(struct hosted_stream *);
  * they are opened as after a restart, and the log supplies what is missing. */
 void js_replicas_reopen(struct hosted_stream *);
 
-/* ==== clustered_reopen.c: schedules the retries of a replica that could not write or could not be opened.
+/* ==== clustered_marks.c: tells the streams how far their goals reach into the meta group's log.
  *
- * The delay begins at one second and doubles up to 30. It is reset after two minutes without a failure. */
-
-/* Tests whether a failed replica can write again. If so, it is closed and opened. Otherwise another probe is
- * scheduled. */
-void js_replicas_probe(struct js_account *, slice stream);
-/* Schedules js_replicas_probe for the stream, unless one is scheduled already. `failed_again` doubles the
- * delay. An allocation failure is logged. */
-void js_reopen_schedule(struct js_clustered *, struct js_account *, slice stream, bool failed_again);
-/* Cancels and frees all retries. */
-void js_reopen_end(struct js_clustered *);
-
-/* ==== clustered_waiter.c: an API request whose reply depends on a Raft group's log or election.
+ * A *mark* follows the goals into each shard's inbox. A stream that has worked off its tasks after a mark has
+ * the configuration and the consumers of that mark's index.
  *
- * A waiter holds a copy of the request's addresses. Every replica may have one for the same request. The
- * leader completes it, and the others free it without a reply.
- *
- * A waiter or a list has one owner at a time, on any loop. The reply is always sent by the API loop. */
+ * A *barrier* is an entry of the meta group without an effect. When this server has applied its own, it has
+ * everything that was committed before it asked. */
 
-/* Returns a waiter with copies of the strings, or NULL on allocation failure. `client` is the requester's
- * info as JSON. `consumer` is empty for a request about a stream. free() drops a waiter without a reply. */
-struct js_waiter *js_waiter_new(struct js_node *, slice account, slice subject, slice reply, slice client,
-                                slice consumer);
-/* Completes the request with the current info of its stream or consumer. Frees the waiter. */
-void js_waiter_reply_info(struct js_waiter *);
-/* Completes the request with the error `why` or, if that is NULL, with success and `count`. Frees the waiter.
- */
-void js_waiter_reply_result(struct js_waiter *, const struct js_failure *why, uint64_t count);
-
-/* A queue of waiters; zeroed at first. */
-struct js_waiters {
-    struct js_waiter *first, *last;
-    size_t count;
+struct js_mark {
+    uint64_t serial;  /* counts the shard's marks */
+    uint64_t index;   /* of the meta group's log */
+    uint64_t barrier; /* the last one up to that index */
 };
-/* Appends the waiter, unless it is NULL, and takes ownership. A queue of 4,096 drops its oldest waiter. */
-void js_waiters_add(struct js_waiters *, struct js_waiter *);
-/* Empties the queue in order, with js_waiter_reply_info. */
-void js_waiters_reply_info(struct js_waiters *);
-/* Empties the queue without replies. */
-void js_waiters_free(struct js_waiters *);
+
+/* Zeroed at first. */
+struct js_mark_watcher {
+    struct js_mark_watcher *next, **link;
+    struct hosted_stream *stream;
+};
+
+/* Allocates `marks`, which free() frees. Returns false on allocation failure. */
+bool js_marks_open(struct js_clustered *);
+/* Reports that the goals of all applied entries are posted. */
+void js_marks_report(struct js_clustered *);
+/* Returns the serial of the mark that will follow a goal which is posted to the shard now. */
+uint64_t js_marks_next(struct js_clustered *, const struct js_shard *);
+/* Returns true if a committed entry is a barrier, of whichever server. */
+bool js_marks_take_barrier(struct js_clustered *, slice entry);
+
+/* [stream's loop] Returns the shard's last mark, or NULL while the stream's goals are behind it or ahead of
+ * it. */
+const struct js_mark *js_marks_reached(const struct hosted_stream *);
+/* [stream's loop] Has each mark wake the stream, until it is called with NULL. */
+void js_marks_watch(struct js_mark_watcher *, struct hosted_stream *);
+/* [stream's loop] Requests a barrier, and numbers it if *barrier is 0. The request may be lost; repeat it. */
+void js_marks_request_barrier(const struct hosted_stream *, uint64_t *barrier);
 
 /* ==== clustered_converge.c: migrates streams and consumers. A migration changes the members of a Raft group,
  * one step at a time, until they are the desired peers of its assignment. Moving and scaling are both
@@ -455,8 +466,9 @@ void js_waiters_free(struct js_waiters *);
  * Every replica tracks the migration, and the group's leader takes the steps that
  * assignments/converge.h chooses. */
 
-/* Starts, wakes or ends the migration of the asset that a committed change concerns. */
-void js_converge_on_change(struct js_clustered *, const struct meta_change *);
+/* Starts, wakes or ends the migration of the asset that a committed change concerns. Returns false on
+ * allocation failure. */
+bool js_converge_on_change(struct js_clustered *, const struct meta_change *);
 /* Records a peer's last sequence (peer_state.h). Returns false if no migration has that token. */
 bool js_converge_on_reply(struct js_clustered *, slice token, slice body);
 /* Returns false unless `body` queries the state of this server's replica. Otherwise the stream's loop sends
@@ -491,9 +503,9 @@ bool js_clustered_restored(struct js_clustered *, struct js_account *, slice str
  * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
  * lasts. */
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
-/* Call it when a stream or restore has left this server. Runs the assignment that has waited for the name, in
- * a later turn, if the table still has it. `successor` is its creation time, or 0 if none waits. */
-void js_clustered_name_freed(struct js_account *, const char *stream, int64_t successor);
+/* Call it when the stream or restore with that creation time has left this server. A later turn runs the
+ * assignment that has waited for the name, if the table has one. */
+void js_clustered_name_freed(struct js_account *, slice stream, int64_t created);
 /* Drops the repeated requests, when the API loop stops. */
 void js_clustered_drop_restored(struct js_clustered *);
 

@@ -352,14 +352,11 @@ static void end(struct js_clustered *c, struct converging **at)
         free(g);
 }
 
-static void add(struct js_clustered *c, slice account, slice stream, slice consumer)
+static bool add(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);
-    if (g == NULL) {
-        log_err(c->node->options.log, "out of memory: '%.*s > %.*s' is not moved", LOG_SLICE(account),
-                LOG_SLICE(stream));
-        return;
-    }
+    if (g == NULL)
+        return false;
     uint8_t *to = g->bytes;
     g->clustered = c;
     g->account = bytes_keep(&to, account);
@@ -369,9 +366,10 @@ static void add(struct js_clustered *c, slice account, slice stream, slice consu
     g->next = c->converging;
     c->converging = g;
     again(g, SOON);
+    return true;
 }
 
-void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
+bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct stream_assignment *s = m->stream;
@@ -380,8 +378,9 @@ void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     bool here = m->effect == META_RUN || js_clustered_lingers(c, m);
     struct converging **at = find(c, m->account, s->config.name, consumer);
     bool needed = here && converge_needed(g, replicas_of(s, m->consumer));
+    bool ok = true;
     if (needed && *at == NULL)
-        add(c, m->account, s->config.name, consumer);
+        ok = add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)
         again(*at, SOON);
     else if (!needed && *at != NULL)
@@ -390,6 +389,7 @@ void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
         m->consumer != NULL ? find(c, m->account, s->config.name, SLICE_EMPTY) : &(struct converging *){NULL};
     if (*at != NULL && !(*at)->away) /* it waits for its consumers */
         again(*at, SOON);
+    return ok;
 }
 
 void js_converge_end(struct js_clustered *c)

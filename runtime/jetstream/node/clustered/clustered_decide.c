@@ -228,18 +228,14 @@ void js_clustered_task(void *node, struct js_task *t)
     }
 }
 
-void js_clustered_task_done(struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
+bool js_clustered_amend_failure(const struct js_clustered *c, const struct js_task *t, struct js_failure *why)
 {
-    JS_ASSERT_API_LOOP(c->node);
-    bool missing = a->failure != NULL && a->failure->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
+    bool missing = why->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
     const struct asset_stream *s =
         missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
-    if (s == NULL || s->now == NULL)
-        answer(c, t, a);
-    else if (s->now->group.peers.count > 1)
-        answer(c, t, &(struct js_task_result){.elsewhere = true}); /* another replica leads, or will */
-    else
-        js_task_end(c->node, t, JS_ERR_STREAM_OFFLINE);
+    if (s != NULL)
+        js_fail(why, JS_ERR_STREAM_OFFLINE);
+    return s == NULL || s->now->group.peers.count <= 1;
 }
 
 /* ---- reports ---- */

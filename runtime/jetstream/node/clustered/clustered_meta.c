@@ -2,6 +2,7 @@
 
 #define SNAPSHOT_EACH (60 * NS_PER_SECOND)
 #define RETRY         (15 * NS_PER_SECOND)
+#define RECOVER       NS_PER_SECOND /* after an allocation failure */
 
 const struct meta_engine *js_clustered_table(const struct js_clustered *c)
 {
@@ -197,17 +198,57 @@ static void run_note(struct net_task *t, struct net_loop *l)
     free(n);
 }
 
-static void later(struct js_clustered *c, enum raft_note note, raft_id peer)
+/* Returns false on allocation failure. `recover` makes up for all notes but RAFT_NOTE_REMOVED. */
+static bool later(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
     struct queued_note *n = malloc(sizeof(*n));
     if (n == NULL) {
         js_clustered_out_of_memory(c);
-        return;
+        return false;
     }
     *n = (struct queued_note){.post = {.fn = run_note}, .clustered = c, .note = note, .peer = peer};
     net_post(c->node->api_loop, &n->post);
+    return true;
 }
 
+static void publish_index(struct js_clustered *c)
+{
+    bool reported = c->settled && !c->staging && !c->failed;
+    js_clustered_wake_deferred(c);
+    if (reported)
+        js_marks_report(c);
+    atomic_store(&c->is_led, reported && c->leaderless == 0);
+    js_stored_wake(c);
+}
+
+/* ---- failures ---- */
+
+/* Makes up for what an allocation failure has left undone. Another failure schedules it again. */
+static void recover(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    if (c->applied < c->refused_index || !c->settled || c->staging) {
+        js_node_arm(c->node, &c->snapshot, RECOVER, recover, c);
+        return;
+    }
+    c->failed = false;
+    js_node_arm(c->node, &c->snapshot, SNAPSHOT_EACH, save, c);
+    js_clustered_rebuild_view(c, c->table);
+    if (!meta_engine_settle(c->table))
+        js_clustered_out_of_memory(c);
+    if (c->lost_goal && !c->failed) {
+        c->lost_goal = false;
+        js_clustered_run_all_again(c);
+    }
+    if (!c->failed)
+        log_inf(c->node->options.log, "JetStream cluster has caught up with its meta entries");
+    publish_index(c);
+    later(c, RAFT_NOTE_NOT_LEADER, 0);
+    later(c, RAFT_NOTE_MEMBERS, 0);
+    later(c, RAFT_NOTE_LEADER, 0);
+}
+
+/* No snapshot is saved after a failure, so this and `recover` use the snapshot's timer. */
 static void resign(void *ctx)
 {
     struct js_clustered *c = ctx;
@@ -216,32 +257,63 @@ static void resign(void *ctx)
     if (g == NULL)
         return;
     js_group_step_down(c->node->cluster, g, 0);
-    js_group_event(g, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    if (meta_engine_has_failed(c->table))
+        js_group_event(g, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = true});
+    else if (c->snapshot.slot == 0)
+        js_node_arm(c->node, &c->snapshot, RECOVER, recover, c);
 }
 
-/* This server's table, or what it runs, now differs from the log. A restart applies the log again. */
-static void fail(struct js_clustered *c, const struct js_failure *why)
+/* This server's table, or what it runs, now differs from the log. */
+static void fail(struct js_clustered *c, const char *why)
 {
     if (c->ended)
         return;
-    log_err(c->node->options.log, "JetStream cluster could not apply meta entries: %s", why->text);
+    log_err(c->node->options.log, "JetStream cluster could not apply meta entries: %s", why);
     c->failed = true;
-    js_node_arm(c->node, &c->snapshot, 0, resign, c); /* No snapshot needs this timer any more. */
+    js_node_arm(c->node, &c->snapshot, 0, resign, c);
 }
 
 void js_clustered_out_of_memory(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     if (!c->failed)
-        fail(c, &(struct js_failure){.text = "out of memory; restart this server"});
+        fail(c, "out of memory; it tries again");
 }
 
-static void publish_index(struct js_clustered *c)
+void js_clustered_lost_goal(struct js_clustered *c)
 {
-    js_clustered_wake_deferred(c);
-    if (c->settled && !c->staging && !c->failed)
-        atomic_store(&c->ordered_index, c->applied);
-    js_stored_wake(c);
+    c->lost_goal = true;
+    js_clustered_out_of_memory(c);
+}
+
+/* ---- entries ---- */
+
+static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, struct js_failure *why)
+{
+    if (e->type == RAFT_REMOVE_PEER && e->data.len == 8)
+        return later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
+    if (e->type != RAFT_NORMAL || js_marks_take_barrier(c, e->data))
+        return true;
+    if (!tombstones_note(&c->deleted, c->table, e->data) || !meta_engine_apply(c->table, e->data, why))
+        return false;
+    c->committed += c->lead != NULL && c->committed < c->proposed;
+    return true;
+}
+
+/* Ends the application of c->applied. After an allocation failure Raft hands that index up again. */
+static void end_index(struct js_clustered *c, bool complete, const struct js_failure *why)
+{
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    if (!complete && !meta_engine_has_failed(c->table)) {
+        c->refused_index = c->applied--;
+        raft_node_refuse(raft_group_node(g));
+        js_clustered_out_of_memory(c);
+        return;
+    }
+    if (!complete)
+        fail(c, why->text);
+    publish_index(c);
+    js_group_applied(g, c->applied, c->applied);
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -253,20 +325,11 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     const struct raft *raft = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
     meta_engine_old_entries(c->table, !raft_entry_is_new(raft, term, index));
     c->applied = index;
-    for (size_t i = 0; i < count; i++) {
-        if (entries[i].type == RAFT_REMOVE_PEER && entries[i].data.len == 8)
-            later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)entries[i].data.ptr));
-        if (entries[i].type == RAFT_NORMAL)
-            tombstones_note(&c->deleted, c->table, entries[i].data);
-        if (entries[i].type == RAFT_NORMAL && !meta_engine_apply(c->table, entries[i].data, &why)) {
-            fail(c, &why);
-            break;
-        }
-        c->committed += entries[i].type == RAFT_NORMAL && c->lead != NULL && c->committed < c->proposed;
+    if (index != c->refused_index)
+        c->next_entry = 0;
+    for (; c->next_entry < count && apply_entry(c, &entries[c->next_entry], &why); c->next_entry++)
         c->entries++;
-    }
-    publish_index(c);
-    js_group_applied(js_cluster_meta(c->node->cluster), index, index);
+    end_index(c, c->next_entry >= count, &why);
 }
 
 static void on_snapshot(void *ctx, uint64_t index, slice data)
@@ -276,10 +339,8 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
     if (c->ended)
         return;
     c->applied = index;
-    if (!meta_engine_restore(c->table, data, &why))
-        fail(c, &why);
-    publish_index(c);
-    js_group_applied(js_cluster_meta(c->node->cluster), index, index);
+    c->next_entry = 0;
+    end_index(c, meta_engine_restore(c->table, data, &why), &why);
 }
 
 static void on_note(void *ctx, const struct raft_effect *note)
@@ -311,7 +372,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         c->staging = true;
         break;
     case RAFT_NOTE_CAUGHT_UP:
-        meta_engine_settle(c->table);
+        if (!c->failed && !meta_engine_settle(c->table)) /* Otherwise `recover` does that. */
+            js_clustered_out_of_memory(c);
         c->settled = true;
         c->staging = false;
         publish_index(c);

@@ -1,4 +1,7 @@
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered.h"
+
+#include "base/sync_exemption.h"
 
 #define DELAY_FIRST NS_PER_SECOND
 #define DELAY_MOST  (30 * NS_PER_SECOND)
@@ -9,7 +12,9 @@ struct clustered_reopen {
     struct js_account *account;
     struct net_timer timer;
     int64_t delay;
-    bool due; /* the timer leads to a try; else to the end of this record */
+    bool due;             /* the timer leads to a try; else to the end of this record */
+    bool closes;          /* the try closes the stream first */
+    struct js_args reset; /* one that could not begin; its identity is NULL if there is none */
     char stream[JS_NAME_MAX + 1];
 };
 
@@ -29,40 +34,157 @@ static void drop(struct js_clustered *c, struct clustered_reopen **at)
     free(r);
 }
 
+/* ---- one try ---- */
+
+/* Returns the stream's assignment if this server is to run it, and `h` is still its hosted stream. */
+static const struct asset_stream *assignment_of(const struct js_account *a, slice name,
+                                                const struct hosted_stream *h)
+{
+    const struct js_clustered *c = a->node->clustered;
+    if (c->ended || h == NULL || names_get(&a->streams, name) != h || js_goal_is_ending(h))
+        return NULL;
+    const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
+    return s != NULL && s->stopped == NULL && js_clustered_runs_here(c, &s->now->group) ? s : NULL;
+}
+
+/* Returns whether the table may be ahead of the goals, so that it may describe another stream of the name. */
+static bool is_unreported(const struct js_clustered *c)
+{
+    return c->staging || c->failed;
+}
+
+/* Posts the goals of the stream and its consumers again. */
+static void want_again(struct js_clustered *c, const struct asset_stream *s)
+{
+    struct meta_change m = {.effect = META_RUN, .account = s->account, .stream = s->now};
+    bool ok = js_clustered_want(c, &m, true);
+    for (size_t i = 0; ok && i < s->consumers.count; i++) {
+        const struct asset_consumer *k = s->consumers.items[i].value;
+        m.consumer = k->now;
+        if (k->now != NULL && k->stopped == NULL && js_clustered_runs_here(c, &k->now->group))
+            ok = js_clustered_want(c, &m, true);
+    }
+    if (!ok)
+        js_clustered_lost_goal(c);
+}
+
+/* Closes or empties the stream, and then runs it again. Returns false if that has to be tried later. */
+static bool restart(struct js_account *a, const struct asset_stream *s, enum js_want want,
+                    enum js_removal_reason why)
+{
+    struct js_goal *g = is_unreported(a->node->clustered) ? NULL : js_goal_new(want, s->name, SLICE_EMPTY);
+    if (g == NULL)
+        return false;
+    g->why = why;
+    (void)js_goal_post(g, a); /* It cannot fail for a hosted stream. */
+    want_again(a->node->clustered, s);
+    return true;
+}
+
+static struct clustered_reopen *schedule(struct js_account *, slice stream, bool closes, bool failed_again);
+
+/* The number is the reason for removing the files. A stream without a Raft group has the only copy by now. */
+static void reset(struct js_account *a, slice stream, const struct js_args *why)
+{
+    const struct asset_stream *s = assignment_of(a, stream, why->identity);
+    if (s == NULL || !group_has_log(&s->now->group) ||
+        restart(a, s, JS_WANT_EMPTIED, (enum js_removal_reason)why->number))
+        return;
+    struct clustered_reopen *r = schedule(a, stream, false, false);
+    if (r != NULL)
+        r->reset = (struct js_args){.number = why->number, .identity = why->identity};
+}
+
+/* The number says whether the stream can write. Its log has what was not saved. */
+static void probed(struct js_account *a, slice name, const struct js_args *writable)
+{
+    const struct asset_stream *s = assignment_of(a, name, writable->identity);
+    if (s == NULL)
+        return;
+    if (group_has_log(&s->now->group) && writable->number != 0 &&
+        restart(a, s, JS_WANT_SUSPENDED, JS_REMOVAL_REQUESTED))
+        log_inf(a->node->options.log, "JetStream cluster stream '%.*s > %.*s' is opened again",
+                LOG_SLICE(s->account), ROOT_TEXT(name));
+    else
+        schedule(a, name, group_has_log(&s->now->group), false);
+}
+
+/* [stream's loop] A store whose write has failed retries in store_maintain. It is only closed when all that
+ * it holds is durable. */
+static void probe(struct hosted_stream *h, const struct js_args *none)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    struct store *store = hosted_stream_is_open(h) ? stream_store(h->engine) : NULL;
+    bool writable = store == NULL || (store_maintain(store, js_shard_wall(h->shard)) == STORE_OK &&
+                                      store_sync_now(store) == STORE_OK);
+    (void)none;
+    if (store != NULL)
+        hosted_stream_wake(h);
+    js_call_api(h->js_account, h->name, probed, (struct js_args){.number = writable, .identity = h});
+}
+
+/* ---- the schedule ---- */
+
 static void on_time(void *ctx)
 {
     struct clustered_reopen *r = ctx;
     struct js_clustered *c = r->account->node->clustered;
-    if (!r->due) {
-        drop(c, find(c, r->account, slice_str(r->stream)));
+    slice name = slice_str(r->stream);
+    struct hosted_stream *h = names_get(&r->account->streams, name);
+    const struct asset_stream *s = assignment_of(r->account, name, h);
+    const struct js_args postponed = r->reset;
+    bool closes = r->closes;
+    if (!r->due || s == NULL) {
+        drop(c, find(c, r->account, name));
         return;
     }
-    r->due = false;
+    r->due = r->closes = false;
+    r->reset.identity = NULL;
     js_node_arm(c->node, &r->timer, FORGET, on_time, r);
-    js_replicas_probe(r->account, slice_str(r->stream));
+    if (postponed.identity != NULL)
+        reset(r->account, name, &postponed);
+    else if (is_unreported(c) ||
+             (closes && !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true})))
+        schedule(r->account, name, closes, false);
+    else if (!closes)
+        want_again(c, s);
 }
 
-void js_reopen_schedule(struct js_clustered *c, struct js_account *a, slice stream, bool failed_again)
+static struct clustered_reopen *schedule(struct js_account *a, slice stream, bool closes, bool failed_again)
 {
-    JS_ASSERT_API_LOOP(c->node);
+    struct js_clustered *c = a->node->clustered;
     struct clustered_reopen **at = find(c, a, stream), *r = *at;
-    if (c->ended || (r != NULL && r->due))
-        return;
-    if (r != NULL && failed_again)
-        r->delay = 2 * r->delay < DELAY_MOST ? 2 * r->delay : DELAY_MOST;
     if (r == NULL) {
         r = *at = calloc(1, sizeof *r);
         if (r == NULL) {
-            log_err(c->node->options.log, "out of memory: stream %.*s is not opened again",
-                    LOG_SLICE(stream));
-            return;
+            js_clustered_lost_goal(c);
+            return NULL;
         }
         r->account = a;
         r->delay = DELAY_FIRST;
         memcpy(r->stream, stream.ptr, stream.len < JS_NAME_MAX ? stream.len : JS_NAME_MAX);
+    } else if (!r->due && failed_again) {
+        r->delay = 2 * r->delay < DELAY_MOST ? 2 * r->delay : DELAY_MOST;
     }
+    if (!r->due)
+        js_node_arm(c->node, &r->timer, r->delay, on_time, r);
     r->due = true;
-    js_node_arm(c->node, &r->timer, r->delay, on_time, r);
+    r->closes |= closes;
+    return r;
+}
+
+void js_reopen_schedule(struct js_account *a, slice stream, const struct hosted_stream *h, bool closes)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    if (assignment_of(a, stream, h) != NULL)
+        schedule(a, stream, closes, true);
+}
+
+void js_reopen_cancel(struct js_clustered *c, slice account, slice stream)
+{
+    struct clustered_reopen **at = find(c, js_account_find(c->node, account), stream);
+    if (*at != NULL)
+        drop(c, at);
 }
 
 void js_reopen_end(struct js_clustered *c)
@@ -70,4 +192,23 @@ void js_reopen_end(struct js_clustered *c)
     JS_ASSERT_API_LOOP(c->node);
     while (c->reopens != NULL)
         drop(c, &c->reopens);
+}
+
+/* ---- requests of a stream ---- */
+
+void js_replicas_reset(struct hosted_stream *h)
+{
+    /* A copy that was in no group has messages that no peer can give back. */
+    enum js_removal_reason why = h->replica != NULL ? JS_REMOVAL_DIVERGED : JS_REMOVAL_ELSEWHERE;
+    js_call_api(h->js_account, h->name, reset, (struct js_args){.number = why, .identity = h});
+}
+
+static void reopen(struct js_account *a, slice stream, const struct js_args *args)
+{
+    js_reopen_schedule(a, stream, args->identity, true);
+}
+
+void js_replicas_reopen(struct hosted_stream *h)
+{
+    js_call_api(h->js_account, h->name, reopen, (struct js_args){.identity = h});
 }

@@ -178,8 +178,8 @@ bool js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     }
     const struct meta_change change = {
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
-    if (group_has_log(&s->now->group))
-        js_replicas_stream(c, &change, JS_REMOVAL_REQUESTED);
+    if (group_has_log(&s->now->group) && !js_clustered_want(c, &change, false))
+        return false;
     meta_engine_note_restored(c->table, s->account, name);
     settle_early_consumers(c, s);
     ask(c);
@@ -188,18 +188,22 @@ bool js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
 
 /* ---- assignments that wait for their name ---- */
 
-static void run_awaited(struct js_account *a, slice name, const struct js_args *created)
+/* `former` has the stream's name, and the creation time of the one that has left. */
+static void run_awaited(struct js_account *a, slice none, const struct js_args *former)
 {
     struct js_clustered *c = a->node->clustered;
-    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, name);
-    if (s != NULL && s->now != NULL && js_time_ns(s->now->created) == created->number)
+    slice account = a->account->name, name = former->name;
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, account, name);
+    (void)none;
+    if (s != NULL && js_time_ns(s->now->created) != former->number && names_get(&a->streams, name) == NULL &&
+        asset_group_has(&s->now->group, slice_str(c->self)))
         js_clustered_run_with_consumers(c, s);
 }
 
-void js_clustered_name_freed(struct js_account *a, const char *stream, int64_t successor)
+void js_clustered_name_freed(struct js_account *a, slice stream, int64_t created)
 {
-    if (successor != 0)
-        js_call_api(a, stream, run_awaited, (struct js_args){.number = successor});
+    if (!js_call_api(a, "", run_awaited, (struct js_args){.name = stream, .number = created}))
+        js_clustered_lost_goal(a->node->clustered);
 }
 
 void js_clustered_drop_restored(struct js_clustered *c)

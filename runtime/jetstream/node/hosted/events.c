@@ -15,33 +15,17 @@ void js_event_batch_abandoned(void *hosted_stream, slice batch, const char *reas
                 (struct js_args){.name = batch, .text = slice_str(reason)});
 }
 
-/* The deletion of an inactive consumer. */
-struct expiry {
-    struct js_goal goal; /* first */
-    uint8_t names[];
-};
-
-/* A consumer's goal needs no js_goal_finish, and no client waits for it. */
-static void expired(struct js_goal *g, enum js_goal_result result)
-{
-    (void)result;
-    free(g);
-}
-
 /* After an allocation failure the consumer reports its inactivity again. */
 static void expire_here(struct js_account *a, slice stream, struct meta_consumer *c)
 {
-    struct expiry *x = malloc(sizeof *x + stream.len + c->name.len);
-    if (x == NULL)
+    struct js_goal *g = js_goal_new(JS_WANT_REMOVED, stream, c->name);
+    if (g == NULL)
         return;
-    uint8_t *to = x->names;
-    x->goal = (struct js_goal){.want = JS_WANT_REMOVED, .why = JS_REMOVAL_INACTIVE, .reached = expired};
-    x->goal.name = bytes_keep(&to, stream);
-    x->goal.consumer = bytes_keep(&to, c->name);
-    if (js_goal_post(&x->goal, a))
+    g->why = JS_REMOVAL_INACTIVE;
+    if (js_goal_post(g, a))
         meta_consumer_drop(c);
     else
-        free(x);
+        js_goal_free(g);
 }
 
 /* Returns whether the server itself keeps clients out, so that their absence proves nothing. */

@@ -1,24 +1,59 @@
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/waiter.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/save_config.h"
 #include "store/storage_edit.h"
-
-static bool opens_stream(const struct js_goal *g)
-{
-    return g->want == JS_WANT_RUNNING && g->consumer.len == 0;
-}
 
 static bool opens_consumer(const struct js_goal *g)
 {
     return g->want == JS_WANT_RUNNING && g->consumer.len > 0;
 }
 
-/* The API loop may free the goal before this returns. */
+/* ---- results and clients ---- */
+
+void js_goals_reply(struct hosted_stream *h)
+{
+    if (h->clients.first == NULL || !replica_is_configured_leader(h->replica) || !hosted_source_is_settled(h))
+        return;
+    while (h->clients.first != NULL)
+        js_task_describe(js_waiters_take(&h->clients), h);
+}
+
+/* Gives a client to the stream or consumer that now runs as it has asked. */
+static void add_client(struct hosted_stream *h, struct js_waiter *client)
+{
+    slice name = client->task->consumer;
+    struct consumer_replica *r = name.len > 0 ? consumer_replica_find(h, name) : NULL;
+    const struct raft_group *group = r != NULL ? r->member.group : name.len == 0 ? replica_group(h) : NULL;
+    if (client->copied && group != NULL && js_group_is_led_elsewhere(group)) {
+        js_waiter_free(client); /* The leader replies. */
+    } else if (r != NULL) {
+        js_waiters_add(&r->clients, client);
+        consumer_replica_reply(r);
+    } else if (name.len > 0) {
+        js_task_describe(client, h);
+    } else {
+        js_waiters_add(&h->clients, client);
+        js_goals_reply(h);
+    }
+}
+
+/* Returns the goal to the API loop, which may free it at once. */
 static void reach(struct js_goal *g, enum js_goal_result result)
 {
+    struct hosted_stream *h = g->stream;
+    struct js_waiter *client = result == JS_GOAL_OPENED || result == JS_GOAL_UPDATED ? g->client : NULL;
     js_preload_end(&g->preload);
+    if (!g->shard->stopped && h->wanted == g)
+        h->wanted = NULL;
+    if (client != NULL) {
+        client->known = result == JS_GOAL_UPDATED && g->replica == NULL;
+        g->client = NULL;
+    }
     g->result = result;
-    g->reached(g, result);
+    g->post.fn = js_goal_finish;
+    net_post(g->shard->node->api_loop, &g->post);
+    if (client != NULL)
+        add_client(h, client);
 }
 
 static void fail(struct js_goal *g, enum js_goal_result result, enum js_error error)
@@ -149,9 +184,7 @@ static bool regroup_stream(const struct js_goal *g)
         return false;
     if (g->replica == NULL)
         return true;
-    struct replica_config group = *g->replica;
-    group.waiter = NULL; /* The client waits for the update, too. */
-    if (!h->lacks_memory && !replica_adopt(h, &group, &why)) {
+    if (!h->lacks_memory && !replica_adopt(h, g->replica, &why)) {
         log_regroup(g, "replicate", &why);
         h->lacks_memory = true; /* It may also be the disk. The next maintenance allows another try. */
     }
@@ -232,6 +265,12 @@ void js_goals_abandon(struct hosted_stream *h)
         h->updating = g->next_updating;
         fail(g, h->shard->stopped ? JS_GOAL_INTERRUPTED : JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     }
+    while (h->clients.first != NULL) {
+        struct js_waiter *client = js_waiters_take(&h->clients);
+        client->failed = !js_fail(&client->failure, JS_ERR_STREAM_NOT_FOUND);
+        client->elsewhere = h->shard->stopped;
+        js_waiter_return(client);
+    }
 }
 
 static enum store_rc remove_asset(const struct js_goal *g, enum js_removal_reason why)
@@ -244,37 +283,60 @@ static void end_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     const struct raft_group *group = replica_group(h);
+    bool removes = g->want == JS_WANT_EMPTIED || g->want == JS_WANT_REMOVED;
     g->led = hosted_stream_leads(h) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
-    if (g->want == JS_WANT_REMOVED && g->why == JS_REMOVAL_DIVERGED)
+    if (removes && g->why == JS_REMOVAL_DIVERGED)
         hosted_states_keep(h);
-    g->rc = g->want == JS_WANT_REMOVED ? remove_asset(g, g->why) : hosted_stream_close(h, false);
-    if (g->want == JS_WANT_REMOVED)
+    g->rc = removes ? remove_asset(g, g->why) : hosted_stream_close(h, false);
+    if (removes)
         confirm_removal(g);
     else
         end_removal(g);
 }
 
+static void retry_regroup(struct net_task *, struct net_loop *);
+
+/* Returns false if the goal has to wait for a later turn of the stream. */
+static bool change_stream(struct js_goal *g)
+{
+    if (regroup_stream(g)) {
+        update_stream(g);
+        return true;
+    }
+    g->post.fn = retry_regroup;
+    hosted_stream_park(g->stream, &g->post);
+    return false;
+}
+
+static void retry_regroup(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    struct hosted_stream *h = g->stream;
+    (void)l;
+    if (fail_if_stopped(g))
+        return;
+    if (!hosted_stream_is_open(h))
+        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
+    else if (h->wanted != g)
+        reach(g, JS_GOAL_UPDATED);
+    else if (!hosted_stream_defer(h, task) && change_stream(g))
+        hosted_stream_wake(h);
+}
+
 static void reconcile_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    bool open = hosted_stream_is_open(h);
-    if (g->serial == 0)
-        g->serial = ++h->goals_started;
-    bool replaced = g->serial != h->goals_started;
-    if (g->want == JS_WANT_CLOSED || g->want == JS_WANT_REMOVED)
+    h->wanted = g;
+    if (g->want != JS_WANT_RUNNING && g->want != JS_WANT_UPDATED)
         end_stream(g);
-    else if (!open && (replaced || g->want == JS_WANT_UPDATED))
-        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
-    else if (!open)
+    else if (hosted_stream_is_open(h))
+        change_stream(g);
+    else if (g->want == JS_WANT_RUNNING)
         open_stream(g);
-    else if (replaced)
-        reach(g, JS_GOAL_UPDATED);
-    else if (regroup_stream(g))
-        update_stream(g);
     else
-        hosted_stream_park(h, &g->post);
+        fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
 }
 
 /* ---- consumers ---- */
@@ -297,11 +359,12 @@ static enum js_goal_result run_replicated(struct js_goal *g)
 {
     struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
     if (r != NULL)
-        consumer_replica_update(r, g->consumer_config, g->replica);
+        consumer_replica_update(r, g->consumer_config);
     else if (!consumer_replica_open(g->stream, g->consumer, g->consumer_config, g->created, g->replica,
                                     &g->failure))
         return JS_GOAL_NOT_OPENED;
-    g->replica->waiter = NULL;
+    if (g->client != NULL)
+        consumer_replica_find(g->stream, g->consumer)->meta_index = g->replica->meta_index;
     return r != NULL ? JS_GOAL_UPDATED : JS_GOAL_OPENED;
 }
 
@@ -404,7 +467,7 @@ static void reconcile_consumer(struct js_goal *g)
     struct hosted_stream *h = g->stream;
     const struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
     const struct consumer_replica *r = consumer_replica_find(h, g->consumer);
-    assert(g->want != JS_WANT_CLOSED);
+    assert(g->want == JS_WANT_RUNNING || g->want == JS_WANT_UPDATED || g->want == JS_WANT_REMOVED);
     if (!hosted_stream_is_open(h)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING) {
@@ -444,8 +507,7 @@ static bool is_queued(struct js_goal *g)
            js_preload_await(preload_of(g), &g->post) || hosted_stream_throttle(h, &g->post);
 }
 
-/* [stream's loop] */
-static void reconcile(struct net_task *task, struct net_loop *l)
+void js_goal_reconcile(struct net_task *task, struct net_loop *l)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
     struct hosted_stream *h = g->stream;
@@ -457,6 +519,8 @@ static void reconcile(struct net_task *task, struct net_loop *l)
             hosted_consumer_prepare(h, g->consumer, g->consumer_config);
         return;
     }
+    if (g->assigned)
+        h->mark = g->mark;
     (g->consumer.len > 0 ? reconcile_consumer : reconcile_stream)(g);
     if (hosted_stream_is_open(h))
         hosted_stream_wake(h);
@@ -464,66 +528,5 @@ static void reconcile(struct net_task *task, struct net_loop *l)
 
 bool js_goal_look_ahead(struct net_task *task)
 {
-    return task->fn == reconcile && preload_of(CONTAINER_OF(task, struct js_goal, post)) != NULL;
-}
-
-/* ---- on the API loop ---- */
-
-static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a)
-{
-    if (!names_reserve(&a->streams))
-        return NULL;
-    struct hosted_stream *h = js_early_take(a, g);
-    if (h == NULL)
-        h = hosted_stream_new(js_node_next_shard(a->node), a, g->name);
-    if (h != NULL)
-        (void)names_put(&a->streams, slice_str(h->name), h); /* The room is reserved. */
-    return h;
-}
-
-bool js_goal_post(struct js_goal *g, struct js_account *a)
-{
-    JS_ASSERT_API_LOOP(a->node);
-    struct hosted_stream *h = g->last ? names_take(&a->streams, g->name) : names_get(&a->streams, g->name);
-    if (h == NULL && opens_stream(g))
-        h = add_stream(g, a);
-    if (h == NULL)
-        return false;
-    h->pending_creates += opens_stream(g);
-    if (opens_stream(g) || (g->consumer.len == 0 && g->want == JS_WANT_REMOVED))
-        h->unwanted = g->want == JS_WANT_REMOVED;
-    if (g->counted)
-        atomic_fetch_add(&h->orders_posted, 1);
-    g->account = a;
-    g->stream = h;
-    g->shard = h->shard;
-    g->post.fn = reconcile;
-    net_post(h->shard->loop, &g->post);
-    return true;
-}
-
-static void release(struct hosted_stream *h, const struct js_args *none)
-{
-    (void)none;
-    hosted_stream_release(h);
-}
-
-void js_goal_finish(struct js_goal *g)
-{
-    JS_ASSERT_API_LOOP(g->account->node);
-    struct hosted_stream *h = g->stream;
-    if (g->consumer.len > 0 || g->result == JS_GOAL_INTERRUPTED)
-        return;
-    if (!g->last) {
-        if (names_get(&g->account->streams, g->name) != h)
-            return;
-        h->pending_creates -= opens_stream(g);
-        bool gone = g->want == JS_WANT_REMOVED || (g->result == JS_GOAL_NOT_OPENED && g->replica == NULL);
-        if (!gone || h->pending_creates > 0)
-            return;
-        names_take(&g->account->streams, g->name);
-        js_clustered_name_freed(g->account, h->name, h->successor);
-    }
-    /* A shard that stops releases all its streams, also after a failure of this call. */
-    (void)js_call_stream(g->shard, h, release, (struct js_args){.in_order = false});
+    return task->fn == js_goal_reconcile && preload_of(CONTAINER_OF(task, struct js_goal, post)) != NULL;
 }

@@ -1,12 +1,16 @@
 /* goal.h: the one way to create, update, close or remove a stream or a consumer.
  *
- * The API loop posts a *goal*, which says what is wanted. On the stream's loop one function compares it with
- * what is there and takes the next step; docs/internals/jetstream.md has the table. It makes no difference
- * whether a request, an assignment, a restore, a reopening or a reload has set the goal.
+ * A *goal* is the wanted state of a stream or consumer, with the client that waits for it. A request, an
+ * assignment, a restore, a reopening and a reload only post goals. On the stream's loop one function compares
+ * the goal with what is there and takes the next step; docs/internals/jetstream.md has the table.
  *
- * The goals and tasks of one stream start in the order in which they were posted (task_queue.c). A goal that
- * has to wait for its stream to leave a Raft group lets later ones pass, and a later goal for the stream
- * replaces it. */
+ *   1. The goals and tasks of one stream start in the order in which they were posted (task_queue.c).
+ *   2. A stream holds its newest goal until it has reached it. While it cannot change its Raft group, other
+ *      tasks pass that goal, and a newer goal replaces it.
+ *   3. A stream or consumer that runs as wanted takes the client, and replies when it leads. Any other result
+ *      returns to the API loop with the client.
+ *   4. CLOSED and REMOVED are final. The next stream of that name is another hosted stream, which starts
+ * after this one has ended. */
 #ifndef JETSTREAM_NODE_GOAL_H
 #define JETSTREAM_NODE_GOAL_H
 
@@ -37,13 +41,15 @@ void stream_goal_subscribe(struct js_goal *);
  * which then resume after `opened`. In either case `opened` may have been called already. */
 bool stream_goal_reach(struct js_goal *);
 
-/* ==== goal.c */
+/* ==== goal.c, and goal_post.c on the API loop */
 
 enum js_want {
-    JS_WANT_RUNNING, /* It runs with this configuration, and is opened or created if necessary. */
-    JS_WANT_UPDATED, /* The same, but only if it is open already. */
-    JS_WANT_CLOSED,  /* The stream is closed, and its files stay. */
-    JS_WANT_REMOVED, /* It is closed, and js_remove has dealt with its files. */
+    JS_WANT_RUNNING,   /* It runs with this configuration, and is opened or created if necessary. */
+    JS_WANT_UPDATED,   /* The same, but only if it is open already. */
+    JS_WANT_SUSPENDED, /* The stream is closed until its next goal, and its files stay. */
+    JS_WANT_EMPTIED,   /* The same, but js_remove has dealt with its files. */
+    JS_WANT_CLOSED,    /* The stream is closed for good, and its files stay. */
+    JS_WANT_REMOVED,   /* It is closed for good, and js_remove has dealt with its files. */
 };
 
 /* The last four come with a failure. */
@@ -57,8 +63,8 @@ enum js_goal_result {
     JS_GOAL_INTERRUPTED, /* The shard has stopped, so the stream must not be touched. */
 };
 
-/* The caller zeroes a goal and fills in the fields up to `reached`. The goal and all that it points to must
- * stay valid until js_goal_finish. */
+/* The caller fills in the fields up to `own`. All that they point to must stay valid until the goal is
+ * reached. */
 struct js_goal {
     enum js_want want;
     slice name;     /* of the stream */
@@ -66,22 +72,31 @@ struct js_goal {
     const struct stream_config *config;
     const struct consumer_config *consumer_config;
     int64_t created;
-    slice group; /* the group's name in a cluster's assignment of an R1 asset */
-    /* NULL for an R1 asset. Its waiter is set to NULL when a replica has taken ownership of that. */
-    struct replica_config *replica;
-    slice state;                      /* a restored consumer's initial state, or empty */
-    bool founds;                      /* the group's log begins with what this server has */
+    slice group;                          /* the group's name in a cluster's assignment of an R1 asset */
+    const struct replica_config *replica; /* NULL for an R1 asset */
+    slice state;                          /* a restored consumer's initial state, or empty */
+    bool founds;                          /* the group's log begins with what this server has */
     bool reopens;                     /* the Raft groups that were closed before must release their files */
     bool advises;                     /* consumers that are created, or go with the stream, send advisories */
-    bool counted;                     /* it counts in hosted_stream.orders_posted */
-    bool last;                        /* the stream's name is free as soon as the goal is posted */
-    enum js_removal_reason why;       /* of JS_WANT_REMOVED */
+    bool assigned;                    /* it comes from the meta group's table */
+    bool shared;                      /* other servers have the same goal, and one of them may reply */
+    bool revocable;                   /* it is a new creation, which the meta leader takes back if it fails */
+    enum js_removal_reason why;       /* of JS_WANT_EMPTIED and JS_WANT_REMOVED */
     struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
     const char *restored;             /* the directory of the backup that the stream comes from; or NULL */
-    /* [stream's loop] Is called once. The caller then returns to the API loop and calls js_goal_finish. */
-    void (*reached)(struct js_goal *, enum js_goal_result);
+    struct js_waiter *client;         /* owned; or NULL */
+    /* [API loop] Is called with the result, unless it is NULL. A client that is still there gets its reply
+     * next. */
+    void (*finished)(struct js_goal *);
+    void *ctx;
+    struct { /* is freed with the goal */
+        struct stream_config config;
+        struct consumer_config consumer_config;
+        struct arena *arena;
+    } own;
 
-    struct js_account *account; /* js_goal_post sets these three */
+    struct js_account *account; /* js_goal_post sets these four */
+    uint64_t mark;              /* the serial of the mark that follows an assigned goal (clustered_marks.c) */
     struct hosted_stream *stream;
     struct js_shard *shard;
     enum js_goal_result result;
@@ -97,18 +112,29 @@ struct js_goal {
     struct js_preload *preload;
     struct js_open_job removal; /* waits until that is durable */
     char *removed_dir;
-    uint64_t serial; /* among the goals for the stream itself; 0: it has not started */
     struct js_goal *next_updating;
 };
 
-/* [API loop] Posts the goal to its stream. JS_WANT_RUNNING for a stream that is not hosted also chooses its
- * shard. Returns false, and keeps nothing, if there is no such stream or memory is short. */
+/* Returns a goal with copies of the names, whose configurations are its own empty ones, or NULL on allocation
+ * failure. */
+struct js_goal *js_goal_new(enum js_want, slice stream, slice consumer);
+/* Frees a goal that was not posted, with its client. It may be NULL. */
+void js_goal_free(struct js_goal *);
+/* [API loop] Posts the goal to its stream, and takes ownership. JS_WANT_RUNNING adds a stream that is
+ * missing. Returns false with the goal's failure, and keeps nothing, if there is no such stream or memory is
+ * short. */
 bool js_goal_post(struct js_goal *, struct js_account *);
-/* [API loop] Ends a goal that was reached. It releases a stream that was removed, or an R1 stream that could
- * not be opened, unless a later goal is to open it again. A consumer's goal does not need this call. */
-void js_goal_finish(struct js_goal *);
+/* [API loop] Returns whether the stream has got its final goal. */
+bool js_goal_is_ending(const struct hosted_stream *);
 
-/* [stream's loop] Ends the updates in progress of a stream that has closed. */
+/* The tasks in which a goal travels to its stream's loop, and back. Only these two files use them. */
+void js_goal_reconcile(struct net_task *, struct net_loop *);
+void js_goal_finish(struct net_task *, struct net_loop *);
+
+/* [stream's loop] Replies to the clients of an open stream, if it leads with its current configuration and
+ * its sources have settled. Call it at the end of each turn. */
+void js_goals_reply(struct hosted_stream *);
+/* [stream's loop] Ends the updates in progress of a stream that has closed, and fails its clients. */
 void js_goals_abandon(struct hosted_stream *);
 /* [stream's loop] Examines a deferred task for preload.c. Returns true if it is a goal that opens a consumer
  * and has a preload, which this call starts if necessary. */

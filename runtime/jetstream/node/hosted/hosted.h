@@ -1,6 +1,7 @@
 /* hosted.h: the streams and consumers that run on this server, and the parts that serve them.
  *
  *   hosted_stream.c      a stream (hosted_stream.h)       goal.c         the reconciler (goal.h)
+ *   goal_post.c          goals on the API loop
  *   hosted_consumer.c    a consumer (hosted_consumer.h)   stream_goal.c  the steps of opening a stream
  *   consumer_instance.c  a consumer's store               task_queue.c   the order of tasks
  *   early_pulls.c        pulls ahead of their interest    open_job.c     jobs that open files (shard.h)
@@ -70,6 +71,9 @@ void hosted_stream_pause(struct hosted_stream *);
 void hosted_stream_hold(struct hosted_stream *, struct net_task *);
 /* Runs the queued tasks in order, until none is left or one of them pauses the queue again. */
 void hosted_stream_resume(struct hosted_stream *);
+/* [API loop] Pauses the queue of a stream that has no task yet, until the tasks that were posted to its
+ * predecessor on the same shard are done. The two use the same directory. */
+void hosted_stream_start_after(struct hosted_stream *, struct hosted_stream *predecessor);
 
 /* Bounds the tasks that write files in one turn, because hundreds may arrive together. Returns true if it has
  * held the task until a later turn, so that publishes and the tasks of other streams run in between. Only the
@@ -175,9 +179,6 @@ void hosted_source_resume(struct hosted_stream *);
 void hosted_source_reload(struct hosted_stream *);
 /* Applies the stream's new configuration. Returns false on allocation failure. */
 bool hosted_source_update(struct hosted_stream *, int64_t now);
-/* Calls `fn` when the engine has settled, after one second at the latest, and perhaps before it returns. Only
- * one caller waits; further ones are called at once. `fn` is not called if the engine is closed first. */
-void hosted_source_when_settled(struct hosted_stream *, void (*fn)(void *ctx), void *ctx);
 /* Returns whether the engine has settled, or was configured more than a second ago. After false, the stream
  * gets a turn when the result changes. */
 bool hosted_source_is_settled(struct hosted_stream *);

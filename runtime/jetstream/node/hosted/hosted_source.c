@@ -24,9 +24,6 @@ struct hosted_source {
     size_t origin_len; /* of the name in them, which queued gets need after an update has ended the mirror */
     uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
     size_t identity_len;
-    void (*asked)(void *ctx); /* called when the engine has settled; or NULL */
-    void *asked_ctx;
-    struct net_timer timeout;
     int64_t configured;    /* monotonic: when its origins last changed */
     struct net_timer poll; /* for hosted_source_is_settled */
 };
@@ -243,16 +240,6 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     return s;
 }
 
-static void call_waiter(void *ctx)
-{
-    struct hosted_source *s = ctx;
-    void (*fn)(void *) = s->asked;
-    s->asked = NULL;
-    net_disarm(s->stream->shard->loop, &s->timeout);
-    if (fn != NULL)
-        fn(s->asked_ctx);
-}
-
 /* An update may just have given the stream its first source. */
 static struct hosted_source *started(struct hosted_stream *h)
 {
@@ -270,20 +257,6 @@ bool hosted_source_is_settled(struct hosted_stream *h)
         return true;
     net_arm(l, &s->poll, s->configured + ASKED_MAX, on_time, s);
     return false;
-}
-
-void hosted_source_when_settled(struct hosted_stream *h, void (*fn)(void *ctx), void *ctx)
-{
-    JS_ASSERT_OWNER(h->shard);
-    struct hosted_source *s = started(h);
-    if (s == NULL || s->engine == NULL || s->asked != NULL || sourcing_settled(s->engine)) {
-        fn(ctx);
-        return;
-    }
-    struct net_loop *l = h->shard->loop;
-    s->asked = fn;
-    s->asked_ctx = ctx;
-    net_arm(l, &s->timeout, l->now + ASKED_MAX, call_waiter, s);
 }
 
 void hosted_source_turn(struct hosted_stream *h, int64_t now)
@@ -304,8 +277,6 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     }
     sourcing_run(s->engine, now);
     keep_identity(s);
-    if (s->asked != NULL && sourcing_settled(s->engine))
-        call_waiter(s);
     if (!c->mirror_direct || !c->has_mirror || !sourcing_caught_up(s->engine))
         js_unsubscribe(&s->box, h->account, s->direct, 2);
     else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
@@ -357,7 +328,6 @@ void hosted_source_close(struct hosted_stream *h)
     s->engine = NULL;
     free(s->subs);
     net_disarm(h->shard->loop, &s->timer);
-    net_disarm(h->shard->loop, &s->timeout);
     net_disarm(h->shard->loop, &s->poll);
     internal_sub_free(&s->box, NULL);
 }

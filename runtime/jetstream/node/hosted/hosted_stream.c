@@ -112,6 +112,7 @@ void hosted_stream_run(struct hosted_stream *h)
     hosted_schedules_turn(h, now);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
+    js_goals_reply(h);
     if (!was_ready && stream_ready(h->engine))
         wake_consumers(h);
     resume_waiting(h);
@@ -220,7 +221,7 @@ bool hosted_stream_holds_messages(struct hosted_stream *h)
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
-    if (h->engine == NULL || (h->deleted_at != 0 && l->came <= h->deleted_at)) {
+    if (h->engine == NULL) {
         if (l->tag == TAG_PUBLISH)
             js_ingest_dequeued(h, l);
         if (l->traced != NULL)
@@ -585,8 +586,8 @@ static bool is_listed(const struct hosted_stream *h)
     return h->state != HOSTED_STREAM_NEW && h->state != HOSTED_STREAM_RELEASED;
 }
 
-/* The struct may have hosted an earlier stream of this name, with other replicas or another storage. */
-static void forget_predecessor(struct hosted_stream *h)
+/* A stream that is reopened may have other replicas by now. */
+static void forget_last_engine(struct hosted_stream *h)
 {
     atomic_store(&h->leaderless, 0);
     h->ids_due = h->schedules_due = 0;
@@ -602,7 +603,7 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
     if (!is_listed(h))
         DLIST_PUSH(&h->shard->streams, h, next, link);
     else
-        forget_predecessor(h);
+        forget_last_engine(h);
     hosted_stream_publish_role(h);
     h->engine = make_engine(h, c, created);
     if (h->engine != NULL)
@@ -707,8 +708,6 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     js_refill_end(h);
     h->restored = NULL;
     atomic_store(&h->accepts_publishes, false);
-    if (destroy && h->awaits_table)
-        h->deleted_at = js_shard_now(h->shard);
     if (destroy)
         hosted_source_leave(h);
     hosted_source_close(h);

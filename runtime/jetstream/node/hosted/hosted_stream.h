@@ -1,8 +1,8 @@
 /* hosted_stream.h: a stream as it runs on this server. It connects the stream engine (stream/stream.h) to its
  * store, subscriptions, message queue and timer, and it owns the stream's consumers and replica.
  *
- * The object can outlive its engine: a stream that is deleted and created again, or reopened after a disk
- * failure, keeps its object, its shard and the order of its tasks.
+ * The object stands for one incarnation of a name: a stream that is deleted and created again gets a new one.
+ * It outlives its engine when the same stream is reopened, as after a disk failure.
  *
  *     NEW --prepare--> PREPARED --open--> OPEN --close--> CLOSING --> CLOSED --release--> RELEASED
  *                          ^                                             |
@@ -34,6 +34,12 @@ static inline void hosted_group_set(struct hosted_group *g, slice name)
 /* Tasks that wait, oldest first. */
 struct js_task_list {
     struct net_task *first, *last;
+};
+
+/* Clients that wait (waiter.h), oldest first; zeroed at first. */
+struct js_waiters {
+    struct js_waiter *first, *last;
+    size_t count;
 };
 
 enum hosted_stream_state {
@@ -87,7 +93,7 @@ struct hosted_stream {
     int64_t quota_bytes;            /* what quota.c has added to the account's usage */
     unsigned quota_tier;            /* and in which tier */
     struct hosted_group group;
-    struct work *works;                                                /* the running tasks; task.c */
+    struct js_waiter *running;                                         /* the running tasks; task.c */
     struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
     struct hosted_source *source;  /* NULL unless it runs a mirror or sources here */
     struct hosted_queues *queues;  /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
@@ -114,24 +120,20 @@ struct hosted_stream {
     bool just_created;        /* a goal has opened it as R1 since the server started */
 
     /* early.c */
-    bool awaits_table;  /* Its messages and prepared consumers wait, because a delete may be still to come. */
-    int64_t deleted_at; /* when that delete came (monotonic); a successor drops the messages up to then */
+    bool awaits_table; /* Its messages and prepared consumers wait, because a delete may be still to come. */
 
     /* goal.h */
-    unsigned pending_creates; /* [API loop] goals in flight that may open it again */
-    bool unwanted;            /* [API loop] its latest goal removes it */
-    int64_t successor;        /* [API loop] see js_clustered_name_freed */
-    uint64_t goals_started;   /* of those for the stream itself */
-    struct js_goal *updating; /* those whose update is not durable yet */
+    const struct js_goal
+        *latest; /* [API loop] the last goal that opens or ends it, until that has returned */
+    const struct js_goal *wanted; /* the newest goal that it has begun, until it has reached that */
+    struct js_goal *updating;     /* those whose update is not durable yet */
+    struct js_waiters clients;    /* of goals that are reached; see js_goals_reply */
+    uint64_t mark;                /* of its last assigned goal, or of one of its consumers */
 
-    /* Orders (clustered_replicas.c) that the API loop has posted, and that this loop has finished. */
-    _Atomic uint64_t orders_posted;
-    uint64_t orders_done;
-    uint64_t orders_index; /* the highest meta index among the finished ones */
-
-    struct net_task last; /* frees it */
-    unsigned pins;        /* see hosted_stream_pin */
-    bool awaits_unpin;    /* `last` has run, and has found it pinned */
+    struct hosted_stream *predecessor; /* see hosted_stream_start_after */
+    struct net_task last;              /* frees it; before that, it waits for the predecessor */
+    unsigned pins;                     /* see hosted_stream_pin */
+    bool awaits_unpin;                 /* `last` has run, and has found it pinned */
     struct epoch_node dead;
     char name[JS_NAME_MAX + 1];
 };

@@ -19,7 +19,6 @@ static bool subscribe(struct js_goal *g)
         h->replica = replica_new(h, g->replica);
         if (h->replica == NULL)
             return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-        g->replica->waiter = NULL;
     }
     h->restored = g->restored;
     if (!hosted_stream_prepare(h, g->config, g->created, &g->failure))

@@ -45,6 +45,31 @@ void hosted_stream_resume(struct hosted_stream *h)
     }
     if (!h->tasks_paused && !h->awaits_table)
         hosted_consumers_drop_prepared(h); /* No task is left that could open them. */
+    if (!h->tasks_paused && h->replica != NULL)
+        hosted_stream_wake(h); /* It may have reached a mark (clustered_marks.c). */
+}
+
+/* Runs as the predecessor's task after its final goal. */
+static void start_successor(struct net_task *task, struct net_loop *l)
+{
+    struct hosted_stream *h = CONTAINER_OF(task, struct hosted_stream, last);
+    (void)l;
+    if (!h->shard->stopped && hosted_stream_defer(h->predecessor, task))
+        return;
+    assert(h->shard->stopped || h->predecessor->engine == NULL);
+    h->predecessor = NULL;
+    hosted_stream_resume(h);
+    if (h->shard->stopped)
+        hosted_stream_release(h); /* The shard never had it in its list. */
+}
+
+void hosted_stream_start_after(struct hosted_stream *h, struct hosted_stream *predecessor)
+{
+    assert(h->state == HOSTED_STREAM_NEW && h->shard == predecessor->shard);
+    h->predecessor = predecessor;
+    h->tasks_paused = true;
+    h->last.fn = start_successor;
+    net_post(h->shard->loop, &h->last);
 }
 
 void hosted_stream_park(struct hosted_stream *h, struct net_task *task)

@@ -81,7 +81,8 @@ static void run_end(struct net_task *task, struct net_loop *l)
 static void end(struct js_account *a, slice name)
 {
     struct early_stream *e = names_take(&a->early, name);
-    if (e->taken && names_get(&a->streams, name) != e->start.goal.stream)
+    const struct hosted_stream *h = names_get(&a->streams, name);
+    if (e->taken && (h != e->start.goal.stream || js_goal_is_ending(h)))
         e->start.goal.stream = NULL; /* It was removed meanwhile. */
     e->end.fn = run_end;
     net_post(e->start.goal.shard->loop, &e->end);

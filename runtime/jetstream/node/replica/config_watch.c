@@ -1,65 +1,63 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/history.h"
 
-#define POLL_MAX (500 * NS_PER_MS)
 /* A midge leader proposes its policy at once. One that is cut off before that is replaced within this time.
  */
-#define SILENCE (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
-/* Several elections of the meta group. A stream must outlast an outage of that group. */
-#define LAG_TIMEOUT (30 * RAFT_S)
+#define SILENCE   (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
+#define LAG_RETRY (5 * RAFT_S) /* paces what an elected replica does about its lag, and decides nothing */
 
-/* The API loop counts an order before it publishes the index that caused it. So if no order is outstanding
- * after the index was read, the stream reflects that index. */
-static void inform(struct config_watch *w, struct hosted_stream *h, struct stream_group *g)
-{
-    uint64_t index = atomic_load(&h->shard->node->clustered->ordered_index);
-    if (atomic_load(&h->orders_posted) != h->orders_done || index < h->orders_index)
-        return;
-    stream_group_informed(g, index, w->informed_orders != h->orders_done);
-    w->informed_orders = h->orders_done;
-}
+#define LAG_TEXT                                                                                     \
+    "stream waits for its configuration from the meta group; if that has lost its quorum for good, " \
+    "run `midge cluster rescue`"
 
 void config_watch_before(struct config_watch *w, struct hosted_stream *h, struct stream_group *g)
 {
-    inform(w, h, g);
-    if (h->source == NULL && w->tracked_orders != h->orders_done + 1 && hosted_source_track(h))
-        w->tracked_orders = h->orders_done + 1;
+    const struct js_mark *mark = js_marks_reached(h);
+    if (mark != NULL) {
+        stream_group_informed(g, mark->index, w->informed_mark != h->mark);
+        w->informed_mark = h->mark;
+    }
+    if (h->source == NULL && w->tracked_mark != h->mark && hosted_source_track(h) && mark != NULL)
+        w->tracked_mark = h->mark;
 }
 
-/* Returns the delay until the next check, or 0. */
-static int64_t poll_meta(struct config_watch *w, const struct hosted_stream *h, const struct stream_group *g)
+static bool lacks_configuration(const struct stream_group *g)
 {
-    if (!stream_group_awaits_meta(g) && w->informed_orders == h->orders_done)
-        w->poll_delay = 0;
-    else
-        w->poll_delay =
-            w->poll_delay < POLL_MAX / 2 ? w->poll_delay + w->poll_delay / 4 + NS_PER_MS : POLL_MAX;
-    return w->poll_delay;
+    return stream_group_lead(g)->role == GROUP_ELECTED && stream_group_lags_meta(g);
 }
 
-/* A server that follows the meta group's leader and still does not reach the log's index never will: that
- * group has lost entries, as it does in a rescue. */
-static void watch_lag(struct config_watch *w, const struct hosted_stream *h, struct stream_group *g)
+const char *config_watch_health_error(const struct stream_group *g)
 {
-    const struct js_clustered *c = h->shard->node->clustered;
-    int64_t now = h->shard->loop->now;
-    uint64_t index = atomic_load(&c->ordered_index);
-    bool lags = stream_group_awaits_meta(g) && stream_group_lags_meta(g);
-    bool stuck = lags && atomic_load(&c->is_led) && index == w->stuck_index;
-    w->stuck_index = index;
-    w->lagging_since = !lags ? 0 : w->lagging_since == 0 ? now : w->lagging_since;
-    w->stuck_since = !stuck ? 0 : w->stuck_since == 0 ? now : w->stuck_since;
-    if (stuck && now - w->stuck_since >= LAG_TIMEOUT) {
-        w->stuck_since = 0;
+    return lacks_configuration(g) ? LAG_TEXT : NULL;
+}
+
+/* An elected replica serves no client while its log names a meta index that this server lacks. If the index
+ * is still missing after a barrier, the meta group has lost it, as in a rescue, and this server's
+ * configuration is the valid one. Without a meta leader another replica may know more. Returns the delay
+ * until the next check, or 0. */
+static int64_t watch_lag(struct config_watch *w, struct hosted_stream *h, struct stream_group *g, int64_t now)
+{
+    const struct js_mark *mark = js_marks_reached(h);
+    if (!lacks_configuration(g)) {
+        w->lag_due = 0;
+        w->barrier = 0;
+        return 0;
+    }
+    if (w->barrier != 0 && mark != NULL && mark->barrier >= w->barrier) {
+        w->barrier = 0;
         stream_group_reset_meta(g);
     }
-}
-
-bool config_watch_may_lead(const struct config_watch *w, const struct hosted_stream *h,
-                           const struct stream_group *g)
-{
-    return !stream_group_lags_meta(g) ||
-           (w->lagging_since != 0 && h->shard->loop->now - w->lagging_since >= LAG_TIMEOUT);
+    if (now < w->lag_due)
+        return w->lag_due - now;
+    if (w->lag_due != 0 && atomic_load(&h->shard->node->clustered->is_led)) {
+        js_marks_request_barrier(h, &w->barrier);
+    } else if (w->lag_due != 0) {
+        log_limited_key(h->shard->node->options.log, LOG_WRN, slice_str(h->name),
+                        "JetStream cluster '%.*s > %s': " LAG_TEXT, LOG_SLICE(h->account->name), h->name);
+        group_member_step_down(replica_member(h));
+    }
+    w->lag_due = now + LAG_RETRY;
+    return LAG_RETRY;
 }
 
 /* Returns the delay until the next check, or 0. */
@@ -108,11 +106,11 @@ static void confirm_consumers(struct config_watch *w, const struct hosted_stream
 int64_t config_watch_after(struct config_watch *w, struct hosted_stream *h, struct stream_group *g,
                            struct raft_group *raft, int64_t now)
 {
+    js_marks_watch(&w->watcher, w->informed_mark != h->mark || stream_group_awaits_meta(g) ? h : NULL);
     if (!stream_ready(h->engine))
         return STORE_TIME_NONE;
     find_positions(h, g);
     confirm_consumers(w, h, g);
-    watch_lag(w, h, g);
-    int64_t as_leader = poll_meta(w, h, g), as_follower = watch_leader(w, h, g, raft);
+    int64_t as_leader = watch_lag(w, h, g, now), as_follower = watch_leader(w, h, g, raft);
     return as_leader > 0 ? now + as_leader : as_follower > 0 ? now + as_follower : STORE_TIME_NONE;
 }

@@ -42,9 +42,9 @@ void consumer_replica_wake(void *ctx)
 void consumer_replica_reply(struct consumer_replica *r)
 {
     JS_ASSERT_OWNER(r->shard);
-    if (r->member.waiters.count > 0 && !consumer_replica_is_follower(r) &&
-        replica_knows_consumer(r->member.stream->replica, r->meta_index))
-        js_waiters_reply_info(&r->member.waiters);
+    while (r->clients.count > 0 && !consumer_replica_is_follower(r) &&
+           replica_knows_consumer(r->member.stream->replica, r->meta_index))
+        js_task_post(js_waiters_take(&r->clients), r->member.stream);
 }
 
 static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *state)
@@ -62,7 +62,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
     log_inf(r->member.node->options.log, "JetStream cluster new consumer leader for '%.*s > %s > %s'",
             LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);
     group_advise(&r->member, r->name, GROUP_LEADER_ELECTED);
-    if (is_new && r->member.waiters.count > 0)
+    if (is_new && r->clients.count > 0)
         consumer_advise_action(c->engine, true, js_shard_now(r->shard));
     consumer_replica_reply(r);
     return true;
@@ -120,7 +120,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER)
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
-        js_waiters_free(&r->member.waiters); /* the leader replies */
+        js_waiters_drop(&r->clients); /* the leader replies */
     if (note->note == RAFT_NOTE_WAITING)
         js_group_log_waiting(r->member.node->cluster, r->member.group, r->member.config.account,
                              slice_str(r->member.stream->name), slice_str(r->name));
@@ -232,7 +232,7 @@ static void free_parts(struct consumer_replica *r, bool destroy)
     enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_wall(r->shard));
     if (rc != STORE_OK)
         complain(r, store_rc_text(rc));
-    js_waiters_free(&r->member.waiters);
+    js_waiters_drop(&r->clients);
     consumer_config_free(&r->config);
 }
 
@@ -268,8 +268,6 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return false;
     }
     set_state(r, CONSUMER_REPLICA_JOINED);
-    js_waiters_add(&r->member.waiters, c->waiter);
-    r->meta_index = c->waiter != NULL ? c->meta_index : 0;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
     (void)names_put(&h->consumer_replica_names, slice_str(r->name), r); /* The room is reserved. */
@@ -307,19 +305,12 @@ static bool change(struct consumer_replica *r, const struct consumer_config *con
            (c == NULL || hosted_consumer_update(c, config, why));
 }
 
-void consumer_replica_update(struct consumer_replica *r, const struct consumer_config *config,
-                             const struct replica_config *c)
+void consumer_replica_update(struct consumer_replica *r, const struct consumer_config *config)
 {
     JS_ASSERT_OWNER(r->shard);
     struct js_failure why = {0};
-    struct consumer_group_status s;
     if (!change(r, config, &why))
         on_trouble(r, why.text);
-    consumer_group_status(r->engine, &s);
-    if (c->waiter != NULL)
-        r->meta_index = c->meta_index;
-    group_member_add_waiter(&r->member, c->waiter, s.leads);
-    consumer_replica_reply(r);
 }
 
 static void free_replica(void *ctx, enum store_rc rc)

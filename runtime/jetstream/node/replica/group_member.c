@@ -26,14 +26,6 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
     return true;
 }
 
-void group_member_add_waiter(struct group_member *m, struct js_waiter *w, bool leads)
-{
-    if (!leads && js_group_is_led_elsewhere(m->group))
-        free(w);
-    else
-        js_waiters_add(&m->waiters, w);
-}
-
 void group_member_put(const struct group_member *m, raft_id leader, bool leads, struct codec_json_writer *w)
 {
     const struct js_peer *p = js_node_peer(m->node, leader);

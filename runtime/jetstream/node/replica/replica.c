@@ -4,7 +4,6 @@
 
 #define QUEUED_MSGS  ((size_t)1 << 20)
 #define QUEUED_BYTES ((size_t)512 << 20)
-#define TIMEOUT      (10 * NS_PER_SECOND) /* for the consumer replicas to open */
 
 struct replica {
     struct group_member member; /* must be first */
@@ -12,9 +11,8 @@ struct replica {
     struct account *system;
     struct names subs; /* of the catch-ups, by subject */
     struct stream_group *engine;
-    bool regrouped; /* the group's members have changed since the last turn */
-    size_t awaited; /* consumers, without which nothing is applied before the deadline */
-    int64_t consumers_deadline;
+    bool regrouped;        /* the group's members have changed since the last turn */
+    bool awaits_consumers; /* as in replica_config */
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
@@ -107,23 +105,30 @@ static void on_save_draft(void *ctx)
     raft_node_save_draft(raft_group_node(((struct group_member *)ctx)->group));
 }
 
-static void answer(struct replica *r, const struct entry_requester *who, const struct js_failure *why,
-                   uint64_t count)
+static void answer(struct replica *r, enum js_task_kind kind, const struct entry_requester *who,
+                   const struct js_failure *why, uint64_t count)
 {
-    struct js_waiter *a = js_waiter_new(r->member.node, r->member.stream->account->name, who->subject,
-                                        who->reply, who->client, SLICE_EMPTY);
-    if (a != NULL)
-        js_waiter_reply_result(a, why, count);
+    const struct js_task request = {.kind = kind,
+                                    .account = r->member.stream->account->name,
+                                    .client = who->client,
+                                    .subject = who->subject,
+                                    .reply = who->reply};
+    struct js_waiter *w = js_waiter_copy(r->member.node, &request);
+    if (w == NULL)
+        return; /* The client repeats its request. */
+    w->count = count;
+    js_waiter_set_result(w, why);
+    js_waiter_return(w);
 }
 
 static void on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
 {
-    answer(ctx, &p->requester, why, count);
+    answer(ctx, JS_STREAM_PURGE, &p->requester, why, count);
 }
 
 static void on_removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
 {
-    answer(ctx, &e->requester, why, 0);
+    answer(ctx, JS_MSG_DELETE, &e->requester, why, 0);
 }
 
 static void on_flow(void *ctx, slice reply, slice hdr)
@@ -218,7 +223,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
-            js_waiters_free(&r->member.waiters); /* the leader replies */
+            js_waiters_drop(&h->clients); /* the leader replies */
             stream_group_new_leader(r->engine);
         }
         stream_group_on_leader_change(r->engine, false, note->term);
@@ -290,7 +295,7 @@ static void follow_role(struct replica *r, enum group_role before, int64_t now)
     struct hosted_stream *h = r->member.stream;
     struct stream_group_status s;
     stream_group_status(r->engine, &s);
-    bool starts = role_of(r) == GROUP_ELECTED && !s.broken && config_watch_may_lead(&r->watch, h, r->engine);
+    bool starts = role_of(r) == GROUP_ELECTED && !s.broken && !stream_group_lags_meta(r->engine);
     if (role_of(r) != before && (before == GROUP_LEADER || (before == GROUP_ALONE && !starts)))
         stop_serving(r);
     if (starts)
@@ -311,16 +316,6 @@ void replica_check_role(const struct hosted_stream *h)
         return;
     group_member_check(&r->member, stream_group_lead(r->engine));
     assert(!group_lead_is_lost(stream_group_lead(r->engine)) || h->turn_queued || !stream_ready(h->engine));
-}
-
-static bool awaits_consumers(struct replica *r, int64_t now)
-{
-    size_t count = r->member.stream->consumer_replica_names.count;
-    for (size_t i = 0; i < r->member.stream->consumers.count; i++) /* those without a Raft group */
-        count +=
-            ((const struct hosted_consumer *)r->member.stream->consumers.items[i].value)->replica == NULL;
-    r->awaited = count >= r->awaited || now >= r->consumers_deadline ? 0 : r->awaited;
-    return r->awaited > 0;
 }
 
 /* Tells the stream when it is the only member, before the meta leader can learn that and delete the log. */
@@ -349,17 +344,14 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         return;
     }
     follow_members(r);
-    bool waits = r->awaited > 0 && awaits_consumers(r, now);
-    stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     config_watch_before(&r->watch, h, r->engine);
+    bool waits = r->awaits_consumers && r->watch.informed_mark == 0;
+    stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     stream_group_turn(r->engine, now);
     replica_repair_after(&r->repair);
     follow_role(r, before, now);
-    if (is_leader(r) && r->member.waiters.count > 0 && stream_group_is_configured(r->engine) &&
-        hosted_source_is_settled(h))
-        js_waiters_reply_info(&r->member.waiters);
     reads_turn(&r->reads, now);
-    int64_t at = waits ? r->consumers_deadline : stream_group_deadline(r->engine);
+    int64_t at = waits ? STORE_TIME_NONE : stream_group_deadline(r->engine);
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
     js_shard_arm(h->shard, &r->timer, earlier(at, reads_at(&r->reads)), on_wake, r);
 }
@@ -375,14 +367,9 @@ bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
     return r == NULL || meta_index <= stream_group_interest_index(r->engine);
 }
 
-void replica_add_waiter(struct hosted_stream *h, struct js_waiter *a)
+bool replica_is_configured_leader(const struct replica *r)
 {
-    JS_ASSERT_OWNER(h->shard);
-    struct replica *r = h->replica;
-    if (is_leader(r) && stream_group_is_configured(r->engine) && hosted_source_is_settled(h))
-        js_waiter_reply_info(a);
-    else
-        group_member_add_waiter(&r->member, a, is_leader(r));
+    return r == NULL || (is_leader(r) && stream_group_is_configured(r->engine));
 }
 
 /* ---- requests ---- */
@@ -489,9 +476,11 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
         return NULL;
     stream_group_status(r->engine, &s);
     const char *damage = replica_repair_health_error(&r->repair);
+    const char *lag = config_watch_health_error(r->engine);
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
+           : lag != NULL    ? lag
                             : js_group_health_error(r->member.node->cluster, r->member.group, text);
 }
 
@@ -558,11 +547,9 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     if (c->sync.len > sizeof r->reads.name)
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
-    js_waiters_add(&r->member.waiters, c->waiter);
     r->member.creates = c->creates;
     r->regrouped = true;
-    r->awaited = c->consumers;
-    r->consumers_deadline = js_shard_now(h->shard) + TIMEOUT;
+    r->awaits_consumers = c->awaits_consumers;
     internal_sub_init(&r->box, h->shard->delivery, QUEUED_MSGS, QUEUED_BYTES, on_internal_msg);
     return r;
 }
@@ -651,6 +638,9 @@ void replica_close(struct hosted_stream *h, bool destroy)
     /* The peers then elect a leader without waiting for a timeout. */
     if (r->member.group != NULL && destroy && is_leader(r) && !replica_is_leaving(h))
         group_member_step_down(r);
+    if (!replica_is_leaving(h))
+        js_waiters_drop(&h->clients);
+    js_marks_watch(&r->watch.watcher, NULL);
     leader_check_close(&r->member);
     replica_repair_close(&r->repair);
     reads_close(&r->reads, replica_is_leaving(h));
@@ -663,7 +653,6 @@ void replica_close(struct hosted_stream *h, bool destroy)
         link_subscribe(r, r->subs.items[0].name, false);
     free(r->subs.items);
     net_disarm(h->shard->loop, &r->timer);
-    js_waiters_free(&r->member.waiters);
     account_unref(r->system, &h->shard->loop->reader);
     h->replica = NULL;
     internal_sub_close(&r->box, box_gone);

@@ -20,7 +20,6 @@
 
 struct consumer_group;
 struct consumer_replica;
-struct js_waiter;
 struct leader_check;
 struct leader_waiter;
 struct replica;
@@ -29,15 +28,13 @@ struct replica;
 struct replica_config {
     struct js_group_config group; /* without `account`, `upper` and `ctx` */
     slice sync;                   /* the subject for catch-up requests, $JSC.SYNC.<8 characters> */
-    /* A stream applies no entry until this many consumer replicas are open, for ten seconds at most, because
-     * interest and work queue retention depend on them. */
-    size_t consumers;
+    /* The stream applies no entry until the consumers that were assigned with it are open, because interest
+     * and work queue retention depend on them. */
+    bool awaits_consumers;
     bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
     bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
-    /* The client that gets a reply when this server leads, or NULL. A successful call takes ownership. */
-    struct js_waiter *waiter;
 };
 
 /* ==== group_member.c: this server as a member of the Raft group of a stream or a consumer. */
@@ -51,7 +48,6 @@ struct group_member {
     bool creates;                  /* as in replica_config */
     bool gave_up;                  /* a write has failed, so it must not be elected again */
     int64_t since;                 /* when it began to lead */
-    struct js_waiters waiters;     /* clients that wait for a creation or an update */
     struct leader_check *check;
 };
 
@@ -87,7 +83,8 @@ bool replica_adopt(struct hosted_stream *, const struct replica_config *, struct
 bool replica_release(struct hosted_stream *);
 /* Returns whether replica_release has begun, so that publishes must wait. An R1 stream returns false. */
 bool replica_is_leaving(const struct hosted_stream *);
-/* Closes and frees the stream's replica, if it has one, before the engine ends. Its waiters get no reply.
+/* Closes and frees the stream's replica, if it has one, before the engine ends. Unless it
+ * scales down, the stream's clients get no reply.
  * `destroy` also steps down and deletes the group's files. */
 void replica_close(struct hosted_stream *, bool destroy);
 
@@ -104,10 +101,6 @@ void replica_updated(struct replica *, uint64_t meta_index);
 
 /* ---- requests ---- */
 
-/* Takes ownership of a client that waits for the stream's creation or update. The client gets its reply when
- * this server leads with the current configuration. It is dropped when another server leads, which replies.
- */
-void replica_add_waiter(struct hosted_stream *, struct js_waiter *);
 /* Queues a copy of a direct get until this replica has applied all that was acknowledged before. Returns
  * false if the queue is full; the caller must offer the request again later. */
 bool replica_get(struct hosted_stream *, const struct stream_message *);
@@ -130,6 +123,8 @@ bool replica_remove(struct hosted_stream *, const struct js_task *);
 
 /* Returns whether this server leads the stream; true for NULL. */
 bool replica_leads(const struct replica *);
+/* Returns whether it leads the group, and the log has the stream's configuration; true for NULL. */
+bool replica_is_configured_leader(const struct replica *);
 /* Returns whether this server knows a leader of the stream; true for NULL. */
 bool replica_has_leader(const struct replica *);
 /* Returns whether it lags or is damaged, and leaves direct gets to other replicas; false for NULL. */
@@ -181,8 +176,9 @@ struct consumer_replica {
     bool turn_queued;
     bool turn_yielded; /* the queued turn has let the consumer's run go first */
     enum consumer_replica_state state;
-    enum consumer_end end; /* why it leads no longer */
-    uint64_t meta_index;   /* of its creation, or the last update that a client waits for */
+    enum consumer_end end;     /* why it leads no longer */
+    uint64_t meta_index;       /* of its creation, or the last update that a client waits for */
+    struct js_waiters clients; /* that wait for its creation or update */
     struct net_timer timer;
     char name[JS_NAME_MAX + 1];
     raft_id room[]; /* for group_member_init */
@@ -191,13 +187,12 @@ struct consumer_replica {
 /* ---- lifecycle ---- */
 
 /* Creates or recovers the replica on an open stream, and joins its group. If the consumer runs here as R1,
- * the replica takes over its state. Returns false with the failure, and the caller then keeps the waiter. */
+ * the replica takes over its state. Returns false with the failure. */
 bool consumer_replica_open(struct hosted_stream *, slice name, const struct consumer_config *,
                            int64_t created, const struct replica_config *, struct js_failure *);
-/* Saves and applies a copy of a new configuration. Takes ownership of the waiter, which gets its reply if
- * this server leads. After a failure the replica steps down, and its stream is reopened. */
-void consumer_replica_update(struct consumer_replica *, const struct consumer_config *,
-                             const struct replica_config *);
+/* Saves and applies a copy of a new configuration. After a failure the replica steps down, and its stream is
+ * reopened. */
+void consumer_replica_update(struct consumer_replica *, const struct consumer_config *);
 /* Scales down: closes the replica, deletes its log, and continues the consumer as R1 with its state. Returns
  * false with the failure; the consumer may then be missing until the next start. */
 bool consumer_replica_release(struct consumer_replica *, struct js_failure *);

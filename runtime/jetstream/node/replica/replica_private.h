@@ -7,7 +7,7 @@
 #include "jetstream/group_log/read_index.h"
 #include "jetstream/group_log/repair.h"
 #include "jetstream/group_log/stream_group.h"
-#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/waiter.h"
 
 /* ==== group_member.c */
 
@@ -16,16 +16,13 @@ static inline size_t group_member_room(const struct replica_config *c)
 {
     return c->group.peer_count * sizeof(raft_id) + c->group.name.len;
 }
-/* Initializes a member that has not joined its group. It does not take the waiter. */
+/* Initializes a member that has not joined its group. */
 void group_member_init(struct group_member *, struct hosted_stream *, const struct replica_config *,
                        raft_id *room);
 /* Opens the group, whose callbacks get the member as their context. Returns 0 or -errno. */
 int group_member_join(struct group_member *, const struct raft_upper *);
 /* Records a failed write. The member steps down for good, and its stream is reopened. */
 void group_member_give_up(struct group_member *);
-/* Takes ownership of a waiter, which may be NULL. Frees it if another server leads, because that one replies.
- */
-void group_member_add_waiter(struct group_member *, struct js_waiter *, bool leads);
 /* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
 void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
 
@@ -171,14 +168,14 @@ void replica_repair_put(const struct replica_repair *, struct codec_json_writer 
  * Zeroed memory is the initial state. */
 
 struct config_watch {
-    uint64_t informed_orders; /* hosted_stream.orders_done when the group was last informed */
-    uint64_t tracked_orders;  /* the same for the sources, plus one; 0: they are not tracked yet */
-    uint64_t interest_index;  /* stream_group_interest_index, when consumers last heard of it */
-    int64_t poll_delay;
-    /* Monotonic, 0 for never: since when this leader lags in the meta group, and since when it has done so at
-     * `stuck_index` although that group has a leader. */
-    int64_t lagging_since, stuck_since;
-    uint64_t stuck_index;
+    struct js_mark_watcher watcher;
+    uint64_t informed_mark;  /* hosted_stream.mark when the group was last informed; 0: never */
+    uint64_t tracked_mark;   /* the same for the sources */
+    uint64_t interest_index; /* stream_group_interest_index, when consumers last heard of it */
+    /* While this elected replica lags in the meta group: when (monotonic) it next acts on that, and its
+     * barrier. */
+    int64_t lag_due;
+    uint64_t barrier;
     /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
      */
     uint64_t silent_term;
@@ -191,10 +188,8 @@ void config_watch_before(struct config_watch *, struct hosted_stream *, struct s
  * latest, or STORE_TIME_NONE. */
 int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
                            struct raft_group *, int64_t now);
-/* Returns whether a new leader may take messages and requests. It waits, for 30 seconds at most, while its
- * configuration is outdated. */
-bool config_watch_may_lead(const struct config_watch *, const struct hosted_stream *,
-                           const struct stream_group *);
+/* Returns a static text for the health check if an elected replica lacks the configuration, or else NULL. */
+const char *config_watch_health_error(const struct stream_group *);
 
 /* ==== group_advise.c: publishes the advisories about the Raft group of a stream or consumer. */
 

@@ -171,8 +171,6 @@ static const struct exemption exemptions[] = {
      "'discard':'new'"}},
     {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
      {"^(edit|update) <S>"}},
-    {"assignment-without-memory", DEFECT, "unhealthy: .*meta layer apply error", "",
-     {"during failed_allocation"}},
     {"reset-estimates-num-pending", DEFECT, "^..C. reply: /0/num_pending", "CONSUMER.RESET",
      {"filter_subject"}},
     {"consumer-delete-is-not-atomic", DEFECT, " (lost|state): ", "^drop.*during (kill|power).*inconclusive",

@@ -1,0 +1,290 @@
+#include "base/arena.h"
+#include "jetstream/assignments/group_builder.h"
+#include "jetstream/node/waiter.h"
+
+static const struct asset_group *group_of(const struct meta_change *m)
+{
+    return m->consumer != NULL ? &m->consumer->group : &m->stream->group;
+}
+
+/* ---- the client ---- */
+
+struct js_waiter *js_clustered_client(const struct js_clustered *c, const struct meta_change *m,
+                                      enum js_task_kind kind)
+{
+    const struct stream_assignment *s = m->stream;
+    const struct consumer_assignment *k = m->consumer;
+    char cancel[JS_NAME_MAX + 40];
+    struct codec_out client = js_out();
+    struct codec_json_writer json = codec_json_writer_on(&client);
+    codec_json_write(&json, &client_info_table, k != NULL ? &k->client : &s->client);
+    struct js_task request = {.kind = kind,
+                              .account = m->account,
+                              .stream = s->config.name,
+                              .consumer = k != NULL ? k->name : SLICE_EMPTY,
+                              .client = codec_out_slice(&client),
+                              .subject = k != NULL ? k->subject : s->subject,
+                              .reply = k != NULL ? k->reply : s->reply};
+    if (kind == JS_STREAM_UPDATE && s->group.has_desired && s->group.desired.cancel_move) {
+        snprintf(cancel, sizeof cancel, "$JS.API.STREAM.CANCEL_MOVE.%.*s", LOG_SLICE(s->config.name));
+        request.subject = slice_str(cancel);
+    }
+    struct js_waiter *w = codec_out_ok(&client) ? js_waiter_copy(c->node, &request) : NULL;
+    if (w != NULL && kind == JS_STREAM_UPDATE)
+        w->consumer_count = js_task_count_consumers(c->node, &request);
+    free(client.ptr);
+    return w;
+}
+
+/* Returns whether a client waits for a change that was committed just now. The later steps of a migration
+ * repeat the reply subject, and a restore replies by itself. */
+static bool has_client(const struct meta_change *m, bool shared)
+{
+    const struct consumer_assignment *k = m->consumer;
+    slice subject = k != NULL ? k->subject : m->stream->subject,
+          reply = k != NULL ? k->reply : m->stream->reply;
+    if (m->effect != META_RUN)
+        return m->effect == META_REMOVED && reply.len > 0 && (shared || m->member);
+    if (k == NULL && m->stream->restore_state.len > 0)
+        return false;
+    bool repeats = k != NULL ? m->old_consumer != NULL && slice_eq(m->old_consumer->reply, reply)
+                             : m->old_stream != NULL && slice_eq(m->old_stream->reply, reply);
+    return shared ? subject.len > 0 && !repeats : m->member && reply.len > 0;
+}
+
+/* ---- the wanted state ---- */
+
+static bool has_valid_peers(const struct asset_group *g)
+{
+    for (size_t i = 0; i < g->peers.count; i++) {
+        if (g->peers.items[i].len != sizeof(raft_id))
+            return false;
+    }
+    return true;
+}
+
+/* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
+ * empty log is then a loss, and its vote must not elect a replica that lacks committed entries.
+ * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
+ * other learner may have been a member, and voted, before. Returns NULL on allocation failure. */
+static struct replica_config *describe_replica(const struct js_clustered *c, struct js_goal *goal,
+                                               const struct asset_group *g, bool fresh, bool predates_start,
+                                               bool restores)
+{
+    slice self = slice_str(c->self);
+    struct codec_json_strings me = {.count = 1, .items = &self};
+    bool sole = group_founder(g, self);
+    const struct codec_json_strings *peers = sole ? &me : &g->peers;
+    bool lingers = group_lingers(g, self);
+    raft_id *ids = arena_array(goal->own.arena, peers->count + lingers, sizeof *ids);
+    struct replica_config *replica = arena_alloc(goal->own.arena, sizeof *replica);
+    if (arena_failed(goal->own.arena))
+        return NULL;
+    for (size_t i = 0; i < peers->count; i++)
+        ids[i] = raft_id_of((const char *)peers->items[i].ptr);
+    if (lingers)
+        ids[peers->count] = js_cluster_self(c->node->cluster);
+    bool is_new = sole || (fresh && !predates_start); /* whatever a sole founder has, nobody else has more */
+    /* Until a restored stream's group has had a leader all its logs are empty, and only one server has the
+     * messages. So the others are learners after a restart too; one whose log has entries is promoted at
+     * once. */
+    bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
+    goal->replica = replica;
+    *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied};
+    goal->founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
+    replica->group = (struct js_group_config){
+        .name = arena_copy(goal->own.arena, g->name),
+        .peers = ids,
+        .peer_count = peers->count + lingers,
+        .memory = g->store == STORE_MEMORY,
+        .fresh = is_new && (restores || !learner),
+        .preferred = is_new && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
+        .learner = learner};
+    return replica;
+}
+
+/* `fresh`: the assignment was committed just now. Returns false on allocation failure, like the next two. */
+static bool describe_stream(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m,
+                            bool fresh)
+{
+    const struct stream_assignment *s = m->stream;
+    bool restores = m->old_stream == NULL && s->restore_state.len > 0 && !s->group.has_desired;
+    g->revocable = !g->shared && fresh && m->member && m->old_stream == NULL && !s->predates_start;
+    if (group_has_log(&s->group)) {
+        struct replica_config *r = describe_replica(c, g, &s->group, fresh, s->predates_start, restores);
+        if (r == NULL)
+            return false;
+        r->sync = arena_copy(g->own.arena, s->sync);
+        r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
+        r->migrating = s->group.has_desired;
+        r->creates = r->group.fresh && m->old_stream == NULL && g->client != NULL;
+    }
+    return stream_assignment_config(s, &g->own.config);
+}
+
+static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m,
+                              bool fresh)
+{
+    const struct consumer_assignment *k = m->consumer;
+    g->revocable = !g->shared && fresh && m->member && m->old_consumer == NULL && !k->predates_start;
+    g->state = arena_copy(g->own.arena, k->state);
+    if (group_has_log(&k->group)) {
+        struct replica_config *r = describe_replica(c, g, &k->group, fresh, k->predates_start, false);
+        if (r == NULL)
+            return false;
+        r->state = g->state;
+        g->founds |= k->state.len > 0; /* Every replica begins with that state. */
+    }
+    return consumer_config_copy(&g->own.consumer_config, &k->config);
+}
+
+static bool describe(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m, bool again)
+{
+    const struct consumer_assignment *k = m->consumer;
+    bool runs = m->effect == META_RUN, fresh = !again && !(k != NULL ? k->recovered : m->stream->recovered);
+    g->created = js_time_ns(k != NULL ? k->created : m->stream->created);
+    g->shared = group_has_log(group_of(m)) || (k != NULL && runs && k->state.len > 0) ||
+                (m->old_consumer != NULL && group_has_log(&m->old_consumer->group));
+    if (fresh && has_client(m, g->shared)) {
+        g->client = js_clustered_client(c, m,
+                                        k != NULL ? runs ? JS_CONSUMER_UPDATE : JS_CONSUMER_DELETE
+                                        : runs    ? JS_STREAM_UPDATE
+                                                  : JS_STREAM_DELETE);
+        if (g->client == NULL)
+            return false;
+    }
+    if (!runs) {
+        g->why = k != NULL ? JS_REMOVAL_REQUESTED : js_stored_reason(c, m);
+        g->advises = fresh && m->effect == META_REMOVED && js_removal_deletes(g->why);
+        return true;
+    }
+    g->advises = g->client != NULL || (!g->shared && !again);
+    g->reopens = again && k == NULL;
+    g->own.arena = arena_new(0);
+    if (g->own.arena == NULL)
+        return false;
+    if (!group_has_log(group_of(m)))
+        g->group = arena_copy(g->own.arena, group_of(m)->name);
+    return (k != NULL ? describe_consumer : describe_stream)(c, g, m, fresh) && !arena_failed(g->own.arena);
+}
+
+/* ---- results ---- */
+
+void js_clustered_failed(struct js_clustered *c, const struct js_task *t, const struct js_failure *why)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    bool consumer = t->consumer.len > 0;
+    struct codec_out out = js_out();
+    meta_failure_write(&out, t, why);
+    js_clustered_send(c,
+                      consumer ? SLICE_LIT("$SYS.JSC.CONSUMER.ASSIGNMENT.RESULT")
+                               : SLICE_LIT("$SYS.JSC.STREAM.ASSIGNMENT.RESULT"),
+                      &out);
+}
+
+/* Leaves the client's reply to another server. */
+static void drop_client(struct js_goal *g)
+{
+    js_waiter_free(g->client);
+    g->client = NULL;
+}
+
+/* The meta leader replies to the client, and takes a new creation back. */
+static void report_failure(struct js_clustered *c, slice account, const struct js_goal *g)
+{
+    enum js_task_kind create = g->consumer.len > 0 ? JS_CONSUMER_CREATE : JS_STREAM_CREATE;
+    enum js_task_kind update = g->consumer.len > 0 ? JS_CONSUMER_UPDATE : JS_STREAM_UPDATE;
+    const struct js_task t = {.kind = g->revocable ? create : update,
+                              .account = account,
+                              .stream = g->name,
+                              .consumer = g->consumer,
+                              .created = g->created};
+    js_clustered_failed(c, &t, &g->failure);
+}
+
+/* The table keeps whatever is not revocable, so this server tries again. Memory is short only for a moment,
+ * and an error would then be wrong. */
+static void run_failed(struct js_clustered *c, struct js_goal *g)
+{
+    slice account = g->account->account->name;
+    bool absent = g->result == JS_GOAL_ABSENT, passes = !g->revocable && js_failure_is_memory(&g->failure);
+    bool only_copy = g->result == JS_GOAL_FAILED && g->founds && g->replica->group.memory;
+    if (!absent || !g->shared)
+        log_wrn(c->node->options.log, "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(account),
+                LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer),
+                g->failure.text);
+    if (!g->shared && !passes && (g->revocable || g->client != NULL))
+        report_failure(c, account, g);
+    if (!g->shared || passes || absent || (g->consumer.len == 0 && g->result == JS_GOAL_NOT_OPENED))
+        drop_client(g);
+    if (!g->revocable && !absent) /* Closing the only copy in memory would lose its messages. */
+        js_reopen_schedule(g->account, g->name, g->stream, g->replica != NULL && !only_copy);
+}
+
+/* The leader replies to a delete, or every member if nobody leads. */
+static void removal_ended(struct js_clustered *c, struct js_goal *g)
+{
+    bool of_stream = g->consumer.len == 0;
+    if (of_stream && g->client == NULL && g->advises && g->led && g->result == JS_GOAL_ENDED)
+        js_api_stream_deleted(c->node->api, g->account->account->name, g->name, js_node_wall(c->node));
+    if (g->shared && !g->led)
+        drop_client(g);
+    if (of_stream)
+        js_clustered_name_freed(g->account, g->name, g->created);
+}
+
+static void finished(struct js_goal *g)
+{
+    struct js_clustered *c = g->account->node->clustered;
+    if (c->ended || g->result == JS_GOAL_INTERRUPTED)
+        return;
+    if (g->want == JS_WANT_REMOVED)
+        removal_ended(c, g);
+    else if (g->result != JS_GOAL_OPENED && g->result != JS_GOAL_UPDATED)
+        run_failed(c, g);
+}
+
+/* Refuses the client of a goal whose stream or account is not here, unless another server can reply. */
+static void refuse(struct js_clustered *c, slice account, struct js_goal *g)
+{
+    if (g->shared || (g->client == NULL && !g->revocable))
+        return;
+    if (g->want == JS_WANT_RUNNING) {
+        report_failure(c, account, g);
+        return;
+    }
+    js_waiter_set_result(g->client, &g->failure);
+    js_waiter_complete(g->client);
+    g->client = NULL;
+}
+
+bool js_clustered_want(struct js_clustered *c, const struct meta_change *m, bool again)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct js_account *a = js_account_find(c->node, m->account);
+    slice name = m->stream->config.name;
+    bool runs = m->effect == META_RUN, enabled = a != NULL && a->state == JS_ACCOUNT_ON;
+    if (!runs && !m->member && js_node_hosted(c->node, m->account, name) == NULL)
+        return true;
+    if (runs && !has_valid_peers(group_of(m))) {
+        log_err(c->node->options.log, "the assignment of stream '%.*s' cannot be applied", LOG_SLICE(name));
+        return true;
+    }
+    struct js_goal *g = js_goal_new(runs ? JS_WANT_RUNNING : JS_WANT_REMOVED, name,
+                                    m->consumer != NULL ? m->consumer->name : SLICE_EMPTY);
+    if (g == NULL || !describe(c, g, m, again)) {
+        js_goal_free(g);
+        return false;
+    }
+    g->assigned = true;
+    g->finished = finished;
+    if (!enabled)
+        js_fail(&g->failure, JS_ERR_NOT_ENABLED_FOR_ACCOUNT);
+    else if (js_goal_post(g, a))
+        return true;
+    bool had_memory = g->failure.error != JS_ERR_INSUFFICIENT_RESOURCES;
+    if (had_memory)
+        refuse(c, m->account, g);
+    js_goal_free(g);
+    return had_memory;
+}

@@ -1,0 +1,177 @@
+#include "jetstream/node/clustered/clustered.h"
+
+#include <inttypes.h>
+
+/* A barrier removes a consumer of a stream whose name is invalid, so it changes no server's table. */
+#define BARRIER_BEGIN "{\"stream\":\"midge.barrier\","
+#define BARRIER_MAX   256
+#define BARRIER_APART NS_PER_SECOND
+
+/* The marks of one shard. One is in flight at a time. */
+struct shard_marks {
+    struct net_task post; /* first */
+    struct js_shard *shard;
+    struct js_mark sent;
+    bool in_flight;
+    bool owed; /* a goal was posted after `sent` */
+
+    struct js_mark received; /* [the shard's loop] like `watchers` */
+    struct js_mark_watcher *watchers;
+};
+
+struct clustered_marks {
+    struct net_task flush; /* first */
+    struct js_clustered *clustered;
+    bool flush_queued;
+    struct js_mark reported; /* without a serial */
+
+    char token[CLUSTERED_TOKEN]; /* tells this process's barriers from all others */
+    _Atomic uint64_t barrier_wanted;
+    uint64_t barrier_proposed, barrier_applied;
+    int64_t barrier_at; /* no proposal before this time */
+
+    struct shard_marks shards[];
+};
+
+static struct shard_marks *marks_of(const struct js_shard *s)
+{
+    return &s->node->clustered->marks->shards[s->loop->index];
+}
+
+/* ---- marks ---- */
+
+static void flush_soon(struct js_clustered *c)
+{
+    if (c->marks->flush_queued || c->ended)
+        return;
+    c->marks->flush_queued = true;
+    net_soon(c->node->api_loop, &c->marks->flush);
+}
+
+static void returned(struct net_task *task, struct net_loop *l)
+{
+    struct shard_marks *m = (struct shard_marks *)task;
+    (void)l;
+    m->in_flight = false;
+    flush_soon(m->shard->node->clustered);
+}
+
+/* [the shard's loop] */
+static void receive(struct net_task *task, struct net_loop *l)
+{
+    struct shard_marks *m = (struct shard_marks *)task;
+    (void)l;
+    m->received = m->sent;
+    for (const struct js_mark_watcher *w = m->watchers; w != NULL; w = w->next)
+        hosted_stream_wake(w->stream);
+    task->fn = returned;
+    net_post(m->shard->node->api_loop, task);
+}
+
+/* It is a task of its own, so it never runs between the goals of one change. */
+static void flush(struct net_task *task, struct net_loop *l)
+{
+    struct clustered_marks *all = (struct clustered_marks *)task;
+    const struct js_clustered *c = all->clustered;
+    (void)l;
+    all->flush_queued = false;
+    for (unsigned i = 0; i < c->node->shard_count && !c->failed && !c->ended; i++) {
+        struct shard_marks *m = &all->shards[i];
+        if (m->in_flight || m->shard == c->node->api_shard ||
+            (!m->owed && m->sent.index == all->reported.index))
+            continue;
+        m->sent = (struct js_mark){m->sent.serial + 1, all->reported.index, all->reported.barrier};
+        m->owed = false;
+        m->in_flight = true;
+        m->post.fn = receive;
+        net_post(m->shard->loop, &m->post);
+    }
+}
+
+bool js_marks_open(struct js_clustered *c)
+{
+    struct js_node *n = c->node;
+    c->marks = calloc(1, sizeof *c->marks + n->shard_count * sizeof c->marks->shards[0]);
+    if (c->marks == NULL)
+        return false;
+    c->marks->flush.fn = flush;
+    c->marks->clustered = c;
+    for (unsigned i = 0; i < n->shard_count; i++)
+        c->marks->shards[i].shard = &n->shards[i];
+    return true;
+}
+
+void js_marks_report(struct js_clustered *c)
+{
+    c->marks->reported = (struct js_mark){.index = c->applied, .barrier = c->marks->barrier_applied};
+    flush_soon(c);
+}
+
+uint64_t js_marks_next(struct js_clustered *c, const struct js_shard *s)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    marks_of(s)->owed = true;
+    flush_soon(c);
+    return marks_of(s)->sent.serial + 1;
+}
+
+const struct js_mark *js_marks_reached(const struct hosted_stream *h)
+{
+    const struct js_mark *mark = &marks_of(h->shard)->received;
+    return mark->serial >= h->mark && !h->tasks_paused && h->deferred.first == NULL ? mark : NULL;
+}
+
+void js_marks_watch(struct js_mark_watcher *w, struct hosted_stream *h)
+{
+    DLIST_UNLINK(w, next, link);
+    w->stream = h;
+    if (h != NULL)
+        DLIST_PUSH(&marks_of(h->shard)->watchers, w, next, link);
+}
+
+/* ---- barriers ---- */
+
+static slice barrier_entry(const struct clustered_marks *m, char entry[BARRIER_MAX])
+{
+    int len = snprintf(entry, BARRIER_MAX,
+                       "%c" BARRIER_BEGIN "\"name\":\"%.*s-%" PRIu64 "\",\"client\":{\"acc\":\"$G\"},"
+                       "\"consumer\":{},\"group\":{\"name\":\"\",\"peers\":[],\"store\":\"file\"}}",
+                       META_REMOVE_CONSUMER, CLUSTERED_TOKEN, m->token, m->barrier_proposed);
+    return slice_make(entry, (size_t)len);
+}
+
+static void propose_barrier(struct js_account *a, slice stream, const struct js_args *none)
+{
+    struct js_clustered *c = a->node->clustered;
+    struct clustered_marks *m = c->marks;
+    char entry[BARRIER_MAX];
+    (void)stream;
+    (void)none;
+    if (c->ended || a->node->api_loop->now < m->barrier_at)
+        return;
+    if (m->barrier_proposed == 0)
+        js_shard_token(a->node->api_shard, m->token, CLUSTERED_TOKEN);
+    m->barrier_at = a->node->api_loop->now + BARRIER_APART;
+    m->barrier_proposed = atomic_load(&m->barrier_wanted);
+    if (c->lead != NULL) /* The stream repeats a request that fails. */
+        (void)raft_group_propose(js_cluster_meta(a->node->cluster), barrier_entry(m, entry));
+    else
+        js_clustered_publish(c, SLICE_LIT("$NRG.P._meta_"), SLICE_EMPTY, barrier_entry(m, entry));
+}
+
+void js_marks_request_barrier(const struct hosted_stream *h, uint64_t *barrier)
+{
+    if (*barrier == 0)
+        *barrier = atomic_fetch_add(&h->shard->node->clustered->marks->barrier_wanted, 1) + 1;
+    js_call_api(h->js_account, h->name, propose_barrier, (struct js_args){.number = 0});
+}
+
+bool js_marks_take_barrier(struct js_clustered *c, slice entry)
+{
+    char own[BARRIER_MAX];
+    if (entry.len == 0 || !slice_starts(slice_from(entry, 1), SLICE_LIT(BARRIER_BEGIN)))
+        return false;
+    if (slice_eq(entry, barrier_entry(c->marks, own)))
+        c->marks->barrier_applied = c->marks->barrier_proposed;
+    return true;
+}

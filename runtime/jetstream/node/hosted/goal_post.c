@@ -1,0 +1,145 @@
+/* The API loop's half of a goal: which hosted stream gets it, and what follows when it returns. */
+#include "base/arena.h"
+#include "jetstream/node/waiter.h"
+
+struct js_goal *js_goal_new(enum js_want want, slice stream, slice consumer)
+{
+    struct js_goal *g = calloc(1, sizeof *g + stream.len + consumer.len);
+    if (g == NULL)
+        return NULL;
+    uint8_t *to = (uint8_t *)(g + 1);
+    g->want = want;
+    g->name = bytes_keep(&to, stream);
+    g->consumer = bytes_keep(&to, consumer);
+    g->config = &g->own.config;
+    g->consumer_config = &g->own.consumer_config;
+    return g;
+}
+
+void js_goal_free(struct js_goal *g)
+{
+    if (g == NULL)
+        return;
+    js_waiter_free(g->client);
+    stream_config_free(&g->own.config);
+    consumer_config_free(&g->own.consumer_config);
+    arena_free(g->own.arena);
+    free(g);
+}
+
+/* ---- incarnations ---- */
+
+static bool opens_stream(const struct js_goal *g)
+{
+    return g->consumer.len == 0 && g->want == JS_WANT_RUNNING;
+}
+
+static bool ends_stream(const struct js_goal *g)
+{
+    return g->consumer.len == 0 && (g->want == JS_WANT_CLOSED || g->want == JS_WANT_REMOVED);
+}
+
+bool js_goal_is_ending(const struct hosted_stream *h)
+{
+    return h->latest != NULL && ends_stream(h->latest);
+}
+
+/* Gives the name to a new stream. It takes the shard of one that is still ending, and waits for that. */
+static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a,
+                                        struct hosted_stream *ending)
+{
+    if (!names_reserve(&a->streams))
+        return NULL;
+    struct hosted_stream *h = js_early_take(a, g);
+    assert(h == NULL || ending == NULL);
+    if (h == NULL)
+        h = hosted_stream_new(ending != NULL ? ending->shard : js_node_next_shard(a->node), a, g->name);
+    if (h == NULL)
+        return NULL;
+    if (ending != NULL) {
+        names_take(&a->streams, g->name);
+        hosted_stream_start_after(h, ending);
+    }
+    (void)names_put(&a->streams, slice_str(h->name), h); /* The room is reserved. */
+    return h;
+}
+
+static bool find_stream(struct js_goal *g, struct js_account *a)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    struct hosted_stream *h = names_get(&a->streams, g->name);
+    if (opens_stream(g) && (h == NULL || js_goal_is_ending(h)))
+        h = add_stream(g, a, h);
+    g->account = a;
+    g->stream = h;
+    if (h == NULL)
+        return js_fail(&g->failure,
+                       opens_stream(g) ? JS_ERR_INSUFFICIENT_RESOURCES : JS_ERR_STREAM_NOT_FOUND);
+    g->shard = h->shard;
+    return true;
+}
+
+bool js_goal_post(struct js_goal *g, struct js_account *a)
+{
+    if (!find_stream(g, a))
+        return false;
+    if (opens_stream(g) || ends_stream(g))
+        g->stream->latest = g;
+    if (g->assigned)
+        g->mark = js_marks_next(a->node->clustered, g->shard);
+    g->post.fn = js_goal_reconcile;
+    net_post(g->shard->loop, &g->post);
+    return true;
+}
+
+/* ---- the return ---- */
+
+/* [stream's loop] A shard that has stopped has released all its streams. */
+static void release_stream(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    (void)l;
+    if (!g->shard->stopped)
+        hosted_stream_release(g->stream);
+    js_goal_free(g);
+}
+
+/* Returns true, and frees the name, if the goal was its stream's last one. An assigned stream that could not
+ * be opened stays, because the table still has it. */
+static bool retire_stream(const struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    if (g->consumer.len > 0 || g->result == JS_GOAL_INTERRUPTED || !(opens_stream(g) || ends_stream(g)) ||
+        h->latest != g)
+        return false;
+    h->latest = NULL;
+    if (opens_stream(g) && (g->result != JS_GOAL_NOT_OPENED || g->assigned))
+        return false;
+    if (names_get(&g->account->streams, g->name) == h)
+        names_take(&g->account->streams, g->name);
+    return true;
+}
+
+void js_goal_finish(struct net_task *task, struct net_loop *l)
+{
+    struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
+    struct js_account *a = g->account;
+    (void)l;
+    JS_ASSERT_API_LOOP(a->node);
+    bool releases = retire_stream(g);
+    if (opens_stream(g) && g->result == JS_GOAL_OPENED)
+        js_load_mark_recovered(a, g->name);
+    if (g->finished != NULL)
+        g->finished(g);
+    if (g->client != NULL) {
+        js_waiter_set_result(g->client, g->result == JS_GOAL_ENDED ? NULL : &g->failure);
+        g->client->elsewhere |= g->result == JS_GOAL_INTERRUPTED;
+        js_waiter_complete(g->client);
+        g->client = NULL;
+    }
+    task->fn = release_stream;
+    if (releases)
+        net_post(g->shard->loop, task);
+    else
+        js_goal_free(g);
+}

@@ -1,0 +1,75 @@
+/* A replica waits for what it lacks, however long that takes, and an operator's request ends the wait. */
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#define ACKED "\"seq\":"
+
+static struct cluster_rig rig;
+static unsigned order[RIG_SERVERS_MAX]; /* the leader, the other replicas, the other servers */
+
+static void open_with_stream(unsigned servers, const char *config)
+{
+    rig_open(&rig, 1, servers, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, config) && rig_publish(&rig, 0, 1, 5, 1, 20));
+    rig_replicas(&rig, 0, order);
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, order[servers - 1]));
+}
+
+static const char *preferring(unsigned server)
+{
+    static char body[64];
+    snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"s%u\"}}", server + 1);
+    return body;
+}
+
+/* ---- the configuration ---- */
+
+/* The meta group commits a limit on the size of messages, but the first `lagging` followers of the stream do
+ * not learn of it. Then the stream's leader and the meta group's quorum are lost. */
+static void lose_update(unsigned lagging)
+{
+    char config[128];
+    open_with_stream(5, "\"num_replicas\":3");
+    for (unsigned i = 1; i <= lagging; i++)
+        rig_stall(&rig, order[4], order[i], true);
+    for (int size = 24; size >= 4; size--) { /* more entries than a rescue adds */
+        snprintf(config, sizeof config,
+                 "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"max_msg_size\":%d}", size);
+        CU_ASSERT_FATAL(rig_expect(&rig, order[0], "$JS.API.STREAM.UPDATE.S", config, "\"created\""));
+    }
+    rig_isolate(&rig, order[4], true);
+    rig_isolate(&rig, order[3], true);
+    rig_request(&rig, order[0], false, "$JS.API.STREAM.LEADER.STEPDOWN.S", preferring(order[1]), RIG_SECOND);
+    rig_isolate(&rig, order[0], true);
+    rig_kill(&rig, order[4]);
+    rig_kill(&rig, order[3]);
+    rig_kill(&rig, order[0]);
+    rig_run(&rig, 90 * RIG_SECOND);
+}
+
+static void a_replica_without_the_configuration_lets_another_lead(void)
+{
+    lose_update(1);
+    CU_ASSERT(rig_expect(&rig, order[1], "s.0", "too long", "exceeds maximum"));
+    CU_ASSERT(rig_expect(&rig, order[1], "s.0", "ok", ACKED "6"));
+    rig_close(&rig);
+}
+
+static void a_lost_configuration_is_awaited_until_a_rescue(void)
+{
+    for (unsigned leader = 1; leader <= 2; leader++) { /* The barrier is proposed once and forwarded once. */
+        lose_update(2);
+        CU_ASSERT(!rig_expect(&rig, order[1], "s.0", "too long", ACKED));
+        CU_ASSERT(
+            rig_await_system(&rig, order[1], "$JS.API.META.RESCUE", "{\"quorum_needed\":2}", "new_quorum"));
+        CU_ASSERT(rig_lead_meta(&rig, order[leader]));
+        CU_ASSERT(rig_await(&rig, order[1], "s.0", "too long", ACKED "6"));
+        rig_close(&rig);
+    }
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_replica_without_the_configuration_lets_another_lead),
+    UNIT_TEST(a_lost_configuration_is_awaited_until_a_rescue),
+};
+UNIT_MAIN("what replicas wait for", tests)
