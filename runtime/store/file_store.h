@@ -65,8 +65,9 @@ struct file_store_options {
     struct store_limits limits;
     struct store_hooks hooks;
     struct store_keys keys;
-    uint64_t block_size; /* see file_store_block_size */
-    uint64_t first_seq;  /* first sequence of a new store */
+    uint64_t block_size;  /* see file_store_block_size */
+    uint64_t summary_min; /* bytes of the smallest block that gets a summary; 0: 64 KiB */
+    uint64_t first_seq;   /* first sequence of a new store */
     enum store_sync sync;
     int64_t sync_interval_ns; /* 0: two minutes */
     bool compress;            /* S2 for blocks that are no longer the last */

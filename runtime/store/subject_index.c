@@ -191,6 +191,11 @@ struct subject_index *subject_index_new_like(const struct subject_index *other)
     return x;
 }
 
+uint64_t subject_index_seed(const struct subject_index *x)
+{
+    return x->items.seed;
+}
+
 void subject_index_clear(struct subject_index *x)
 {
     table_free_items(&x->items);
@@ -241,8 +246,9 @@ size_t subject_index_memory(const struct subject_index *x)
 
 /* ---- changes ---- */
 
-/* A subject that is not there yet. */
-static struct subject_item *insert(struct subject_index *x, slice subject, const struct subject_entry *entry)
+/* Puts a new subject into the tree. The caller adds it to the hash table. */
+static struct subject_item *insert_at(struct subject_index *x, struct subject_gap gap, slice subject,
+                                      const struct subject_entry *entry)
 {
     if (subject.len > UINT16_MAX)
         return NULL;
@@ -254,13 +260,60 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
     it->dots = (uint16_t)subject_dots(subject);
     if (subject.len > 0)
         memcpy(it->bytes, subject.ptr, subject.len);
-    if (!subject_tree_insert(&x->tree, it)) {
+    if (!subject_tree_insert(&x->tree, gap, it)) {
         free(it);
         return NULL;
     }
-    table_add(&x->items, &it->link, table_hash(&x->items, subject));
     x->item_memory += subject_chunk(subject_item_size(it->len));
     return it;
+}
+
+static struct subject_item *insert(struct subject_index *x, slice subject, const struct subject_entry *entry)
+{
+    struct subject_item *it = insert_at(x, subject_tree_gap(&x->tree, subject, NULL), subject, entry);
+    if (it != NULL)
+        table_add(&x->items, &it->link, table_hash(&x->items, subject));
+    return it;
+}
+
+/* The cache misses of a batch's buckets overlap. */
+void subject_loader_end(struct subject_loader *l)
+{
+    for (size_t i = 0; i < l->unhashed_count; i++)
+        l->unhashed[i]->link.hash = table_hash(&l->index->items, subject_of(l->unhashed[i]));
+    for (size_t i = 0; i < l->unhashed_count; i++)
+        l->unhashed[i]->link.next = table_chain(&l->index->items, l->unhashed[i]->link.hash);
+    for (size_t i = 0; i < l->unhashed_count; i++)
+        table_add(&l->index->items, &l->unhashed[i]->link, l->unhashed[i]->link.hash);
+    l->unhashed_count = 0;
+}
+
+static void widen_entry(struct subject_item *it, const struct subject_entry *more)
+{
+    struct subject_entry *e = &it->entry;
+    subject_tree_count(it, (int64_t)more->msgs);
+    if (more->first < e->first) {
+        e->first = more->first;
+        e->first_bound = more->first_bound;
+        e->first_size = more->first_size;
+    }
+    if (more->last > e->last) {
+        e->last = more->last;
+        e->last_bound = more->last_bound;
+    }
+}
+
+bool subject_loader_add(struct subject_loader *l, slice subject, const struct subject_entry *entry)
+{
+    const struct subject_gap gap = subject_tree_gap(&l->index->tree, subject, l->previous);
+    l->previous = gap.equal != NULL ? gap.equal : insert_at(l->index, gap, subject, entry);
+    if (gap.equal != NULL)
+        widen_entry(gap.equal, entry);
+    else if (l->previous != NULL)
+        l->unhashed[l->unhashed_count++] = l->previous;
+    if (l->unhashed_count == SUBJECT_PREFETCH_MAX)
+        subject_loader_end(l);
+    return l->previous != NULL;
 }
 
 static void erase(struct subject_index *x, struct subject_item *it)

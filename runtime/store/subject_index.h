@@ -31,10 +31,22 @@ struct subject_entry {
     uint32_t first_size;
 };
 
+/* Counts a message in an entry that is in no index. The sequences must rise. */
+static inline void subject_entry_count(struct subject_entry *e, uint64_t seq, uint32_t size)
+{
+    if (e->msgs++ == 0) {
+        e->first = seq;
+        e->first_size = size;
+    }
+    e->last = seq;
+}
+
 /* NULL when out of memory. `seed` keys the hash. */
 struct subject_index *subject_index_new(const uint8_t seed[16]);
 /* The same, with the seed of another index. */
 struct subject_index *subject_index_new_like(const struct subject_index *);
+/* Returns the secret of its hash, for other tables of the same subjects. */
+uint64_t subject_index_seed(const struct subject_index *);
 void subject_index_free(struct subject_index *);
 void subject_index_clear(struct subject_index *);
 /* As subject_index_free, in pieces: frees up to *budget subjects, takes them off it, and returns true when
@@ -70,6 +82,18 @@ struct subject_entry *subject_index_find(struct subject_index *, slice subject);
  * look-ups overlap. It changes nothing. `count` is at most SUBJECT_PREFETCH_MAX. */
 enum { SUBJECT_PREFETCH_MAX = 32 };
 void subject_index_prefetch_many(const struct subject_index *, const slice *subjects, size_t count);
+
+/* Adds many entries at a start, fastest if their subjects come in byte order. It starts as {.index = x}, and
+ * nothing else may use the index before subject_loader_end. */
+struct subject_loader {
+    struct subject_index *index;
+    struct subject_item *previous;
+    struct subject_item *unhashed[SUBJECT_PREFETCH_MAX]; /* in the tree, and not yet in the hash table */
+    size_t unhashed_count;
+};
+/* Adds the entry's messages to those that the subject has. Returns false on allocation failure. */
+bool subject_loader_add(struct subject_loader *, slice subject, const struct subject_entry *);
+void subject_loader_end(struct subject_loader *);
 
 /* Number of subjects; bytes of memory in use. */
 uint64_t subject_index_count(const struct subject_index *);

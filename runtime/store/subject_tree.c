@@ -332,9 +332,56 @@ static void grow_root(struct subject_tree *t, struct subject_node *right, struct
     t->root = root;
 }
 
-bool subject_tree_insert(struct subject_tree *t, struct subject_item *it)
+/* Returns how many of the node's items are not after the subject. Sets *equal if one of them has it. */
+static uint32_t upper_bound(const struct subject_node *n, slice subject, struct subject_item **equal)
 {
-    struct subject_key key = {{subject_of(it), SLICE_EMPTY, SLICE_EMPTY}};
+    uint32_t lo = 0, hi = n->count;
+    while (lo < hi) {
+        uint32_t mid = (lo + hi) / 2;
+        int order = slice_cmp(subject_of(n->item[mid]), subject);
+        if (order == 0)
+            *equal = n->item[mid];
+        if (order <= 0)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    return lo;
+}
+
+static bool gap_after(struct subject_item *near, slice subject, struct subject_gap *gap)
+{
+    int order = slice_cmp(subject_of(near), subject);
+    *gap = (struct subject_gap){near->leaf, near->leaf->count, near};
+    if (order >= 0)
+        return order == 0;
+    while (gap->leaf->item[gap->i - 1] != near)
+        gap->i--;
+    bool is_end = gap->i == gap->leaf->count && is_rightmost(gap->leaf);
+    struct subject_item *next =
+        is_end ? NULL : subject_tree_at(settle((struct subject_pos){gap->leaf, gap->i}));
+    order = next != NULL ? slice_cmp(subject, subject_of(next)) : -1;
+    gap->equal = order == 0 ? next : NULL;
+    return order <= 0;
+}
+
+struct subject_gap subject_tree_gap(const struct subject_tree *t, slice subject, struct subject_item *near)
+{
+    struct subject_gap gap;
+    if (near != NULL && gap_after(near, subject, &gap))
+        return gap;
+    gap = (struct subject_gap){.leaf = t->root};
+    while (gap.leaf != NULL) {
+        gap.i = upper_bound(gap.leaf, subject, &gap.equal);
+        if (gap.leaf->is_leaf)
+            break;
+        gap.leaf = children(gap.leaf)[gap.i > 0 ? gap.i - 1 : 0];
+    }
+    return gap;
+}
+
+bool subject_tree_insert(struct subject_tree *t, struct subject_gap gap, struct subject_item *it)
+{
     if (t->root == NULL) {
         t->root = node_new(true);
         if (t->root == NULL)
@@ -342,11 +389,12 @@ bool subject_tree_insert(struct subject_tree *t, struct subject_item *it)
         t->memory += subject_chunk(node_size(true));
         t->root->min_dots = UINT16_MAX;
     }
-    struct subject_node *leaf = leaf_for(t, &key);
-    struct spares spares = {.count = 0};
+    struct subject_node *leaf = gap.leaf != NULL ? gap.leaf : t->root;
+    struct spares spares;
+    spares.count = spares.used = 0;
     if (!get_spares(leaf, &spares))
         return false;
-    uint32_t i = lower_bound(leaf, 0, &key);
+    uint32_t i = gap.i;
     struct newcomer new = {.item = it};
     struct subject_node *n = leaf;
     /* Upwards: split while full, then only add to the sums. */

@@ -56,8 +56,16 @@ static inline slice subject_of(const struct subject_item *it)
     return slice_make(it->bytes, it->len); /* NOLINT(clang-analyzer-core.NullDereference) */
 }
 
-/* Add an item whose subject is not there yet; its msgs count. false when out of memory. */
-bool subject_tree_insert(struct subject_tree *t, struct subject_item *it);
+/* Where a subject belongs. Valid until the next insert or remove. */
+struct subject_gap {
+    struct subject_node *leaf; /* NULL in an empty tree */
+    uint32_t i;
+    struct subject_item *equal; /* the item that has the subject already, or NULL */
+};
+/* Needs no search if the subject is that of `near`, or belongs directly after it. `near` may be NULL. */
+struct subject_gap subject_tree_gap(const struct subject_tree *t, slice subject, struct subject_item *near);
+/* Adds an item whose subject is not there yet; its msgs count. Returns false on allocation failure. */
+bool subject_tree_insert(struct subject_tree *t, struct subject_gap, struct subject_item *it);
 /* Take it out; the caller frees it. */
 void subject_tree_remove(struct subject_tree *t, struct subject_item *it);
 /* Free all nodes; the items are the caller's. */

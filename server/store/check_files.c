@@ -150,7 +150,7 @@ static int add_name(void *ctx, const char *name, bool is_dir)
 {
     struct block_list *l = ctx;
     struct check *c = l->c;
-    static const char *const left[] = {".blk.tmp", ".new", ".key.tmp", ".key.new", ".idx", ".fss"};
+    static const char *const left[] = {".blk.tmp", ".new", ".key.tmp", ".key.new", ".idx"};
     for (size_t i = 0; i < sizeof left / sizeof left[0]; i++) {
         if (!is_dir && block_number(name, left[i]) > 0)
             check_add(c, in_file(FINDING_NOTE, name), "left over; it is not used");

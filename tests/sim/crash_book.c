@@ -344,3 +344,36 @@ bool crash_book_same(struct crash_book *b, struct store *s)
     }
     return b->report[0] == 0;
 }
+
+static void same_matches(struct crash_book *b, struct store *s, const char *filter, uint64_t from)
+{
+    const slice subject = slice_str(filter);
+    const struct store_filter f = {.subjects = &subject, .count = 1};
+    struct store_cursor counted = {0};
+    struct store_msg m;
+    uint64_t previous = 0, count = 0;
+    for (size_t i = 0; i < b->n.count; i++) {
+        uint64_t seq = b->n.msg[i].seq;
+        if (!naive_takes(&b->n, &b->n.msg[i], &filter, 1))
+            continue;
+        same(b, "next match", store_next(s, f, previous + 1, &m, NULL) == STORE_OK ? m.seq : 0, seq);
+        same(b, "previous match", store_prev(s, f, seq - 1, &m, NULL) == STORE_OK ? m.seq : 0, previous);
+        previous = seq;
+        count += seq >= from;
+    }
+    while (store_pending_piece(s, f, from, false, 100, &counted) == STORE_MORE) {
+    }
+    same(b, "matches", counted.count, count);
+}
+
+void crash_book_same_matches(struct crash_book *b, struct store *s)
+{
+    for (size_t i = 0; i < b->n.count; i += b->n.count / 3 + 1) {
+        const struct naive_msg *m = &b->n.msg[i];
+        const char *dot = strchr(m->subject, '.');
+        char wild[NAIVE_SUBJECT_MAX + 1];
+        snprintf(wild, sizeof wild, "*%s", dot != NULL ? dot : "");
+        same_matches(b, s, m->subject, m->seq);
+        same_matches(b, s, wild, m->seq);
+    }
+}

@@ -73,5 +73,7 @@ bool crash_book_same(struct crash_book *b, struct store *s);
 /* The message's data into `out` (data_len bytes). */
 void crash_data(const struct naive_msg *m, uint8_t *out);
 void crash_fail(struct crash_book *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Compares the searches and counts of a few filters with the model. */
+void crash_book_same_matches(struct crash_book *b, struct store *s);
 
 #endif

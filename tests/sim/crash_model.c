@@ -12,6 +12,10 @@ static void step(struct crash_world *m)
                                   : (int64_t)crash_below(m, 200) * (SECOND / 1000);
     TRACE(m, "step %llu: %s %s\n", (unsigned long long)m->step, a->name, t->name);
     a->run(t);
+    if (m->o->summaries && t->s != NULL && !t->failed && !sim_disk_is_off(m->disk) && crash_one_in(m, 4))
+        crash_maintain(t);
+    if (m->o->summaries && !sim_disk_is_off(m->disk) && crash_one_in(m, 8))
+        m->counts->summary_faults += summary_fault(&m->summary_faults, m->disk, m->sched);
     m->counts->ops++;
     const struct naive_store *n = &t->book.n;
     if (t->s != NULL && !t->failed && n->count > 0 && n->last - n->msg[0].seq > SPAN_MAX)
@@ -65,6 +69,7 @@ bool crash_model_run(const struct crash_model_options *o, struct crash_model_cou
         snprintf(report, cap, "step %llu: %s", (unsigned long long)m.step - 1, what);
     else if (cap > 0)
         report[0] = 0;
+    summary_faults_free(&m.summary_faults);
     sim_disk_free(m.disk);
     sched_free(m.sched);
     return what[0] == 0;

@@ -15,11 +15,12 @@ struct crash_model_options {
     uint64_t seed;
     uint64_t ops;
     bool faults;
-    FILE *trace; /* NULL: none; else each operation, and what it did to the disk */
+    bool summaries; /* every sealed block gets one, and they are lost, outdated and damaged */
+    FILE *trace;    /* NULL: none; else each operation, and what it did to the disk */
 };
 
 struct crash_model_counts {
-    uint64_t ops, cuts, cuts_in_recovery, kills, failures, judged;
+    uint64_t ops, cuts, cuts_in_recovery, kills, failures, judged, summary_faults;
 };
 
 /* true when nothing was wrong; else `report` says what, and at which step. Counts are added to. */

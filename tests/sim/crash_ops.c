@@ -250,7 +250,7 @@ static void do_sync(struct crash_stream *t)
         t->book.synced = op;
 }
 
-static void do_maintain(struct crash_stream *t)
+void crash_maintain(struct crash_stream *t)
 {
     crash_book_begin(&t->book);
     answer(t, "maintain", store_maintain(t->s, t->m->now), STORE_OK);
@@ -417,7 +417,7 @@ static const struct crash_action actions[] = {
     {"expire", do_expire, 8},
     {"commit", do_commit, 120},
     {"sync", do_sync, 8},
-    {"maintain", do_maintain, 30},
+    {"maintain", crash_maintain, 30},
     {"storage", do_storage, 90},
     {"consumer", do_consumer, 20},
     {"reopen", do_reopen, 5},

@@ -316,26 +316,32 @@ void crash_judge(struct crash_stream *t, bool power)
 {
     bool weak = power && t->o.sync != STORE_SYNC_ALWAYS;
     struct crash_book *b = &t->book;
-    uint64_t kill_in = t->m->kill_in;
+    uint64_t kill_in = t->m->kill_in, cut_in = sim_disk_cut_at(t->m->disk, 0);
     t->m->kill_in = 0; /* not while it is looked at */
     /* A group of records is one write, of which any part may have reached the disk. */
     crash_book_judge(b, t->s, weak ? b->synced : b->acked, !weak && !t->hole, weak);
     if (power || t->o.sync == STORE_SYNC_ALWAYS)
         b->synced = b->op;
+    if (t->m->o->summaries)
+        crash_book_same_matches(b, t->s);
     check_meta(t);
     check_reported(t);
     t->failed = t->destroying = t->hole = false;
     t->m->kill_in = kill_in;
+    sim_disk_cut_at(t->m->disk, cut_in);
     t->m->counts->judged++;
 }
 
 /* The store is what the book says; looking does not get it killed. */
 void crash_look(struct crash_stream *t)
 {
-    uint64_t kill_in = t->m->kill_in;
+    uint64_t kill_in = t->m->kill_in, cut_in = sim_disk_cut_at(t->m->disk, 0);
     t->m->kill_in = 0;
+    if (t->m->o->summaries)
+        crash_book_same_matches(&t->book, t->s);
     crash_book_same(&t->book, t->s);
     t->m->kill_in = kill_in;
+    sim_disk_cut_at(t->m->disk, cut_in);
 }
 
 /* After a power cut or a kill: up again, possibly through further cuts and failures. */
@@ -474,6 +480,7 @@ static void make_stream(struct crash_world *m, size_t i)
         .block_size = 300 + crash_below(m, 3000),
         .compress = crash_one_in(m, 2),
         .sync = crash_one_in(m, 4) ? (enum store_sync)crash_below(m, 3) : STORE_SYNC_ALWAYS,
+        .summary_min = m->o->summaries ? 1 : 0,
         .track_subjects = true};
     t->o.hooks.ready = t->o.block_size % 2 == 0 ? on_ready : NULL;
     if (crash_one_in(m, 3))

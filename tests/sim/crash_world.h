@@ -12,6 +12,7 @@
 #include "sim/crash_book.h"
 #include "sim/crash_model.h"
 #include "sim/sim_disk.h"
+#include "sim/summary_faults.h"
 #include "store/consumer_store.h"
 #include "store/file_store.h"
 #include "store/files.h"
@@ -51,6 +52,7 @@ struct crash_world {
     struct store_host host;
     struct crash_stream stream[STREAMS_MAX];
     size_t streams;
+    struct summary_faults summary_faults;
     bool faulty;      /* rules are at work */
     bool cut;         /* the power has gone, as opposed to the process only */
     uint64_t kill_in; /* calls until the process is killed; 0: never */
@@ -58,6 +60,9 @@ struct crash_world {
     uint64_t id, step;
     char *report;
 };
+
+/* crash_ops.c */
+void crash_maintain(struct crash_stream *t);
 
 /* Below n, which is not 0. */
 uint64_t crash_below(struct crash_world *m, uint64_t n);

@@ -21,6 +21,7 @@
 struct rot_model_options {
     uint64_t seed;
     uint64_t rounds; /* of work, damage and a look */
+    bool summaries;  /* every sealed block gets one */
     FILE *trace;     /* NULL: none */
 };
 

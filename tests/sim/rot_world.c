@@ -220,6 +220,7 @@ static void make_stream(struct rot_world *m, size_t i)
                                        .meta = SLICE_LIT("{\"name\":\"S\"}"),
                                        .hooks = {.ctx = t, .lost = on_lost, .log = on_log},
                                        .block_size = 300 + rot_below(m, 3000),
+                                       .summary_min = m->o->summaries ? 1 : 0,
                                        .compress = rot_one_in(m, 2),
                                        .track_subjects = true};
     if (rot_one_in(m, 3))

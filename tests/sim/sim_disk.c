@@ -624,9 +624,11 @@ void sim_disk_crash(struct sim_disk *d)
     sim_tree_crash(&d->tree, d->rng);
 }
 
-void sim_disk_cut_at(struct sim_disk *d, uint64_t n)
+uint64_t sim_disk_cut_at(struct sim_disk *d, uint64_t n)
 {
+    uint64_t before = d->cut_in;
     d->cut_in = n;
+    return before;
 }
 
 void sim_disk_kill(struct sim_disk *d)

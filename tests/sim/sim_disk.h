@@ -99,8 +99,8 @@ void sim_disk_on_call(struct sim_disk *d,
 /* Cut the power now. */
 void sim_disk_crash(struct sim_disk *d);
 /* Cut it in the n-th changing call from now (1: the next), before or after that call took effect; 0: never.
- */
-void sim_disk_cut_at(struct sim_disk *d, uint64_t n);
+ * Returns what was left of the previous setting. */
+uint64_t sim_disk_cut_at(struct sim_disk *d, uint64_t n);
 /* The process is gone; the machine lives. */
 void sim_disk_kill(struct sim_disk *d);
 bool sim_disk_is_off(const struct sim_disk *d);

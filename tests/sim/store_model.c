@@ -871,6 +871,7 @@ static void start(struct model *m)
                                     .compress = one_in(m, 2),
                                     .sync = (enum store_sync)below(m, 3),
                                     .track_subjects = track};
+    m->file.summary_min = m->file.block_size % 4 != 0 ? 1 : 0;
     if (one_in(m, 3))
         m->file.keys = (struct store_keys){.key = SLICE_LIT("secret"),
                                            .cipher = one_in(m, 2) ? STORE_CIPHER_AES : STORE_CIPHER_CHACHA,

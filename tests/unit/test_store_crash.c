@@ -29,7 +29,7 @@ static void seeds_to_run(unsigned long long *first, unsigned long long *last)
         *last = *first;
 }
 
-static void run_seeds(bool faults)
+static void run_seeds(bool faults, bool summaries)
 {
     unsigned long long first, last;
     struct crash_model_counts c = {0};
@@ -39,10 +39,11 @@ static void run_seeds(bool faults)
         char report[512];
         struct crash_model_options o = {.seed = seed,
                                         .ops = from_env("CRASH_OPS", OPS_DEFAULT),
-                                        .faults = faults,
+                                        .faults = faults && (!summaries || seed % 2 == 0),
+                                        .summaries = summaries,
                                         .trace = getenv("TRACE") != NULL ? stderr : NULL};
         if (!crash_model_run(&o, &c, report, sizeof report)) {
-            printf("seed %llu%s: %s\n", seed, faults ? " with faults" : "", report);
+            printf("seed %llu%s: %s\n", seed, o.faults ? " with faults" : "", report);
             failed++;
         }
         if (failed >= 40)
@@ -55,17 +56,23 @@ static void run_seeds(bool faults)
            (unsigned long long)failed);
     CU_ASSERT_EQUAL(failed, 0);
     CU_ASSERT(c.judged > 0);
+    CU_ASSERT(c.summary_faults > last - first || !summaries || first == last);
     CU_ASSERT(c.cuts > 0 || first == last); /* a single seed may draw no power cut */
 }
 
 static void test_power_cuts(void)
 {
-    run_seeds(false);
+    run_seeds(false, false);
 }
 
 static void test_failing_calls(void)
 {
-    run_seeds(true);
+    run_seeds(true, false);
+}
+
+static void test_bad_summaries(void)
+{
+    run_seeds(true, true);
 }
 
 /* Histories that once lost or revived a message. */
@@ -109,6 +116,7 @@ static void test_bit_rot(void)
         char report[512];
         struct rot_model_options o = {.seed = seed,
                                       .rounds = from_env("ROT_ROUNDS", ROT_ROUNDS),
+                                      .summaries = seed % 4 >= 2,
                                       .trace = getenv("TRACE") != NULL ? stderr : NULL};
         if (!rot_model_run(&o, &c, report, sizeof report)) {
             printf("seed %llu with bit rot: %s\n", seed, report);
@@ -124,7 +132,7 @@ static void test_bit_rot(void)
     CU_ASSERT((c.flips > 0 && c.judged > 0) || first == last); /* a single seed may flip no bit */
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts), UNIT_TEST(test_failing_calls),
-                                         UNIT_TEST(test_former_failures), UNIT_TEST(test_former_bit_rot),
-                                         UNIT_TEST(test_bit_rot)};
+static const struct unit_test tests[] = {UNIT_TEST(test_power_cuts),     UNIT_TEST(test_failing_calls),
+                                         UNIT_TEST(test_bad_summaries),  UNIT_TEST(test_former_failures),
+                                         UNIT_TEST(test_former_bit_rot), UNIT_TEST(test_bit_rot)};
 UNIT_MAIN("store crash", tests)

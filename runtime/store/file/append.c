@@ -1,5 +1,5 @@
 /* New records: messages, skips, tombstones. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/msg_ttl.h"
 
@@ -106,7 +106,10 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
+        bool keeps_messages = b->msgs > 0;
         b = last_block(fs);
+        if (keeps_messages)
+            draft_begin(b);
     }
     if (fs->encrypted && (b->msgs > 0 || b->raw > fs->block_size / 2)) /* A purge needs one, too. */
         upkeep_prepare_key(fs);
@@ -228,6 +231,21 @@ static enum store_rc check_append(struct file_store *fs, const struct store_appe
     return size > STORE_RECORD_MAX || a->subject.len > STORE_SUBJECT_MAX ? STORE_TOO_LARGE : STORE_OK;
 }
 
+/* Enters the message that is being appended into the block's windows and draft. */
+static void describe_message(struct block *b, const struct store_append *a, uint64_t seq, uint32_t size)
+{
+    const struct record r = {
+        .kind = RECORD_MESSAGE, .size = size, .seq = seq, .ts = a->ts, .subject = a->subject};
+    const struct summary_notes notes = {.has_ttl = a->ttl_s != 0,
+                                        .has_schedule = b->fs->allow_schedules && a->hdr.len > 0 &&
+                                                        msg_has_schedule(a->hdr),
+                                        .expires = a->ttl_s > 0 ? msg_expires(a->ts, a->ttl_s) : 0};
+    b->ttls += notes.has_ttl;
+    b->schedules += notes.has_schedule;
+    places_note(b, seq, b->raw,
+                b->draft != NULL ? draft_add(b, &r, notes) : signature_of_subject(a->subject));
+}
+
 enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t now, uint64_t *out)
 {
     (void)now;
@@ -243,13 +261,9 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     if (rc != STORE_OK)
         return rc;
     record_encode_message(tail_of(b), &b->hash, seq, a->ts, a->subject, a->hdr, a->data);
-    places_note(b, seq, b->raw, a->subject);
+    describe_message(b, a, seq, (uint32_t)size);
     grown_by(b, (size_t)size, seq);
     count_message(fs, b, seq, a->ts, size);
-    if (a->ttl_s != 0)
-        b->ttls++;
-    if (fs->allow_schedules && a->hdr.len > 0)
-        b->schedules += msg_has_schedule(a->hdr);
     image_grown(fs->host.cache, b->image);
     fs_changed(fs);
     *out = seq;
@@ -279,6 +293,10 @@ static enum store_rc append_mark(struct file_store *fs, enum record_kind kind, u
     if (kind == RECORD_TOMBSTONE && is_floor_time(ts))
         ts = FLOOR_TIME + (int64_t)(*out)->raw;
     record_encode_mark(tail_of(*out), &(*out)->hash, kind, seq, ts);
+    if ((*out)->draft != NULL) {
+        const struct record r = {.kind = kind, .size = RECORD_MIN, .seq = seq, .ts = ts};
+        (void)draft_add(*out, &r, (struct summary_notes){.is_floor = record_is_floor(&r)});
+    }
     grown_by(*out, RECORD_MIN, seq);
     fs_changed(fs);
     return STORE_OK;

@@ -1,5 +1,5 @@
 /* The row of blocks. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -21,6 +21,8 @@ void block_free(struct block *b)
     if (b->image != NULL)
         image_free(b->fs->host.cache, b->image);
     places_forget(b);
+    block_close_summary(b);
+    draft_drop(b);
     if (b->file != NULL)
         storage_file_release(b->file);
     seqset_free(&b->deleted);

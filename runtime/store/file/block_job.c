@@ -158,6 +158,14 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
                                   .key = fs->encrypted && !b->plain_file ? &j->key : NULL};
     if (ops->kind == BLOCK_JOB_COMPRESS)
         block_job_open_staged(j);
+    if (ops->prepare != NULL)
+        ops->prepare(j);
+    if (fs->loop == NULL) {
+        work(j);
+        j->state = BLOCK_JOB_FINISHED;
+        fs->jobs[ops->kind] = j;
+        return block_job_continue(fs, ops->kind);
+    }
     struct block_job **end = queue_of(j);
     while (*end != NULL)
         end = &(*end)->next;

@@ -26,6 +26,8 @@ enum block_job_state {
 struct block_job_ops {
     enum block_job_kind kind;
     size_t size; /* of the struct that begins with a struct block_job */
+    /* Optional. Fills in the kind's own fields before the job is queued. */
+    void (*prepare)(struct block_job *);
     /* [job] Its result becomes `rc`. */
     enum store_rc (*work)(struct block_job *);
     /* Optional. Called after `work` has succeeded for an unchanged block. Returns true to run `work` again.
@@ -66,7 +68,8 @@ bool block_jobs_possible(const struct file_store *);
  * ends while garbage piles up, because the writers then have to wait. Visits every block. */
 bool block_jobs_take_all(const struct file_store *);
 /* Queues a job for a block whose bytes are all in its file. The store must have no other job of this kind.
- * When the job has finished, the store reports a backlog and calls hooks.ready. */
+ * When the job has finished, the store reports a backlog and calls hooks.ready. A store without a loop
+ * runs `work` and `apply` in this call. */
 enum store_rc block_job_start(struct block *, const struct block_job_ops *);
 /* [job] Reads the plain content and sets learned.raw. Returns STORE_CORRUPT unless all records are intact. */
 enum store_rc block_job_read(struct block_job *, struct byte_buf *plain);

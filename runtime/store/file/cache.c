@@ -59,7 +59,7 @@ void store_cache_free(struct store_cache *c)
 
 size_t store_cache_memory(const struct store_cache *c)
 {
-    return c->rings[0].used + c->rings[1].used + (c->spare != NULL ? c->spare->cap : 0);
+    return c->rings[0].used + c->rings[1].used + c->draft_bytes + (c->spare != NULL ? c->spare->cap : 0);
 }
 
 static size_t whole_pages(size_t cap)
@@ -214,6 +214,8 @@ void image_free(struct store_cache *c, struct image *m)
     struct block *b = m->block;
     if (b->image == m)
         b->image = NULL;
+    else if (m->selection.key.len > 0)
+        table_drop(&b->selections, &m->selection);
     else if (m->is_window && b->places.place[m->place].window == m)
         b->places.place[m->place].window = NULL;
     free(m);
@@ -278,7 +280,8 @@ static void trim(struct store_cache *c, const struct image *keep)
     /* All threads that read sequentially share a quarter of the pool. */
     size_t most = c->pool != NULL && budget > c->pool->budget / 4 * 3 ? budget - c->pool->budget / 4 * 3 : 0;
     trim_ring(c, passing, most > c->budget / 4 ? most : c->budget / 4, keep);
-    trim_ring(c, lasting, budget > passing->used ? budget - passing->used : 0, keep);
+    size_t taken = passing->used + c->draft_bytes;
+    trim_ring(c, lasting, budget > taken ? budget - taken : 0, keep);
 }
 
 void image_grown(struct store_cache *c, struct image *m)

@@ -1,5 +1,6 @@
 /* Between the store and the storage: one job at a time, a run of bytes of one block each. */
 #include "store/file/block_job.h"
+#include "store/file/summaries.h"
 
 #include "base/container_of.h"
 #include "store/file/doubt.h"
@@ -79,8 +80,7 @@ static void free_names(char **names, size_t count)
     free(names);
 }
 
-/* A block that takes no more appends and is all on disk gives back its file and what was reserved for it. */
-static void settle_block(struct block *b)
+void block_close_file(struct block *b)
 {
     if (is_last(b) || b->file == NULL || b->durable < b->raw)
         return;
@@ -88,6 +88,7 @@ static void settle_block(struct block *b)
         storage_file_truncate(b->file, b->raw); /* a failure costs a little space, nothing else */
     storage_file_release(b->file);
     b->file = NULL;
+    b->reserved = 0; /* Another truncation would change the mtime that the summary names. */
     if (!b->compressed)
         b->disk = b->raw;
 }
@@ -179,6 +180,17 @@ void fs_undo(struct file_store *fs, enum store_rc rc)
     fs_start_again(fs, rc);
 }
 
+/* The first write of a block follows the last one of its predecessor, whose draft should not wait for a
+ * timer. */
+static void summarize_predecessor(struct file_store *fs, const struct block *b)
+{
+    size_t i = fs->block_count;
+    while (i > 0 && fs->blocks[i - 1]->index >= b->index)
+        i--;
+    if (i > 0 && block_request_summary(fs->blocks[i - 1]) && fs->hooks.ready != NULL && !fs->quiet)
+        fs->hooks.ready(fs->hooks.ctx);
+}
+
 /* The job is over. true: the next one is wanted. */
 static bool take_result(struct file_store *fs, int rc)
 {
@@ -187,6 +199,7 @@ static bool take_result(struct file_store *fs, int rc)
     struct block *b = c->block;
     uint64_t end = c->end, mark = c->mark, last_seq = c->last_seq;
     bool grew = job->write_count > 0 && c->write.len > 0;
+    bool is_first_write = grew && c->write.at == 0;
     bool wrote = job->write_count > 0, synced = job->sync, journaled = job->journaled, safe = job->safe;
     uint32_t named = job->new_names != NULL ? c->named : 0; /* younger names are not safe yet */
     bool has_edits = job->edits.count > 0, voided = job->voids != 0, unlinks = c->unlink_count > 0;
@@ -225,7 +238,9 @@ static bool take_result(struct file_store *fs, int rc)
     }
     if (grew && !is_last(b) && b->durable == b->raw && block_jobs_possible(fs))
         fs_may_need_care(b); /* A job can read it now. */
-    settle_block(b);
+    block_close_file(b);
+    if (is_first_write)
+        summarize_predecessor(fs, b);
     image_settled(fs->host.cache, b);
     free_if_retired(fs, b);
     if (mark > 0)

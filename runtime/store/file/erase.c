@@ -7,10 +7,11 @@
  *   1. The block is synced, before the tombstone is written. So a failure here leaves the message.
  *   2. A void entry keeps the journal from writing the message again.
  *   3. The tombstone is committed. With a sync interval all blocks are synced then.
- *   4. The owner overwrites the record, and the block is synced again.
+ *   4. The owner unlinks the block's summary and overwrites the record. The block and its directory are
+ * synced.
  *
  * A compressed or damaged block is rewritten whole, and the owner waits for that. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #define ERASE_COST (16u << 10) /* counts toward the store's backlog, which bounds the queue */
 
@@ -59,6 +60,11 @@ static enum store_rc overwrite(struct erase *e)
 {
     char path[DISK_PATH_MAX];
     struct block *b = e->block;
+    enum store_rc removed = block_remove_summary(b);
+    if (removed != STORE_OK)
+        return removed;
+    draft_drop(b);
+    b->new_name |= b->raw >= b->fs->summary_min; /* This or an earlier unlink has to become durable. */
     block_path(b, ".blk", path);
     b->needs_sync = true;
     e->state = ERASE_OVERWRITTEN;

@@ -53,6 +53,8 @@ void fs_status(struct store *s, struct store_status *st)
     size_t left = block_job_is_pending(fs, BLOCK_JOB_COMPACT)    ? 0
                   : block_job_is_pending(fs, BLOCK_JOB_COMPRESS) ? fs->compact_left
                                                                  : fs->maintain_left;
+    if (!block_job_is_pending(fs, BLOCK_JOB_SUMMARY))
+        left += fs->summaries_left + (fs->jobs[BLOCK_JOB_SUMMARY] != NULL);
     st->backlog = left > 0 && st->failure == STORE_OK;
     if (st->failure == STORE_OK && fs->unadmitted > 0)
         st->failure = STORE_NO_SPACE;

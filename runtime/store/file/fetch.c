@@ -5,6 +5,7 @@
  * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
  * why. */
 #include "store/file/block_job.h"
+#include "store/file/summaries.h"
 
 #include "base/env.h"
 
@@ -18,6 +19,7 @@ struct fetch {
     bool encrypted;
     enum store_rc rc;
     struct byte_buf bytes;
+    struct summary_query *query; /* if set, nothing below is used */
     /* Some windows: */
     size_t place;
     size_t count; /* 0: the whole block */
@@ -49,7 +51,9 @@ static void work(void *ctx)
     struct fetch *f = ctx;
     if (f->path == NULL) /* of fetch_yield */
         return;
-    if (f->count > 0)
+    if (f->query != NULL)
+        f->rc = summary_query_run(f->query);
+    else if (f->count > 0)
         f->rc = part_read(f->disk, f->path, f->encrypted ? &f->key : NULL, &f->part, false, &f->bytes);
     else
         f->rc = read_block(f);
@@ -60,6 +64,7 @@ static void work(void *ctx)
 static void fetch_free(struct fetch *f)
 {
     free(f->path);
+    summary_query_free(f->query);
     free(f->file.piece);
     places_forget(&f->learned);
     buf_free(&f->bytes);
@@ -92,7 +97,7 @@ static enum store_rc take_block(struct fetch *f, struct block *b)
         for (size_t i = 0; tail != NULL && i < tail->count; i++) {
             struct record r;
             if (record_peek(image_record(tail, i), tail->len - tail->offsets[i], &r) == RECORD_GOOD)
-                places_note(b, r.seq, tail->base + tail->offsets[i], r.subject);
+                places_note(b, r.seq, tail->base + tail->offsets[i], signature_of_subject(r.subject));
         }
     }
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);
@@ -109,7 +114,10 @@ static void done(void *ctx)
             at = &(*at)->next;
         *at = f->next;
         struct block *b = f->block;
-        if (b != NULL && f->rc == STORE_OK)
+        if (b != NULL && f->query != NULL) /* Without its summary, a job can still read the block. */
+            f->rc = summary_query_apply(f->query, b, f->rc) == STORE_OK || !block_has_summary(b) ? STORE_OK
+                                                                                                 : STORE_IO;
+        else if (b != NULL && f->rc == STORE_OK)
             f->rc = f->count > 0 ? windows_adopt(b, f->place, f->part.plain, buf_view(&f->bytes))
                                  : take_block(f, b);
         if (b != NULL && f->rc != STORE_OK && f->rc != STORE_EOF)
@@ -197,7 +205,7 @@ bool fetch_block(struct block *b, bool image)
     if (!can_fetch(b) || (image && is_last(b)))
         return false;
     for (const struct fetch *f = b->fs->fetches; f != NULL; f = f->next) {
-        if (f->block == b && f->count == 0)
+        if (f->block == b && f->count == 0 && f->query == NULL)
             return true;
     }
     struct fetch *f = fetch_new(b);
@@ -207,6 +215,26 @@ bool fetch_block(struct block *b, bool image)
     f->learned.hash = b->hash;
     f->file = (struct block_file){
         .disk = f->disk, .path = f->path, .limit = file_end(b), .key = f->encrypted ? &f->key : NULL};
+    return fetch_send(b->fs, f);
+}
+
+bool fetch_has_query(const struct block *b, slice key)
+{
+    const struct fetch *f = b->fs->fetches;
+    while (f != NULL && (f->block != b || f->query == NULL || !slice_eq(summary_query_key(f->query), key)))
+        f = f->next;
+    return f != NULL;
+}
+
+bool fetch_query(struct block *b, struct summary_query *query)
+{
+    struct fetch *f = fetch_new(b);
+    if (f == NULL) {
+        summary_query_free(query);
+        return false;
+    }
+    f->query = query;
+    f->rc = STORE_CLOSED; /* A job that never runs says nothing against the summary. */
     return fetch_send(b->fs, f);
 }
 

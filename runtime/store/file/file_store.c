@@ -1,5 +1,6 @@
 /* The file store as a whole: opened, closed, destroyed. */
 #include "store/file/block_job.h"
+#include "store/file/summaries.h"
 
 #include "store/meta_file.h"
 
@@ -7,7 +8,8 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#define INDEX_LONG (512u << 10)
+#define INDEX_LONG  (512u << 10)
+#define SUMMARY_MIN (64u << 10) /* A smaller block is read as quickly as a summary. */
 
 static void fs_state(struct store *s, struct store_state *st)
 {
@@ -137,6 +139,7 @@ void fs_free_state(struct file_store *fs)
     free(fs->blocks);
     free(fs->unlinks);
     free(fs->cuts);
+    seqset_free(&fs->summary_files);
     free(fs->lost.ranges);
     free(fs->inventory.listed.items);
     seqset_free(&fs->repair.unbounded);
@@ -335,6 +338,7 @@ void file_store_move(struct store *s, const struct store_host *host, const struc
         struct block *b = fs->blocks[i];
         if (b->image != NULL)
             image_free(fs->host.cache, b->image);
+        block_forget_selections(b);
         for (size_t k = 0; k < b->places.count; k++) {
             if (b->places.place[k].window != NULL)
                 image_free(fs->host.cache, b->places.place[k].window);
@@ -412,6 +416,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     fs->limits = o->limits;
     fs->hooks = o->hooks;
     fs->block_size = o->block_size;
+    fs->summary_min = o->summary_min > 0 ? o->summary_min : SUMMARY_MIN;
     fs->sync = o->sync;
     fs->sync_interval = o->sync_interval_ns;
     fs->compress = o->compress;

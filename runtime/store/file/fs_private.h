@@ -23,7 +23,7 @@
  *   repair_insert.c  stores a peer's messages         doubt.c       markers of failed fsyncs
  *   scrub.c          the background check of blocks   unreadable.c  blocks with bad sectors
  *   tail.c           the last message after a start   absence.c     whether "not found" is durable
- *   upkeep.c         fsyncs that run beside the appends
+ *   upkeep.c         fsyncs that run beside the appends    summaries.h  what each sealed block holds
  *   save_meta.c      a new meta.inf beside the appends   span.c  the sequences that blocks span
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
@@ -45,6 +45,7 @@
 #include "store/format/seqset.h"
 #include "base/due_heap.h"
 #include "base/sync_exemption.h"
+#include "base/table.h"
 #include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
@@ -57,7 +58,7 @@ struct file_store;
 struct block;
 struct block_job;
 
-enum block_job_kind { BLOCK_JOB_COMPACT, BLOCK_JOB_COMPRESS, BLOCK_JOB_KINDS }; /* block_job.h */
+enum block_job_kind { BLOCK_JOB_COMPACT, BLOCK_JOB_COMPRESS, BLOCK_JOB_SUMMARY, BLOCK_JOB_KINDS };
 
 /* A floor is a tombstone that also removes every earlier sequence (tombstones.c). Its timestamp is FLOOR_TIME
  * plus its offset in the block, a time in the year 1754. The offset makes two floors differ: index.db knows
@@ -94,6 +95,7 @@ struct image {
     size_t offset_cap;
     uint64_t first_seq; /* of offsets[0]; a look-up need not touch that record */
     struct block *block;
+    struct table_item selection; /* has a key if the image is a selection (summary_query.c) */
     bool is_window;
     size_t place;   /* of a window: which one, */
     uint64_t since; /* and the sequences that it answers for */
@@ -120,6 +122,7 @@ struct store_cache {
     unsigned spared;               /* ... when `spare` came */
     struct store_ring rings[2];    /* by `lasting`; the first gets a quarter of the budget at most */
     struct image_buf *spare;
+    size_t draft_bytes;                      /* summary_build.c */
     struct block_job *jobs[BLOCK_JOB_KINDS]; /* queues of its stores' jobs; only the first may be running */
 };
 
@@ -166,11 +169,10 @@ static inline uint64_t image_until(const struct image *m)
 /* ---- blocks ---- */
 
 /* A Bloom filter over the tokens of subjects and their positions (signature.c). A filter can match a subject
- * only if the subject's signature has all bits of the filter's. */
+ * only if the subject's signature has all bits of the filter's. Only blocks without a summary have them. */
 struct signature {
     uint64_t bits[2];
 };
-#define SIGNATURE_ANY ((struct signature){{UINT64_MAX, UINT64_MAX}})
 struct signature signature_of_subject(slice subject);
 struct signature signature_of_filter(slice filter);
 static inline bool signature_has(const struct signature *s, const struct signature *part)
@@ -180,10 +182,9 @@ static inline bool signature_has(const struct signature *s, const struct signatu
 
 /* Where reading a block can begin: at some of its message records. */
 struct place {
-    struct image *window;      /* from here to the next place, when it is in memory */
-    uint32_t seq;              /* above places.first */
-    uint32_t at;               /* in the plain content */
-    struct signature subjects; /* of the messages from here to the next place */
+    struct image *window; /* from here to the next place, when it is in memory */
+    uint32_t seq;         /* above places.first */
+    uint32_t at;          /* in the plain content */
 };
 struct places {
     struct place *place;
@@ -193,7 +194,8 @@ struct places {
     uint64_t end;     /* of the plain content when that was learned */
     unsigned records; /* from the last one on */
     bool known;
-    struct signature subjects;    /* of all places */
+    struct byte_buf signatures;   /* of the messages of each window; empty: any window may match */
+    struct signature subjects;    /* the union of those */
     struct envelope_piece *piece; /* of a compressed block: where its pieces lie; NULL: not known */
     size_t piece_count;
 };
@@ -236,6 +238,11 @@ struct block {
     struct hash_key hash;
     struct image *image;
     struct places places;
+    struct summary *summary; /* its head, once that is validated (summaries.h) */
+    struct draft *draft;
+    struct table selections;
+    uint32_t ends_page;        /* of the summary: where fs_learn_ends continues */
+    bool summary_failed;       /* it could not be written or removed; maintenance tries again in minutes */
     struct storage_file *file; /* while it is written */
     uint64_t handed;           /* plain bytes handed to the storage */
     uint64_t durable;          /* plain bytes known to be on disk as far as the sync mode promises */
@@ -366,6 +373,9 @@ struct file_store {
     bool may_ask;
     struct block_job *jobs[BLOCK_JOB_KINDS]; /* each for one block, or NULL */
     struct seqmap handed_up;                 /* expired messages that the owner was told of -> b: when */
+    struct seqset summary_files;             /* the numbers of the blocks for which one may exist */
+    uint64_t summary_min;
+    size_t summaries_left; /* blocks whose summaries maintenance looks at without delay */
     struct lost_list lost;
     struct limit_work limit_work;
     uint64_t listed_through;  /* how far the pass that fills the subjects' lists has come; UINT64_MAX: it has
@@ -506,6 +516,9 @@ enum store_rc block_learn(struct block *);
 enum store_rc block_message(struct block *, uint64_t seq, struct store_msg *);
 
 /* places.c */
+/* Returns false on allocation failure, or if the sequence is too far from the first. */
+bool places_add(struct places *, uint64_t seq, uint64_t at);
+void places_drop_signatures(struct places *);
 uint64_t place_seq(const struct places *, size_t i);
 /* The place behind which the sequence must lie; the first one for all before it. */
 size_t place_of(const struct places *, uint64_t seq);
@@ -523,6 +536,8 @@ struct file_part block_file_part(const struct block *, uint64_t at, uint64_t end
 /* Its plain form. The key may be NULL. `cached`: STORE_AGAIN when the disk would have to be asked. */
 enum store_rc part_read(struct disk *, const char *path, const struct crypt_key *, const struct file_part *,
                         bool cached, struct byte_buf *out);
+/* Reads from an open file in the same way. Returns STORE_CORRUPT if the file is too short. */
+enum store_rc part_read_exactly(struct disk_file *, bool cached, uint64_t at, uint8_t *to, size_t len);
 
 /* window.c */
 /* What a window covers: bytes, and the sequences that it answers for. */
@@ -540,12 +555,14 @@ enum store_rc windows_adopt(struct block *, size_t i, uint64_t from, slice bytes
 /* A part of the block that answers for the sequence (image_since, image_until), which may be all of it. To go
  * on, ask for what lies behind or before that. */
 enum store_rc block_part(struct block *, uint64_t seq, struct image **);
+/* Returns true if that part is in memory. */
+bool block_has_part(const struct block *, uint64_t seq);
 /* Finds the places in the block's whole content, whose checksums were verified. */
 void places_learn(struct block *, slice plain);
 /* The same for content as it was read. If a record is damaged, no place can be ruled out by its subjects. */
 void places_learn_unverified(struct block *, struct byte_buf *plain);
 /* A message record was put at the end of the block. */
-void places_note(struct block *, uint64_t seq, uint64_t at, slice subject);
+void places_note(struct block *, uint64_t seq, uint64_t at, struct signature subject);
 void tombstones_learn(struct block *, slice plain);
 void places_forget(struct block *); /* with the windows */
 
@@ -756,8 +773,8 @@ enum store_rc fs_encode_state(struct store *, uint64_t failed, uint8_t **buf, si
 enum store_rc fs_exact_first(struct file_store *, slice subject, struct subject_entry *);
 enum store_rc fs_exact_last(struct file_store *, slice subject, struct subject_entry *);
 
-/* The first and last messages of subjects in the block become known, where only index.db has told of them. */
-enum store_rc fs_learn_ends(struct file_store *, struct block *); /* NULL: none */
+/* Takes a step to make exact the ends of subjects for which index.db has named only this block. */
+enum store_rc fs_learn_ends(struct file_store *, struct block *);
 /* Those of the filter's last messages that are known as bounds, at or above `from`: when they are many. */
 enum store_rc fs_settle_lasts(struct file_store *, struct store_filter, uint64_t from);
 
@@ -771,6 +788,8 @@ static inline bool fs_names_by_journal(const struct file_store *fs)
 }
 /* Returns how many of the oldest blocks one job may unlink without holding up its group commit. */
 size_t fs_unlink_batch(const struct file_store *);
+/* Closes the file of a sealed block that is written, and returns its reserved space. */
+void block_close_file(struct block *);
 /* Frees a block that has left the list. The commits write its remaining records first, because those may
  * record removals, and because a crash must leave no gap. */
 void fs_retire_block(struct block *);
@@ -925,11 +944,12 @@ struct block_numbers {
     uint32_t *numbers; /* rising; malloc'ed */
     size_t count;
 };
+bool block_numbers_have(const struct block_numbers *, uint32_t number);
 uint32_t fs_block_number(const char *name, const char *suffix);
 enum store_rc fs_list_blocks(struct file_store *, struct block_numbers *);
 enum store_rc fs_recover(struct file_store *, int64_t now);
 enum store_rc fs_reload(struct file_store *);
-enum store_rc fs_rebuild(struct file_store *, const struct block_numbers *);
+enum store_rc fs_rebuild(struct file_store *, const struct block_numbers *, bool use_summaries);
 enum store_rc fs_add_unlisted(struct file_store *, const struct block_numbers *);
 /* *fits: the state was taken from index.db. Otherwise *prior is what it said of the last sequence. */
 enum store_rc fs_read_index(struct file_store *, uint32_t highest, struct store_state *prior, bool *fits);

@@ -241,7 +241,8 @@ static struct block *block_by_number(const struct file_store *fs, uint64_t numbe
 
 /* A subject lies somewhere between the first of its first block and the last of its last one. One without
  * messages is none. */
-static enum index_fault put_bounds(struct file_store *fs, const struct index_subject *s)
+static enum index_fault put_bounds(struct file_store *fs, struct subject_loader *loader,
+                                   const struct index_subject *s)
 {
     if (s->msgs == 0)
         return INDEX_SUBJECT_LEN;
@@ -258,18 +259,20 @@ static enum index_fault put_bounds(struct file_store *fs, const struct index_sub
     }
     if (s->subject.len > STORE_SUBJECT_MAX || e.first > e.last)
         return INDEX_SUBJECT_LEN;
-    return subject_index_put(fs->subjects, s->subject, &e) ? INDEX_GOOD : INDEX_NO_MEMORY;
+    return subject_loader_add(loader, s->subject, &e) ? INDEX_GOOD : INDEX_NO_MEMORY;
 }
 
 static enum index_fault read_subjects(struct file_store *fs, struct index_reader *r, uint64_t count, bool put)
 {
     enum index_fault f = INDEX_GOOD;
+    struct subject_loader loader = {.index = fs->subjects};
     for (uint64_t i = 0; f == INDEX_GOOD && i < count; i++) {
         struct index_subject s;
         f = index_get_subject(r, &s);
         if (f == INDEX_GOOD && put && s.subject.len > 0 && fs->subjects != NULL)
-            f = put_bounds(fs, &s);
+            f = put_bounds(fs, &loader, &s);
     }
+    subject_loader_end(&loader);
     return f;
 }
 
@@ -315,10 +318,16 @@ static enum index_fault read_block(struct file_store *fs, struct index_reader *r
     return INDEX_GOOD;
 }
 
+/* The subjects, which are loaded only after the blocks are known to fit. */
+struct unread_subjects {
+    struct index_reader reader;
+    uint64_t count;
+};
+
 static enum index_fault parse(struct file_store *fs, slice plain, struct store_state *prior,
-                              struct index_tail *t)
+                              struct index_tail *t, struct unread_subjects *subjects)
 {
-    struct index_reader r, subjects;
+    struct index_reader r;
     struct index_head h;
     uint64_t blocks;
     enum index_fault f = index_get_head(&r, plain, &h);
@@ -336,7 +345,7 @@ static enum index_fault parse(struct file_store *fs, slice plain, struct store_s
     fs->last_ts = h.last_ts;
     fs->last_ts_set = h.last_ts != 0;
     fs->ttl_counts_known = r.version >= 2;
-    subjects = r;
+    *subjects = (struct unread_subjects){r, h.subjects};
     f = read_subjects(fs, &r, h.subjects, false);
     if (f == INDEX_GOOD)
         f = index_get_block_count(&r, &blocks);
@@ -344,8 +353,6 @@ static enum index_fault parse(struct file_store *fs, slice plain, struct store_s
         f = read_block(fs, &r);
     if (f == INDEX_GOOD)
         f = index_get_tail(&r, t);
-    if (f == INDEX_GOOD) /* only now is known which sequences the block numbers mean */
-        f = read_subjects(fs, &subjects, h.subjects, true);
     return f;
 }
 
@@ -448,7 +455,8 @@ static bool subjects_fit(struct file_store *fs)
 }
 
 /* NULL when the state that was parsed fits the files; else what to log. */
-static const char *compare(struct file_store *fs, const struct index_tail *t, uint32_t highest, bool *keep)
+static const char *compare(struct file_store *fs, const struct index_tail *t,
+                           struct unread_subjects *subjects, uint32_t highest, bool *keep)
 {
     *keep = false;
     if (fs->block_count == 0 || last_block(fs)->index != t->last_block)
@@ -460,6 +468,10 @@ static const char *compare(struct file_store *fs, const struct index_tail *t, ui
         return "Stream state outdated, last block has additional entries, will rebuild";
     if (highest > t->last_block)
         return "Stream state outdated, found extra blocks, will rebuild";
+    enum index_fault fault = read_subjects(fs, &subjects->reader, subjects->count, true);
+    *keep = fault == INDEX_GOOD;
+    if (fault != INDEX_GOOD)
+        return fault_text(fault);
     if (!subjects_fit(fs))
         return "";
     *keep = false;
@@ -485,9 +497,10 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
     char text[TEXT_MAX];
     const char *fault = unwrap(fs, &file, &keep, text);
     if (fault == NULL) {
-        enum index_fault f = parse(fs, buf_view(&file), prior, &t);
+        struct unread_subjects subjects;
+        enum index_fault f = parse(fs, buf_view(&file), prior, &t, &subjects);
         keep = false;
-        fault = f != INDEX_GOOD ? fault_text(f) : compare(fs, &t, highest, &keep);
+        fault = f != INDEX_GOOD ? fault_text(f) : compare(fs, &t, &subjects, highest, &keep);
     }
     buf_free(&file);
     *fits = fault == NULL;

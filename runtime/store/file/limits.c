@@ -187,7 +187,8 @@ static struct limit_work find_excess(struct file_store *fs)
 {
     struct limit_work w = {.at = UINT64_MAX};
     struct excess x = {(uint64_t)fs->limits.max_per_subject, &w};
-    if (fs->subjects != NULL && fs->limits.max_per_subject > 0)
+    if (fs->subjects != NULL && fs->limits.max_per_subject > 0 &&
+        fs->msg_count >= subject_index_count(fs->subjects) + x.max)
         subject_index_match(fs->subjects, NULL, 0, note_excess, &x);
     return w;
 }

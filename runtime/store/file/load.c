@@ -1,5 +1,5 @@
 /* From a block's file to its image. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/file/doubt.h"
 
@@ -208,6 +208,10 @@ static enum store_rc index_records(struct block *b, struct image *m)
     if (live != b->msgs)
         report_missing(b, m);
     b->damaged |= damaged || live != b->msgs;
+    if (b->damaged) { /* If the file stays, the next start leaves the damage to be found by a read again. */
+        draft_drop(b);
+        (void)block_remove_summary(b);
+    }
     return STORE_OK;
 }
 

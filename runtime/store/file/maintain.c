@@ -1,5 +1,6 @@
 /* Background work, a bounded piece a call. */
 #include "store/file/block_job.h"
+#include "store/file/summaries.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */
@@ -92,6 +93,8 @@ static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool
 static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t now, bool *worked)
 {
     bool foreign = b->plain_file || b->rekey;
+    if (fs->compress) /* The summary says that the block is compressed, which index.db does not. */
+        (void)block_open_summary(b);
     if (!is_last(b) && b->durable < b->raw && block_jobs_take_all(fs))
         return fs_commit(&fs->base); /* Its completion asks for another round. */
     enum store_rc rc = b->msgs == 0 && !is_last(b) ? care_for_empty(fs, b, worked) : STORE_OK;
@@ -180,6 +183,8 @@ static void close_idle(struct file_store *fs, int64_t now)
         fs->idle_since = now;
         return;
     }
+    if (now - fs->idle_since >= IDLE_CLOSE)
+        draft_drop(b);
     if (b->file == NULL || fs->commit.out || b->durable < b->raw ||
         (b->needs_sync && fs->sync != STORE_SYNC_ALWAYS) || now - fs->idle_since < IDLE_CLOSE)
         return;
@@ -216,6 +221,8 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
     fs->host.random(fs->host.random_ctx, &chance, sizeof chance);
     fs->index_due = now + INDEX_INTERVAL + (int64_t)(30e9 * chance / UINT32_MAX);
     reconsider_tombstones(fs);
+    for (size_t i = 0; i < fs->block_count; i++)
+        fs->blocks[i]->summary_failed = false;
     if (first || !fs->index_stale)
         return STORE_OK;
     if (fs_index_is_large(fs)) {
@@ -261,6 +268,8 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         rc = fs_drop_empty_last(fs);
     if (rc == STORE_OK)
         rc = care_for_some(fs, now);
+    if (fs->failed == STORE_OK)
+        fs_maintain_summaries(fs);
     if (rc == STORE_OK)
         rc = index_by_timer(fs, now);
     /* Files that were dropped are deleted by a commit. */

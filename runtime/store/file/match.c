@@ -1,4 +1,4 @@
-#include "store/file/match_private.h"
+#include "store/file/summaries.h"
 
 struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
 {
@@ -61,11 +61,12 @@ static bool may_match(struct sieve *s, const struct signature *subjects)
 uint64_t sieve_up(struct sieve *s, const struct block *b, uint64_t *at)
 {
     const struct places *p = &b->places;
+    const struct signature *windows = (const void *)p->signatures.ptr;
     *at = seqset_next_gap(&b->deleted, *at);
     if (!p->known || p->count == 0 || *at > b->last)
         return b->last;
-    size_t from = place_of(p, *at), i = may_match(s, &p->subjects) ? from : p->count;
-    for (; i < p->count && !may_match(s, &p->place[i].subjects); i++)
+    size_t from = place_of(p, *at), i = windows == NULL || may_match(s, &p->subjects) ? from : p->count;
+    for (; i < p->count && windows != NULL && !may_match(s, &windows[i]); i++)
         s->skipped++;
     if (i != from)
         *at = i < p->count && place_seq(p, i) <= b->last ? place_seq(p, i) : b->last + 1;
@@ -75,10 +76,11 @@ uint64_t sieve_up(struct sieve *s, const struct block *b, uint64_t *at)
 uint64_t sieve_down(struct sieve *s, const struct block *b, uint64_t *at)
 {
     const struct places *p = &b->places;
+    const struct signature *windows = (const void *)p->signatures.ptr;
     if (!p->known || p->count == 0)
         return b->first;
-    size_t from = place_of(p, *at) + 1, n = may_match(s, &p->subjects) ? from : 0;
-    for (; n > 0 && !may_match(s, &p->place[n - 1].subjects); n--)
+    size_t from = place_of(p, *at) + 1, n = windows == NULL || may_match(s, &p->subjects) ? from : 0;
+    for (; n > 0 && windows != NULL && !may_match(s, &windows[n - 1]); n--)
         s->skipped++;
     if (n != from)
         *at = n > 0 && place_seq(p, n) > b->first ? place_seq(p, n) - 1 : b->first - 1;
@@ -107,13 +109,22 @@ static enum store_rc count_in_block(struct block *b, struct sieve *s, uint64_t *
     struct store_msg msg;
     last = last < b->last ? last : b->last;
     *from = *from > b->first ? *from : b->first;
+    if (*from > last)
+        return STORE_OK;
+    enum store_rc rc = *budget > 0 ? summary_count(b, s->matcher, *from, last, count) : STORE_MORE;
+    if (rc == STORE_OK) {
+        budget_spend(budget, SUMMARY_COST + (last - *from) / 8);
+        *from = last + 1;
+    }
+    if (rc != STORE_NOT_FOUND)
+        return rc;
     while (*from <= last) {
         uint64_t until = sieve_up(s, b, from);
         if (*from > last) {
             *from = last + 1;
             break;
         }
-        enum store_rc rc = *budget > 0 ? block_part(b, *from, &m) : STORE_MORE;
+        rc = *budget > 0 ? block_part(b, *from, &m) : STORE_MORE;
         if (rc != STORE_OK)
             return rc;
         until = until < last ? until : last;

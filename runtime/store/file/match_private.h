@@ -4,7 +4,15 @@
 
 #include "store/file/fs_private.h"
 
-#define READ_COST 4 /* of reading a message, in visits of a subject in the index */
+#define READ_COST    4   /* of reading a message, in visits of a subject in the index */
+#define SUMMARY_COST 256 /* of a look into a block's summary, in messages */
+
+/* Takes work off the budget of a piece. STORE_AT_ONCE never runs out. */
+static inline void budget_spend(size_t *budget, uint64_t n)
+{
+    if (*budget != STORE_AT_ONCE)
+        *budget -= n < *budget ? (size_t)n : *budget;
+}
 
 struct matcher {
     enum { MATCH_NOTHING, MATCH_ALL, MATCH_LITERAL, MATCH_SET } kind;
@@ -13,6 +21,11 @@ struct matcher {
 };
 
 struct matcher matcher_of(const struct file_store *, struct store_filter);
+
+static inline struct store_filter matcher_filter(const struct matcher *m)
+{
+    return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
+}
 
 static inline bool matcher_takes(const struct matcher *m, slice subject)
 {

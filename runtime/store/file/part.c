@@ -19,6 +19,15 @@ struct file_part block_file_part(const struct block *b, uint64_t at, uint64_t en
     return (struct file_part){.at = from->at, .len = packed + behind, .packed = packed, .plain = from->plain};
 }
 
+enum store_rc part_read_exactly(struct disk_file *f, bool cached, uint64_t at, uint8_t *to, size_t len)
+{
+    ssize_t n = cached ? disk_pread_cached(f, to, len, at) : disk_pread(f, to, len, at);
+    return n == -EAGAIN       ? STORE_AGAIN
+           : n < 0            ? files_rc((int)n)
+           : (size_t)n == len ? STORE_OK
+                              : STORE_CORRUPT;
+}
+
 enum store_rc part_read(struct disk *disk, const char *path, const struct crypt_key *key,
                         const struct file_part *e, bool cached, struct byte_buf *out)
 {
@@ -30,12 +39,8 @@ enum store_rc part_read(struct disk *disk, const char *path, const struct crypt_
     int disk_rc = disk_open(disk, path, DISK_READ, &f);
     enum store_rc rc = files_rc(disk_rc);
     if (disk_rc == 0) {
-        ssize_t n = cached ? disk_pread_cached(f, to, e->len, e->at) : disk_pread(f, to, e->len, e->at);
+        rc = part_read_exactly(f, cached, e->at, to, e->len);
         disk_close(f);
-        rc = n == -EAGAIN          ? STORE_AGAIN
-             : n < 0               ? files_rc((int)n)
-             : (size_t)n == e->len ? STORE_OK
-                                   : STORE_CORRUPT;
     }
     bytes.len = e->len;
     if (rc == STORE_OK && key != NULL && !crypt_block(key, e->at, to, to, e->len))

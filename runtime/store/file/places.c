@@ -14,6 +14,7 @@ void places_forget(struct block *b)
     }
     free(p->place);
     free(p->piece);
+    places_drop_signatures(p);
     *p = (struct places){0};
 }
 
@@ -24,7 +25,7 @@ void places_take_pieces(struct block *b, struct envelope_piece *piece, size_t co
     b->places.piece_count = count;
 }
 
-static bool add_place(struct places *p, uint64_t seq, uint64_t at)
+bool places_add(struct places *p, uint64_t seq, uint64_t at)
 {
     if (p->count == p->cap) {
         size_t cap = p->cap == 0 ? 8 : 2 * p->cap;
@@ -43,22 +44,40 @@ static bool add_place(struct places *p, uint64_t seq, uint64_t at)
     return true;
 }
 
-void places_note(struct block *b, uint64_t seq, uint64_t at, slice subject)
+void places_drop_signatures(struct places *p)
+{
+    buf_free(&p->signatures);
+}
+
+/* Adds a subject to the last window. Either all windows have a signature, or none has. */
+static void sign(struct places *p, struct signature subject)
+{
+    if (p->records == 0 && p->signatures.len == (p->count - 1) * sizeof subject) {
+        buf_bytes(&p->signatures, &subject, sizeof subject);
+        if (p->signatures.failed)
+            places_drop_signatures(p);
+    }
+    if (p->signatures.len == 0)
+        return;
+    struct signature *all = (void *)p->signatures.ptr;
+    for (size_t i = 0; i < 2; i++) {
+        all[p->count - 1].bits[i] |= subject.bits[i];
+        p->subjects.bits[i] |= subject.bits[i];
+    }
+}
+
+void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature subject)
 {
     struct places *p = &b->places;
     if (!p->known)
         return;
     bool due =
         p->count == 0 || p->records >= WINDOW_RECORDS || at - p->place[p->count - 1].at >= WINDOW_BYTES;
-    if (due && !add_place(p, seq, at)) {
+    if (due && !places_add(p, seq, at)) {
         places_forget(b); /* it is read whole, or they are learned when it is read the next time */
         return;
     }
-    struct signature s = signature_of_subject(subject);
-    for (size_t i = 0; i < 2; i++) {
-        p->place[p->count - 1].subjects.bits[i] |= s.bits[i];
-        p->subjects.bits[i] |= s.bits[i];
-    }
+    sign(p, subject);
     p->records++;
 }
 
@@ -73,7 +92,7 @@ void places_learn(struct block *b, slice plain)
     for (; at < plain.len && record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
-        places_note(b, r.seq, at, r.subject);
+        places_note(b, r.seq, at, signature_of_subject(r.subject));
         last = r.seq;
     }
     if (at != plain.len)
@@ -87,11 +106,8 @@ void places_learn_unverified(struct block *b, struct byte_buf *plain)
     places_learn(b, buf_view(plain));
     while (at < plain->len && record_decode(plain->ptr + at, plain->len - at, &b->hash, &r) == RECORD_GOOD)
         at += r.size;
-    if (at == plain->len)
-        return;
-    b->places.subjects = SIGNATURE_ANY;
-    for (size_t i = 0; i < b->places.count; i++)
-        b->places.place[i].subjects = SIGNATURE_ANY;
+    if (at != plain->len)
+        places_drop_signatures(&b->places);
 }
 
 void tombstones_learn(struct block *b, slice plain)

@@ -1,5 +1,5 @@
 /* All messages go. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -103,7 +103,9 @@ static enum store_rc unlink_oldest(struct file_store *fs, size_t count)
         return rc;
     fs_drop_index(fs);
     for (size_t i = 0; i < l.count; i++) {
-        bool of_block = fs_block_number(l.names[i], ".blk") != 0 || fs_block_number(l.names[i], ".key") != 0;
+        bool of_block = fs_block_number(l.names[i], ".blk") != 0 ||
+                        fs_block_number(l.names[i], ".key") != 0 ||
+                        fs_block_number(l.names[i], SUMMARY_SUFFIX) != 0;
         if (!of_block && !l.is_dir[i] && strcmp(l.names[i], INVENTORY_WITNESS) != 0 &&
             files_path(path, fs->msgs, l.names[i]))
             fs_unlink_path_later(fs, path);

@@ -3,16 +3,10 @@
  * A block of which every message goes is dropped as a whole: first its messages leave the books from the
  * front, without tombstones, then the file goes. So a purge that was cut off by a crash may find some of them
  * back. */
-#include "store/file/match_private.h"
+#include "store/file/summaries.h"
 
-#define DROP_COST 256 /* of dropping a block unread, in messages */
-
-/* The messages looked at, or removed, that a piece has left to do; STORE_AT_ONCE never runs out. */
-static void spend(size_t *budget, uint64_t n)
-{
-    if (*budget != STORE_AT_ONCE)
-        *budget -= n < *budget ? (size_t)n : *budget;
-}
+#define DROP_COST        256   /* of dropping a block unread, in messages */
+#define DROP_ENTRIES_MAX 10000 /* of a summary by which one piece drops a block, whatever its budget */
 
 /* Whether all messages of the block match: STORE_EOF when one does not, STORE_MORE when it is not known yet.
  * Of a damaged block it is not known what else there was. */
@@ -22,6 +16,10 @@ static enum store_rc all_match(struct block *b, struct store_work *w, const stru
     struct record r;
     if (f->kind == MATCH_ALL || w->sure > b->last)
         return STORE_OK;
+    uint64_t matches = 0;
+    enum store_rc counted = summary_count(b, f, b->first, b->last, &matches);
+    if (counted != STORE_NOT_FOUND && (counted == STORE_OK || !block_has_part(b, b->first)))
+        return counted == STORE_OK && matches < b->msgs ? STORE_EOF : counted;
     w->sure = w->sure > b->first ? w->sure : b->first;
     while (w->sure <= b->last) {
         enum store_rc rc = *budget > 0 ? block_part(b, w->sure, &m) : STORE_MORE;
@@ -34,7 +32,7 @@ static enum store_rc all_match(struct block *b, struct store_work *w, const stru
             if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) == RECORD_GOOD &&
                 block_is_live(b, r.seq) && !matcher_takes(f, r.subject))
                 return STORE_EOF;
-            spend(budget, 1);
+            budget_spend(budget, 1);
             w->sure = image_seq(m, i) + 1;
         }
         w->sure = until + 1;
@@ -57,8 +55,8 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
 {
     unsigned generation = fs->generation;
     enum store_rc rc = STORE_OK;
-    if (b->msgs <= *budget) {
-        spend(budget, b->msgs);
+    if (b->msgs <= *budget || (block_open_summary(b) && b->summary->totals.entries <= DROP_ENTRIES_MAX)) {
+        budget_spend(budget, b->msgs);
         return fs_drop_block(fs, b);
     }
     /* Messages that come back after a crash must not evict older ones that were acknowledged. */
@@ -66,7 +64,7 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
     enum removal how = b->first == fs->first ? REMOVAL_FRONT
                        : bounded             ? REMOVAL_TOMBSTONE
                                              : REMOVAL_UNRECORDED;
-    for (; rc == STORE_OK && fs->generation == generation && *budget > 0; spend(budget, 1))
+    for (; rc == STORE_OK && fs->generation == generation && *budget > 0; budget_spend(budget, 1))
         rc = fs_remove_message(fs, b, b->first, how);
     return rc;
 }
@@ -89,7 +87,7 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
         }
         l->seq[l->count++] = first;
         w->at = first + 1;
-        spend(budget, 1);
+        budget_spend(budget, 1);
     }
 }
 
@@ -100,13 +98,19 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
     struct image *m;
     struct record r;
     w->at = w->at > b->first ? w->at : b->first;
+    uint64_t from = w->at;
+    enum store_rc rc = summary_seek(b, f, true, &w->at);
+    if (rc == STORE_AGAIN)
+        return rc;
+    if (w->at > b->last && from == b->first)
+        budget_spend(budget, SUMMARY_COST);
     uint64_t until = sieve_up(&(struct sieve){.matcher = f}, b, &w->at);
     if (w->at > last) {
         w->at = last + 1;
-        spend(budget, 1);
+        budget_spend(budget, 1);
         return STORE_OK;
     }
-    enum store_rc rc = block_part(b, w->at, &m);
+    rc = block_part(b, w->at, &m);
     if (rc != STORE_OK)
         return rc;
     last = until < last ? until : last;
@@ -118,7 +122,7 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
         if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) == RECORD_GOOD &&
             block_is_live(b, r.seq) && matcher_takes(f, r.subject))
             l->seq[l->count++] = r.seq;
-        spend(budget, 1);
+        budget_spend(budget, 1);
     }
     w->at = last + 1;
     return STORE_OK;
@@ -171,7 +175,7 @@ static enum store_rc purge_block(struct file_store *fs, struct block *b, struct 
 {
     bool whole = w->at <= b->first && b->last <= w->last && b->msgs <= w->left;
     if (whole && b->msgs <= *budget && matches_unread(b, f)) {
-        spend(budget, b->msgs + DROP_COST);
+        budget_spend(budget, b->msgs + DROP_COST);
         return fs_drop_block_of(fs, b, f->literal);
     }
     fs_may_ask(fs, *budget != STORE_AT_ONCE);

@@ -1,5 +1,5 @@
 /* Subjects, and where their first and last messages are. */
-#include "store/file/match_private.h"
+#include "store/file/summaries.h"
 
 /* ---- exact ends ---- */
 
@@ -17,9 +17,10 @@ enum store_rc fs_learn_ends(struct file_store *fs, struct block *b)
     struct image *m;
     struct record r;
     struct subject_entry *e;
-    if (b == NULL || !b->ends_unknown)
-        return STORE_OK;
-    enum store_rc rc = block_all(b, &m);
+    enum store_rc rc = b->ends_unknown ? summary_learn_ends(b) : STORE_OK;
+    if (rc != STORE_NOT_FOUND)
+        return rc;
+    rc = block_all(b, &m);
     if (rc != STORE_OK)
         return rc;
     for (size_t i = 0; i < m->count; i++) {
@@ -57,9 +58,16 @@ enum store_rc fs_learn_ends_at(struct store *s, uint64_t seq)
     return rc == STORE_OK ? STORE_MORE : rc;
 }
 
+/* A search finds one subject's end quickly only in a block with a summary. */
+static enum store_rc prepare_search(struct file_store *fs, uint64_t bound)
+{
+    struct block *b = block_of(fs, bound);
+    return b == NULL || block_has_summary(b) ? STORE_OK : fs_learn_ends(fs, b);
+}
+
 enum store_rc fs_exact_first(struct file_store *fs, slice subject, struct subject_entry *e)
 {
-    enum store_rc rc = e->first_bound ? fs_learn_ends(fs, block_of(fs, e->first)) : STORE_OK;
+    enum store_rc rc = e->first_bound ? prepare_search(fs, e->first) : STORE_OK;
     if (rc != STORE_OK || !e->first_bound)
         return rc;
     struct matcher f = {.kind = MATCH_LITERAL, .literal = subject};
@@ -74,7 +82,7 @@ enum store_rc fs_exact_first(struct file_store *fs, slice subject, struct subjec
 
 enum store_rc fs_exact_last(struct file_store *fs, slice subject, struct subject_entry *e)
 {
-    enum store_rc rc = e->last_bound ? fs_learn_ends(fs, block_of(fs, e->last)) : STORE_OK;
+    enum store_rc rc = e->last_bound ? prepare_search(fs, e->last) : STORE_OK;
     if (rc != STORE_OK || !e->last_bound)
         return rc;
     struct matcher f = {.kind = MATCH_LITERAL, .literal = subject};

@@ -1,5 +1,5 @@
 /* Messages out. */
-#include "store/file/match_private.h"
+#include "store/file/summaries.h"
 
 enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
 {
@@ -167,30 +167,62 @@ enum store_rc fs_batch(struct store *s, struct store_filter filter, uint64_t fro
     return rc;
 }
 
-/* Timestamps are taken as rising: the first block that ends at or behind ts, and in it the first such
- * message. */
-enum store_rc fs_seq_from_time(struct store *s, int64_t ts, uint64_t *seq)
+/* Returns in *from a sequence before which the block has no message at or after `ts`. If the timestamps rise,
+ * bisecting finds it in a few windows. */
+static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
 {
-    struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
-    *seq = fs->last + 1;
-    for (size_t i = 0; i < fs->block_count; i++) {
-        struct block *b = fs->blocks[i];
-        if (b->msgs == 0 || b->last_ts < ts)
-            continue;
-        struct image *m;
-        struct record r;
-        enum store_rc rc = block_load(b, &m);
+    enum { CLOSE_ENOUGH = 8 };
+    struct store_msg m;
+    *from = b->first;
+    if (b->first_ts >= ts || !block_open_summary(b) || b->summary->totals.backsteps > 0)
+        return STORE_OK;
+    for (uint64_t high = b->last; *from + CLOSE_ENOUGH < high;) {
+        uint64_t middle = *from + (high - *from) / 2, live = seqset_next_gap(&b->deleted, middle);
+        enum store_rc rc = live <= b->last ? block_message(b, live, &m) : STORE_NOT_FOUND;
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+            return rc;
+        if (rc == STORE_OK && m.ts < ts)
+            *from = live + 1;
+        else
+            high = middle;
+    }
+    return STORE_OK;
+}
+
+/* Sets *seq to the block's first message at or after `ts`. Returns STORE_EOF if it has none. */
+static enum store_rc find_time(struct block *b, int64_t ts, uint64_t *seq)
+{
+    static const struct matcher all = {.kind = MATCH_ALL};
+    struct image *m;
+    struct store_msg msg;
+    uint64_t from;
+    enum store_rc rc = bisect_time(b, ts, &from);
+    while (rc == STORE_OK && from <= b->last) {
+        rc = b->summary != NULL || b->first_ts >= ts ? block_part(b, from, &m) : block_load(b, &m);
         if (rc != STORE_OK)
             return rc;
-        for (size_t k = 0; k < m->count; k++) {
-            if (record_peek(image_record(m, k), m->len - m->offsets[k], &r) == RECORD_GOOD && r.ts >= ts &&
-                block_is_live(b, r.seq)) {
-                *seq = r.seq;
+        for (size_t i = image_lower_bound(m, from); i < m->count; i++) {
+            if (take_match(b, m, i, &all, &msg) && msg.ts >= ts) {
+                *seq = msg.seq;
                 return STORE_OK;
             }
         }
+        from = (image_until(m) < b->last ? image_until(m) : b->last) + 1;
     }
-    return STORE_OK;
+    return rc == STORE_OK ? STORE_EOF : rc;
+}
+
+/* Timestamps are taken as rising: the result is in the first block that ends at or after `ts`. */
+enum store_rc fs_seq_from_time(struct store *s, int64_t ts, uint64_t *seq)
+{
+    struct file_store *fs = fs_of(s);
+    enum store_rc rc = STORE_EOF;
+    if (fs->closed)
+        return STORE_CLOSED;
+    *seq = fs->last + 1;
+    for (size_t i = 0; rc == STORE_EOF && i < fs->block_count; i++) {
+        if (fs->blocks[i]->msgs > 0 && fs->blocks[i]->last_ts >= ts)
+            rc = find_time(fs->blocks[i], ts, seq);
+    }
+    return rc == STORE_EOF ? STORE_OK : rc;
 }

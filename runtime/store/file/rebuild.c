@@ -1,15 +1,16 @@
 /* The state from the blocks alone.
  *
- * Every record of every block is read and checked. A record that is damaged costs itself: what is sound
- * behind it stays. The damaged block is kept aside as N.blk.damaged and rewritten without the damage, because
- * the Go server would cut it off there. In the last block, damage that ends in zeros is not damage but a
- * crash: bytes that never reached the disk, with nothing acknowledged behind them; there the block ends. That
- * does not hold if the journal, which should have filled the hole, was damaged.
+ * A block with a marked summary is not read (summaries.h). Every record of the others is read and checked. A
+ * record that is damaged costs itself: what is sound behind it stays. The damaged block is kept aside as
+ * N.blk.damaged and rewritten without the damage, because the Go server would cut it off there. In the last
+ * block, damage that ends in zeros is not damage but a crash: bytes that never reached the disk, with nothing
+ * acknowledged behind them; there the block ends. That does not hold if the journal, which should have filled
+ * the hole, was damaged.
  *
  * A power cut can also leave a hole of zeros in the middle of the last write. The tombstones directly after a
  * hole are dropped with it: the lost message may have caused them, by overwriting a key or by a rollup, and
  * the acknowledged messages that they name would be gone without a replacement. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/file/salvage.h"
 #include "store/msg_ttl.h"
@@ -20,6 +21,7 @@
 struct rebuild {
     struct file_store *fs;
     const struct block_numbers *numbers;
+    bool use_summaries;
     struct seqset tombs;
     uint64_t removed_through; /* the highest floor record (tombstones.c) */
     bool is_last;             /* the block at work has the highest number */
@@ -275,17 +277,92 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
     return rc;
 }
 
+/* Ranges of a summary's list go into a set. */
+struct ranges {
+    struct seqset *set;
+    uint64_t first, last; /* the bounds of a valid range */
+    uint64_t left;        /* how many sequences the list may still name */
+};
+
+static enum store_rc add_range(void *ctx, uint64_t first, uint64_t last)
+{
+    struct ranges *r = ctx;
+    if (first < r->first || first > last || last > r->last || last - first >= r->left)
+        return STORE_CORRUPT;
+    r->left -= last - first + 1;
+    return seqset_insert_range(r->set, first, last) ? STORE_OK : STORE_NO_MEMORY;
+}
+
+/* Tombstones that are collected before a failure have passed their checksum, and so the block has them too.
+ */
+static bool read_summary_lists(struct rebuild *rb, struct block *b)
+{
+    const struct summary_totals *t = &b->summary->totals;
+    uint64_t missing = t->last - t->first + 1 - t->msgs;
+    struct ranges gaps = {&b->deleted, t->first + 1, t->last, missing};
+    struct ranges tombs = {&rb->tombs, 0, t->tomb_top, t->raw / RECORD_MIN};
+    return block_summary_list(b, SUMMARY_GAPS, add_range, &gaps) && b->deleted.count == missing &&
+           block_summary_list(b, SUMMARY_TOMBSTONES, add_range, &tombs);
+}
+
+/* Sets block.summary, and returns true, if the summary can stand in for the block's records. */
+static bool open_summary(struct rebuild *rb, struct block *b)
+{
+    struct summary_file f;
+    if (!rb->use_summaries || rb->is_last || !block_has_summary(b))
+        return false;
+    enum store_rc rc = summary_file_begin(b, &f);
+    if (rc == STORE_OK)
+        rc = summary_file_head(&f, &b->summary);
+    summary_file_end(&f);
+    if (block_summary_worked(b, rc) && b->summary->is_marked && b->summary->totals.first > rb->floor &&
+        fs_sound_size(b, UINT64_MAX) >= b->summary->origin.size && read_summary_lists(rb, b))
+        return true;
+    block_close_summary(b);
+    seqset_clear(&b->deleted);
+    return false;
+}
+
+/* Does what read_block does, except that fs_merge_summaries adds the subjects later. */
+static void describe_by_summary(struct rebuild *rb, struct block *b)
+{
+    const struct summary_totals *t = &b->summary->totals;
+    b->raw = b->handed = b->durable = t->raw;
+    b->disk = b->summary->origin.size;
+    b->compressed = summary_has_list(b->summary, SUMMARY_PIECES);
+    b->msgs = t->msgs;
+    b->bytes = t->bytes;
+    b->first = b->base = t->first;
+    b->last = t->last;
+    b->first_ts = t->first_ts;
+    b->last_ts = t->last_ts;
+    b->ttls = t->ttls;
+    b->schedules = t->schedules;
+    b->top = t->top;
+    b->tomb_max = t->tomb_max;
+    b->tombs_known = true;
+    b->needs_sync = false;
+    if (t->tomb_top > 0)
+        see(rb, t->tomb_top, t->tomb_top_ts);
+    see(rb, b->last, b->last_ts);
+    rb->removed_through = t->floor > rb->removed_through ? t->floor : rb->removed_through;
+}
+
 static enum store_rc add_block(struct rebuild *rb, uint32_t number)
 {
     struct file_store *fs = rb->fs;
     struct block *b = block_new(fs, number);
-    bool keep = false;
+    bool keep = true;
     if (b == NULL)
         return STORE_NO_MEMORY;
     b->needs_sync = b->new_name = true; /* what a killed process wrote may be in memory only */
     rb->damaged = rb->torn = false;
     rb->floor = rb->highest;
-    enum store_rc rc = read_block(rb, b, &keep);
+    enum store_rc rc = STORE_OK;
+    if (open_summary(rb, b))
+        describe_by_summary(rb, b);
+    else
+        rc = read_block(rb, b, &keep);
     buf_free(&rb->sound);
     if (rc == STORE_OK && keep && block_append_to_list(fs, b)) {
         fs->msg_count += b->msgs;
@@ -340,7 +417,7 @@ static bool is_over(const struct file_store *fs)
     return fs->host.over != NULL && atomic_load(fs->host.over);
 }
 
-enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n)
+enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n, bool use_summaries)
 {
     /* What an index.db that did not fit has left behind. */
     for (size_t i = 0; i < fs->block_count; i++)
@@ -351,13 +428,15 @@ enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n)
     fs->msg_count = fs->byte_count = 0;
     fs->ttl_counts_known = true;
 
-    struct rebuild rb = {.fs = fs, .numbers = n};
+    struct rebuild rb = {.fs = fs, .numbers = n, .use_summaries = use_summaries};
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < n->count; i++) {
         rb.is_last = i + 1 == n->count;
         rc = is_over(fs) ? STORE_CLOSED : add_block(&rb, n->numbers[i]);
     }
     buf_free(&rb.plain);
+    if (rc == STORE_OK)
+        rc = fs_merge_summaries(fs, &rb.tombs, rb.removed_through);
     fs->last = rb.highest;
     fs->last_ts = rb.highest_ts == RECORD_TIME_NONE ? 0 : rb.highest_ts;
     fs->last_ts_set = rb.highest > 0 && rb.highest_ts != RECORD_TIME_NONE;

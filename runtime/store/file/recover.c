@@ -1,5 +1,5 @@
 /* Opening: what lies on disk becomes the state in memory. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/file/doubt.h"
 #include "store/file/salvage.h"
@@ -43,6 +43,11 @@ static int rising(const void *a, const void *b)
 {
     uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
     return (x > y) - (x < y);
+}
+
+bool block_numbers_have(const struct block_numbers *n, uint32_t number)
+{
+    return bsearch(&number, n->numbers, n->count, sizeof number, rising) != NULL;
 }
 
 /* Collects the numbers of the block files in a listing, in rising order. */
@@ -130,7 +135,7 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
             rc = settle_key(fs, n);
     }
     for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
-        static const char *const stale[] = {".idx", ".fss", ".blk.tmp", ".new", ".key.tmp", ".key.new.tmp"};
+        static const char *const stale[] = {".idx", ".blk.tmp", ".new", ".key.tmp", ".key.new.tmp"};
         char path[DISK_PATH_MAX];
         bool gone = false;
         for (size_t k = 0; k < sizeof stale / sizeof stale[0]; k++)
@@ -154,6 +159,8 @@ static enum store_rc survey_folder(struct file_store *fs, bool starting, struct 
         rc = doubt_renew_marked(fs, &l);
     if (rc == STORE_OK)
         rc = blocks_of(&l, out);
+    if (rc == STORE_OK && (rc = fs_survey_summaries(fs, &l, out)) != STORE_OK)
+        free(out->numbers);
     files_free_list(&l);
     return rc;
 }
@@ -167,8 +174,7 @@ static void drop_orphan_keys(struct file_store *fs, const struct block_numbers *
     for (size_t i = 0; i < l.count; i++) {
         uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".key");
         char path[DISK_PATH_MAX];
-        if (n != 0 && bsearch(&n, blocks->numbers, blocks->count, sizeof n, rising) == NULL &&
-            files_path(path, fs->msgs, l.names[i]))
+        if (n != 0 && !block_numbers_have(blocks, n) && files_path(path, fs->msgs, l.names[i]))
             disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
     files_free_list(&l);
@@ -221,6 +227,8 @@ static enum store_rc check_last_block(struct file_store *fs)
     uint8_t head[5];
     char path[DISK_PATH_MAX];
     struct disk_file *f;
+    if (block_remove_summary(b) != STORE_OK) /* It was sealed, and its successors are gone. */
+        return fs_new_block(fs);
     block_path(b, ".blk", path);
     int rc = disk_open(fs->host.disk, path, DISK_READ, &f);
     if (rc < 0)
@@ -243,7 +251,7 @@ static enum store_rc check_last_block(struct file_store *fs)
 
 /* *prior: what is known of the last sequence. */
 static enum store_rc recover_once(struct file_store *fs, int64_t now, struct store_state *prior,
-                                  bool blocks_alone)
+                                  bool blocks_alone, bool use_summaries)
 {
     struct store_state told = {0};
     struct block_numbers n;
@@ -263,7 +271,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     if (rc == STORE_OK && !fits) {
         drop_orphan_keys(fs, &n);
         fs->repair.unverified = true;
-        rc = fs_rebuild(fs, &n);
+        rc = fs_rebuild(fs, &n, use_summaries);
     } else if (rc == STORE_OK)
         rc = fs_add_unlisted(fs, &n);
     free(n.numbers);
@@ -294,9 +302,11 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         return rc;
     }
     fs->repair.first_seen = 0;
-    do { /* again when a message that had to go was found to be lost */
+    do { /* again when a summary has failed, or a message that had to go was found to be lost */
+        /* A summary would hide known damage, and the hole that a damaged journal has left in a block. */
+        bool use_summaries = tries < 2 && !fs->repair.damaged && !storage_lost_claims(fs->host.port);
         fs->recount = false;
-        rc = recover_once(fs, now, &prior, tries > 0);
+        rc = recover_once(fs, now, &prior, tries > 0, use_summaries);
         if (fs->recount)
             fs_forget_all(fs);
     } while (fs->recount && ++tries < RECOVER_MAX);

@@ -1,5 +1,5 @@
 /* One message goes. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -66,6 +66,7 @@ void fs_unlink_later(struct file_store *fs, const struct block *b, bool last)
     char path[DISK_PATH_MAX];
     if (last && fs->unlink_count > 0)
         fs_unlink_path_later(fs, NULL);
+    block_unlink_summary_later(b);
     block_path(b, ".blk", path);
     fs_unlink_path_later(fs, path);
     if (fs->encrypted) {
@@ -114,7 +115,7 @@ static enum store_rc know_tombstones(struct block *b)
 {
     struct image *m;
     enum store_rc rc = STORE_OK;
-    if (!b->tombs_known && !b->damaged)
+    if (!b->tombs_known && !b->damaged && !block_open_summary(b))
         rc = block_learn(b);
     if (b->tombs_known || files_trouble(rc))
         return rc;
@@ -414,11 +415,46 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     return fs_drop_if_useless(fs, b);
 }
 
-/* Take the block's live messages out of the subject index. */
+/* Counts the live records of the cursor's pages, and with `forget` takes them out of the subject index. */
+static uint64_t visit_summarized(struct block *b, struct summary_cursor *c, bool forget)
+{
+    uint64_t live = 0;
+    for (summary_rewind(c); summary_next_entry(c);) {
+        while (summary_next_record(c)) {
+            bool is_live = block_is_live(b, c->seq);
+            live += is_live;
+            if (!is_live || !forget || c->subject.len == 0)
+                continue;
+            subject_index_remove(b->fs->subjects, buf_view(&c->subject), c->seq);
+            work_gone(b->fs->works, buf_view(&c->subject), c->seq);
+        }
+    }
+    return live;
+}
+
+/* Returns false, and has changed nothing, if the records have to be read. */
+static bool forget_by_summary(struct block *b)
+{
+    struct summary_cursor c = {0};
+    bool worked =
+        block_open_summary(b) && block_summary_pages(b, (struct summary_pages){0, b->summary->pages}, &c);
+    if (worked) {
+        uint64_t live = visit_summarized(b, &c, false);
+        worked = block_summary_worked(b, c.rc == STORE_OK && live != b->msgs ? STORE_CORRUPT : c.rc);
+    }
+    if (worked)
+        (void)visit_summarized(b, &c, true);
+    summary_cursor_free(&c);
+    return worked;
+}
+
+/* Takes the block's live messages out of the subject index. */
 enum store_rc fs_forget_subjects(struct file_store *fs, struct block *b)
 {
     struct image *m;
     struct record r;
+    if (forget_by_summary(b))
+        return STORE_OK;
     for (uint64_t from = b->first; from <= b->last; from = image_until(m) + 1) {
         enum store_rc rc = block_part(b, from, &m);
         if (rc != STORE_OK)

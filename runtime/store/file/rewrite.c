@@ -5,6 +5,7 @@
  * once, so the order is: N.key.new (synced), N.blk.tmp (synced), rename N.blk.tmp to N.blk, rename N.key.new
  * to N.key. Whoever finds an N.key.new at start tries which of the two keys opens N.blk (recover.c). */
 #include "store/file/block_job.h"
+#include "store/file/summaries.h"
 
 #include "store/format/envelope.h"
 
@@ -73,6 +74,8 @@ static enum store_rc swap_file(struct block *b, const struct block_job *j, uint6
     char path[DISK_PATH_MAX];
     enum store_rc released =
         inventory_release_now(b, size); /* That costs nothing after block_job_can_swap. */
+    if (released == STORE_OK)
+        released = block_remove_summary(b);
     if (released != STORE_OK)
         return released;
     block_path(b, ".blk", path);
@@ -96,6 +99,8 @@ static enum store_rc replace_file(struct block *b, struct byte_buf *content, boo
     enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
     if (rc == STORE_OK)
         rc = inventory_release_now(b, content->len);
+    if (rc == STORE_OK)
+        rc = block_remove_summary(b);
     if (rc == STORE_OK && fs->encrypted)
         rc = put_new_key(b, &key);
     if (rc == STORE_OK && fs->encrypted && !crypt_block(&key, 0, content->ptr, content->ptr, content->len))
@@ -118,6 +123,7 @@ static void adopt_content(struct block *b, slice plain)
 {
     b->raw = b->handed = b->durable = plain.len;
     seqset_clear(&b->kept);
+    draft_drop(b);
     if (b->image != NULL && b->image->buf->bytes != plain.ptr)
         image_free(b->fs->host.cache, b->image);
     places_learn(b, plain);

@@ -1,10 +1,11 @@
 /* Finds the next or previous message that matches a filter.
  *
- * A search reads only the windows whose signatures allow a match. It also consults the subject index, once:
- * for a literal subject at the start, for a set as soon as it has spent as much on reading as the index would
- * cost. With a loop it yields after PIECE_WORK, and keeps its position across STORE_AGAIN in a gap (gaps.c).
+ * A search reads only the windows in which the block's summary, or else their signatures, allow a match. It
+ * also consults the subject index, once: for a literal subject at the start, for a set as soon as it has
+ * spent as much on reading as the index would cost. With a loop it yields after PIECE_WORK, and keeps its
+ * position across STORE_AGAIN in a gap (gaps.c).
  */
-#include "store/file/match_private.h"
+#include "store/file/summaries.h"
 
 #define PIECE_WORK    49152 /* a unit is one message examined, */
 #define BYTES_A_UNIT  512   /* so many bytes of messages, */
@@ -20,14 +21,10 @@ struct search {
     uint64_t work;
     uint64_t index_cost; /* 0: not computed yet */
     bool index_used;
+    bool is_vague;             /* the index knows only a bound of the message that is wanted */
     struct store_work *gap;    /* the next one ahead */
     struct store_work *passed; /* the last one that was skipped */
 };
-
-static struct store_filter filter_of(const struct matcher *m)
-{
-    return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
-}
 
 static bool is_over(const struct search *s)
 {
@@ -67,7 +64,7 @@ static bool note_below(void *ctx, slice subject, struct subject_entry *e)
 static bool index_is_cheaper(struct search *s, const struct block *b)
 {
     const struct matcher *m = s->sieve.matcher;
-    uint64_t work = s->work + (b->places.known ? 0 : OPEN_WORK + 2 * b->msgs);
+    uint64_t work = s->work + (b->places.known || block_has_summary(b) ? 0 : OPEN_WORK + 2 * b->msgs);
     if (m->kind == MATCH_LITERAL)
         return !s->index_used;
     if (m->kind != MATCH_SET || s->index_used || work < m->set.count)
@@ -88,6 +85,9 @@ static void use_index(struct search *s)
             (void)note(&n, m->literal, e);
         if (e != NULL && s->up && n.seq == s->at)
             n.seq = subject_index_next(s->fs->subjects, m->literal, s->at);
+        s->is_vague =
+            e != NULL &&
+            (s->up ? e->first_bound && !subject_index_lists_all(s->fs->subjects, m->literal) : e->last_bound);
     } else {
         subject_index_match(s->fs->subjects, m->set.subjects, m->set.count, note, &n);
     }
@@ -182,8 +182,22 @@ static bool skip_gap(struct search *s)
     if (s->at >= g->first && s->at <= g->last)
         s->at = s->up ? g->last + 1 : g->first - 1;
     s->passed = g;
-    s->gap = gap_ahead(s->fs, filter_of(s->sieve.matcher), s->at, s->up);
+    s->gap = gap_ahead(s->fs, matcher_filter(s->sieve.matcher), s->at, s->up);
     return true;
+}
+
+/* Examines the next window that may have a match. The summary is not asked where a match is likely. */
+static enum store_rc step(struct search *s, struct block *b, struct store_msg *out)
+{
+    if (s->work > 0 || ((s->is_vague || s->passed != NULL) && !block_has_part(b, s->at))) {
+        enum store_rc rc = summary_seek(b, s->sieve.matcher, s->up, &s->at);
+        if (rc == STORE_AGAIN)
+            return rc;
+        s->work += rc == STORE_OK ? SUMMARY_COST : 0;
+        if (s->at < b->first || s->at > b->last)
+            return STORE_MORE;
+    }
+    return s->up ? step_up(s, b, out) : step_down(s, b, out);
 }
 
 static enum store_rc run(struct search *s, struct store_msg *out)
@@ -201,7 +215,7 @@ static enum store_rc run(struct search *s, struct store_msg *out)
         }
         if (s->work >= PIECE_WORK && s->fs->may_ask && fetch_yield(s->fs))
             return STORE_AGAIN;
-        rc = s->up ? step_up(s, b, out) : step_down(s, b, out);
+        rc = step(s, b, out);
         s->work += 1 + s->sieve.skipped / PLACES_A_UNIT;
         s->sieve.skipped %= PLACES_A_UNIT;
     }
@@ -216,12 +230,12 @@ static enum store_rc search(struct search *s, struct store_msg *out)
         return STORE_EOF;
     if (m->kind == MATCH_ALL)
         return run(s, out);
-    s->gap = gap_ahead(s->fs, filter_of(m), start, s->up);
+    s->gap = gap_ahead(s->fs, matcher_filter(m), start, s->up);
     enum store_rc rc = run(s, out);
     if (s->at == start || (rc != STORE_AGAIN && s->passed == NULL))
         return rc;
     uint64_t first = s->up ? start : s->at + 1, last = s->up ? s->at - 1 : start;
-    bool noted = gap_note(s->fs, filter_of(m), s->passed, first, last, rc != STORE_AGAIN);
+    bool noted = gap_note(s->fs, matcher_filter(m), s->passed, first, last, rc != STORE_AGAIN);
     return noted || rc != STORE_AGAIN ? rc : STORE_NO_MEMORY;
 }
 

@@ -5,7 +5,7 @@
  * are removed from the last one down, then the block that holds the new last sequence is cut, and last go the
  * tombstones for what is no more. A crash anywhere between leaves a store that ends somewhere between the old
  * and the new last sequence (or remembers the old one by a tombstone) and has no removal forgotten. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include <errno.h>
 
@@ -278,6 +278,8 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
     if (rc != STORE_OK)
         return rc;
     rc = fs_drop_side_files(fs); /* they name sequences that will be used again */
+    for (size_t i = first_block_beyond(fs, last); rc == STORE_OK && i < fs->block_count; i++)
+        rc = block_remove_summary(fs->blocks[i]);
     if (rc == STORE_OK)
         rc = files_rc(disk_sync_dir(fs->host.disk, fs->msgs));
     if (rc == STORE_OK)

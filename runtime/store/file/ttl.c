@@ -1,5 +1,5 @@
 /* Per-message TTLs: those in memory, and thw.db. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/format/side_files.h"
 #include "store/msg_ttl.h"
@@ -103,10 +103,30 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
     return rc;
 }
 
-/* Enter the TTLs of the block's messages from `from` on. */
+struct expiries {
+    struct block *block;
+    uint64_t from; /* the first sequence that is not entered yet */
+};
+
+static enum store_rc add_expiry(void *ctx, uint64_t seq, uint64_t expires)
+{
+    struct expiries *x = ctx;
+    if (seq < x->from || !block_is_live(x->block, seq))
+        return STORE_OK;
+    if (!ttl_add(x->block->fs, (int64_t)expires, seq))
+        return STORE_NO_MEMORY;
+    x->from = seq + 1;
+    return STORE_OK;
+}
+
+/* Enters the TTLs of the block's messages from `from` on. */
 static enum store_rc scan_block(struct file_store *fs, struct block *b, uint64_t from)
 {
     struct image *m;
+    struct expiries x = {b, from};
+    if (fs->ttl_counts_known && block_open_summary(b) &&
+        block_summary_list(b, SUMMARY_EXPIRIES, add_expiry, &x))
+        return STORE_OK;
     enum store_rc rc = block_load(b, &m);
     struct record r;
     if (rc != STORE_OK)
@@ -118,7 +138,7 @@ static enum store_rc scan_block(struct file_store *fs, struct block *b, uint64_t
             continue;
         int64_t ttl = msg_ttl(r.hdr);
         b->ttls += ttl != 0;
-        if (ttl > 0 && r.seq >= from && !ttl_add(fs, msg_expires(r.ts, ttl), r.seq))
+        if (ttl > 0 && r.seq >= x.from && !ttl_add(fs, msg_expires(r.ts, ttl), r.seq))
             return STORE_NO_MEMORY;
     }
     return STORE_OK;

@@ -253,6 +253,17 @@ void upkeep_sync_name(struct block *b, slice key_file)
     storage_submit(b->fs->host.port, &u->job);
 }
 
+/* Maintenance takes the next step for a block with a summary. */
+static void on_settled(struct storage_job *job, int rc)
+{
+    struct file_store *fs = store_of(job);
+    on_done(job, rc);
+    if (fs->summary_files.count > 0 && fs_is_async(fs)) {
+        fs->summaries_left = fs->block_count;
+        fs->hooks.ready(fs->hooks.ctx);
+    }
+}
+
 enum store_rc upkeep_settle_block(struct block *b)
 {
     struct file_store *fs = b->fs;
@@ -263,7 +274,7 @@ enum store_rc upkeep_settle_block(struct block *b)
                                   .direct = syncs,
                                   .voids = !syncs && b->in_journal ? b->index : 0,
                                   .dir = fs->dir,
-                                  .done = on_done};
+                                  .done = on_settled};
     enum store_rc rc = syncs ? reserve_blocks(u, 1) : STORE_OK;
     if (rc == STORE_OK && syncs)
         rc = add_block(fs, b);

@@ -4,7 +4,7 @@
  * some of its records, and what lies between two of them is read, checked and kept like a block, only
  * smaller. Windows are for what is sound: wherever one is not, the whole block is read, which finds out what
  * is wrong, corrects it and reports it (load.c), and a block that is damaged is always read whole. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/file/unreadable.h"
 
@@ -157,6 +157,12 @@ static struct image *window_of(struct block *b, size_t i, uint64_t seq)
     return NULL;
 }
 
+bool block_has_part(const struct block *b, uint64_t seq)
+{
+    const struct places *p = &b->places;
+    return own_image_covers(b, seq) || (p->count > 0 && p->place[place_of(p, seq)].window != NULL);
+}
+
 enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
 {
     struct store_cache *c = b->fs->host.cache;
@@ -166,7 +172,7 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
         image_touch(c, *out);
         return STORE_OK;
     }
-    if (!b->places.known && !b->damaged)
+    if (!b->places.known && !b->damaged && (rc = summary_learn_places(b)) == STORE_NOT_FOUND)
         rc = fetch_block(b, false) ? STORE_AGAIN : block_learn(b);
     if (files_trouble(rc) || rc == STORE_AGAIN)
         return rc;
