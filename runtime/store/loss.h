@@ -15,7 +15,7 @@ struct store_loss {
 };
 struct store_loss store_loss_of(struct store *);
 
-/* Forgets the loss if `accepted` includes all of its span, and then returns true. */
-bool store_accept_loss(struct store *, struct store_range accepted);
+/* Forgets the loss. Returns false, and changes nothing, while a replica is repairing its store. */
+bool store_forget_loss(struct store *);
 
 #endif

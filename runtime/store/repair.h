@@ -1,8 +1,9 @@
 /* repair.h: what a replica needs from its file store to heal damaged message files from its peers.
  *
- * The store cannot tell a sequence that was deleted from one that damage took: a missing block file leaves no
- * trace. So it names every sequence that it cannot show (the *wanted* ranges), the owner asks the peers for
- * them, and the store puts back whatever they still hold (docs/internals/replication.md).
+ * The store records the ranges that damage has taken, the *missing* ones (file/inventory.h). It knows nothing
+ * of losses from the time under another server, so it also names every other sequence that it cannot show.
+ * The owner asks the peers for all these *wanted* ranges, and the store puts back whatever they still hold
+ * (docs/internals/replication.md).
  *
  * Only for file stores, except store_trusted_first. Owner thread: the store's. Inserting and finishing
  * rewrite block files and block on the disk; they only run after damage. */
@@ -17,11 +18,15 @@ struct store_range {
 
 struct store_damage {
     bool damaged;    /* messages are known to be missing, and store_repair_finish has not been called since */
-    bool unverified; /* the state was rebuilt from the blocks, so a gap in it may be damage */
+    bool unverified; /* the state was rebuilt without a list of blocks, so a gap may be damage */
 };
 void store_repair_status(struct store *, struct store_damage *);
 /* Returns the number of sequences in the ranges of known damage. Some of them may have been deleted. */
 uint64_t store_repair_missing(struct store *);
+/* Calls `fn` for those ranges, in ascending order, until it returns false. */
+void store_repair_each_missing(struct store *, store_range_fn fn, void *ctx);
+/* A peer without damage there lacks these sequences too, so they were deleted and are not missing. */
+void store_repair_confirm_deleted(struct store *, struct store_range);
 
 /* Which reads return STORE_AGAIN, so that no reader takes a hole for a deletion. hooks.ready is called when
  * they may go on, and when damage is found. Except with STORE_GUARD_OFF, index.db is not written while the

@@ -161,6 +161,9 @@ void run_backup(void)
     check_io(rename(metadata, path_in(directory, METADATA)) == 0, "rename", metadata);
     sync_directory(directory);
     close(lock);
+    if (json_get(reply, "state.lost.msgs").len > strlen("[]"))
+        fprintf(stderr, "midge: warning: stream %s has lost messages to damage, which the backup lacks\n",
+                name);
     output_line("Backed up %lld messages of stream %s to %s (%.*s)",
                 (long long)json_get_int(reply, "state.messages"), name, directory,
                 CLI_S(output_size((int64_t)bytes)));

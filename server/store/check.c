@@ -1,6 +1,7 @@
 #include "server/store/check.h"
 #include "jetstream/config/consumer_config.h"
 #include "store/format/record.h"
+#include "store/loss.h"
 
 #include <midge/json.h>
 #include <stdarg.h>
@@ -95,6 +96,9 @@ static void add_lost(struct check *c)
     struct store_lost lost[64];
     size_t count = 0;
     uint64_t bytes = 0;
+    const struct store_loss loss = store_loss_of(c->opened.store);
+    if (loss.of_files)
+        check_add(c, FINDING(FINDING_DAMAGE, .file = "msgs"), "a block file is missing or truncated");
     if (store_lost_data(c->opened.store, lost, 64, &count, &bytes) != STORE_OK)
         return;
     for (size_t i = 0; i < count && i < 64; i++) {

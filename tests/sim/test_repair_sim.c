@@ -66,7 +66,7 @@ static void the_game_finds_ignored_damage(void)
     CU_ASSERT(sim_seeds_find_bug(&mistake, IGNORE_DAMAGE, 10, repair_sim_run));
 }
 
-/* A block file that is missing after a crash leaves no trace in the store. */
+/* A block file that is missing after the crash of another server leaves no trace in the store. */
 static void the_game_finds_an_unchecked_restart(void)
 {
     CU_ASSERT(sim_seeds_find_bug(&mistake, TRUST_AFTER_CRASH, 60, repair_sim_run));
@@ -214,29 +214,155 @@ static void a_loss_on_all_replicas_is_reported_and_the_stream_goes_on(void)
     rig_close(&rig);
 }
 
-/* The two others lack the same file. They wait for the whole replica, then go on without it, and are repaired
- * when it returns. */
-static void the_only_whole_replica_is_waited_for(void)
+/* The third server stays down. The others lose the same file and their index.db, and return. */
+static void lose_a_file_twice(void)
 {
-    open_stream();
-    for (unsigned i = 0; i < 3; i++)
-        rig_stop(&rig, i);
     for (unsigned i = 0; i < 2; i++) {
+        rig_stop(&rig, i);
         CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, 1, 0));
-        rig_start(&rig, i);
+        CU_ASSERT_EQUAL(
+            disk_unlink(sim_disk_base(sim_server_disk(rig.servers[i])), RIG_STREAM_DIR "/msgs/index.db"), 0);
     }
-    rig_run(&rig, 20 * RIG_SECOND);
-    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 0, "HEALTHZ"), "damaged"));
+    rig_start(&rig, 0);
+    rig_start(&rig, 1);
+}
+
+static void check_waiting(void)
+{
+    CU_ASSERT(
+        rig_await_monitor(&rig, 0, "HEALTHZ", "midge stream edit S --metadata midge.accept_loss=38-74"));
     CU_ASSERT_PTR_NULL(strstr(rig_request(&rig, 0, false, "s.0", "refused", RIG_SECOND), "\"seq\""));
     CU_ASSERT_PTR_NULL(
         strstr(rig_request(&rig, 0, false, "$JS.API.DIRECT.GET.S", "{\"seq\":50}", RIG_SECOND), "404"));
-    rig_run(&rig, 40 * RIG_SECOND);
+}
+
+static void check_all_whole(uint64_t last)
+{
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, last));
+    check_messages(0, last);
+}
+
+static void the_only_whole_replica_is_waited_for(void)
+{
+    open_stream();
+    rig_stop(&rig, 2);
+    lose_a_file_twice();
+    rig_run(&rig, 900 * RIG_SECOND);
+    check_waiting();
+    for (unsigned i = 0; i < 2; i++) {
+        (i == 0 ? rig_kill : rig_stop)(&rig, i);
+        rig_start(&rig, i);
+    }
+    check_waiting();
+    rig_start(&rig, 2);
+    check_all_whole(MESSAGES);
+    rig_close(&rig);
+}
+
+/* It needs a catch-up from the damaged replicas before it can repair them. */
+static void the_only_whole_replica_may_be_behind(void)
+{
+    open_stream();
+    rig_stop(&rig, 2);
     CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, SIZE));
-    rig_run(&rig, 200 * RIG_SECOND); /* a snapshot would be due */
+    rig_run(&rig, 200 * RIG_SECOND); /* The log is compacted. */
+    lose_a_file_twice();
+    check_waiting();
+    rig_start(&rig, 2);
+    check_all_whole(MESSAGES + 1);
+    rig_close(&rig);
+}
+
+static void a_replica_that_returns_empty_ends_the_wait(void)
+{
+    open_stream();
+    rig_stop(&rig, 2);
+    lose_a_file_twice();
+    check_waiting();
+    CU_ASSERT_EQUAL(files_remove_tree(sim_disk_base(sim_server_disk(rig.servers[2])), "/data/jetstream"),
+                    STORE_OK);
     rig_start(&rig, 2);
     for (unsigned i = 0; i < 3; i++)
-        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
-    check_messages(0, MESSAGES + 1);
+        CU_ASSERT(rig_await_copy(&rig, i, MESSAGES - 37));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"lost\":{\"msgs\":[38,"));
+    rig_close(&rig);
+}
+
+static bool accept_loss(unsigned replicas, const char *range)
+{
+    char body[256];
+    snprintf(body, sizeof body,
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"allow_direct\":true,"
+             "\"metadata\":{\"midge.accept_loss\":\"%s\"}}",
+             replicas, range);
+    return strstr(rig_request(&rig, 0, false, "$JS.API.STREAM.UPDATE.S", body, 5 * RIG_SECOND), range) !=
+           NULL;
+}
+
+static void an_operator_ends_the_wait(void)
+{
+    open_stream();
+    rig_stop(&rig, 2);
+    lose_a_file_twice();
+    check_waiting();
+    (void)accept_loss(3, "38-73");
+    rig_run(&rig, 10 * RIG_SECOND);
+    check_waiting();
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"config\"")); /* `stream edit` begins so. */
+    CU_ASSERT(accept_loss(3, "38-74"));
+    CU_ASSERT(rig_publish(&rig, 0, MESSAGES + 1, MESSAGES + 1, 1, SIZE));
+    CU_ASSERT(rig_await_copy(&rig, 0, MESSAGES + 1 - 37) && rig_await_copy(&rig, 1, MESSAGES + 1 - 37));
+    rig_close(&rig);
+}
+
+/* Each lost file had a deleted message, which the other replica has to tell from one that it misses too. */
+static void two_replicas_repair_each_other_without_the_third(void)
+{
+    open_stream();
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":50,\"no_erase\":true}", "true"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":90,\"no_erase\":true}", "true"));
+    present[50] = present[90] = false;
+    rig_run(&rig, RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < 2; i++) {
+        CU_ASSERT(repair_damage(&rig, i, DAMAGE_FILE, 1 + i, 0));
+        rig_start(&rig, i);
+    }
+    CU_ASSERT(rig_await_copy(&rig, 0, MESSAGES - 2) && rig_await_copy(&rig, 1, MESSAGES - 2));
+    check_messages(1, MESSAGES);
+    rig_close(&rig);
+}
+
+static bool backup_fails(void)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "SUB chunks 3\r\n");
+    sim_client_sync(c);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.SNAPSHOT.S",
+                         "{\"deliver_subject\":\"chunks\",\"jsck\":true}", "\"config\""));
+    rig_run(&rig, RIG_SECOND);
+    bool fails = strstr(sim_client_sync(c), "message 1 is damaged") != NULL;
+    sim_client_close(c);
+    return fails;
+}
+
+static void a_single_server_reports_a_lost_first_file(void)
+{
+    rig_open(&rig, 1, 1, "");
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                               "did_create") &&
+                    rig_publish(&rig, 0, 1, MESSAGES, 1, SIZE));
+    for (unsigned i = 0; i < 2; i++) {
+        rig_stop(&rig, 0);
+        CU_ASSERT(i > 0 || repair_damage(&rig, 0, DAMAGE_FILE, 0, 0));
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_await_monitor(&rig, 0, "HEALTHZ", "midge.accept_loss=1-37"));
+        CU_ASSERT(backup_fails());
+    }
+    CU_ASSERT(accept_loss(1, "1-37") && rig_await_copy(&rig, 0, MESSAGES - 37));
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 0, "JSZ"), "\"lost\""));
     rig_close(&rig);
 }
 
@@ -355,7 +481,7 @@ static void holes_that_a_recount_finds_are_repaired_too(void)
     rig_close(&rig);
 }
 
-/* Two replicas have lost the same file without a trace, and the disk of the third is stalled. */
+/* Two replicas have lost the same file, and the disk of the third is stalled. */
 static void a_gap_waits_for_the_peer_that_is_reading_it(void)
 {
     open_stream();
@@ -389,6 +515,11 @@ static const struct unit_test tests[] = {
     UNIT_TEST(eio_takes_nothing_from_a_stream_with_one_replica),
     UNIT_TEST(a_loss_on_all_replicas_is_reported_and_the_stream_goes_on),
     UNIT_TEST(the_only_whole_replica_is_waited_for),
+    UNIT_TEST(the_only_whole_replica_may_be_behind),
+    UNIT_TEST(a_replica_that_returns_empty_ends_the_wait),
+    UNIT_TEST(an_operator_ends_the_wait),
+    UNIT_TEST(two_replicas_repair_each_other_without_the_third),
+    UNIT_TEST(a_single_server_reports_a_lost_first_file),
     UNIT_TEST(an_end_that_all_replicas_lost_does_not_stop_the_stream),
     UNIT_TEST(a_store_that_is_older_than_its_log_gets_a_leader),
     UNIT_TEST(a_hole_does_not_spread_to_an_empty_replica),

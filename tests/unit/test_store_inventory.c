@@ -61,9 +61,8 @@ static void a_missing_file_is_reported_until_the_loss_is_accepted(void)
         CU_ASSERT(lacks_files(&r, first, last));
         down(&r);
         up(&r);
-        CU_ASSERT_FALSE(store_accept_loss(r.s, (struct store_range){first + 1, 99}));
         CU_ASSERT(lacks_files(&r, first, last));
-        CU_ASSERT(store_accept_loss(r.s, (struct store_range){first, last}));
+        CU_ASSERT(store_forget_loss(r.s));
         sync_all(&r);
         die(&r, true);
         CU_ASSERT(is_whole(&r));

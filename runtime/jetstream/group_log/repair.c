@@ -1,5 +1,6 @@
 /* The lifecycle and the rounds of the repair engine. */
 #include "jetstream/group_log/repair_private.h"
+#include "jetstream/stream/loss.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -9,15 +10,14 @@
 #define ROUND_PAUSE     (2 * RAFT_S) /* between two rounds while the store stays damaged */
 #define RECHECK_FIRST   RAFT_S
 #define RECHECK_MOST    (15 * RAFT_S)
-#define RECHECKS        8u             /* when nothing is known to be missing */
-#define SNAPSHOT_DELAY  (600 * RAFT_S) /* after a loss was accepted although a member was silent */
+#define RECHECKS        8u /* when nothing is known to be missing */
 #define PEER_REMEMBERED (5 * RAFT_S)
 
 /* ---- life ---- */
 
 void repair_log(const struct repair *r, int level, const char *format, ...)
 {
-    char line[300];
+    char line[512];
     va_list ap;
     va_start(ap, format);
     vsnprintf(line, sizeof line, format, ap);
@@ -93,14 +93,26 @@ bool repair_store_is_emptied(const struct repair *r)
     return st.msgs == 0 && st.last > 0;
 }
 
+raft_id repair_awaited(const struct repair *r)
+{
+    return r->awaited;
+}
+
 bool repair_holds_log(const struct repair *r)
 {
     return r->round.runs && r->round.stores;
 }
 
-bool repair_allows_snapshot(const struct repair *r, int64_t now)
+static bool put_range(void *out, uint64_t first, uint64_t last)
 {
-    return !repair_is_blocked(r) && now >= r->no_snapshot_until;
+    buf_u64(out, first);
+    buf_u64(out, last);
+    return true;
+}
+
+void repair_put_missing(const struct repair *r, struct byte_buf *out)
+{
+    store_repair_each_missing(r->store, put_range, out);
 }
 
 void repair_status(const struct repair *r, int64_t now, struct repair_status *out)
@@ -128,7 +140,7 @@ static void report_outcome(struct repair *r, uint64_t missing, bool all_asked)
         repair_log(r, 1, "is repaired: %" PRIu64 " messages were restored from other replicas", repaired);
     else
         repair_log(r, 3, "has lost up to %" PRIu64 " messages, which %s; %" PRIu64 " were restored", missing,
-                   all_asked ? "no replica has" : "no reachable replica has", repaired);
+                   all_asked ? "no replica has" : "the operator has given up", repaired);
 }
 
 /* After a loss the replica asks until every member has answered, and otherwise a few times. */
@@ -170,36 +182,37 @@ static void finish(struct repair *r, const struct repair_view *v, bool deleted, 
         report_outcome(r, missing, settled);
         r->sink.restored(r->sink.ctx);
     }
-    if (damaged && missing > 0 && !settled)
-        r->no_snapshot_until = v->now + SNAPSHOT_DELAY;
     r->announced = false;
-    r->asking_since = 0;
-    if (settled)
-        r->no_snapshot_until = 0;
+    r->awaited = 0;
     plan_recheck(r, v, was_blocked, settled);
+}
+
+static void await_silent_member(struct repair *r, const struct repair_view *v)
+{
+    char command[STREAM_LOSS_COMMAND_MAX];
+    if (r->awaited == 0)
+        repair_log(r, 3, "waits for the replica that may have its missing messages. To give them up, run: %s",
+                   stream_loss_command(r->stream, command));
+    r->awaited = r->round.silent;
+    if (r->round.silent_is_online) /* It may be a Go server, which only answers as the leader. */
+        r->sink.step_down(r->sink.ctx);
+    r->next_round = v->now + ROUND_PAUSE;
 }
 
 static void end_round(struct repair *r, const struct repair_view *v, bool by_verified_peer)
 {
-    const struct repair_round *round = &r->round;
-    struct store_range range;
-    bool settled = by_verified_peer || !round->silent;
+    struct store_state st;
     stop_round(r);
+    store_state(r->store, &st);
     uint64_t first = stream_tier_first_local(r->stream);
-    /* A peer that has lost the same file confirms a gap too. */
-    bool whole = (round->confirmed && (settled || !round->unread)) ||
-                 (round->stores && round->answered && store_repair_missing(r->store) == 0) ||
-                 store_repair_wanted(r->store, first, false, &range, 1) == 0;
-    /* A lost block file leaves no trace, so an unverified replica also waits for an absent peer. */
-    bool waits = round->stores || ((round->absent || round->unread) && repair_is_blocked(r) &&
-                                   store_repair_wanted(r->store, first, true, &range, 1) > 0);
-    if (!waits || whole || settled || v->now - r->asking_since >= REPAIR_WAIT) {
+    bool whole = !store_repair_overlaps(r->store, &(struct store_range){first > 0 ? first : 1, st.last}, 1);
+    bool settled = by_verified_peer || r->round.silent == 0;
+    if (damage_of(r).damaged && (!r->round.stores || (by_verified_peer && !whole)))
+        r->next_round = v->now + 1; /* The round itself has found further damage. */
+    else if (!r->round.stores || whole || settled || stream_accepts_loss(r->stream))
         finish(r, v, whole, settled);
-        return;
-    }
-    /* The silent member may be a Go server, which only answers as leader. */
-    r->sink.step_down(r->sink.ctx);
-    r->next_round = v->now + ROUND_PAUSE;
+    else
+        await_silent_member(r, v);
 }
 
 /* ---- rounds ---- */
@@ -223,8 +236,6 @@ static void begin_round(struct repair *r, const struct repair_view *v, bool dama
         if (v->members[i] != r->self && v->members[i] != v->leader)
             round->peers[round->count++] = v->members[i];
     }
-    if (repair_is_blocked(r) && r->asking_since == 0)
-        r->asking_since = v->now;
     if (!r->inbox_open)
         r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
     r->inbox_open = true;
@@ -264,6 +275,13 @@ static void follow_leader(struct repair *r, const struct repair_view *v)
     }
 }
 
+static void note_silent(struct repair_round *round, const struct repair_view *v, raft_id peer)
+{
+    round->silent = peer;
+    for (size_t i = 0; i < v->member_count && i < REPAIR_PEERS_MAX; i++)
+        round->silent_is_online |= v->members[i] == peer && (v->offline >> i & 1) == 0;
+}
+
 /* Goes on until the round waits for something, or is over. */
 static void advance(struct repair *r, const struct repair_view *v)
 {
@@ -277,10 +295,8 @@ static void advance(struct repair *r, const struct repair_view *v)
             return;
         }
         bool done = p->state == PASS_DONE;
-        r->round.silent |= !done;
-        r->round.unread |= !done && p->reading;
-        r->round.answered |= done;
-        r->round.confirmed |= done && p->intact;
+        if (!done)
+            note_silent(&r->round, v, p->peer);
         if (done && p->intact && p->verified)
             end_round(r, v, true);
         else
@@ -299,7 +315,7 @@ static void announce(struct repair *r)
     else
         repair_log(r, 2, "is damaged: asking the other replicas for what is missing");
     stop_round(r); /* it did not hold the log */
-    r->next_round = r->asking_since = 0;
+    r->next_round = 0;
     r->sink.step_down(r->sink.ctx);
 }
 

@@ -3,17 +3,19 @@
  * An engine without I/O of its own, beside the stream's group. docs/internals/replication.md has the
  * protocol.
  *
- * A store is *damaged* when it knows that messages are missing, and *unverified* when it was rebuilt from its
- * blocks, so that a gap may be damage (store/repair.h). In both states the replica is *blocked*: it must not
- * lead, answer reads or save a snapshot. It then makes a *round*: it asks one member after the other for all
- * sequences that it cannot show, until a verified member has answered or none is left.
+ * A store is *damaged* when it knows that messages are missing, and *unverified* when it was rebuilt without
+ * a list of its blocks, as after another server's crash (store/repair.h). In both states the replica is
+ * *blocked*: it must not lead, answer reads or save a snapshot, which would list its holes as deleted. It
+ * then makes a *round*: it asks one member after the other for all sequences that it cannot show, until a
+ * verified member has answered or none is left.
  *
  * Invariants:
  *  1. A peer replies only when it has applied at least as much of the log as the requester. A message that it
  *     still holds then was not deleted by an entry that the requester has applied.
  *  2. Messages are stored only if the requester has applied nothing since it asked (repair_holds_log).
- *  3. A loss is accepted only when every member has answered, or after REPAIR_WAIT without an answer from
- * some. In that case the replica keeps asking.
+ *  3. A missing message counts as deleted only if a peer lacks it and does not miss it.
+ *  4. It counts as lost only after every member has answered, or the operator has given it up
+ * (stream/loss.h). Until then the replica stays blocked, also across restarts.
  *
  * Only for file stores. Owner thread: the stream's. Times are monotonic nanoseconds unless named `wall`. */
 #ifndef JETSTREAM_CLUSTER_REPAIR_H
@@ -22,7 +24,6 @@
 #include "jetstream/group_log/catchup.h"
 #include "raft/raft.h"
 
-#define REPAIR_WAIT      (30 * RAFT_S)
 #define REPAIR_NEVER     INT64_MAX
 #define REPAIR_PEERS_MAX 16 /* a stream has at most five replicas, and twice that while it moves */
 
@@ -46,6 +47,7 @@ struct repair_view {
     raft_id leader; /* 0: unknown */
     const raft_id *members;
     size_t member_count;
+    uint32_t offline;   /* bit i: the server of members[i] is known to be down */
     uint64_t processed; /* the store reflects all entries up to this index */
     uint64_t begun;     /* if `current` is set, it reflects no entry above this index */
     bool complete;      /* no catch-up is running, and the log is being applied */
@@ -82,11 +84,10 @@ void repair_recheck(struct repair *);
 
 /* Returns true if the store is damaged or unverified. */
 bool repair_is_blocked(const struct repair *);
+/* Returns the silent member that alone may have the missing messages, or 0. */
+raft_id repair_awaited(const struct repair *);
 /* Returns whether the log must not be applied now. */
 bool repair_holds_log(const struct repair *);
-/* Returns true if the replica may save a snapshot. A snapshot lists holes as deleted, so a replica that
- * installed it would delete its own copies. */
-bool repair_allows_snapshot(const struct repair *, int64_t now);
 /* Fills in the status for monitoring. */
 void repair_status(const struct repair *, int64_t now, struct repair_status *);
 

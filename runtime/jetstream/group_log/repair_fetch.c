@@ -105,6 +105,62 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
     return p->fetched_bytes < STORE_BYTES || store_fetched(r);
 }
 
+/* ---- missing or deleted ---- */
+
+static struct store_range take_range(struct byte_reader *in)
+{
+    uint64_t first = take_u64(in);
+    return (struct store_range){first, take_u64(in)};
+}
+
+/* Takes the peer's missing ranges, which ascend, out of `vouched`. */
+static void exclude_ranges(struct byte_buf *vouched, slice missing)
+{
+    struct byte_buf kept = {.failed = vouched->failed};
+    struct byte_reader ours = byte_reader_of(buf_view(vouched)), theirs = byte_reader_of(missing);
+    struct store_range cut = {0, 0};
+    while (reader_left(&ours) >= REPAIR_RANGE_BYTES) {
+        for (struct store_range left = take_range(&ours);; left.first = cut.last + 1) {
+            while (cut.last < left.first)
+                cut = reader_left(&theirs) > 0 ? take_range(&theirs)
+                                               : (struct store_range){UINT64_MAX, UINT64_MAX};
+            if (left.first < cut.first) {
+                buf_u64(&kept, left.first);
+                buf_u64(&kept, left.last < cut.first ? left.last : cut.first - 1);
+            }
+            if (cut.last >= left.last)
+                break;
+        }
+    }
+    buf_free(vouched);
+    *vouched = kept;
+}
+
+/* Cuts the peer's missing ranges off the end of a reply's body. Returns false if they are malformed. */
+static bool take_missing(struct repair_pass *p, struct byte_reader *in)
+{
+    slice rest = take_bytes(in, reader_left(in));
+    if (rest.len < sizeof(uint32_t))
+        return false;
+    rest.len -= sizeof(uint32_t);
+    size_t bytes = get_u32(rest.ptr + rest.len);
+    if (bytes > rest.len || bytes % REPAIR_RANGE_BYTES != 0)
+        return false;
+    exclude_ranges(&p->vouched, slice_from(rest, rest.len - bytes));
+    *in = byte_reader_of(slice_make(rest.ptr, rest.len - bytes));
+    return true;
+}
+
+/* The peer has sent all that it has, and the store has taken it. */
+static void complete_pass(struct repair *r)
+{
+    struct repair_pass *p = &r->pass;
+    struct byte_reader in = byte_reader_of(buf_view(&p->vouched));
+    p->state = p->vouched.failed ? PASS_FAILED : PASS_DONE;
+    while (p->state == PASS_DONE && reader_left(&in) > 0)
+        store_repair_confirm_deleted(r->store, take_range(&in));
+}
+
 /* ---- requests ---- */
 
 static void inbox_of_request(const struct repair *r, uint32_t number, char out[CATCHUP_SUBJECT_MAX])
@@ -120,9 +176,9 @@ static void put_request(struct repair *r, const struct repair_view *v, const str
         halvings++;
     r->pass.asked = (struct store_range){ranges[0].first, ranges[count - 1].last};
     buf_u8(body, REPAIR_VERSION);
-    buf_u8(body,
-           (uint8_t)((r->round.stores ? REQUEST_DAMAGED : 0) |
-                     (r->pass.for_deletions ? REQUEST_DELETIONS : 0) | halvings << REQUEST_HALVINGS_AT));
+    buf_u8(body, (uint8_t)((r->round.stores ? REQUEST_DAMAGED : 0) |
+                           (r->pass.for_deletions ? REQUEST_DELETIONS : REQUEST_MISSING) |
+                           halvings << REQUEST_HALVINGS_AT));
     buf_bytes(body, &r->self, sizeof r->self);
     buf_u64(body, v->begun);
     for (size_t i = 0; i < count; i++) {
@@ -155,7 +211,6 @@ static void fall_back(struct repair *r, const struct repair_view *v)
     bool possible =
         !p->by_catchup && !p->heard && p->peer == v->leader && (repair_is_blocked(r) || r->lost > 0);
     if (!possible) {
-        r->round.absent = true;
         p->state = PASS_FAILED;
         return;
     }
@@ -188,7 +243,7 @@ static void send_request(struct repair *r, const struct repair_view *v)
     }
     if (count == 0) {
         if (store_fetched(r))
-            p->state = PASS_DONE;
+            complete_pass(r);
         return;
     }
     r->number++;
@@ -207,6 +262,7 @@ static void send_request(struct repair *r, const struct repair_view *v)
 void repair_pass_end(struct repair *r)
 {
     buf_free(&r->pass.fetched);
+    buf_free(&r->pass.vouched);
     r->pass.fetched_count = 0;
     r->number++; /* late replies are ignored */
 }
@@ -222,6 +278,8 @@ void repair_pass_begin(struct repair *r, const struct repair_view *v, raft_id pe
                                    .from = 1,
                                    .at = v->now,
                                    .progress_at = v->now};
+    if (r->round.stores)
+        repair_put_missing(r, &r->pass.vouched);
 }
 
 void repair_pass_turn(struct repair *r, const struct repair_view *v)
@@ -282,7 +340,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
     struct byte_reader in = byte_reader_of(body);
     uint8_t version = take_u8(&in), flags = take_u8(&in);
     uint64_t through = take_u64(&in);
-    if (in.bad || version != REPAIR_VERSION) {
+    if (in.bad || version != REPAIR_VERSION || ((flags & REPLY_MISSING) != 0 && !take_missing(p, &in))) {
         p->state = PASS_FAILED;
         return;
     }
@@ -291,7 +349,6 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
         return;
     }
     p->heard = true;
-    p->reading = (flags & REPLY_READING) != 0;
     ack_window_add(&r->window, (int64_t)body.len, v->now);
     if (p->for_deletions && through > 0) {
         take_deletions(r, v, take_bytes(&in, reader_left(&in)));
@@ -300,6 +357,8 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
     if (through >= p->asked.first) {
         p->verified = p->verified && (flags & REPLY_VERIFIED) != 0;
         p->intact = p->intact && (flags & REPLY_INTACT) != 0;
+        if ((flags & REPLY_MISSING) == 0 && (~flags & (REPLY_VERIFIED | REPLY_INTACT)) != 0)
+            p->vouched.len = 0;
     }
     if (reader_left(&in) > 0 && r->round.stores && p->verified && p->intact)
         r->sink.step_down(r->sink.ctx); /* that peer can lead while we fetch */

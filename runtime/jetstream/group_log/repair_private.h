@@ -5,7 +5,8 @@
  * repair_serve.c replies to peers. Numbers on the wire are little-endian:
  *
  *     request  u8 version, u8 flags, 8 bytes requester, u64 log index, then u64 first, u64 last ...
- *     reply    u8 version, u8 flags, u64 last sequence examined, then u32 length, ENTRY_MESSAGE ... */
+ *     reply    u8 version, u8 flags, u64 last sequence examined, then u32 length, ENTRY_MESSAGE ...
+ *              and with REPLY_MISSING at the end: u64 first, u64 last ..., u32 bytes of these ranges */
 #ifndef JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
 #define JETSTREAM_CLUSTER_REPAIR_PRIVATE_H
 
@@ -20,18 +21,21 @@
  * REQUEST_HALVINGS_AT on. */
 #define REPAIR_REPLY_BYTES  (1u << 20)
 #define REQUEST_HALVINGS_AT 4
+#define REPAIR_RANGE_BYTES  ((size_t)16)
 
 enum {
     REQUEST_DAMAGED = 1,
     /* For one range. A verified peer without losses replies with its state as a snapshot has it, in place of
      * messages. Damage can take tombstones too, and then deleted messages are back. */
     REQUEST_DELETIONS = 2,
+    REQUEST_MISSING = 4, /* The requester understands REPLY_MISSING. Releases up to 0.3.0 ignore this. */
 };
 enum {
     REPLY_VERIFIED = 1,   /* the peer has no reason to doubt its store */
     REPLY_INTACT = 2,     /* none of its known damage overlaps the ranges */
     REPLY_UNASSIGNED = 4, /* it leads, has applied the index, and its last sequence is below their end */
-    REPLY_READING = 8,    /* it has a message in the ranges, and could not read it yet */
+    REPLY_READING = 8,    /* it has a message in the ranges, and could not read it yet; for 0.3.0 */
+    REPLY_MISSING = 16,   /* the reply ends with the ranges in which a gap of the peer may be no deletion */
 };
 
 enum pass_state {
@@ -48,7 +52,6 @@ struct repair_pass {
     raft_id peer;
     bool by_catchup; /* the peer is a leader that only knows the catch-up protocol */
     bool heard, verified, intact;
-    bool reading;             /* the last reply had REPLY_READING */
     bool for_deletions;       /* REQUEST_DELETIONS comes before the ranges */
     uint64_t from;            /* the peer has replied for all sequences below this */
     struct store_range asked; /* from the first to the last sequence of the open request */
@@ -58,6 +61,9 @@ struct repair_pass {
     struct byte_buf fetched;             /* entries that are not stored yet, a u32 length before each */
     size_t fetched_count, fetched_bytes; /* the bytes as they will be stored */
     uint64_t fetched_last;
+    /* The ranges, as on the wire, that were missing here when the pass began, and that the peer does not
+     * miss. */
+    struct byte_buf vouched;
 };
 
 struct repair_round {
@@ -65,11 +71,8 @@ struct repair_round {
     bool stores; /* the store was damaged at the start: the log is held, and replies are stored */
     raft_id peers[REPAIR_PEERS_MAX];
     size_t count, next;
-    bool answered;  /* at least one peer has completed its pass */
-    bool confirmed; /* such a peer has no known damage that overlaps this replica's */
-    bool unread;    /* some peer has a wanted message, and did not read it in time */
-    bool absent;    /* some peer did not reply at all, or not in time */
-    bool silent;    /* some peer has not completed its pass */
+    raft_id silent;        /* a peer that has not completed its pass, or 0 */
+    bool silent_is_online; /* the server of such a peer is running */
 };
 
 struct repair {
@@ -96,10 +99,9 @@ struct repair {
     int64_t next_round;
     raft_id leader;       /* as of the last turn */
     bool announced;       /* the current damage has been logged */
-    int64_t asking_since; /* the first round for the present damage; 0: none yet */
+    raft_id awaited;      /* see repair_awaited */
     unsigned rechecks;    /* background rounds that are still to be made */
     int64_t recheck_wait; /* before the next of them */
-    int64_t no_snapshot_until;
     bool compared;        /* since the store was last in doubt, no peer that could help was silent */
     bool wants_deletions; /* REQUEST_DELETIONS has had no answer since the last damage */
 
@@ -114,6 +116,8 @@ struct repair {
 bool repair_store_is_emptied(const struct repair *);
 void repair_log(const struct repair *, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Appends the store's missing ranges in the form of the wire. */
+void repair_put_missing(const struct repair *, struct byte_buf *);
 /* Writes the subject on which a member receives repair requests. */
 void repair_subject(const struct repair *, raft_id member, char out[CATCHUP_SUBJECT_MAX]);
 

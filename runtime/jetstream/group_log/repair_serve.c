@@ -99,6 +99,25 @@ static bool put_deletions(struct repair *r, struct byte_buf *out)
     return true;
 }
 
+/* An unverified store vouches for no gap. Beyond the bound, the last range stands for all further ones. */
+static void put_missing(const struct repair *r, struct byte_buf *out)
+{
+    struct store_damage d;
+    size_t start = out->len, most = REPAIR_RANGES_MAX * REPAIR_RANGE_BYTES;
+    store_repair_status(r->store, &d);
+    if (d.unverified) {
+        buf_u64(out, 1);
+        buf_u64(out, STORE_SEQUENCE_MAX);
+    } else {
+        repair_put_missing(r, out);
+    }
+    if (out->len - start > most) {
+        out->len = start + most - sizeof(uint64_t);
+        buf_u64(out, STORE_SEQUENCE_MAX);
+    }
+    buf_u32(out, (uint32_t)(out->len - start));
+}
+
 void repair_serve(struct repair *r, const struct repair_view *v, slice reply, slice body)
 {
     struct request q;
@@ -119,11 +138,17 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
         through = put_messages(r, &q, &out);
     bool reading = able && (q.flags & REQUEST_DELETIONS) == 0 && out.len == REPLY_HEAD &&
                    through < q.ranges[q.count - 1].last;
-    if (!out.failed) { /* after the reads, which may have found damage */
+    bool intact = !store_repair_overlaps(r->store, q.ranges, q.count);
+    bool lists = able && !(intact && is_verified(r)) &&
+                 (q.flags & (REQUEST_MISSING | REQUEST_DELETIONS)) == REQUEST_MISSING;
+    if (lists) /* This follows the reads, which may have found damage. */
+        put_missing(r, &out);
+    if (!out.failed) {
         out.ptr[0] = REPAIR_VERSION;
-        out.ptr[1] = (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) | (reading ? REPLY_READING : 0) |
-                               (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) |
-                               (store_repair_overlaps(r->store, q.ranges, q.count) ? 0 : REPLY_INTACT));
+        out.ptr[1] =
+            (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) | (reading ? REPLY_READING : 0) |
+                      (lists ? REPLY_MISSING : 0) | (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) |
+                      (intact ? REPLY_INTACT : 0));
         put_u64(out.ptr + 2, through);
         (void)r->sink.send(r->sink.ctx, reply, SLICE_EMPTY, buf_view(&out));
     }

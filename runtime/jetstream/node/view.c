@@ -3,6 +3,7 @@
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/policy.h"
+#include "jetstream/stream/loss.h"
 
 /* ---- accounts ---- */
 
@@ -70,9 +71,11 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
     return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
 }
 
-/* Returns the reason why the stream cannot write, release messages or fire a schedule, or NULL. */
-static const char *stream_trouble(const struct hosted_stream *h, char text[128])
+/* Returns the reason why the stream is not whole, or cannot write, release messages or fire a schedule, or
+ * NULL. */
+static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HEALTH_TEXT])
 {
+    char command[STREAM_LOSS_COMMAND_MAX];
     struct store_status st;
     store_status(stream_store(h->engine), &st);
     slice schedule = stream_unreadable_schedule(h->engine);
@@ -82,6 +85,10 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[128])
         snprintf(text, 128, "has a consumer that cannot be read: %s", stream_awaited_consumer(h->engine));
     else if (schedule.len > 0)
         snprintf(text, 128, "has a schedule that cannot be read: %.*s", LOG_SLICE(schedule));
+    else if (store_loss_of(stream_store(h->engine)).of_files)
+        snprintf(text, JS_HEALTH_TEXT,
+                 "is damaged: a block file is missing or truncated; to give its messages up, run: %s",
+                 stream_loss_command(h->engine, command));
     else
         return NULL;
     return text;

@@ -3,7 +3,8 @@
 
 #include "jetstream/config/js_time.h"
 
-#define LOST_MAX 256 /* ranges that are told */
+#define LOST_LISTED_MAX 100000 /* sequences */
+#define LOST_MAX        256    /* ranges that are told */
 
 static void write_list(struct codec_json_writer *w, const char *key, slice json)
 {
@@ -24,8 +25,8 @@ static void write_lost(struct stream *s, struct codec_json_writer *w)
     codec_json_object(w);
     codec_json_key(w, SLICE_LIT("msgs"));
     codec_json_array(w);
-    for (size_t i = 0; i < count && i < LOST_MAX; i++) {
-        for (uint64_t seq = lost[i].first; seq > 0 && seq <= lost[i].last; seq++)
+    for (size_t i = 0, left = LOST_LISTED_MAX; i < count && i < LOST_MAX; i++) {
+        for (uint64_t seq = lost[i].first; seq > 0 && seq <= lost[i].last && left > 0; seq++, left--)
             codec_json_uint(w, seq);
     }
     codec_json_array_end(w);

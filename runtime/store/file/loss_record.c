@@ -99,7 +99,7 @@ bool fs_list_losses(const struct file_store *fs, struct listed_losses *out)
             out->ranges[out->count++] =
                 (struct store_range){fs->lost.ranges[i].first, fs->lost.ranges[i].last};
     }
-    out->state.damaged = r->damaged && (r->has_peers || out->count > 0);
+    out->state.damaged = r->damaged && r->has_peers;
     out->state.unverified = r->unverified && r->has_peers;
     return true;
 }
@@ -134,11 +134,11 @@ struct store_loss store_loss_of(struct store *s)
     return loss;
 }
 
-bool store_accept_loss(struct store *s, struct store_range accepted)
+bool store_forget_loss(struct store *s)
 {
-    const struct store_range span = store_loss_of(s).span;
-    if (span.first == 0 || span.first < accepted.first || span.last > accepted.last)
+    struct file_store *fs = fs_of(store_local(s));
+    if (s->kind != STORE_FILE || (fs->repair.has_peers && fs->repair.damaged))
         return false;
-    fs_forget_losses(fs_of(store_local(s)));
+    fs_forget_losses(fs);
     return true;
 }

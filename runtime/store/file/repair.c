@@ -141,6 +141,21 @@ uint64_t store_repair_missing(struct store *s)
     return count;
 }
 
+void store_repair_each_missing(struct store *s, store_range_fn fn, void *ctx)
+{
+    struct lost_list *l = &file_of(s)->lost;
+    sort_lost(l);
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->ranges[i].first != 0 && !fn(ctx, l->ranges[i].first, l->ranges[i].last))
+            return;
+    }
+}
+
+void store_repair_confirm_deleted(struct store *s, struct store_range range)
+{
+    fs_not_lost(file_of(s), range.first, range.last);
+}
+
 /* A replay of the journal may have created an empty file in place of a lost one. The scrub skips such a
  * block, and loading it reports its messages as lost. */
 static void check_empty_files(struct file_store *fs)
@@ -301,6 +316,8 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = file_of(s);
     bool any = false;
+    if (deleted) /* What the cleaning finds is new. */
+        fs_forget_losses(fs);
     for (size_t i = 0; i < fs->block_count; i++)
         any |= fs->blocks[i]->damaged;
     enum store_rc rc = any ? fs_settle(fs) : STORE_OK;
@@ -310,8 +327,6 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
         rc = fs_repair_check_subjects(fs);
     if (rc != STORE_OK)
         return rc;
-    if (deleted)
-        fs->lost.bytes = fs->lost.count = 0;
     fs->inventory.losses_due |= fs->repair.damaged || fs->repair.unverified;
     fs->repair.files = (struct store_range){0, 0};
     fs->repair.damaged = fs->repair.unverified = false;

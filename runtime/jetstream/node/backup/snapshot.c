@@ -2,6 +2,7 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/stream/history.h"
 #include "store/backup.h"
+#include "store/loss.h"
 
 #include <inttypes.h>
 
@@ -126,17 +127,16 @@ static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
 }
 
 /* A read skips a damaged record, and the store lists it as lost. Fails the backup and returns false if a
- * checked message is on that list. */
+ * checked message is on that list, or if the store has a loss on record, which may lie at either end. */
 static bool passes_check(struct js_snapshot *s)
 {
     struct store *store = stream_store(s->stream->engine);
     struct store_lost *lost = NULL;
     size_t count = 0;
     uint64_t bytes, damaged = 0;
+    const struct store_loss recorded = store_loss_of(store);
     enum store_rc rc = store_lost_data(store, NULL, 0, &count, &bytes);
-    if (rc == STORE_OK && count == 0)
-        return true;
-    if (rc == STORE_OK) {
+    if (rc == STORE_OK && count > 0) {
         lost = calloc(count, sizeof *lost);
         rc = lost != NULL ? store_lost_data(store, lost, count, &count, &bytes) : STORE_NO_MEMORY;
     }
@@ -145,6 +145,7 @@ static bool passes_check(struct js_snapshot *s)
             damaged = lost[i].first > s->check_first ? lost[i].first : s->check_first;
     }
     free(lost);
+    damaged = damaged != 0 ? damaged : recorded.span.first;
     if (rc == STORE_OK && damaged == 0)
         return true;
     char why[WHY_MAX];
@@ -408,9 +409,9 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->slots = (uint64_t)(r->window_size / r->chunk_size);
     s->start = js_shard_wall(h->shard);
     s->messages = state.msgs;
-    if (r->check && state.msgs > 0) {
-        s->check_first = state.first;
-        s->check_last = state.last;
+    if (r->check) {
+        s->check_first = state.first > 0 ? state.first : 1;
+        s->check_last = state.last > 0 ? state.last : 1;
     }
     s->client = js_out();
     s->deliver = js_out();

@@ -8,6 +8,7 @@
 #include "store/mem_store.h"
 #include "store/prefetch.h"
 #include "store/storage_edit.h"
+#include "jetstream/stream/loss.h"
 
 /* Of direct gets, beside what may wait to be stored. */
 #define GETS_MSGS  100000
@@ -645,6 +646,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     if (!hosted_stream_is_open(h))
         return;
+    stream_forget_accepted_loss(h->engine);
     store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
     if (h->lacks_memory) {
         h->lacks_memory = !hosted_source_update(h, now);

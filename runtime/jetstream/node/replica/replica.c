@@ -475,7 +475,7 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
     if (r->member.group == NULL)
         return NULL;
     stream_group_status(r->engine, &s);
-    const char *damage = replica_repair_health_error(&r->repair);
+    const char *damage = replica_repair_health_error(&r->repair, text);
     const char *lag = config_watch_health_error(r->engine);
     return s.broken         ? "stream write error"
            : damage != NULL ? damage

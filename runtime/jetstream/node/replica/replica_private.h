@@ -134,7 +134,7 @@ struct replica_repair {
     struct sub *subs[2];
     uint64_t current_at; /* the store reflects no entry above this index; 0: not known yet */
     bool was_catching_up;
-    int64_t stuck_since; /* since when it catches up without a leader while all members are online; or 0 */
+    int64_t stuck_since; /* since when its catch-up has brought nothing; or 0 */
     uint64_t stuck_at;   /* the store's last sequence at that time */
     struct net_timer timer;
     int64_t timer_at;
@@ -157,7 +157,7 @@ bool replica_repair_blocks_lead(const struct replica_repair *);
 /* Returns whether the replica may save a Raft snapshot now. */
 bool replica_repair_allows_snapshot(const struct replica_repair *);
 /* Returns a static text for the health check, or NULL if the store is intact and verified. */
-const char *replica_repair_health_error(const struct replica_repair *);
+const char *replica_repair_health_error(const struct replica_repair *, char text[JS_HEALTH_TEXT]);
 /* Writes the field `repair` of a stream's `cluster` object, if there was any damage. */
 void replica_repair_put(const struct replica_repair *, struct codec_json_writer *);
 

@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
+#include "jetstream/stream/loss.h"
 
 #define CATCHUP_STUCK    (20 * RAFT_S)
 #define SCRUB_FIRST      (5 * RAFT_S) /* after the stream was opened */
@@ -110,6 +111,16 @@ static void on_scrub(void *ctx)
 
 /* ---- turns ---- */
 
+static uint32_t offline_members(const struct replica_repair *r, const struct raft_status *s)
+{
+    uint32_t offline = 0;
+    for (size_t i = 0; i < s->peers.count && i < REPAIR_PEERS_MAX; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), s->peers.ids[i]);
+        offline |= (uint32_t)(p == NULL || !p->online) << i;
+    }
+    return offline;
+}
+
 /* A restart or a catch-up leaves the store ahead of the log. It is ahead of no index that the leader has
  * committed since, so peers that have applied that much can be compared with it. */
 static struct repair_view look(struct replica_repair *r)
@@ -126,16 +137,18 @@ static struct repair_view look(struct replica_repair *r)
     if (r->was_catching_up && !g.catching_up)
         repair_recheck(r->engine);
     r->was_catching_up = g.catching_up;
-    return (struct repair_view){.now = loop_of(r)->now,
-                                .wall = js_shard_wall(stream_of(r)->shard),
-                                .leader = s.leader,
-                                .members = s.peers.ids,
-                                .member_count = s.peers.count,
-                                .processed = g.processed,
-                                .begun = g.begun,
-                                .complete = complete,
-                                .leads = g.leads,
-                                .current = r->current_at != 0 && g.processed >= r->current_at};
+    return (struct repair_view){
+        .now = loop_of(r)->now,
+        .wall = js_shard_wall(stream_of(r)->shard),
+        .leader = s.leader,
+        .members = s.peers.ids,
+        .member_count = s.peers.count,
+        .offline = g.catching_up || repair_is_blocked(r->engine) ? offline_members(r, &s) : 0,
+        .processed = g.processed,
+        .begun = g.begun,
+        .complete = complete,
+        .leads = g.leads,
+        .current = r->current_at != 0 && g.processed >= r->current_at};
 }
 
 static void open_engine(struct replica_repair *r)
@@ -175,22 +188,24 @@ bool replica_repair_before(struct replica_repair *r)
     return repair_holds_log(r->engine);
 }
 
-static bool are_all_online(const struct replica_repair *r, const struct repair_view *v)
+/* Without a leader any whole replica that has the messages serves a catch-up. A damaged one serves none. */
+static bool nobody_can_serve(const struct replica_repair *r, const struct repair_view *v)
 {
-    for (size_t i = 0; i < v->member_count; i++) {
-        const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), v->members[i]);
-        if (p == NULL || !p->online)
-            return false;
+    struct repair_status s;
+    repair_status(r->engine, v->now, &s);
+    for (size_t i = 0; i < s.damaged_peer_count; i++) {
+        if (v->leader == 0 || v->leader == s.damaged_peers[i])
+            return true;
     }
-    return true;
+    return v->leader == 0 && v->offline == 0;
 }
 
-/* Without a leader any replica that has the messages serves a catch-up. If none does, none has them all. The
- * catch-up's own retries bring the turns. */
+/* Hands the rest of such a catch-up to the repair, which damaged replicas serve too. The messages are then on
+ * record as missing, so this timeout gives nothing up. The catch-up's own retries bring the turns. */
 static void end_stuck_catchup(struct replica_repair *r, const struct repair_view *v)
 {
     struct store_state st;
-    if (!r->was_catching_up || v->leader != 0 || !are_all_online(r, v)) {
+    if (!r->was_catching_up) {
         r->stuck_since = 0;
         return;
     }
@@ -198,7 +213,7 @@ static void end_stuck_catchup(struct replica_repair *r, const struct repair_view
     if (r->stuck_since == 0 || st.last != r->stuck_at) {
         r->stuck_since = v->now;
         r->stuck_at = st.last;
-    } else if (v->now - r->stuck_since >= CATCHUP_STUCK) {
+    } else if (v->now - r->stuck_since >= CATCHUP_STUCK && nobody_can_serve(r, v)) {
         stream_group_abandon_catchup(r->reads->engine, v->wall);
     }
 }
@@ -218,7 +233,13 @@ void replica_repair_after(struct replica_repair *r)
     bool held = repair_holds_log(r->engine);
     const struct repair_view v = look(r);
     end_stuck_catchup(r, &v);
+    bool awaited = repair_awaited(r->engine) != 0;
     int64_t at = repair_turn(r->engine, &v);
+    /* Whichever replica is elected cannot lead during that wait, so the API must not leave requests to it. */
+    if (repair_awaited(r->engine) != 0)
+        atomic_store(&stream_of(r)->leaderless, v.now - CLUSTERED_LEADERLESS_NS - 1);
+    else if (awaited && v.leader != 0)
+        atomic_store(&stream_of(r)->leaderless, 0);
     set_guard(r);
     store_repair_status(store_of(r), &d);
     r->reads->damaged = d.damaged;
@@ -245,17 +266,28 @@ void replica_repair_receive(struct replica_repair *r, const struct internal_msg 
 
 bool replica_repair_allows_snapshot(const struct replica_repair *r)
 {
-    return r->engine == NULL || repair_allows_snapshot(r->engine, loop_of(r)->now);
+    return r->engine == NULL || !repair_is_blocked(r->engine);
 }
 
-const char *replica_repair_health_error(const struct replica_repair *r)
+const char *replica_repair_health_error(const struct replica_repair *r, char text[JS_HEALTH_TEXT])
 {
-    struct store_damage d = {0};
+    char command[STREAM_LOSS_COMMAND_MAX], id[9];
+    struct repair_status s = {0};
     if (r->engine != NULL)
-        store_repair_status(store_of(r), &d);
-    return d.damaged      ? "stream is damaged and is being repaired"
-           : d.unverified ? "stream is being compared with its replicas"
-                          : NULL;
+        repair_status(r->engine, loop_of(r)->now, &s);
+    if (!s.damaged)
+        return s.blocked ? "stream is being compared with its replicas" : NULL;
+    raft_id awaited = repair_awaited(r->engine);
+    if (awaited == 0)
+        return "stream is damaged and is being repaired";
+    const struct js_peer *p = js_peers_find(js_cluster_peers(cluster_of(r)), awaited);
+    raft_id_text(awaited, id);
+    slice name = p != NULL && p->name.len > 0 ? p->name : slice_str(id);
+    snprintf(text, JS_HEALTH_TEXT,
+             "stream is damaged and waits for the copy on %.*s; to give the missing messages up, run: %s",
+             (int)(name.len < 64 ? name.len : 64), (const char *)name.ptr,
+             stream_loss_command(stream_of(r)->engine, command));
+    return text;
 }
 
 void replica_repair_put(const struct replica_repair *r, struct codec_json_writer *w)
