@@ -5,6 +5,7 @@
 #include "sim/cluster_rig.h"
 #include "store/file_store.h"
 #include "unit.h"
+#include "sim/sim_disk.h"
 
 #define NEXT "$JS.API.CONSUMER.MSG.NEXT.S.C"
 
@@ -190,8 +191,28 @@ static void the_first_new_leader_finds_a_purged_follower(void)
     rig_close(&rig);
 }
 
+static bool has_set_aside(unsigned server)
+{
+    struct disk_stat st;
+    return disk_stat(sim_disk_base(sim_server_disk(rig.servers[server])), "/data/jetstream/A/set-aside",
+                     &st) == 0;
+}
+
+/* Kills the server as soon as it has emptied its replica. No new copy can arrive for a minute. */
+static void interrupt_the_fetch(unsigned server)
+{
+    for (unsigned i = 0; i < 300000 && !has_set_aside(server); i++)
+        rig_run(&rig, RIG_MS / 10);
+    rig_kill(&rig, server);
+    rig_isolate(&rig, server, true);
+    rig_start(&rig, server);
+    rig_run(&rig, 60 * RIG_SECOND);
+    CU_ASSERT(has_set_aside(server));
+    rig_isolate(&rig, server, false);
+}
+
 /* The only replica of consumer C is on the purged server. It has delivered two of five messages. */
-static void fetch_again_under_consumer(bool follows_purge)
+static void fetch_again_under_consumer(bool follows_purge, bool interrupted)
 {
     unsigned at = 0;
     rig_open(&rig, seed, 3, "");
@@ -214,7 +235,11 @@ static void fetch_again_under_consumer(bool follows_purge)
     if (follows_purge) /* The Go server moves the consumer there at the next pull. */
         CU_ASSERT(rig_await(&rig, at, "$JS.API.CONSUMER.RESET.S.C", "{\"seq\":100}", "\"reset_seq\":100"));
     peers_are_old = false;
+    if (interrupted)
+        interrupt_the_fetch(at);
     CU_ASSERT(rig_await_copy(&rig, at, 5));
+    rig_run(&rig, 11 * RIG_SECOND);
+    CU_ASSERT_FALSE(has_set_aside(at));
     CU_ASSERT(rig_expect(&rig, at, NEXT, "1", follows_purge ? "message-1-" : "message-3-"));
     rig_run(&rig, RIG_SECOND);
     rig_kill(&rig, at);
@@ -226,8 +251,9 @@ static void fetch_again_under_consumer(bool follows_purge)
 
 static void a_consumer_outlasts_the_fetch(void)
 {
-    fetch_again_under_consumer(false);
-    fetch_again_under_consumer(true);
+    fetch_again_under_consumer(false, false);
+    fetch_again_under_consumer(true, false);
+    fetch_again_under_consumer(false, true);
 }
 
 static void a_go_leader_is_not_asked_below_first_seq(void)

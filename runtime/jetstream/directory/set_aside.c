@@ -4,6 +4,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "tier/service.h"
+#include "store/storage_edit.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -11,6 +12,7 @@
 #define ITEMS     "set-aside"
 #define NOTE      "note.json"
 #define NOTE_MAX  ((uint64_t)64 << 10)
+#define META_MAX  ((uint64_t)64 << 20)
 #define SECOND    INT64_C(1000000000)
 #define DEPTH_MAX 8
 #define ID_TRIES  1000
@@ -21,6 +23,7 @@ static const struct codec_json_field rows[] = {
     FIELD(I, stream, CODEC_JSON_T_STRING, OMIT), FIELD(I, consumer, CODEC_JSON_T_STRING, OMIT),
     FIELD(I, reason, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(I, time, "time"),
     FIELD(I, created, CODEC_JSON_T_INT, OMIT),   FIELD(I, bytes, CODEC_JSON_T_UINT, KEEP),
+    FIELD(I, last_seq, CODEC_JSON_T_UINT, OMIT),
 };
 #undef I
 static const struct codec_json_table table = CODEC_JSON_TABLE("midge.setAside", struct set_aside_item, rows);
@@ -115,8 +118,50 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
     return rc;
 }
 
-enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, const char *reason,
-                        int64_t now, char id[SET_ASIDE_ID_MAX])
+static enum store_rc copy_file(const struct store_root *r, const char *from, const char *to)
+{
+    struct byte_buf bytes = {0};
+    enum store_rc rc = files_read(r->disk, from, META_MAX, &bytes);
+    if (rc == STORE_OK)
+        rc = files_write_plain(r->disk, to, buf_view(&bytes));
+    buf_free(&bytes);
+    return rc;
+}
+
+/* The entries of a stream's directory, in the order in which move_messages takes them. */
+enum entry_class { ENTRY_METADATA, ENTRY_BLOCKS, ENTRY_DERIVED, ENTRY_CONSUMERS };
+
+static enum entry_class class_of(const char *name)
+{
+    return slice_starts(slice_str(name), SLICE_LIT("meta.")) ? ENTRY_METADATA
+           : strcmp(name, "msgs") == 0                       ? ENTRY_BLOCKS
+           : strcmp(name, "obs") == 0                        ? ENTRY_CONSUMERS
+                                                             : ENTRY_DERIVED;
+}
+
+static enum store_rc move_messages(const struct store_root *r, const char *from_dir, const char *to_dir)
+{
+    char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
+    struct files_list l = {0};
+    storage_await_edits(r->storage, from_dir);
+    enum store_rc rc = files_list_dir(r->disk, from_dir, &l);
+    if (rc == STORE_OK)
+        rc = files_make_dirs(r->disk, to_dir, true);
+    for (enum entry_class c = ENTRY_METADATA; c < ENTRY_CONSUMERS; c++) {
+        for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
+            if (!files_path(from, from_dir, l.names[i]) || !files_path(to, to_dir, l.names[i]))
+                rc = STORE_INVALID;
+            else if (class_of(l.names[i]) == c)
+                rc = (c == ENTRY_METADATA ? copy_file : root_move)(r, from, to);
+        }
+    }
+    files_free_list(&l);
+    return rc;
+}
+
+/* With `last_seq`, only the messages move. */
+static enum store_rc make_item(const struct store_root *r, const struct asset_name *a, const char *reason,
+                               const uint64_t *last_seq, int64_t now, char id[SET_ASIDE_ID_MAX])
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], dir[DISK_PATH_MAX], inner_dir[DISK_PATH_MAX];
@@ -126,7 +171,8 @@ enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, 
                                   .stream = a->stream,
                                   .consumer = a->consumer,
                                   .reason = slice_str(reason),
-                                  .time = js_time_at(now)};
+                                  .time = js_time_at(now),
+                                  .last_seq = last_seq != NULL ? *last_seq : 0};
     bool is_stream = a->stream.len > 0 && a->consumer.len == 0;
     if (!content_path(r, a, from) || !root_has(r, from))
         return STORE_NOT_FOUND;
@@ -143,10 +189,23 @@ enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, 
     item.bytes = tree_bytes(r->disk, from, 0);
     rc = write_note(r, &item, dir);
     if (rc == STORE_OK)
-        rc = root_move(r, from, to);
-    if (rc != STORE_OK && root_has(r, from))
+        rc = (last_seq != NULL ? move_messages : root_move)(r, from, to);
+    if (rc != STORE_OK &&
+        (last_seq != NULL ? files_path(to, from, "msgs") && root_has(r, to) : root_has(r, from)))
         (void)files_remove_tree(r->disk, dir); /* What stays is listed as an item without content. */
     return rc;
+}
+
+enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, const char *reason,
+                        int64_t now, char id[SET_ASIDE_ID_MAX])
+{
+    return make_item(r, a, reason, NULL, now, id);
+}
+
+enum store_rc set_aside_messages(const struct store_root *r, const struct asset_name *a, const char *reason,
+                                 uint64_t last_seq, int64_t now, char id[SET_ASIDE_ID_MAX])
+{
+    return make_item(r, a, reason, &last_seq, now, id);
 }
 
 /* ---- the items ---- */

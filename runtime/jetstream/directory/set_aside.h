@@ -6,7 +6,8 @@
  *     jetstream/ACCOUNT/streams/STREAM/      its files, under the path that they had
  *
  * An item is therefore a store directory itself, which `midge store` can read. It stays until an operator
- * restores or discards it, or purges its account. root.h says who may call these functions. */
+ * restores or discards it, or purges its account. The server itself discards a diverged replica that it has
+ * replaced. root.h says who may call these functions. */
 #ifndef JETSTREAM_DIRECTORY_SET_ASIDE_H
 #define JETSTREAM_DIRECTORY_SET_ASIDE_H
 
@@ -25,6 +26,7 @@ struct set_aside_item {
     struct js_time time;
     int64_t created; /* of a stream, in ns; 0: unknown */
     uint64_t bytes;
+    uint64_t last_seq; /* from set_aside_messages */
 };
 
 /* Sorted by ID, and so by time. A zeroed list is empty. */
@@ -37,6 +39,10 @@ struct set_aside_list {
  * item's ID. After a failure or a crash the directory is whole, in one of the two places. */
 enum store_rc set_aside(const struct store_root *, const struct asset_name *, const char *reason, int64_t now,
                         char id[SET_ASIDE_ID_MAX]);
+/* The same for a closed stream, but its directory stays with the metadata and the consumers. The blocks move
+ * first, so that a crash leaves the stream with all its messages or none. `last_seq` goes into the note. */
+enum store_rc set_aside_messages(const struct store_root *, const struct asset_name *, const char *reason,
+                                 uint64_t last_seq, int64_t now, char id[SET_ASIDE_ID_MAX]);
 
 /* Lists all items. The caller frees the list in any case. */
 enum store_rc set_aside_list(const struct store_root *, struct set_aside_list *);

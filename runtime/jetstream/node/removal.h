@@ -1,8 +1,8 @@
 /* removal.h: the one way in which a server takes the files of a stream or consumer out of service.
  *
  * The caller gives the reason, and the reason decides. Files are deleted if a request stands behind that, or
- * if they are a copy that the peers replace. Files that only look obsolete are set aside (set_aside.h) and
- * logged with the way back. The same holds for an account and a Raft group.
+ * if they belong to a Raft group that the server has left. Files that only look obsolete are set aside
+ * (set_aside.h) and logged with the way back. The same holds for an account and a Raft group.
  *
  * Call it on the stream's loop if the stream is hosted, and otherwise on the API loop. It waits for the disk.
  */
@@ -22,7 +22,6 @@ enum js_removal_reason {
     JS_REMOVAL_REQUESTED,  /* a scale-down, a move, or a consumer's delete */
     JS_REMOVAL_DELETED,    /* a delete or an account purge, which also empties the tier */
     JS_REMOVAL_INACTIVE,   /* a consumer has reached its inactive_threshold */
-    JS_REMOVAL_DIVERGED,   /* a replica does not match its log, and is fetched again */
     JS_REMOVAL_LEFT_GROUP, /* this server is no longer a member of the Raft group */
     /* These set aside. */
     JS_REMOVAL_UNASSIGNED,     /* the cluster does not know the asset, and no delete of it is known */
@@ -30,6 +29,8 @@ enum js_removal_reason {
     JS_REMOVAL_NAME_TAKEN,     /* the cluster has another asset of that name */
     JS_REMOVAL_SUBJECTS_TAKEN, /* the cluster has another stream with its subjects */
     JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */
+    /* A replica does not match its log, and is fetched again. Its consumers stay in their place. */
+    JS_REMOVAL_DIVERGED,
 };
 
 struct js_removal {
@@ -46,8 +47,8 @@ static inline bool js_removal_deletes(enum js_removal_reason why)
 /* Returns the word for a reason in an item's note. */
 const char *js_removal_word(enum js_removal_reason);
 
-/* Returns STORE_OK if the directory's name is free afterwards, and STORE_NOT_FOUND if there was neither a
- * directory nor a hosted stream. It logs other failures. */
+/* Returns STORE_OK if the directory's name is free afterwards, or a diverged replica is empty, and
+ * STORE_NOT_FOUND if there was neither a directory nor a hosted stream. It logs other failures. */
 enum store_rc js_remove(struct js_node *, const struct js_removal *);
 
 #endif

@@ -55,10 +55,33 @@ static bool has_lost_item(const struct js_set_aside *w)
     return false;
 }
 
+/* A group whose replicas have all diverged begins again without messages, which is no replacement. */
+static bool is_replaced(const struct js_node *n, const struct set_aside_item *item)
+{
+    if (!slice_eq_str(item->reason, js_removal_word(JS_REMOVAL_DIVERGED)))
+        return false;
+    const struct hosted_stream *h = js_node_hosted(n, item->account, item->stream);
+    return h != NULL && atomic_load(&h->whole_below) > item->last_seq;
+}
+
+static void discard_replaced(struct js_set_aside *w)
+{
+    for (size_t i = 0; i < w->list.count; i++) {
+        const struct set_aside_item *item = &w->list.items[i];
+        if (!is_replaced(w->node, item))
+            continue;
+        enum store_rc rc = set_aside_discard(&w->node->root, item);
+        log_at(w->node->options.log, rc == STORE_OK ? LOG_INF : LOG_ERR,
+               "JetStream stream '%.*s > %.*s' has a new copy, and discards %.*s: %s",
+               ROOT_TEXT(item->account), ROOT_TEXT(item->stream), ROOT_TEXT(item->id), store_rc_text(rc));
+    }
+}
+
 static void look(void *ctx)
 {
     struct js_set_aside *w = ctx;
     struct net_loop *l = w->node->api_loop;
+    discard_replaced(w);
     if (has_lost_item(w))
         list_items(w);
     if (l->now - w->logged >= LOG_EVERY)

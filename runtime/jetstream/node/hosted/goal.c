@@ -287,8 +287,6 @@ static void end_stream(struct js_goal *g)
     g->led = hosted_stream_leads(h) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
-    if (removes && g->why == JS_REMOVAL_DIVERGED)
-        hosted_states_keep(h);
     g->rc = removes ? remove_asset(g, g->why) : hosted_stream_close(h, false);
     if (removes)
         confirm_removal(g);
@@ -444,15 +442,13 @@ static void update_alone(struct js_goal *g, struct hosted_consumer *c)
 static void open_alone(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    slice kept = hosted_states_find(h, g->consumer, g->created);
-    struct hosted_consumer *c = hosted_consumer_start(
-        h, g->consumer, g->consumer_config, g->created,
-        &(struct consumer_origin){.initial = kept.len > 0 ? kept : g->state}, &g->failure);
+    struct hosted_consumer *c =
+        hosted_consumer_start(h, g->consumer, g->consumer_config, g->created,
+                              &(struct consumer_origin){.initial = g->state}, &g->failure);
     if (c == NULL) {
         reach(g, JS_GOAL_NOT_OPENED);
         return;
     }
-    hosted_states_forget(h, g->consumer);
     hosted_group_set(&c->group, g->group);
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));

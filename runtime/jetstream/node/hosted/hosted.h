@@ -9,7 +9,7 @@
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_ids.c         ids.db                           confirm.c      replies after an fsync
  *   hosted_schedules.c   sched.db                         events.c       events for the API loop
- *   hosted_mqtt.c        the queues of MQTT sessions      kept_states.c  consumer states during a reset
+ *   hosted_mqtt.c        the queues of MQTT sessions
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_HOSTED_H
@@ -17,17 +17,6 @@
 
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
-
-/* ==== kept_states.c: no peer has the state of a consumer with one replica. So it is kept in memory while a
- * diverged stream replica is deleted and created again. After a crash in between, the consumer starts over.
- */
-
-/* Copies the states of those consumers, and logs each one that it does not keep. */
-void hosted_states_keep(struct hosted_stream *);
-/* Returns the state as JSON, which is valid until it is forgotten, or an empty slice. */
-slice hosted_states_find(const struct hosted_stream *, slice consumer, int64_t created);
-void hosted_states_forget(struct hosted_stream *, slice consumer);
-void hosted_states_free(struct hosted_stream *);
 
 /* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
  * stream the functions do nothing and succeed. */

@@ -678,7 +678,6 @@ static void run_last(struct net_task *task, struct net_loop *l)
     free(h->consumers.items);
     free(h->prepared_consumers.items);
     free(h->consumer_replica_names.items);
-    hosted_states_free(h);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);
 }

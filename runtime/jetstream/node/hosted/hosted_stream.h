@@ -61,12 +61,13 @@ struct hosted_stream {
     /* Any loop may read these two. */
     _Atomic int64_t led_since;  /* since when (monotonic) it serves clients here; 0: it follows */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
+    /* Its next sequence while it is a current replica without damage or loss; otherwise 0. */
+    _Atomic uint64_t whole_below;
 
     struct replica *replica;      /* NULL for an R1 stream */
     struct held_budget conflicts; /* the refusals that wait; leader_check.c */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
-    struct names kept_states;              /* kept_states.c */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;
     struct hosted_stream *next, **link;     /* in the shard's list */

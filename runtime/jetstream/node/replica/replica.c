@@ -16,6 +16,7 @@ struct replica {
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
+    bool diverged; /* see replica_condemn_log */
     struct config_watch watch;
     struct epoch_node dead;
     raft_id room[]; /* for group_member_init */
@@ -627,12 +628,19 @@ static void group_gone(void *ctx, enum store_rc rc)
                 store_rc_text(rc));
 }
 
+void replica_condemn_log(struct replica *r)
+{
+    if (r != NULL)
+        r->diverged = true;
+}
+
 void replica_close(struct hosted_stream *h, bool destroy)
 {
     JS_ASSERT_OWNER(h->shard);
     struct replica *r = h->replica;
     if (r == NULL)
         return;
+    destroy |= r->diverged;
     if (r->member.group != NULL && !destroy)
         stream_group_save_at_shutdown(r->engine, js_shard_now(h->shard));
     /* The peers then elect a leader without waiting for a timeout. */

@@ -87,6 +87,8 @@ bool replica_is_leaving(const struct hosted_stream *);
  * scales down, the stream's clients get no reply.
  * `destroy` also steps down and deletes the group's files. */
 void replica_close(struct hosted_stream *, bool destroy);
+/* Makes replica_close delete the Raft log even if the stream's files stay. The replica may be NULL. */
+void replica_condemn_log(struct replica *);
 
 /* ---- events ---- */
 

@@ -243,6 +243,9 @@ void replica_repair_after(struct replica_repair *r)
     set_guard(r);
     store_repair_status(store_of(r), &d);
     r->reads->damaged = d.damaged;
+    bool whole = v.current && !d.damaged && !d.unverified && store_loss_of(store_of(r)).span.first == 0;
+    atomic_store_explicit(&stream_of(r)->whole_below, whole ? hosted_store_state(stream_of(r)).last + 1 : 0,
+                          memory_order_relaxed);
     if (held && !repair_holds_log(r->engine))
         hosted_stream_wake(stream_of(r));
     if (at == r->timer_at)
@@ -330,6 +333,7 @@ void replica_repair_close(struct replica_repair *r)
         return;
     net_disarm(loop_of(r), &r->timer);
     net_disarm(loop_of(r), &r->scrub);
+    atomic_store(&stream_of(r)->whole_below, 0);
     store_repair_guard(store_of(r),
                        hosted_stream_is_open(stream_of(r)) ? STORE_GUARD_OFF : STORE_GUARD_WATCH);
     repair_free(r->engine);
