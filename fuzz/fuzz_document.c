@@ -276,8 +276,8 @@ static void message_ids(slice bytes)
 {
     struct msg_ids ids = {0};
     uint64_t through;
-    if (msg_ids_read(&ids, bytes, &through))
-        fuzz_check(msg_ids_newest(&ids) <= through);
+    if (msg_ids_read(&ids, bytes, &through) == STORE_OK)
+        fuzz_check(msg_ids_file_through(bytes) == through);
     msg_ids_free(&ids);
 }
 

@@ -52,15 +52,6 @@ static void fill_tables(struct store *s, slice bytes)
     fuzz_check(schedule_table_find(t, SLICE_LIT("a"), &seq, &next) == (schedule_table_count(t) == 1));
     fuzz_check(source_table_recover(sources, s, bytes, &looked_at, &fault) == STORE_OK);
     fuzz_check(looked_at <= 1 && source_table_find(sources, name, &seq, &identity));
-    struct byte_buf again = {0};
-    if (source_table_encode(sources, 1, &again)) {
-        uint64_t was = seq;
-        source_table_free(sources);
-        sources = source_table_new(&name, 1);
-        fuzz_check(source_table_recover(sources, s, buf_view(&again), &looked_at, &fault) == STORE_OK);
-        fuzz_check(source_table_find(sources, name, &seq, &identity) && seq == was);
-    }
-    buf_free(&again);
     source_table_free(sources);
     schedule_table_free(t);
 }

@@ -64,6 +64,12 @@ int files_errno(enum store_rc rc)
     }
 }
 
+bool store_error_is_transient(enum store_rc rc)
+{
+    return rc == STORE_AGAIN || rc == STORE_NO_MEMORY || rc == STORE_ERRNO + EMFILE ||
+           rc == STORE_ERRNO + ENFILE;
+}
+
 enum store_rc files_read(struct disk *d, const char *path, uint64_t max, struct byte_buf *out)
 {
     struct disk_file *f;

@@ -20,6 +20,9 @@ bool files_full(enum store_rc rc);
 enum store_rc files_rc(int disk_rc); /* -errno -> store_rc */
 int files_errno(enum store_rc rc);   /* ... and back, for callers who speak errno */
 
+/* Returns true if a read has failed for lack of memory, descriptors or cached data, and may succeed later. */
+bool store_error_is_transient(enum store_rc);
+
 /* STORE_NOT_FOUND when absent, STORE_CORRUPT when larger than max. Appends to `out`, which the caller frees
  * in any case. */
 enum store_rc files_read(struct disk *, const char *path, uint64_t max, struct byte_buf *out);

@@ -24,6 +24,7 @@ struct schedule_table {
     struct table entries;
     struct waiting waiting;
     uint64_t at; /* the first message that it does not know of */
+    uint64_t stamp;
 };
 
 static slice subject_of(const struct entry *e)
@@ -261,12 +262,17 @@ enum store_rc schedule_table_read(struct schedule_table *t, slice file, enum sid
     }
     if (*fault == SIDE_END)
         *fault = SIDE_GOOD;
-    t->at = r.stamp;
+    t->at = t->stamp = r.stamp;
     if (rc != STORE_OK || *fault != SIDE_GOOD) {
         clear(t);
-        t->at = 0;
+        t->at = t->stamp = 0;
     }
     return rc;
+}
+
+uint64_t schedule_table_stamp(const struct schedule_table *t)
+{
+    return t->stamp;
 }
 
 uint64_t schedule_table_begin(struct schedule_table *t, struct store *s)
@@ -275,7 +281,7 @@ uint64_t schedule_table_begin(struct schedule_table *t, struct store *s)
     store_state(s, &st);
     if (t->at > st.last + 1) {
         clear(t);
-        t->at = 0;
+        t->at = t->stamp = 0;
     }
     schedule_table_removed_many(t, s);
     if (t->at < st.first)

@@ -59,6 +59,8 @@ typedef void (*schedule_read_fn)(void *ctx, const struct store_msg *, struct sch
 /* Fill an empty table: what sched.db says, then the store's messages behind that.
  * Nothing of a file that cannot be decoded is taken (*fault says why): that is no error. */
 enum store_rc schedule_table_read(struct schedule_table *, slice file, enum side_fault *fault);
+/* Returns the stamp of the file that has filled the table, or 0. */
+uint64_t schedule_table_stamp(const struct schedule_table *);
 /* The first message that is to be read; 0: none is. A file that tells of more messages than there are was
  * written before a crash took them, and counts as none. */
 uint64_t schedule_table_begin(struct schedule_table *, struct store *);

@@ -23,19 +23,10 @@ struct source {
     size_t name_len;
     struct source_key key;
     struct position now;
-    struct position durable; /* as of the last durable message */
-    bool found;              /* by the scan that is under way */
-};
-
-/* The position that an appended message has set. */
-struct move {
-    struct source *source;
-    struct position to;
+    bool found; /* by the scan that is under way */
 };
 
 struct source_table {
-    struct byte_buf moves; /* each struct move that is not durable yet, the oldest first */
-    bool unsaved;          /* the file lacks a durable position */
     size_t count;
     struct source *all;
     struct source **sorted; /* by key; every stored message looks for its source */
@@ -133,7 +124,6 @@ void source_table_free(struct source_table *t)
         return;
     for (size_t i = 0; t->all != NULL && i < t->count; i++)
         free(t->all[i].name);
-    buf_free(&t->moves);
     free(t->all);
     free(t->sorted);
     free(t);
@@ -162,89 +152,46 @@ static struct position position_of(uint64_t seq, slice identity, uint64_t as_of)
 }
 
 /* The newest message decides, even with a lower position: its origin has then begun again. */
-static void move_to(struct source_table *t, struct source *s, struct position to, bool durable)
+static void move_to(struct source_table *t, struct source *s, struct position to)
 {
     t->found += !s->found;
     s->found = true;
     if (to.as_of >= s->now.as_of)
         s->now = to;
-    if (!durable) {
-        const struct move m = {s, to};
-        buf_bytes(&t->moves, &m, sizeof m);
-    } else if (to.as_of >= s->durable.as_of) {
-        s->durable = to;
-        t->unsaved = true;
-    }
 }
 
-static struct move move_at(const struct source_table *t, size_t offset)
+bool source_header_read(slice value, struct source_header *h)
 {
-    struct move m;
-    memcpy(&m, t->moves.ptr + offset, sizeof m);
-    return m;
-}
-
-static bool take_header(struct source_table *t, slice value, uint64_t as_of, bool durable)
-{
-    uint64_t seq;
-    slice stream = take_word(&value), number = take_word(&value), filter = take_word(&value),
-          transform = take_word(&value);
-    (void)take_word(&value); /* the subject at the origin */
-    slice identity = take_word(&value);
-    if (!parse_seq(number, &seq))
+    h->stream = take_word(&value);
+    if (!parse_seq(take_word(&value), &h->seq))
         return false;
-    const struct source_key key = {{stream, filter, transform, SLICE_EMPTY}};
-    size_t i = lower_bound(t, &key);
-    if (!has_key(t, i, &key))
-        return false;
-    move_to(t, t->sorted[i], position_of(seq, identity, as_of), durable);
+    h->filter = take_word(&value);
+    h->transform = take_word(&value);
+    h->subject = take_word(&value);
+    h->identity = take_word(&value);
     return true;
+}
+
+void source_header_name(const struct source_header *h, struct codec_out *out)
+{
+    codec_out_put(out, h->stream);
+    codec_out_byte(out, ' ');
+    codec_out_put(out, h->filter);
+    codec_out_byte(out, ' ');
+    codec_out_put(out, h->transform);
 }
 
 bool source_table_stored(struct source_table *t, slice value, uint64_t as_of)
 {
-    return take_header(t, value, as_of, true);
-}
-
-void source_table_appended(struct source_table *t, slice value, uint64_t as_of)
-{
-    (void)take_header(t, value, as_of, false); /* A redriven message names no source. */
-}
-
-/* After an allocation failure a durable position stays behind, which at worst repeats messages. */
-void source_table_settle(struct source_table *t, uint64_t durable)
-{
-    size_t at = 0;
-    for (; at < t->moves.len; at += sizeof(struct move)) {
-        const struct move m = move_at(t, at);
-        if (m.to.as_of > durable)
-            break;
-        move_to(t, m.source, m.to, true);
-    }
-    t->moves.len -= at;
-    if (t->moves.len == 0)
-        buf_free(&t->moves);
-    else if (at > 0)
-        memmove(t->moves.ptr, t->moves.ptr + at, t->moves.len);
-}
-
-bool source_table_rewind(struct source_table *t, uint64_t last)
-{
-    bool known = source_table_is_complete(t) && !t->moves.failed;
-    source_table_settle(t, last);
-    buf_free(&t->moves);
-    for (size_t i = 0; i < t->count; i++) {
-        t->all[i].now = t->all[i].durable;
-        known &= t->all[i].now.as_of <= last;
-    }
-    return known;
-}
-
-bool source_table_take_unsaved(struct source_table *t)
-{
-    bool unsaved = t->unsaved;
-    t->unsaved = false;
-    return unsaved;
+    struct source_header h;
+    if (!source_header_read(value, &h))
+        return false;
+    const struct source_key key = {{h.stream, h.filter, h.transform, SLICE_EMPTY}};
+    size_t i = lower_bound(t, &key);
+    if (!has_key(t, i, &key))
+        return false;
+    move_to(t, t->sorted[i], position_of(h.seq, h.identity, as_of));
+    return true;
 }
 
 static struct source *find(const struct source_table *t, slice name)
@@ -257,11 +204,22 @@ static struct source *find(const struct source_table *t, slice name)
     return NULL;
 }
 
-void source_table_restore(struct source_table *t, slice name, uint64_t seq, slice identity, uint64_t as_of)
+void source_table_skip(struct source_table *t, slice name)
 {
     struct source *s = find(t, name);
     if (s != NULL)
-        move_to(t, s, position_of(seq, identity, as_of), true);
+        move_to(t, s, s->now);
+}
+
+void source_table_stop_at(struct source_table *t, uint64_t first)
+{
+    t->stamp = first > t->stamp ? first : t->stamp;
+}
+
+uint64_t source_table_as_of(const struct source_table *t, slice name)
+{
+    const struct source *s = find(t, name);
+    return s != NULL ? s->now.as_of : 0;
 }
 
 bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, slice *identity)
@@ -276,33 +234,10 @@ bool source_table_find(const struct source_table *t, slice name, uint64_t *seq, 
 
 /* ---- the file ---- */
 
-static const struct position *position_at(const struct source *s, uint64_t last)
-{
-    return s->now.as_of <= last ? &s->now : &s->durable;
-}
-
-bool source_table_encode(const struct source_table *t, uint64_t last, struct byte_buf *out)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < t->count; i++)
-        count += position_at(&t->all[i], last)->seq > 0;
-    if (count == 0)
-        return false;
-    side_put_head(out, count, last + 1);
-    for (size_t i = 0; i < t->count; i++) {
-        const struct position *s = position_at(&t->all[i], last);
-        struct source_entry e = {name_of(&t->all[i]), s->seq, slice_make(s->identity, s->identity_len)};
-        if (s->seq > 0)
-            side_put_source(out, &e);
-    }
-    return true;
-}
-
 static void forget(struct source_table *t)
 {
     for (size_t i = 0; i < t->count; i++)
-        t->all[i].now = t->all[i].durable = (struct position){0};
-    t->unsaved = true;
+        t->all[i].now = (struct position){0};
 }
 
 /* Nothing in a damaged file is believed. */
@@ -315,9 +250,8 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     while (f == SIDE_GOOD && (f = side_get_source(&r, &e)) == SIDE_GOOD) {
         struct source *s = find(t, e.name);
         if (s != NULL)
-            move_to(t, s, position_of(e.seq, e.identity, r.stamp > 0 ? r.stamp - 1 : 0), true);
+            move_to(t, s, position_of(e.seq, e.identity, r.stamp > 0 ? r.stamp - 1 : 0));
     }
-    t->unsaved = false;
     if (f == SIDE_END)
         return SIDE_GOOD;
     forget(t);
@@ -345,23 +279,6 @@ enum side_fault source_table_begin(struct source_table *t, struct store *s, slic
     for (size_t i = 0; i < t->count; i++)
         t->all[i].found = false;
     return fault;
-}
-
-void source_table_keep(struct source_table *t, struct store *s, const struct source_table *old)
-{
-    bool complete = source_table_is_complete(old);
-    source_table_begin(t, s, SLICE_EMPTY);
-    for (size_t i = 0; i < t->count; i++) {
-        const struct source *was = find(old, name_of(&t->all[i]));
-        if (was != NULL && (was->found || complete))
-            move_to(t, &t->all[i], was->durable, true);
-    }
-    for (size_t at = 0; at < old->moves.len; at += sizeof(struct move)) {
-        const struct move m = move_at(old, at);
-        struct source *same = find(t, name_of(m.source));
-        if (same != NULL)
-            move_to(t, same, m.to, false);
-    }
 }
 
 /* A source's messages come in its order: the first that is met from the end is its last. */

@@ -1,4 +1,4 @@
-/* source_table.h: how far each source of a stream was read.
+/* source_table.h: finds in a stream's messages how far each of its sources was read.
  *
  * A message that came from a source says so in Nats-Stream-Source: "STREAM SEQ FILTER TRANSFORM SUBJECT
  * [IDENTITY]". The last sequence by source is where sourcing goes on after a restart, so that nothing comes
@@ -14,8 +14,20 @@
 #include "store/format/side_files.h"
 #include "store/store.h"
 
+#include <midge/memory.h>
+
 #define SOURCE_MAX        65536u
 #define SOURCE_TABLE_FILE "sources.db"
+
+/* The parts of a Nats-Stream-Source. */
+struct source_header {
+    slice stream, filter, transform, subject, identity;
+    uint64_t seq;
+};
+/* Returns false if the value has no sequence. */
+bool source_header_read(slice value, struct source_header *);
+/* Appends the name of the header's source. */
+void source_header_name(const struct source_header *, struct codec_out *);
 
 struct source_table;
 
@@ -26,26 +38,18 @@ void source_table_free(struct source_table *);
 /* Takes the Nats-Stream-Source of the message that was stored as `as_of`, unless a later message has set the
  * position. Returns false if the value names no source of the table. */
 bool source_table_stored(struct source_table *, slice value, uint64_t as_of);
-/* Does the same for a message that is not durable yet. The table also keeps the earlier position, until
- * source_table_settle reports that the messages through `durable` are. */
-void source_table_appended(struct source_table *, slice value, uint64_t as_of);
-void source_table_settle(struct source_table *, uint64_t durable);
-/* Undoes the appends after `last`. Returns false if the table does not know the positions at that point. */
-bool source_table_rewind(struct source_table *, uint64_t last);
-/* Returns whether a durable position has changed since the last call, or since the file was read. */
-bool source_table_take_unsaved(struct source_table *);
-/* Takes a position from a replica's snapshot that ends at `as_of`, so that no message has to be read for this
- * source. */
-void source_table_restore(struct source_table *, slice name, uint64_t seq, slice identity, uint64_t as_of);
+/* Ends the search for this source. */
+void source_table_skip(struct source_table *, slice name);
+/* Ends the search at sequence `first` at the latest. */
+void source_table_stop_at(struct source_table *, uint64_t first);
+/* Returns the sequence of this stream at which the source's position held, or 0. */
+uint64_t source_table_as_of(const struct source_table *, slice name);
 /* Returns false while source_table_piece has to read more messages. */
 bool source_table_is_complete(const struct source_table *);
 /* Where a source stands: false when it is none of the table. The identity may be empty; valid until the next
  * change. */
 bool source_table_find(const struct source_table *, slice name, uint64_t *seq, slice *identity);
 
-/* The bytes of sources.db: false when all positions are 0, and then there is to be no file. `last`: the
- * stream's last sequence, or the one last given to source_table_settle. */
-bool source_table_encode(const struct source_table *, uint64_t last, struct byte_buf *out);
 /* Fill a new table: from the bytes of sources.db (names that are not configured are passed over), then from
  * the store's messages. *looked_at: how many messages had to be read. A file that cannot be decoded counts as
  * none (*fault says why). */
@@ -54,8 +58,6 @@ enum store_rc source_table_recover(struct source_table *, struct store *, slice 
 /* The same in pieces of so many messages, which return STORE_MORE or STORE_AGAIN until all is known. Nothing
  * that comes from a source may be stored meanwhile. */
 enum side_fault source_table_begin(struct source_table *, struct store *, slice file);
-/* Begin with what another table knows; the messages are read only for sources that it has not. */
-void source_table_keep(struct source_table *, struct store *, const struct source_table *);
 enum store_rc source_table_piece(struct source_table *, struct store *, size_t budget, uint64_t *looked_at);
 
 #endif

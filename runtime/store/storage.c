@@ -158,6 +158,17 @@ int storage_close(struct storage *st)
 
 /* ---- a group ---- */
 
+static bool has_edits(const struct storage_job *j)
+{
+    return j->edits.count > 0 || j->ahead.count > 0;
+}
+
+/* Returns true if the job's writes reach their files only after the journal has them. */
+static bool writes_late(const struct storage_job *j)
+{
+    return j->in_order || j->ahead.count > 0;
+}
+
 static int write_all(const struct storage_job *j)
 {
     for (size_t i = 0; i < j->write_count; i++) {
@@ -194,7 +205,7 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
 /* A job that the journal can stand in for: bytes, and nothing that asks for the file itself to be synced. */
 static bool can_journal(const struct storage_job *j)
 {
-    if (j->edits.count > 0 || j->voids != 0)
+    if (has_edits(j) || j->voids != 0)
         return j->rc == 0;
     for (size_t i = 0; i < j->write_count; i++) {
         if (j->writes[i].len == 0 && !j->in_order)
@@ -216,6 +227,7 @@ static void add_edits(struct storage *st, const struct storage_edits *l)
  * the files that it speaks of. */
 static void add_to_journal(struct storage *st, const struct storage_job *j)
 {
+    add_edits(st, &j->ahead);
     if (j->in_order)
         add_edits(st, &j->edits);
     for (size_t i = 0; i < j->write_count; i++) {
@@ -238,7 +250,7 @@ static void add_to_journal(struct storage *st, const struct storage_job *j)
 /* Dates the group's edits for storage_foreign.c. */
 static void add_time(struct storage *st, const struct storage_job *j)
 {
-    while (j != NULL && j->edits.count == 0)
+    while (j != NULL && !has_edits(j))
         j = j->next;
     if (j != NULL && st->opt.env != NULL)
         journal_add(st->journal, &(struct journal_entry){.kind = JOURNAL_FORGET,
@@ -255,6 +267,8 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         add_time(st, jobs);
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
         if (can_journal(j))
+            j->rc = storage_edits_list(st, &j->ahead);
+        if (can_journal(j))
             j->rc = storage_edits_list(st, &j->edits);
         if (can_journal(j))
             add_to_journal(st, j);
@@ -268,11 +282,13 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         if (!can_journal(j))
             continue;
-        j->rc = rc == 0 && j->in_order ? write_all(j) : rc;
+        j->rc = rc == 0 ? storage_edits_apply(st, &j->ahead) : rc;
+        if (j->rc == 0 && writes_late(j))
+            j->rc = write_all(j);
         j->journaled = rc == 0;
         for (size_t i = 0; j->rc == 0 && i < j->write_count; i++)
             j->rc = storage_list_dirty(st, j->writes[i].file);
-        if (rc < 0 && j->edits.count > 0 && !j->in_order) {
+        if (rc < 0 && j->edits.count > 0 && !writes_late(j)) {
             j->rc = storage_edits_without_journal(st, j, rc);
             j->journaled = j->rc == 0;
         }
@@ -363,7 +379,7 @@ static void deliver(struct storage *st, struct storage_job *j)
 static int begin_job(struct storage *st, const struct storage_job *j)
 {
     int rc = j->stage == JOB_REMOVAL_SYNCED ? 0 : storage_edits_begin(st, &j->edits);
-    return rc == 0 && !j->in_order ? write_all(j) : rc;
+    return rc == 0 && !writes_late(j) ? write_all(j) : rc;
 }
 
 static void complete_jobs(struct storage *st, struct storage_job *jobs)
@@ -431,7 +447,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
     bool needs_journal = false;
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         j->rc = begin_job(st, j);
-        needs_journal |= (j->in_order && j->write_count > 0) || j->edits.count > 0 || j->voids != 0;
+        needs_journal |= (j->in_order && j->write_count > 0) || has_edits(j) || j->voids != 0;
     }
     struct storage_file *files = group_files(jobs, &count);
     needs_journal |= count > st->opt.journal_above;
@@ -441,7 +457,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
             storage_note_detour(f, bytes_of(jobs));
     }
     /* The messages of a lone stream are on disk in their block, also while only the journal has its name. */
-    if (needs_journal && st->opt.parallel && count == 1 && jobs->next == NULL)
+    if (needs_journal && st->opt.parallel && count == 1 && jobs->next == NULL && jobs->ahead.count == 0)
         storage_side_by_side(journal_lone_job, sync_lone_block, jobs);
     else if (needs_journal)
         sync_by_journal(st, jobs);
@@ -644,11 +660,12 @@ bool storage_is_queued(const struct storage_job *j)
     return j->group > j->port->storage->groups;
 }
 
-bool storage_extend(struct storage_job *j, struct storage_write *old, const struct storage_write *longer)
+bool storage_extend(struct storage_job *j, struct storage_write *old, const struct storage_write *longer,
+                    struct storage_edits *ahead)
 {
     struct storage *st = j->port->storage;
     pthread_mutex_lock(&st->lock);
-    bool queued = storage_is_queued(j);
+    bool queued = storage_is_queued(j) && storage_edits_move(&j->ahead, ahead);
     if (queued)
         *old = *longer;
     pthread_mutex_unlock(&st->lock);

@@ -58,6 +58,21 @@ void storage_edits_add(struct storage_edits *l, enum journal_kind kind, const ch
     drop_superseded(l);
 }
 
+bool storage_edits_move(struct storage_edits *to, struct storage_edits *from)
+{
+    if (from->count == 0)
+        return true;
+    struct journal_entry *grown = realloc(to->items, (to->count + from->count) * sizeof *grown);
+    if (grown == NULL)
+        return false;
+    memcpy(grown + to->count, from->items, from->count * sizeof *grown);
+    to->items = grown;
+    to->count += from->count;
+    free(from->items);
+    *from = (struct storage_edits){0};
+    return true;
+}
+
 void storage_edits_free(struct storage_edits *l)
 {
     for (size_t i = 0; i < l->count; i++)

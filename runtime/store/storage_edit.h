@@ -35,6 +35,9 @@ struct storage_edits {
  * takes an earlier replacement of the same file off the list. */
 void storage_edits_add(struct storage_edits *, enum journal_kind, const char *dir, const char *name,
                        uint64_t offset, slice bytes);
+/* Appends the edits of `from`, and empties that list. Returns false and changes nothing on allocation
+ * failure. */
+bool storage_edits_move(struct storage_edits *to, struct storage_edits *from);
 void storage_edits_free(struct storage_edits *);
 
 /* Writes to a file without the journal and without an fsync. `flags` are those of disk_open. */

@@ -66,8 +66,11 @@ struct storage_job {
                                    are gone for good before those behind it go */
     size_t unlink_count;
     struct storage_edits edits; /* they always go through the journal, and need `dir` and `sync` */
-    const char *forget;         /* NULL, or a path: see storage_settle_edits */
-    const char *unlink_dir;     /* their folder; with `sync` it is synced after that */
+    /* Edits that are durable before the writes reach their files. They need `sync`, and the submitter frees
+     * them. */
+    struct storage_edits ahead;
+    const char *forget;                         /* NULL, or a path: see storage_settle_edits */
+    const char *unlink_dir;                     /* their folder; with `sync` it is synced after that */
     void (*done)(struct storage_job *, int rc); /* on the port's thread; may submit again */
     /* [any thread] If set, the storage calls this for a detached job in place of free(). */
     void (*dispose)(struct storage_job *);
@@ -91,8 +94,10 @@ bool storage_is_inline(const struct storage_port *);
 void storage_submit(struct storage_port *, struct storage_job *);
 /* Returns true if a submitted job waits for the next group. The answer may be out of date at once. */
 bool storage_is_queued(const struct storage_job *);
-/* Replaces the job's write `*old` by a longer one, and returns true, if the job is still queued. */
-bool storage_extend(struct storage_job *, struct storage_write *old, const struct storage_write *longer);
+/* Replaces the job's write `*old` by a longer one, moves `ahead` to its edits of that name, and returns true,
+ * if the job is still queued. */
+bool storage_extend(struct storage_job *, struct storage_write *old, const struct storage_write *longer,
+                    struct storage_edits *ahead);
 /* A job that asks for no sync is done by the calling thread: a write to the system's cache costs less than to
  * wake another thread and be woken by it. true: it was, its results are set, and `done` is not called. false:
  * it is one for storage_submit. Nothing of the same files may be with the storage, so the order is that of

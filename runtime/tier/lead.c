@@ -98,9 +98,7 @@ static void evict(struct tier *t)
         bool goes =
             s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
             (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts)));
-        if (goes && s->last > t->view.evictable)
-            tier_turn_in(t, TIER_SECOND);
-        if (!goes || s->stale || s->last > t->view.evictable)
+        if (!goes || s->stale)
             break;
         bytes -= min_u64(bytes, s->bytes);
         through = s->last;

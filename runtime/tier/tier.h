@@ -78,11 +78,10 @@ struct tier_view {
     int64_t now, wall; /* of the monotonic clock and of the stream's wall clock */
     bool replicated;
     bool leads;
-    bool busy;          /* a removal is between two of its steps */
-    bool outdated;      /* this server may have missed an update of the stream */
-    bool may_expire;    /* `wall` can be trusted */
-    uint64_t visible;   /* later messages could still be rolled back */
-    uint64_t evictable; /* the stream's next start needs the later messages on the disk */
+    bool busy;        /* a removal is between two of its steps */
+    bool outdated;    /* this server may have missed an update of the stream */
+    bool may_expire;  /* `wall` can be trusted */
+    uint64_t visible; /* later messages could still be rolled back */
 };
 /* Does the work that is due. Returns the monotonic time for the next call, or INT64_MAX. */
 int64_t tier_turn(struct tier *, const struct tier_view *);

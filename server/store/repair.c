@@ -1,5 +1,6 @@
 /* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
 #include "server/store/tool.h"
+#include "store/notes.h"
 #include "base/time_text.h"
 #include "jetstream/directory/adopt_list.h"
 #include "store/consumer_store.h"
@@ -247,6 +248,19 @@ static enum store_rc copy_file(struct salvage_run *r, const char *from_dir, cons
     return absent ? STORE_OK : rc;
 }
 
+static enum store_rc copy_history(struct salvage_run *r, const char *from_dir, const char *to_dir)
+{
+    struct files_list list = {0};
+    enum store_rc rc = files_list_dir(r->tree->disk, from_dir, &list);
+    for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
+        slice name = slice_str(list.names[i]);
+        if (slice_starts(name, SLICE_LIT(NOTES_PREFIX)) || slice_eq_str(name, "sources.db"))
+            rc = copy_file(r, from_dir, to_dir, list.names[i]);
+    }
+    files_free_list(&list);
+    return rc;
+}
+
 /* A damaged manifest is copied too. Without the file the stream would start, and lack its older messages. */
 static void copy_manifest(struct salvage_run *r, const struct tree_stream *s, const char *dir)
 {
@@ -315,8 +329,8 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         tell_lost(r, &o);
         copy_consumers(r, &o, dir);
         copy_manifest(r, s, dir);
-        if (copy_file(r, s->dir, dir, "sources.db") != STORE_OK)
-            tool_damage(r->tool, s, "sources.db is not salvaged");
+        if (copy_history(r, s->dir, dir) != STORE_OK)
+            tool_damage(r->tool, s, "its message IDs and the positions of its sources are not salvaged");
     } else {
         snprintf(text, sizeof text, "it is not salvaged%s%s", good ? ": " : "",
                  good ? store_rc_text(rc) : "");

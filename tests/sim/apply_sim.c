@@ -29,7 +29,7 @@ static void place(struct apply_sim *g, enum apply_stream_id stream, uint64_t seq
         world_violation(&g->w, "sequence %" PRIu64 " of %s was message %u, and is %u", seq,
                         stream_names[stream], *owner, number);
     /* A publish can reach an old and a new leader, and max_age shortens the duplicate window of C. */
-    if (*known != 0 && *known != seq && stream != STREAM_C && !(stream == STREAM_Q && g->may_copy_again))
+    if (*known != 0 && *known != seq && stream != STREAM_C)
         world_violation(&g->w, "message %u was at %" PRIu64 " of %s, and is at %" PRIu64, number, *known,
                         stream_names[stream], seq);
     g->result->sourced += stream == STREAM_Q && *known == 0;
@@ -50,9 +50,6 @@ static void seen(struct cluster_world *w, slice name, const struct store_msg *m)
         world_violation(w, "%s has a message at %" PRIu64 " that nobody sent", stream_names[stream], m->seq);
     else if (number > 0) /* else it is a marker */
         place(g, stream, m->seq, number);
-    if (stream == STREAM_O && m->ts > g->origin_latest)
-        g->origin_latest = m->ts;
-    g->may_copy_again |= stream == STREAM_Q && g->origin_latest - m->ts >= 300 * SECOND;
     if (!w->failed && stream != STREAM_Q)
         g->messages[number].stamped = m->ts - SIM_EPOCH_NS;
 }

@@ -33,10 +33,6 @@ struct apply_sim {
     unsigned owners[APPLY_STREAMS][APPLY_SEQS]; /* the message at each sequence; 0: not known */
     unsigned last_acked;                        /* of C */
     unsigned asked;
-    /* Exemption "source without its last copy, clock wrong by minutes" (docs/limits.md): Q may copy O again
-     * once the timestamp of a copy lies five minutes before the latest one of O. */
-    int64_t origin_latest;
-    bool may_copy_again;
     char answer[2048]; /* to the request `asked`; empty: none yet */
 
     struct model_stream model;

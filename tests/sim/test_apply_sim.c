@@ -63,15 +63,32 @@ enum store_rc __wrap_stream_set_policy(struct stream *s, const struct stream_pol
     return __real_stream_set_policy(s, bug == LIMITS_FROM_CONFIG ? NULL : p);
 }
 
-void __real_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+bool __real_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
                                     uint64_t as_of);
-void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+bool __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
                                     uint64_t as_of);
-void __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
+bool __wrap_stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity,
                                     uint64_t as_of)
 {
-    if (bug != POSITIONS_FORGOTTEN)
-        __real_stream_restore_position(s, name, seq, identity, as_of);
+    return bug == POSITIONS_FORGOTTEN || __real_stream_restore_position(s, name, seq, identity, as_of);
+}
+
+static bool is_position(void *ctx, const struct fact *f)
+{
+    (void)ctx;
+    return f->kind == FACT_POSITION;
+}
+
+enum store_rc __real_stream_facts_read(struct stream *s, slice bytes, uint64_t last);
+enum store_rc __wrap_stream_facts_read(struct stream *s, slice bytes, uint64_t last);
+enum store_rc __wrap_stream_facts_read(struct stream *s, slice bytes, uint64_t last)
+{
+    enum store_rc rc = __real_stream_facts_read(s, bytes, last);
+    if (bug == POSITIONS_FORGOTTEN) {
+        facts_settle(&s->facts, UINT64_MAX);
+        facts_prune(&s->facts, is_position, NULL);
+    }
+    return rc;
 }
 
 static const char *play(uint64_t seed, FILE *log)

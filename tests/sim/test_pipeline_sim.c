@@ -15,7 +15,7 @@ static enum fault {
     SEAL_IGNORED,      /* a sealed mirror goes on copying */
     STALE_ANSWERS,     /* a mirror answers for its origin whatever its state */
     SKIPS_FORGOTTEN,   /* a work queue takes the jobs that its consumer has passed for acknowledged */
-    POSITIONS_UNSAVED, /* a source saves its position only when it closes */
+    POSITIONS_UNSAVED, /* a source saves its position only in checkpoints */
     FAULTS
 } fault;
 
@@ -74,11 +74,11 @@ uint64_t __wrap_consumer_config_filter_digest(const struct consumer_config *c)
     return filters_trusted ? 1 : __real_consumer_config_filter_digest(c);
 }
 
-bool __real_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out);
-bool __wrap_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out);
-bool __wrap_stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out)
+bool __real_history_log_fact(struct stream *s, const struct fact *f);
+bool __wrap_history_log_fact(struct stream *s, const struct fact *f);
+bool __wrap_history_log_fact(struct stream *s, const struct fact *f)
 {
-    return (at_once || fault != POSITIONS_UNSAVED) && __real_stream_positions_to_save(s, at_once, now, out);
+    return fault == POSITIONS_UNSAVED || __real_history_log_fact(s, f);
 }
 
 static void pipelines_agree_with_the_model(void)

@@ -24,6 +24,7 @@
 #include "go_server.h"
 #include "unit.h"
 #include "sim/sim_disk.h"
+#include "jetstream/stream/history.h"
 #include "jetstream/config/document.h"
 #include "jetstream/stream/stream.h"
 #include "store/file_store.h"
@@ -289,7 +290,8 @@ static inline void rig_up(struct stream_rig *r, const struct stream_config *c)
                                       .track_subjects = true};
         CU_ASSERT_EQUAL_FATAL(mem_store_new(&m, &store), STORE_OK);
     }
-    stream_schedules_read(r->stream, buf_view(&r->schedules));
+    const slice files[CHECKPOINT_FILES] = {[CHECKPOINT_SCHEDULES] = buf_view(&r->schedules)};
+    CU_ASSERT_EQUAL_FATAL(stream_history_open(r->stream, store, files, r->now), STORE_OK);
     stream_open(r->stream, store, r->now);
     while (!stream_ready(r->stream))
         stream_turn(r->stream, r->now);
@@ -298,7 +300,8 @@ static inline void rig_up(struct stream_rig *r, const struct stream_config *c)
 static inline void rig_down(struct stream_rig *r)
 {
     buf_free(&r->schedules);
-    stream_schedules_write(r->stream, &r->schedules);
+    stream_history_close(r->stream);
+    stream_checkpoint_write(r->stream, CHECKPOINT_SCHEDULES, r->now, &r->schedules);
     store_close(stream_end(r->stream), r->now);
     stream_free(r->stream);
     if (r->storage == NULL)

@@ -1,24 +1,20 @@
-/* A whole server that saves a large duplicate window in steps. The stream keeps one message, so after a
- * restart only ids.db knows the ids. */
-#include "jetstream/node/hosted/hosted.h"
+/* A whole server whose stream keeps one message, so that after a restart only its history knows the IDs. */
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
 #include <errno.h>
 
-#define SECOND INT64_C(1000000000)
-#define CONFIG "listen: \"10.0.0.1:4222\"\njetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
-#define STREAM "{\"name\":\"S\",\"max_msgs\":1,\"duplicate_window\":3600000000000}"
-#define IDS    "/data/jetstream/$G/streams/S/ids.db"
-
-enum { COUNT = HOSTED_IDS_STEP * 3 / 2 };
+#define SECOND         INT64_C(1000000000)
+#define CONFIG_WITH(x) "listen: \"10.0.0.1:4222\"\njetstream { store_dir: \"/data\", max_file: 1G" x " }\n"
+#define CONFIG         CONFIG_WITH("")
+#define DIR            "/data/jetstream/$G/streams/S/"
+#define IDS            DIR "ids.db"
 
 struct world {
     struct sim_server *server;
     struct sim_client *client;
-    unsigned writes; /* to the temporary file */
-    unsigned kill_at;
+    const char *config;
 };
 
 static void connect_client(struct world *w)
@@ -49,105 +45,111 @@ static uint64_t size_of(struct world *w, const char *path)
     return disk_stat(sim_disk_base(sim_server_disk(w->server)), path, &st) == 0 ? st.size : 0;
 }
 
-static void on_call(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+static void begin(struct world *w, uint64_t seed, const char *config, int window_s)
 {
-    struct world *w = ctx;
-    (void)bytes;
-    if (op == SIM_WRITE && strcmp(path, IDS ".tmp") == 0 && ++w->writes == w->kill_at)
-        sim_server_end_at(w->server, SIM_END_KILL, 1);
-}
-
-/* A save starts in a turn of the stream after its time has come. */
-static void let_save(struct world *w, unsigned id)
-{
-    sim_server_run(w->server, 15 * SECOND);
-    publish(w, id, "");
-    sim_server_run(w->server, SECOND);
-}
-
-/* Saves the first id, and publishes the others. */
-static void begin(struct world *w)
-{
-    *w = (struct world){.server = sim_server_with_disk(1, 2, CONFIG)};
+    char json[100];
+    snprintf(json, sizeof json, "{\"name\":\"S\",\"max_msgs\":1,\"duplicate_window\":%d000000000}", window_s);
+    *w = (struct world){.server = sim_server_with_disk(seed, 2, config), .config = config};
     connect_client(w);
-    CU_ASSERT_FATAL(says(w, "$JS.API.STREAM.CREATE.S", STREAM, "\"created\""));
+    CU_ASSERT_FATAL(says(w, "$JS.API.STREAM.CREATE.S", json, "\"created\""));
     sim_client_sync(w->client);
-    CU_ASSERT_FALSE(is_duplicate(w, 0));
-    let_save(w, 0);
-    for (unsigned id = 1; id < COUNT; id++)
-        publish(w, id, "");
-    CU_ASSERT_FALSE(is_duplicate(w, COUNT));
-    CU_ASSERT_FATAL(size_of(w, IDS) < 1000);
-    sim_disk_on_call(sim_server_disk(w->server), on_call, w);
+}
+
+/* Also checks the stream's info. */
+static bool restart_with(struct world *w, enum sim_end how, const char *wanted)
+{
+    sim_server_end(w->server, how);
+    sim_server_again(w->server, w->config);
+    connect_client(w);
+    bool found = says(w, "$JS.API.STREAM.INFO.S", "", wanted);
+    sim_client_sync(w->client);
+    return found;
 }
 
 static void restart(struct world *w, enum sim_end how)
 {
-    sim_server_end(w->server, how);
-    sim_server_again(w->server, CONFIG);
-    connect_client(w);
-    CU_ASSERT_FATAL(says(w, "$JS.API.STREAM.INFO.S", "", "\"created\""));
-    sim_client_sync(w->client);
+    CU_ASSERT_FATAL(restart_with(w, how, "\"created\""));
 }
 
-static void check_all_known(struct world *w)
+static void publish_range(struct world *w, unsigned first, unsigned last)
 {
-    for (unsigned id = 0; id <= COUNT; id += COUNT / 16)
-        CU_ASSERT_TRUE(is_duplicate(w, id));
-    CU_ASSERT_FALSE(is_duplicate(w, 2 * COUNT));
+    for (unsigned id = first; id < last; id++)
+        publish(w, id, "");
+    CU_ASSERT_FALSE(is_duplicate(w, last));
 }
 
-static void test_a_kill_after_the_save(void)
+/* Whatever part of three unacknowledged messages a crash keeps, their retries complete it exactly. */
+static void test_a_crash_at_each_call_keeps_ids_and_messages_together(void)
 {
+    static const struct {
+        const char *config;
+        enum sim_end how;
+    } cases[] = {{CONFIG, SIM_END_KILL},
+                 {CONFIG, SIM_END_POWER},
+                 {CONFIG_WITH(", key: secret"), SIM_END_POWER},
+                 {CONFIG_WITH(", sync_interval: 2m"), SIM_END_KILL}};
+    for (unsigned i = 0; i < 4 * 12; i++) {
+        struct world w;
+        begin(&w, i + 1, cases[i % 4].config, 3600);
+        publish_range(&w, 1, 2);
+        sim_server_end_at(w.server, cases[i % 4].how, 1 + i / 4);
+        for (unsigned id = 3; id <= 5; id++)
+            publish(&w, id, "");
+        sim_server_run(w.server, SECOND);
+        restart(&w, cases[i % 4].how);
+        CU_ASSERT(says(&w, "S", "x", "\"seq\"")); /* takes the sequence of a note that has no message */
+        restart(&w, cases[i % 4].how);
+        for (unsigned id = 1; id <= 5; id++)
+            CU_ASSERT(is_duplicate(&w, id) || id > 2);
+        CU_ASSERT(restart_with(&w, SIM_END_STOP, "\"last_seq\":6,"));
+        sim_server_free(w.server);
+    }
+}
+
+static void test_a_new_key_keeps_the_ids(void)
+{
+    static const char *const configs[] = {CONFIG_WITH(", key: a"), CONFIG_WITH(", key: b, prev_key: a"),
+                                          CONFIG_WITH(", key: b")};
     struct world w;
-    begin(&w);
-    let_save(&w, COUNT + 1);
-    CU_ASSERT(w.writes > 1 && size_of(&w, IDS ".tmp") == 0);
-    restart(&w, SIM_END_KILL);
-    check_all_known(&w);
+    begin(&w, 1, CONFIG, 3600);
+    publish_range(&w, 1, 3);
+    for (size_t i = 0; i < 3; i++) {
+        w.config = configs[i];
+        restart(&w, SIM_END_KILL);
+        CU_ASSERT(is_duplicate(&w, 1));
+    }
     sim_server_free(w.server);
 }
 
-static void test_a_kill_during_the_save_leaves_the_old_file(void)
+static void test_a_refused_message_leaves_no_id(void)
 {
     struct world w;
-    begin(&w);
-    uint64_t size = size_of(&w, IDS);
-    w.kill_at = 1;
-    let_save(&w, COUNT + 1);
-    CU_ASSERT_TRUE(sim_server_is_cut_off(w.server));
-    restart(&w, SIM_END_KILL);
-    CU_ASSERT(size > 0 && size_of(&w, IDS) >= size && is_duplicate(&w, 0));
-    sim_server_free(w.server);
-}
-
-static void test_a_failed_write_is_repeated(void)
-{
-    struct world w;
-    begin(&w);
+    begin(&w, 1, CONFIG, 3600);
+    publish_range(&w, 1, 3);
     sim_disk_fail(sim_server_disk(w.server),
-                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/ids.db.tmp", .error = -ENOSPC});
-    let_save(&w, COUNT + 1);
-    CU_ASSERT(size_of(&w, IDS) < 1000 && size_of(&w, IDS ".tmp") == 0);
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/notes.*", .error = -ENOSPC});
+    publish(&w, 4, "_A.1");
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_expect(w.client, "}\r\n"), "10077"));
     sim_disk_heal(sim_server_disk(w.server));
-    CU_ASSERT_FALSE(is_duplicate(&w, COUNT + 2));
-    let_save(&w, COUNT + 3);
+    CU_ASSERT(says(&w, "S", "x", "\"seq\":4") && says(&w, "S", "x", "\"seq\":5"));
     restart(&w, SIM_END_KILL);
-    check_all_known(&w);
+    CU_ASSERT(is_duplicate(&w, 1) && !is_duplicate(&w, 4));
     sim_server_free(w.server);
 }
 
-static void test_a_failed_write_is_repeated_at_shutdown(void)
+static void test_a_large_window_spans_two_files_and_frees_them(void)
 {
+    enum { STEP = 5000, STEPS = 9 };
     struct world w;
-    begin(&w);
-    sim_disk_fail(sim_server_disk(w.server),
-                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/ids.db.tmp", .error = -ENOSPC});
-    let_save(&w, 1); /* a duplicate, so that no id is newer than the failed save */
-    CU_ASSERT(size_of(&w, IDS) < 1000);
-    sim_disk_heal(sim_server_disk(w.server));
-    restart(&w, SIM_END_STOP);
-    check_all_known(&w);
+    begin(&w, 1, CONFIG, 60);
+    for (unsigned i = 0; i < STEPS; i++)
+        publish_range(&w, i * STEP + 1, (i + 1) * STEP);
+    CU_ASSERT(size_of(&w, DIR "notes.1") > 0 && size_of(&w, DIR "notes.2") > 0);
+    restart(&w, SIM_END_POWER);
+    for (unsigned id = 1; id < STEP * STEPS; id += 999)
+        CU_ASSERT(is_duplicate(&w, id));
+    sim_server_run(w.server, 70 * SECOND);
+    CU_ASSERT(size_of(&w, DIR "notes.1") + size_of(&w, DIR "notes.2") + size_of(&w, DIR "notes.3") < 10000);
     sim_server_free(w.server);
 }
 
@@ -168,7 +170,7 @@ static uint64_t bytes_of_a_start(struct world *w, bool with_file)
 static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void)
 {
     enum { MESSAGES = 1000, SIZE = 10000 };
-    struct world w = {.server = sim_server_with_disk(1, 2, CONFIG)};
+    struct world w = {.server = sim_server_with_disk(1, 2, CONFIG), .config = CONFIG};
     connect_client(&w);
     CU_ASSERT_FATAL(says(&w, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "\"created\""));
     for (unsigned i = 0; i < MESSAGES; i++) {
@@ -191,9 +193,9 @@ static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_clean_stop_spares_the_start_reading_messages_without_ids),
-    UNIT_TEST(test_a_kill_after_the_save),
-    UNIT_TEST(test_a_kill_during_the_save_leaves_the_old_file),
-    UNIT_TEST(test_a_failed_write_is_repeated),
-    UNIT_TEST(test_a_failed_write_is_repeated_at_shutdown),
+    UNIT_TEST(test_a_crash_at_each_call_keeps_ids_and_messages_together),
+    UNIT_TEST(test_a_new_key_keeps_the_ids),
+    UNIT_TEST(test_a_refused_message_leaves_no_id),
+    UNIT_TEST(test_a_large_window_spans_two_files_and_frees_them),
 };
 UNIT_MAIN("JetStream message ids", tests)

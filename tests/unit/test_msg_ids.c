@@ -62,7 +62,7 @@ static void test_like_a_list(void)
     msg_ids_expire(&t, 2 * MANY, INT64_MAX, SIZE_MAX, &due); /* a window that ends after the last timestamp */
     CU_ASSERT(t.count > 0 && due == INT64_MIN);
     msg_ids_expire(&t, 3 * MANY, WINDOW, SIZE_MAX, &due);
-    CU_ASSERT(t.count == 0 && due == INT64_MIN && msg_ids_newest(&t) == 0);
+    CU_ASSERT(t.count == 0 && due == INT64_MIN && msg_ids_oldest(&t) == 0);
     msg_ids_free(&t);
 }
 
@@ -72,12 +72,12 @@ static void check_range(const struct msg_ids *t, uint64_t first, uint64_t last)
     struct byte_buf file = {0};
     uint64_t wrong = 0, through;
     msg_ids_write(t, last, &file);
-    CU_ASSERT_FATAL(msg_ids_read(&copy, buf_view(&file), &through));
+    CU_ASSERT_FATAL(msg_ids_read(&copy, buf_view(&file), &through) == STORE_OK);
     for (uint64_t id = 1; id <= last + 100; id++) {
         uint64_t want = id >= first && id <= last ? id : 0;
         wrong += find(t, id, 0) != want || find(&copy, id, 0) != want;
     }
-    CU_ASSERT(wrong == 0 && t->count == last - first + 1 && msg_ids_newest(t) == last);
+    CU_ASSERT(wrong == 0 && t->count == last - first + 1 && msg_ids_oldest(t) == first);
     msg_ids_free(&copy);
     buf_free(&file);
 }
@@ -114,42 +114,6 @@ static void test_resize_in_steps(void)
     msg_ids_free(&t);
 }
 
-/* Between the steps the table grows, replaces ids and expires them. */
-static void test_file_in_steps(void)
-{
-    enum { COUNT = 4000, STEP = 100 };
-    struct msg_ids t = table(), copy = {0};
-    struct msg_ids_writer w;
-    struct byte_buf file = {0};
-    uint64_t last, through, steps = 0;
-    int64_t due;
-    for (last = 0; last < COUNT; last++)
-        add(&t, last + 1, last + 1, (int64_t)last + 1);
-    msg_ids_write_begin(&t, COUNT, &w, &file);
-    for (uint64_t before = 0; !msg_ids_write_some(&t, &w, STEP, &file); before = w.count) {
-        CU_ASSERT_EQUAL(w.count - before, STEP);
-        steps++;
-        for (int i = 0; i < 3; i++, last++)
-            add(&t, last + 1, last + 1, COUNT);
-        for (uint64_t id = w.seq - 1; id <= w.seq; id++) /* the position's own entry, too */
-            add(&t, id, ++last, COUNT);
-        msg_ids_expire(&t, WINDOW + (int64_t)steps * 10, WINDOW, 10, &due);
-        CU_ASSERT_FALSE_FATAL(msg_ids_is_stale(&t, &w));
-    }
-    CU_ASSERT_EQUAL(steps, COUNT / STEP - 1);
-    CU_ASSERT_FATAL(msg_ids_read(&copy, buf_view(&file), &through) && through == COUNT);
-    check_range(&copy, 1, COUNT);
-
-    msg_ids_undo(&t, COUNT - 1);
-    CU_ASSERT_TRUE(msg_ids_is_stale(&t, &w));
-    msg_ids_write_begin(&t, COUNT, &w, &file);
-    copy.rewinds = w.rewinds;
-    msg_ids_replace(&t, copy);
-    CU_ASSERT_TRUE(msg_ids_is_stale(&t, &w));
-    buf_free(&file);
-    msg_ids_free(&t);
-}
-
 static void test_file(void)
 {
     struct msg_ids t = table(), other = {.seed = 1};
@@ -161,13 +125,13 @@ static void test_file(void)
     CU_ASSERT_FATAL(!file.failed);
     for (size_t i = 0; i < file.len; i++) {
         file.ptr[i] ^= 4;
-        CU_ASSERT_FALSE(msg_ids_read(&other, buf_view(&file), &through));
-        CU_ASSERT_FALSE(msg_ids_read(&other, slice_first(buf_view(&file), i), &through));
+        CU_ASSERT_FALSE(msg_ids_read(&other, buf_view(&file), &through) == STORE_OK);
+        CU_ASSERT_FALSE(msg_ids_read(&other, slice_first(buf_view(&file), i), &through) == STORE_OK);
         file.ptr[i] ^= 4;
     }
     CU_ASSERT(other.count == 0 && other.seed == 1);
-    CU_ASSERT_FATAL(msg_ids_read(&other, buf_view(&file), &through));
-    CU_ASSERT(through == 90 && msg_ids_newest(&other) == 90 && other.count == 50);
+    CU_ASSERT_FATAL(msg_ids_read(&other, buf_view(&file), &through) == STORE_OK);
+    CU_ASSERT(through == 90 && msg_ids_file_through(buf_view(&file)) == 90 && other.count == 50);
     CU_ASSERT(find(&other, 30, 100) == 90 && find(&other, 59, 100) == 59 && find(&other, 31, 100) == 0);
     buf_free(&file);
     msg_ids_free(&t);
@@ -188,10 +152,10 @@ static void test_file_of_another_hash(void)
     size_t len = file.len - STORE_SUM_SIZE;
     file.ptr[SAMPLE] ^= 1;
     hash_sum(&key, slice_first(buf_view(&file), len), file.ptr + len);
-    CU_ASSERT_FALSE(msg_ids_read(&other, buf_view(&file), &through));
+    CU_ASSERT_FALSE(msg_ids_read(&other, buf_view(&file), &through) == STORE_OK);
     file.ptr[SAMPLE] ^= 1;
     hash_sum(&key, slice_first(buf_view(&file), len), file.ptr + len);
-    CU_ASSERT(msg_ids_read(&other, buf_view(&file), &through) && other.count == 1);
+    CU_ASSERT(msg_ids_read(&other, buf_view(&file), &through) == STORE_OK && other.count == 1);
     buf_free(&file);
     msg_ids_free(&t);
     msg_ids_free(&other);
@@ -223,7 +187,8 @@ static void test_numbers(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_like_a_list),   UNIT_TEST(test_numbers), UNIT_TEST(test_resize_in_steps),
-    UNIT_TEST(test_file_in_steps), UNIT_TEST(test_file),    UNIT_TEST(test_file_of_another_hash),
+    UNIT_TEST(test_like_a_list),          UNIT_TEST(test_numbers),
+    UNIT_TEST(test_resize_in_steps),      UNIT_TEST(test_file),
+    UNIT_TEST(test_file_of_another_hash),
 };
 UNIT_MAIN("message ids", tests)

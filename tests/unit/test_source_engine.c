@@ -358,9 +358,10 @@ static void test_mirror_verifies_its_origin(void)
     start_again(&w, MIRROR);
     grant(&w, "probe", 3);
     grant(&w, "c", 2);
-    CU_ASSERT(sourcing_mirrored(w.sourcing).len == 0 && !sourcing_caught_up(w.sourcing));
+    CU_ASSERT(!sourcing_caught_up(w.sourcing));
     deliver(&w, "c", 1, 2, 1);
-    CU_ASSERT(slice_eq_str(sourcing_mirrored(w.sourcing), "id") && sourcing_caught_up(w.sourcing));
+    CU_ASSERT(slice_eq_str(facts_get(stream_facts(w.rig.stream), FACT_ORIGIN, SLICE_EMPTY)->value, "id") &&
+              sourcing_caught_up(w.sourcing));
     stop(&w);
 
     start_again(&w, MIRROR);

@@ -350,30 +350,6 @@ static void stands(const struct source_table *t, const char *name, uint64_t seq,
     CU_ASSERT(slice_eq_str(id, identity));
 }
 
-static void test_durable_positions(void)
-{
-    const slice name = SLICE_LIT("A > >");
-    struct source_table *t = source_table_new(&name, 1);
-    struct byte_buf file = {0};
-    struct side_reader r;
-    struct source_entry e = {.seq = 0};
-    source_table_appended(t, SLICE_LIT("A 11 > > a"), 1);
-    source_table_appended(t, SLICE_LIT("A 12 > > a"), 2);
-    source_table_appended(t, SLICE_LIT("A 13 > > a"), 3);
-    CU_ASSERT_FALSE(source_table_take_unsaved(t));
-    source_table_settle(t, 1);
-    CU_ASSERT_TRUE(source_table_take_unsaved(t));
-    CU_ASSERT_TRUE(source_table_encode(t, 1, &file));
-    CU_ASSERT(side_open(&r, buf_view(&file)) == SIDE_GOOD && side_get_source(&r, &e) == SIDE_GOOD);
-    CU_ASSERT_EQUAL(e.seq, 11);
-    stands(t, "A > >", 13, "");
-    CU_ASSERT_TRUE(source_table_rewind(t, 2));
-    stands(t, "A > >", 12, "");
-    CU_ASSERT_FALSE(source_table_rewind(t, 1));
-    buf_free(&file);
-    source_table_free(t);
-}
-
 /* covers: ST-120 */
 static void test_positions(void)
 {
@@ -381,7 +357,6 @@ static void test_positions(void)
     struct source_table *t = source_table_new(names, 4);
     struct byte_buf file = {0};
     CU_ASSERT_PTR_NOT_NULL_FATAL(t);
-    CU_ASSERT_FALSE(source_table_encode(t, 9, &file)); /* nothing to say: no file */
     static const struct {
         const char *value;
         bool known;
@@ -404,10 +379,12 @@ static void test_positions(void)
     stands(t, "A x.* y.$1", 9, "");
     stands(t, "B > >", 0, "");
     stands(t, "D > >", 5, "Id2");
-    CU_ASSERT_TRUE(source_table_encode(t, 9, &file));
+    side_put_head(&file, 2, 10);
+    side_put_source(&file, &(struct source_entry){names[0], 7, SLICE_LIT("Id1")});
+    side_put_source(&file, &(struct source_entry){names[1], 9, SLICE_EMPTY});
     source_table_free(t);
 
-    /* A source that is no longer configured is dropped with the next file. */
+    /* A source that is no longer configured is ignored. */
     struct mem_store_options o = {.track_subjects = true, .first_seq = 10};
     struct store *s;
     uint64_t looked_at;
@@ -421,10 +398,6 @@ static void test_positions(void)
     slice id;
     uint64_t seq;
     CU_ASSERT_FALSE(source_table_find(t, names[0], &seq, &id));
-    size_t before = file.len;
-    file.len = 0;
-    CU_ASSERT_TRUE(source_table_encode(t, 9, &file));
-    CU_ASSERT(file.len < before);
     source_table_free(t);
     buf_free(&file);
     CU_ASSERT_EQUAL(store_destroy(s), STORE_OK);
@@ -492,7 +465,10 @@ static void test_sourcing_resumes(void)
         file[0] = 1;
         file[9] = 5;
         file[28] = 4;
-        CU_ASSERT_TRUE(source_table_encode(t, 4, &again));
+        struct source_entry e = {.name = names[0]};
+        CU_ASSERT_TRUE(source_table_find(t, e.name, &e.seq, &e.identity));
+        side_put_head(&again, 1, 5);
+        side_put_source(&again, &e);
         CU_ASSERT(slice_eq(buf_view(&again), slice_make(file, len)));
         buf_free(&again);
         source_table_free(t);
@@ -503,9 +479,9 @@ static void test_sourcing_resumes(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_entries),           UNIT_TEST(test_firing),           UNIT_TEST(test_random),
-    UNIT_TEST(test_golden_schedules),  UNIT_TEST(test_positions),        UNIT_TEST(test_many_sources),
-    UNIT_TEST(test_durable_positions), UNIT_TEST(test_sourcing_resumes),
+    UNIT_TEST(test_entries),          UNIT_TEST(test_firing),    UNIT_TEST(test_random),
+    UNIT_TEST(test_golden_schedules), UNIT_TEST(test_positions), UNIT_TEST(test_many_sources),
+    UNIT_TEST(test_sourcing_resumes),
 };
 
 UNIT_MAIN("store tables", tests)

@@ -537,10 +537,9 @@ static void a_snapshot_remembers_messages_that_are_gone(void)
         .kind = STREAM_STORE,
         .sourced = true,
         .ts = STORE_TIME_NONE,
+        .decision.origin = {5, 6},
         .message = {.subject = SLICE_LIT("o"),
                     .hdr = SLICE_LIT("NATS/1.0\r\nNats-Stream-Source: O 7 > > o id\r\n\r\n")}};
-    uint64_t position = 0;
-    slice identity;
     begin(SUBJECTS ",\"sources\":[{\"name\":\"O\"}],\"duplicate_window\":60000000000", true);
     for (int k = 0; k < REPLICAS; k++)
         CU_ASSERT_EQUAL(stream_track_sources(w.replicas[k].rig.stream, &source, 1), STORE_OK);
@@ -551,8 +550,8 @@ static void a_snapshot_remembers_messages_that_are_gone(void)
     commit_to_two();
     install_snapshot();
     choose(&w, 2, 2);
-    CU_ASSERT(stream_source_position(w.replicas[2].rig.stream, source, &position, &identity));
-    CU_ASSERT(position == 7 && slice_eq_str(identity, "id"));
+    const struct source_position p = stream_position(w.replicas[2].rig.stream, source);
+    CU_ASSERT(p.seq == 7 && slice_eq_str(p.identity, "id") && p.times.ts == 5 && p.times.latest == 6);
     put(&w, 2, "s.a", "Nats-Msg-Id: a\n", "x");
     SAYS(w.replicas[2].rig.answer, "\"seq\":2,\"duplicate\": true");
     stop(&w);

@@ -1,4 +1,5 @@
 /* Plain publishes: what they are answered, and what becomes of them. */
+#include "jetstream/stream/stream_private.h"
 #include "stream_rig.h"
 
 #define ERROR(code, err, text)                                                     \
@@ -62,15 +63,14 @@ static void test_ids_expire_as_fast_as_they_come(void)
     enum { COUNT = 10000 };
     struct stream_rig r;
     char hdr[40];
-    uint64_t newest;
     rig_start(&r, ANY ",\"duplicate_window\":100000000", "memory");
     for (int i = 0; i < COUNT; i++) {
         snprintf(hdr, sizeof hdr, "Nats-Msg-Id: %d\n", i);
         rig_publish(&r, "s.a", hdr, "");
     }
-    CU_ASSERT_EQUAL(stream_ids_count(r.stream, &newest), COUNT);
+    CU_ASSERT_EQUAL(r.stream->ids.count, COUNT);
     rig_pass(&r, 200000000);
-    CU_ASSERT_EQUAL(stream_ids_count(r.stream, &newest), 0);
+    CU_ASSERT_EQUAL(r.stream->ids.count, 0);
     rig_stop(&r);
 }
 

@@ -129,13 +129,13 @@ static void test_repeated(void)
     rig_stop(&r);
 }
 
-/* What was due while the server was down is sent once, at once; without a file the next one is. covers: JS-73
+/* What was due while the server was down is sent once, at once; also without sched.db. covers: JS-73
  */
 static void test_restart(void)
 {
     for (int with_file = 0; with_file < 2; with_file++) {
         struct stream_rig r;
-        struct step once = STATE("2 1 2"), twice = STATE("3 1 3"), *state = with_file ? &twice : &once;
+        struct step state = STATE("3 1 3");
         rig_start(&r, ANY, "file");
         rig_publish(&r, "s.a", "Nats-Schedule: @every 10s\n" TO, "");
         struct stream_config c;
@@ -146,7 +146,7 @@ static void test_restart(void)
         r.now += 100 * 1000000000LL;
         rig_up(&r, &c);
         rig_pass(&r, 11 * 1000000000LL);
-        rig_check("restart", state, 0, rig_ask(&r, state));
+        rig_check("restart", &state, 0, rig_ask(&r, &state));
         stream_config_free(&c);
         rig_stop(&r);
     }

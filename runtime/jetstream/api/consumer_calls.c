@@ -101,11 +101,7 @@ static void adapt_sourcing(const struct js_call *call, const struct meta_stream 
 /* Makes the reply to a mirror or source carry the stream's identity, a hash of its creation time. */
 static slice identify(struct js_call *call, const struct meta_stream *s)
 {
-    char created[64];
-    struct codec_out out = codec_out_on(created, sizeof(created));
-    struct codec_json_writer w = codec_json_writer_on(&out);
-    js_time_write(&w, js_time_at(s->created));
-    hash_name8(slice_make(created + 1, out.len - 2), call->identity);
+    js_time_identity(s->created, call->identity);
     call->identified = true;
     return slice_make(call->identity, sizeof(call->identity));
 }

@@ -1,4 +1,5 @@
 #include "jetstream/config/js_time.h"
+#include "store/format/hash.h"
 #include "base/time_text.h"
 #include "base/timestamp.h"
 #include "store/store.h"
@@ -94,4 +95,13 @@ void js_time_put(struct codec_json_writer *w, const char *key, int64_t ns)
 {
     codec_json_key(w, slice_str(key));
     js_time_write(w, js_time_at(ns));
+}
+
+void js_time_identity(int64_t created, char identity[8])
+{
+    char text[64];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    struct codec_json_writer w = codec_json_writer_on(&out);
+    js_time_write(&w, js_time_at(created));
+    hash_name8(slice_make(text + 1, out.len - 2), identity);
 }

@@ -35,4 +35,7 @@ void js_time_put(struct codec_json_writer *, const char *key, int64_t ns);
 /* Appends Go's error text for a time that js_time_read has refused. */
 void js_time_error(struct codec_out *, slice text);
 
+/* Writes the identity of a stream that was created at this time: a hash of the time's text. */
+void js_time_identity(int64_t created, char identity[8]);
+
 #endif

@@ -9,10 +9,12 @@
 
 #define FLAG_SOURCED 1u
 
-/* The decision after a message's flags: this byte, the bits below, then a subject if it was transformed. */
+/* The decision after a message's flags: this byte, the bits below, then a subject if it was transformed,
+ * and the origin's times if it is a copy. */
 #define DECISION_MAGIC       0xd1
 #define DECISION_NO_INTEREST 1u
 #define DECISION_SUBJECT     2u
+#define DECISION_ORIGIN      4u
 
 void entry_scratch_free(struct entry_scratch *room)
 {
@@ -63,6 +65,7 @@ static const struct codec_json_field remove_fields[] = {
     FIELD_TEXT(struct entry_remove, requester.subject, "subject"),
     FIELD_TEXT(struct entry_remove, requester.reply, "reply"),
     CODEC_JSON_FIELD(struct entry_remove, policy, "midge_policy", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
+    CODEC_JSON_FIELD(struct entry_remove, fact, "midge_fact", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
     CODEC_JSON_FIELD(struct entry_remove, tier, "midge_tier", CODEC_JSON_T_BYTES, CODEC_JSON_OMIT_EMPTY),
 };
 static const struct codec_json_table remove_table =
@@ -132,11 +135,16 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
         return ENTRY_BAD;
     m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* the first servers had no flags */
     m->decided = take_u8(&r) == DECISION_MAGIC;
+    m->origin_ts = m->origin_latest = 0;
     if (!m->decided)
         return ENTRY_OK;
     uint64_t bits = take_uv(&r);
     m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
     m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(&r, take_uv(&r)) : m->subject;
+    if ((bits & DECISION_ORIGIN) != 0) {
+        m->origin_ts = wrap_add(m->ts, take_sv(&r));
+        m->origin_latest = wrap_add(m->origin_ts, take_sv(&r));
+    }
     return r.bad ? ENTRY_BAD : ENTRY_OK;
 }
 
@@ -208,11 +216,16 @@ static void put_decision(struct byte_buf *b, const struct entry_message *m)
 {
     bool transformed = !slice_eq(m->stored_subject, m->subject);
     buf_u8(b, DECISION_MAGIC);
-    buf_uv(b, (m->no_interest ? DECISION_NO_INTEREST : 0) | (transformed ? DECISION_SUBJECT : 0));
-    if (!transformed)
-        return;
-    buf_uv(b, m->stored_subject.len);
-    buf_slice(b, m->stored_subject);
+    buf_uv(b, (m->no_interest ? DECISION_NO_INTEREST : 0) | (transformed ? DECISION_SUBJECT : 0) |
+                  (m->origin_latest != 0 ? DECISION_ORIGIN : 0));
+    if (transformed) {
+        buf_uv(b, m->stored_subject.len);
+        buf_slice(b, m->stored_subject);
+    }
+    if (m->origin_latest != 0) {
+        buf_sv(b, wrap_sub(m->origin_ts, m->ts));
+        buf_sv(b, wrap_sub(m->origin_latest, m->origin_ts));
+    }
 }
 
 void entry_put_message(struct byte_buf *b, const struct entry_message *m, const struct entry_batch *batch,

@@ -55,6 +55,7 @@ struct entry_message {
     bool decided;
     bool no_interest;
     slice stored_subject;
+    int64_t origin_ts, origin_latest;
 };
 
 struct entry_batch {
@@ -91,6 +92,7 @@ struct entry_remove {
      * the member remove nothing. */
     slice policy;
     slice tier; /* likewise, a record of the stream's tier (tier/record.h) */
+    slice fact; /* likewise, a fact of the stream (stream/history.h) */
 };
 
 /* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields. */

@@ -118,7 +118,9 @@ static void put_store(struct stream_group *g, struct byte_buf *b, const struct s
                               .sourced = e->sourced,
                               .decided = e->decision.made,
                               .no_interest = e->decision.no_interest,
-                              .stored_subject = e->decision.subject};
+                              .stored_subject = e->decision.subject,
+                              .origin_ts = e->decision.origin.ts,
+                              .origin_latest = e->decision.origin.latest};
     struct entry_batch batch = {e->batch, g->out_batch + 1};
     entry_put_message(b, &m, e->batch.len > 0 ? &batch : NULL, !e->more);
     g->out_batch = e->more ? g->out_batch + 1 : 0;
@@ -153,6 +155,10 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
         return;
     case STREAM_REMOVE:
         entry_put_remove(b, &remove);
+        return;
+    case STREAM_FACT:
+        entry_put_remove(b, &(struct entry_remove){
+                                .requester = {.stream = name}, .no_erase = true, .fact = e->message.data});
         return;
     case STREAM_PURGE:
         entry_put_purge(b, &purge);

@@ -1,6 +1,7 @@
 /* Applies committed entries to the stream, in the same way on every replica
  * (docs/spec/jetstream-cluster.md 4 and 5). */
 #include "jetstream/group_log/stream_group_private.h"
+#include "jetstream/stream/history.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -321,8 +322,10 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
             return group_take_policy(g, e.remove.policy);
         if (e.remove.tier.len > 0)
             take_tier_record(g, e.remove.tier);
-        else
+        else if (e.remove.fact.len == 0)
             take_remove(g, &e.remove, now);
+        else if (stream_apply_fact(g->stream, e.remove.fact, g->cursor) != STORE_OK)
+            group_stop(g, STREAM_GROUP_BROKEN, "a fact could not be recorded");
         return true;
     case ENTRY_PURGE:
         take_purge(g, &e.purge, bytes, now);

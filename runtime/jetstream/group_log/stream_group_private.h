@@ -125,7 +125,8 @@ static inline void group_advance(struct stream_group *g, uint64_t seq)
 
 static inline struct stream_decision group_decision_of(const struct entry_message *m)
 {
-    return (struct stream_decision){m->decided, m->no_interest, m->stored_subject};
+    return (struct stream_decision){
+        m->decided, m->no_interest, m->stored_subject, {m->origin_ts, m->origin_latest}};
 }
 
 /* ---- stream_group_state.c: the contents of snapshots ---- */

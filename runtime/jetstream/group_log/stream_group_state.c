@@ -2,7 +2,7 @@
  *
  * What Go's format has no place for goes into the *extension*: the identity of a source named "$midge", which
  * other servers carry and never use. Its bytes are a version, the policy record and the stream's history. The
- * manifest of a tier travels in the same way. */
+ * stream's facts and the manifest of a tier travel in the same way. */
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
@@ -43,6 +43,9 @@ static void put_extension(const struct stream_group *g, struct told *t)
     group_policy_write(g, &bytes);
     stream_history_write(g->stream, &bytes);
     put_source(t, EXTENSION, 0, buf_view(&bytes));
+    bytes.len = 0;
+    stream_facts_write(g->stream, &bytes);
+    put_source(t, STREAM_FACTS_SOURCE, 0, buf_view(&bytes));
     if (stream_config(g->stream)->sources.count > 0) {
         bytes.len = 0;
         buf_u64(&bytes, (uint64_t)stream_last_time(g->stream));
@@ -110,26 +113,20 @@ enum store_rc group_encode(const struct stream_group *g, uint8_t **state, size_t
 
 /* ---- reading ---- */
 
-static void find_extension(void *ctx, slice name, uint64_t seq, slice identity)
-{
-    (void)seq;
-    if (slice_eq(name, EXTENSION) && identity.len > 0 && identity.ptr[0] == EXTENSION_VERSION)
-        *(slice *)ctx = slice_from(identity, 1);
-}
-
 struct restoring {
     struct stream *stream;
     uint64_t last;
+    bool failed;
 };
 
 static void take_position(void *ctx, slice name, uint64_t seq, slice identity)
 {
-    const struct restoring *r = ctx;
+    struct restoring *r = ctx;
     struct byte_reader bytes = byte_reader_of(identity);
     if (slice_eq(name, LAST_TIME))
         stream_restore_last_time(r->stream, (int64_t)take_u64(&bytes));
-    else
-        stream_restore_position(r->stream, name, seq, identity, r->last);
+    else if (memchr(slice_ptr(name), ' ', name.len) != NULL)
+        r->failed |= !stream_restore_position(r->stream, name, seq, identity, r->last);
 }
 
 /* A snapshot in the older JSON form has no sources. */
@@ -140,29 +137,45 @@ static void each_source(slice state, stream_state_source_fn fn, void *ctx)
     (void)stream_state_get_head(state, &head, &blocks, fn, ctx);
 }
 
-static void find_manifest(void *ctx, slice name, uint64_t seq, slice identity)
+struct lookup {
+    slice name, identity;
+};
+
+static void match_name(void *ctx, slice name, uint64_t seq, slice identity)
 {
+    struct lookup *l = ctx;
     (void)seq;
-    if (slice_eq(name, MANIFEST))
-        *(slice *)ctx = identity;
+    if (slice_eq(name, l->name))
+        l->identity = identity;
+}
+
+static slice identity_of(slice state, slice name)
+{
+    struct lookup l = {.name = name};
+    each_source(state, match_name, &l);
+    return l.identity;
 }
 
 slice group_manifest_of(slice state)
 {
-    slice manifest = SLICE_EMPTY;
-    each_source(state, find_manifest, &manifest);
-    return manifest;
+    return identity_of(state, MANIFEST);
 }
 
 enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
 {
-    slice extension = SLICE_EMPTY;
-    each_source(state, find_extension, &extension);
+    struct restoring positions = {.stream = g->stream, .last = last};
+    slice extension = identity_of(state, EXTENSION);
+    extension =
+        extension.len > 0 && extension.ptr[0] == EXTENSION_VERSION ? slice_from(extension, 1) : SLICE_EMPTY;
     struct byte_reader r = byte_reader_of(extension);
     enum store_rc rc = extension.len > 0 ? group_policy_read(g, &r) : stream_set_policy(g->stream, NULL);
+    if (rc == STORE_OK)
+        rc = stream_facts_read(g->stream, identity_of(state, STREAM_FACTS_SOURCE), last);
     if (rc != STORE_OK)
         return rc;
-    each_source(state, take_position, &(struct restoring){g->stream, last});
+    each_source(state, take_position, &positions);
+    if (positions.failed)
+        return STORE_NO_MEMORY;
     return stream_history_read(g->stream, slice_make(r.p, reader_left(&r)), last) ? STORE_OK
                                                                                   : STORE_BAD_STATE;
 }

@@ -120,13 +120,6 @@ static void snapshot_stream(struct js_waiter *w)
     finish_as(w, ok);
 }
 
-static void purged(void *ctx, const struct js_failure *failure, uint64_t count)
-{
-    struct js_waiter *w = ctx;
-    hosted_source_save(w->stream, true);
-    when_done(w, failure, count);
-}
-
 /* Ends a task that was proposed. The server that leads when the entry is applied replies. */
 static void finish_in_log(struct js_waiter *w, bool proposed)
 {
@@ -157,7 +150,7 @@ static void purge_stream(struct js_waiter *w)
         return;
     }
     const struct stream_purge_request purge = {.filter = r->filter, .seq = r->seq, .keep = r->keep};
-    stream_purge(w->stream->engine, &purge, purged, w, now_of(w));
+    stream_purge(w->stream->engine, &purge, when_done, w, now_of(w));
 }
 
 /* ---- messages ---- */

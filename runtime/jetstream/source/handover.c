@@ -3,7 +3,8 @@
  * A source with another filter or transform is another upstream, the *successor*. An interest stream keeps
  * its backlog only while the predecessor's consumer exists, so that consumer is deleted after all successors
  * have theirs, and never if one of them uses its name. The predecessor's position shows which unacknowledged
- * messages were copied already. Only the leader knows all this, and only in memory. */
+ * messages were copied already. The stream's history keeps a predecessor's facts until the successors have
+ * caught up, so that another leader or process can finish the handover. */
 #include "jetstream/source/source_private.h"
 
 #include <midge/subject.h>
@@ -16,6 +17,7 @@ struct predecessor {
     struct codec_out name, identity;
     struct codec_out deletes[2]; /* subjects of the requests that delete its consumers; empty: none is due */
     bool has_position;
+    bool erased;         /* the history no longer has its facts */
     uint64_t start, seq; /* it has copied its messages after `start`, through `seq` */
     uint64_t finished;   /* the origin awaits no ack through this sequence */
     int64_t latest;      /* no message up to `seq` is newer */
@@ -27,6 +29,7 @@ struct handover {
     size_t count;
     bool has_successor;
     bool waits; /* a successor has no consumer yet */
+    bool lags;  /* a successor has not caught up yet */
 };
 
 static slice take_until(slice *rest, char separator)
@@ -79,10 +82,11 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
 {
     struct handover *h = names_get(&s->handovers, origin);
     if (h != NULL) {
-        if (!h->waits) {
+        if (!h->waits && !h->lags) {
             free_predecessors(h->first);
             *h = (struct handover){.origin = h->origin, .waits = true};
         }
+        h->waits = true;
         return h;
     }
     h = malloc(sizeof *h);
@@ -94,6 +98,20 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
         return h;
     free_handover(h);
     return NULL;
+}
+
+/* Takes over the predecessor, and frees it unless it is `complete` and can be added. */
+static bool add_predecessor(struct sourcing *s, struct predecessor *p, bool complete)
+{
+    struct handover *h = complete ? open_handover(s, origin_of(&p->name)) : NULL;
+    if (h == NULL || h->count == PREDECESSORS_MAX) {
+        free_predecessors(p);
+        return false;
+    }
+    p->next = h->first;
+    h->first = p;
+    h->count++;
+    return true;
 }
 
 bool handover_retire(const struct upstream *in, const struct stream_config *config)
@@ -116,14 +134,60 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
     bool ok = codec_out_ok(&p->name) && codec_out_ok(&p->identity) &&
               upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]) &&
               (!in->renamed || upstream_delete_subject(in, config, !in->shares_origin, &p->deletes[1]));
-    struct handover *h = ok ? open_handover(s, origin_of(&p->name)) : NULL;
-    if (h == NULL || h->count == PREDECESSORS_MAX) {
-        free_predecessors(p);
-        return false;
+    return add_predecessor(s, p, ok);
+}
+
+static void locate(const struct sourcing *s, struct predecessor *p)
+{
+    const struct fact *f =
+        facts_get(stream_facts(s->options.stream), FACT_ATTACHMENT, codec_out_slice(&p->name));
+    const struct source_position at = stream_position(s->options.stream, codec_out_slice(&p->name));
+    p->identity.len = 0;
+    codec_out_put(&p->identity, at.identity);
+    p->has_position = f != NULL && codec_out_ok(&p->identity);
+    if (!p->has_position)
+        return;
+    const struct attachment a = attachment_of(f);
+    p->start = a.start;
+    p->seq = at.seq;
+    p->finished = a.acknowledges && a.start < at.seq ? a.start : at.seq;
+    p->latest = at.times.latest;
+}
+
+bool handovers_recover(struct sourcing *s)
+{
+    for (const struct fact *f = NULL; (f = facts_next(stream_facts(s->options.stream), f)) != NULL;) {
+        if (f->kind != FACT_ATTACHMENT || names_get(&s->by_name, f->name) != NULL)
+            continue;
+        struct predecessor *p = malloc(sizeof *p);
+        if (p == NULL)
+            return false;
+        *p = (struct predecessor){.name = js_out(), .identity = js_out(), .deletes = {js_out(), js_out()}};
+        codec_out_put(&p->name, f->name);
+        codec_out_put(&p->deletes[0], attachment_of(f).delete_subject);
+        locate(s, p);
+        bool ok = p->has_position && codec_out_ok(&p->deletes[0]);
+        if (!add_predecessor(s, p, ok) && !ok)
+            return false;
     }
-    p->next = h->first;
-    h->first = p;
-    h->count++;
+    return true;
+}
+
+bool source_erase_facts(const struct sourcing *s, slice name)
+{
+    return stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
+           stream_record(s->options.stream, FACT_ATTACHMENT, name, SLICE_EMPTY);
+}
+
+/* Returns false if a later turn has to go on. An update may have brought a predecessor back. */
+static bool erase_facts(const struct sourcing *s, struct handover *h)
+{
+    for (struct predecessor *p = h->first; p != NULL; p = p->next) {
+        slice name = codec_out_slice(&p->name);
+        p->erased = p->erased || names_get(&s->by_name, name) != NULL || source_erase_facts(s, name);
+        if (!p->erased)
+            return false;
+    }
     return true;
 }
 
@@ -169,34 +233,36 @@ void handovers_settle(struct sourcing *s, bool leaving)
 {
     for (size_t i = 0; i < s->handovers.count; i++) {
         struct handover *h = s->handovers.items[i].value;
-        h->has_successor = h->waits = false;
+        h->has_successor = h->waits = h->lags = false;
     }
     for (size_t i = 0; !leaving && i < s->count; i++) {
         struct handover *h = handover_of(s->slots[i]);
         if (h != NULL) {
             h->has_successor = true;
             h->waits |= s->slots[i]->last_received == STORE_TIME_NONE;
+            h->lags |= !s->slots[i]->idle;
         }
     }
     s->handing_over = false;
     for (size_t i = s->handovers.count; i-- > 0;) {
         struct handover *h = s->handovers.items[i].value;
-        s->handing_over |= h->waits;
         if (!h->waits)
             delete_consumers(s, h);
-        if (!h->has_successor) {
+        h->lags = !leaving && (h->lags || !erase_facts(s, h));
+        s->handing_over |= h->lags;
+        if (!h->has_successor && !h->lags) {
             names_take(&s->handovers, codec_out_slice(&h->origin));
             free_handover(h);
         }
     }
 }
 
-void handovers_forget_positions(struct sourcing *s)
+void handovers_locate(struct sourcing *s)
 {
     for (size_t i = 0; i < s->handovers.count; i++) {
         const struct handover *h = s->handovers.items[i].value;
         for (struct predecessor *p = h->first; p != NULL; p = p->next)
-            p->has_position = false;
+            locate(s, p);
     }
 }
 

@@ -32,8 +32,6 @@ static void write_transforms(struct codec_json_writer *w, const struct stream_so
 static void write_upstream(struct codec_json_writer *w, const struct upstream *in, int64_t now)
 {
     const struct stream_source *c = in->config;
-    slice identity;
-    uint64_t seq = 0;
     codec_json_object(w);
     codec_json_put_string(w, "name", c->name);
     if (c->has_external) {
@@ -44,10 +42,10 @@ static void write_upstream(struct codec_json_writer *w, const struct upstream *i
         codec_json_object_end(w);
     }
     codec_json_put_uint(w, "lag", in->lag);
-    if (!upstream_is_mirror(in) && !in->recreated &&
-        stream_source_position(in->all->options.stream, codec_out_slice(&in->name), &seq, &identity) &&
-        seq > 0)
-        codec_json_put_uint(w, "seq", seq);
+    const struct source_position at = stream_position(in->all->options.stream, codec_out_slice(&in->name));
+    bool has_copied = at.seq > 0 && (at.seq != in->start || at.times.ts != STORE_TIME_NONE);
+    if (has_copied && !in->recreated)
+        codec_json_put_uint(w, "seq", at.seq);
     codec_json_put_int(w, "active", in->last_received == STORE_TIME_NONE ? -1 : now - in->last_received);
     if (in->error.error != JS_OK) {
         codec_json_key(w, SLICE_LIT("error"));

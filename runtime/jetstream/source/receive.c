@@ -110,6 +110,7 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     const struct stream_entry e = {
         .kind = STREAM_STORE,
         .sourced = true,
+        .decision.origin = mirror ? (struct origin_times){0} : upstream_times_with(in, r->timestamp),
         .mirrored = mirror,
         .seq = mirror ? r->stream_seq : 0,
         .ts = mirror ? r->timestamp : STORE_TIME_NONE,
@@ -174,6 +175,7 @@ static void note_lag(struct upstream *in, uint64_t pending)
 {
     in->lag = pending > 0 ? pending - 1 : 0;
     in->near = in->check.step == CHECK_DONE && pending < (in->near ? FAR : NEAR);
+    in->idle |= pending == 0;
 }
 
 static bool take_message(struct upstream *in, const struct codec_ack_reply *r, const struct sourcing_msg *l,
@@ -202,7 +204,9 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
     case STREAM_LATER:
         return false;
     case STREAM_APPLIED:
+        break;
     case STREAM_DUPLICATE:
+        in->unrecorded = true;
         break;
     case STREAM_REFUSED:
     case STREAM_BROKEN:
@@ -307,6 +311,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
         clear_stall(in);
         in->full = NULL;
         in->near = in->check.step == CHECK_DONE;
+        in->idle = true;
     }
 }
 

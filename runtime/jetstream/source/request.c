@@ -69,7 +69,8 @@ static void choose_start(struct upstream *in, struct consumer_config *c)
     const struct stream_source *o = in->config;
     struct store_state st;
     store_state(stream_store(in->all->options.stream), &st);
-    bool some = st.last > 0 && st.last_ts != STORE_TIME_NONE;
+    /* A source whose first consumer began at the origin's start still needs all of it. */
+    bool some = in->start > 0 && st.last > 0 && st.last_ts != STORE_TIME_NONE;
     struct js_time newest = js_time_at(some ? st.last_ts : 0);
     if (in->check.step == CHECK_PROBE)
         start_when(c, js_time_at(in->last.latest < INT64_MAX ? in->last.latest + 1 : INT64_MAX));
@@ -391,6 +392,7 @@ static const struct codec_json_table position_table =
 struct answer {
     void *memory;
     slice name;
+    slice midge_restored_from;
     struct refusal error;
     struct made config;
     struct position delivered;
@@ -402,6 +404,7 @@ struct answer {
 };
 static const struct codec_json_field answer_rows[] = {
     FIELD(struct answer, name, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct answer, midge_restored_from, CODEC_JSON_T_STRING, KEEP),
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
     FIELD_FIXED(struct answer, delivered, &position_table),
@@ -513,6 +516,8 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
     in->renamed = false;
     in->acknowledges = takes_acks(a);
     in->start = start < in->start ? start : in->start;
+    in->unrecorded = true;
+    upstream_record(in);
     in->delivery = 0;
     in->stalls = 0;
     clear(&in->stalled);
@@ -558,7 +563,7 @@ static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t
         (void)verify_note_clock(in, origin_time(a));
         return start_of(a) < in->seq || verify_without_message(in, now);
     }
-    if (upstream_has_other_identity(in) && !upstream_is_resumed(in)) {
+    if (upstream_has_other_identity(in) && !upstream_takes_any_origin(in)) {
         upstream_diverged(in, "is another stream", now);
         return false;
     }
@@ -588,6 +593,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
+        verify_ancestry(in, a.midge_restored_from);
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);
         else if (accept_consumer(in, &a, now))

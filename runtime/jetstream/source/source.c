@@ -87,22 +87,6 @@ void upstream_retry(struct upstream *in, bool failed, int64_t now)
     wake(in->all, in->at);
 }
 
-void upstream_locate(struct upstream *in)
-{
-    struct stream *stream = in->all->options.stream;
-    struct store_state st;
-    slice identity = SLICE_EMPTY;
-    if (upstream_is_mirror(in)) {
-        store_state(stream_store(stream), &st);
-        in->seq = st.last;
-        return;
-    }
-    in->seq = 0;
-    in->identity.len = 0;
-    if (stream_source_position(stream, codec_out_slice(&in->name), &in->seq, &identity))
-        codec_out_put(&in->identity, identity);
-}
-
 static void free_upstream(struct upstream *in)
 {
     if (in == NULL)
@@ -157,8 +141,9 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .flow_reply = js_out(),
                             .stalled = js_out()};
     codec_out_put(&in->name, name);
+    const struct fact *origin = facts_get(stream_facts(s->options.stream), FACT_ORIGIN, SLICE_EMPTY);
     if (upstream_is_mirror(in))
-        codec_out_put(&in->identity, s->options.mirrored);
+        codec_out_put(&in->identity, origin != NULL ? origin->value : s->options.mirrored);
     if (codec_out_ok(&in->name) && codec_out_ok(&in->identity) && make_transforms(in, c))
         return in;
     free_upstream(in);
@@ -170,12 +155,6 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
 static struct upstream *find(const struct sourcing *s, slice name)
 {
     return names_get(&s->by_name, name);
-}
-
-slice sourcing_mirrored(const struct sourcing *s)
-{
-    const struct upstream *in = s->config->has_mirror ? find(s, SLICE_EMPTY) : NULL;
-    return in != NULL ? codec_out_slice(&in->identity) : SLICE_EMPTY;
 }
 
 /* One that nobody has. false without memory. */
@@ -284,8 +263,10 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
-            if (!handover_retire(in, old))
+            if (!handover_retire(in, old)) {
                 upstream_remove_consumer(in, old);
+                (void)source_erase_facts(s, codec_out_slice(&in->name)); /* or else the next start does */
+            }
             drop(s, i);
         }
     }
@@ -335,7 +316,7 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     }
     bool ok = want_all(s, config);
     bool changed = ok && drop_unwanted(s, old);
-    ok = ok && find_shared_origins(s, now);
+    ok = ok && find_shared_origins(s, now) && (old != NULL || handovers_recover(s));
     for (size_t i = 0; !ok && i < s->count; i++)
         drop(s, i);
     s->config = config;
@@ -366,7 +347,7 @@ static void restart(struct sourcing *s, int64_t now)
         stop(s->slots[i]);
         s->slots[i]->placed = false;
     }
-    handovers_forget_positions(s);
+    handovers_locate(s);
     s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
@@ -386,7 +367,9 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     s->account = s->domain = s->hdr[0] = s->hdr[1] = s->subject = s->text = js_out();
     codec_out_put(&s->account, o->account);
     codec_out_put(&s->domain, o->domain);
-    if (codec_out_ok(&s->account) && codec_out_ok(&s->domain) && sourcing_update(s, now))
+    bool ok = codec_out_ok(&s->account) && codec_out_ok(&s->domain) && sourcing_update(s, now);
+    s->options.mirrored = SLICE_EMPTY;
+    if (ok)
         return s;
     sourcing_free(s);
     return NULL;
@@ -430,9 +413,12 @@ static enum store_rc locate_step(struct sourcing *s, int64_t now)
     enum store_rc rc = stream_track_step(s->options.stream);
     if (rc == STORE_MORE || rc == STORE_AGAIN)
         return rc;
-    if (rc != STORE_OK)
+    if (rc != STORE_OK) { /* To go on would copy messages again. */
         source_log(s, 3, "Stream '%.*s': the positions of its sources could not be read: %s",
                    (int)s->config->name.len, (const char *)s->config->name.ptr, store_rc_text(rc));
+        s->locate_at = now + PACE;
+        return rc;
+    }
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL && !s->slots[i]->placed)
             upstream_locate(s->slots[i]);
@@ -443,9 +429,9 @@ static enum store_rc locate_step(struct sourcing *s, int64_t now)
 
 static void locate(struct sourcing *s, int64_t now)
 {
-    enum store_rc rc = locate_step(s, now);
-    if (rc == STORE_MORE)
-        wake(s, now);
+    enum store_rc rc = now < s->locate_at ? STORE_AGAIN : locate_step(s, now);
+    if (rc == STORE_MORE || now < s->locate_at)
+        wake(s, rc == STORE_MORE ? now : s->locate_at);
     if (rc != STORE_OK) /* after STORE_AGAIN the stream gets a turn when the read is complete */
         return;
     s->locating = false;
@@ -476,6 +462,7 @@ static void report_problem(struct upstream *in, int64_t now)
 static void look_after(struct upstream *in, int64_t now)
 {
     int64_t silence = in->config->has_consumer ? DURABLE_SILENCE : SILENCE;
+    upstream_record(in);
     upstream_confirm(in);
     if (in->at > now)
         return;

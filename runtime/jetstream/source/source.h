@@ -6,9 +6,8 @@
  * a new consumer, and verifies that the origin still has what was copied (verify.c).
  * See docs/spec/jetstream-semantics.md 14.
  *
- * Persistence. The owner saves only the identity of a mirror's origin (sourcing_mirrored). A mirror
- * resumes after its last sequence, which equals the origin's. A source resumes after the last message that
- * names it in Nats-Stream-Source (stream_source_position). They do the same after a failed write.
+ * Persistence. A mirror resumes after its last sequence, which equals the origin's. All else that must
+ * survive a restart, an election or a failed write is in the stream's history (stream/history.h).
  *
  * Flow control. The engine replies to a flow control request only after all earlier messages are durable
  * (stream_visible), because the reply lets a work queue origin remove them.
@@ -43,7 +42,7 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice mirrored; /* the saved result of sourcing_mirrored, or empty; borrowed */
+    slice mirrored; /* the origin's identity if the history lacks it, or empty */
     bool at_once;   /* the stream is new: skip the jitter that spreads the requests at startup */
     struct sourcing_sink sink;
 };
@@ -80,10 +79,6 @@ struct sourcing_msg {
 /* Handles a message, and ignores one with an outdated tag. Returns false if the stream cannot take it yet;
  * the caller then offers the same message again, before any other. */
 bool sourcing_receive(struct sourcing *, const struct sourcing_msg *, int64_t now);
-
-/* Returns the identity of the mirror's origin, to be saved for the next start. It is empty if the identity
- * is unknown or the stream is no mirror, and valid until the next call into the engine. */
-slice sourcing_mirrored(const struct sourcing *);
 
 /* Returns true if every upstream is running or has failed to get a consumer. */
 bool sourcing_settled(const struct sourcing *);

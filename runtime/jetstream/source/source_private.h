@@ -8,6 +8,7 @@
 #include "jetstream/config/document.h"
 #include "base/names.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/history.h"
 
 #include <midge/ack.h>
 
@@ -46,11 +47,13 @@ struct last_copied {
 /* The progress of the verification of one attachment (verify.c). */
 struct origin_check {
     enum { CHECK_PROBE, CHECK_REREAD, CHECK_DONE } step;
-    bool probed;  /* the probe has passed */
-    bool adjoins; /* the origin's first newer message is the one after the position */
+    bool probed;   /* the probe has passed */
+    bool descends; /* see verify_ancestry */
+    bool adjoins;  /* the origin's first newer message is the one after the position */
 };
 
-/* The search for the last copy from each source, backward from the stream's end. */
+/* The search for the last copy of each position that lacks the origin's times, backward from the stream's
+ * end. */
 struct copy_search {
     bool begun;
     bool gap;       /* a removed message was passed, which may have been a copy that is sought */
@@ -65,7 +68,7 @@ struct upstream {
     uint32_t slot;
     uint16_t generation;                /* counts its subscriptions, and is the lower half of their tags */
     const struct stream_source *config; /* points into all->config */
-    struct codec_out name;              /* a source's name for stream_source_position; empty for a mirror */
+    struct codec_out name;              /* a source's name for stream_position; empty for a mirror */
     struct transform **transforms;
     size_t transform_count;
     bool wanted; /* during sourcing_update: the new configuration has this upstream */
@@ -95,6 +98,7 @@ struct upstream {
     uint64_t delivery; /* the last consumer sequence */
     uint64_t lag;
     uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
+    bool idle;                 /* a consumer of it has had nothing more to deliver */
     bool near;                 /* it is close to the origin's end */
     int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
     int64_t began;             /* when the upstream was created */
@@ -102,6 +106,7 @@ struct upstream {
     struct codec_out offered;  /* of the origin that replies now; may be empty */
     struct last_copied last;
     struct origin_check check;
+    bool unrecorded;  /* the stream's history may lack a change of its state */
     bool recreated;   /* the origin is read from its beginning, and nothing has been stored since */
     const char *full; /* the limit of this stream that refused the last message, or NULL */
     bool reported;    /* the log has said that the upstream is full or cannot reach its origin */
@@ -123,8 +128,9 @@ struct sourcing {
     struct names by_name;   /* name -> upstream */
     uint64_t losses;        /* the last value of stream_losses */
     bool locating;          /* the positions of some upstreams are still being searched */
+    int64_t locate_at;      /* when that is tried again after a failed read */
     struct names handovers; /* origin -> struct handover */
-    bool handing_over;      /* one of them waits for a consumer */
+    bool handing_over;      /* a successor has not caught up yet */
     struct copy_search search;
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
@@ -167,16 +173,34 @@ bool upstream_delete_subject(const struct upstream *, const struct stream_config
 /* Sends the request, and does not await its reply. */
 void source_send_delete(const struct sourcing *, slice subject);
 
+/* ---- record.c ---- */
+
+/* The value of a FACT_ATTACHMENT. Its members are those of the upstream. */
+struct attachment {
+    uint64_t start;
+    bool acknowledges, continues;
+    slice delete_subject; /* of upstream_delete_subject, or empty */
+};
+struct attachment attachment_of(const struct fact *);
+/* Brings the stream's history up to date if the upstream is `unrecorded`. */
+void upstream_record(struct upstream *);
+/* Reads the upstream's position from the stream. */
+void upstream_locate(struct upstream *);
+
 /* ---- handover.c ---- */
 
+/* Finds the predecessors that an earlier leader or process has left. Returns false on allocation failure. */
+bool handovers_recover(struct sourcing *);
 /* Records an upstream of `config` that an update removes. After false, the caller removes its consumer. */
 bool handover_retire(const struct upstream *, const struct stream_config *config);
+/* Erases the facts of a removed source. The result is that of stream_record. */
+bool source_erase_facts(const struct sourcing *, slice name);
 /* Finds the successors at the end of an update. */
 void handovers_begin(struct sourcing *);
 /* Deletes the old consumers that no successor needs any more, or all of them if `leaving`. */
 void handovers_settle(struct sourcing *, bool leaving);
-/* Discards the old positions, because the stream has lost messages. */
-void handovers_forget_positions(struct sourcing *);
+/* Reads the old positions again, because the stream has lost messages. */
+void handovers_locate(struct sourcing *);
 void handovers_free(struct sourcing *);
 /* Returns the first sequence that a predecessor had yet to finish and sets its origin's identity, or returns
  * 0.
@@ -197,6 +221,8 @@ void upstream_confirm(struct upstream *);
 /* Moves the position. `ts` is the origin's timestamp of that message if `exact`, otherwise a later time of
  * the origin's clock or STORE_TIME_NONE. */
 void upstream_advance(struct upstream *, uint64_t seq, int64_t ts, bool exact);
+/* Returns the times that upstream_advance would set for a message with this timestamp. */
+struct origin_times upstream_times_with(const struct upstream *, int64_t ts);
 /* Logs the origin's sequences that a source passes over if it goes on at `seq`, which is above its position.
  */
 void upstream_note_gap(struct upstream *, uint64_t seq);
@@ -226,6 +252,11 @@ bool verify_without_message(struct upstream *, int64_t now);
 bool verify_message(struct upstream *, const struct codec_ack_reply *, const struct sourcing_msg *,
                     int64_t now);
 bool verify_idle(struct upstream *, int64_t now);
+/* Returns true if the upstream is a mirror that goes on with any origin. */
+bool upstream_takes_any_origin(const struct upstream *);
+/* Takes the origin for the known one if it was restored from a backup of that with all that was copied.
+ * `ancestors` has the words IDENTITY LAST_SEQUENCE for each such backup. */
+void verify_ancestry(struct upstream *, slice ancestors);
 bool upstream_has_other_identity(const struct upstream *);
 /* Ends the verification in the origin's favour. */
 void upstream_accept_origin(struct upstream *);
@@ -246,8 +277,6 @@ void upstream_retry(struct upstream *, bool failed, int64_t now);
 uint32_t upstream_tag(struct upstream *);
 /* Ends the subscription, if there is one, and sets it to NULL. */
 void upstream_unsubscribe(struct upstream *, void **subscription);
-/* Reads the upstream's position from the stream. */
-void upstream_locate(struct upstream *);
 void source_log(const struct sourcing *, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -16,7 +16,8 @@
 
 #include "base/hash.h"
 #include "jetstream/config/metadata.h"
-#include "jetstream/stream/history.h"
+#include "store/msg_ttl.h"
+#include "store/source_table.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -33,8 +34,9 @@
 #define CLOCK_MARGIN            (5 * INT64_C(1000000000))
 #define CLOCK_MARGIN_REPLICATED (300 * INT64_C(1000000000))
 
-/* No stream has this identity. A mirror that saves it needs a proof to go on, also after a restart. */
-#define STOPPED SLICE_LIT("stopped")
+/* Appended to the identity of a stopped mirror's origin. The mirror then needs a proof to go on, also after a
+ * restart. */
+#define STOPPED SLICE_LIT(" stopped")
 
 /* ---- what is known about the message at the position ---- */
 
@@ -43,14 +45,19 @@ static uint64_t digest_of(slice subject, slice data)
     return hash_bytes(data, hash_bytes(subject, 0));
 }
 
-void upstream_advance(struct upstream *in, uint64_t seq, int64_t ts, bool exact)
+struct origin_times upstream_times_with(const struct upstream *in, int64_t ts)
 {
     int64_t latest = in->last.seq > 0 && in->last.by_origin_clock ? in->last.latest : STORE_TIME_NONE;
+    return (struct origin_times){ts, ts > latest || ts == STORE_TIME_NONE ? ts : latest};
+}
+
+void upstream_advance(struct upstream *in, uint64_t seq, int64_t ts, bool exact)
+{
     int64_t copied = in->last.seq > 0 && in->last.copied > ts ? in->last.copied : ts;
     in->seq = seq;
     in->last = (struct last_copied){.seq = seq,
                                     .ts = exact ? ts : STORE_TIME_NONE,
-                                    .latest = ts > latest || ts == STORE_TIME_NONE ? ts : latest,
+                                    .latest = upstream_times_with(in, ts).latest,
                                     .copied = copied,
                                     .by_origin_clock = true};
 }
@@ -122,41 +129,34 @@ static bool is_sought(const struct upstream *in)
     return in != NULL && !in->placed && in->seq > 0 && in->last.seq != in->seq;
 }
 
-/* Returns the time in a copy's SOURCE_TIME_HEADER, or 0. */
-static int64_t recorded_time(slice hdr)
+/* Returns the decimal number, or 0. */
+static int64_t number_of(slice text)
 {
-    slice value;
     char digits[24] = "";
-    if (codec_headers_get(hdr, SLICE_LIT(SOURCE_TIME_HEADER), &value) && value.len < sizeof digits)
-        memcpy(digits, slice_ptr(value), value.len);
+    if (text.len < sizeof digits)
+        memcpy(digits, slice_ptr(text), text.len);
     return strtoll(digits, NULL, 10);
 }
 
 /* Notes the message if it is the last copy from a source that is being placed. */
 static void recognize(struct sourcing *s, const struct store_msg *m)
 {
-    slice value;
-    if (!codec_headers_get(m->hdr, SLICE_LIT("Nats-Stream-Source"), &value))
+    struct source_header h;
+    if (!source_header_read(msg_header(m->hdr, SLICE_LIT("Nats-Stream-Source")), &h))
         return;
-    slice stream = take_word(&value), seq = take_word(&value), filter = take_word(&value);
-    slice destination = take_word(&value), subject = take_word(&value);
     s->text.len = 0;
-    codec_out_put(&s->text, stream);
-    codec_out_byte(&s->text, ' ');
-    codec_out_put(&s->text, filter);
-    codec_out_byte(&s->text, ' ');
-    codec_out_put(&s->text, destination);
+    source_header_name(&h, &s->text);
     struct upstream *in = codec_out_ok(&s->text) ? names_get(&s->by_name, codec_out_slice(&s->text)) : NULL;
-    if (!is_sought(in) || !is_number(seq, in->seq))
+    if (!is_sought(in) || h.seq != in->seq)
         return;
-    int64_t recorded = recorded_time(m->hdr);
+    int64_t recorded = number_of(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));
     in->last = (struct last_copied){.seq = in->seq,
                                     .ts = STORE_TIME_NONE,
                                     .latest = recorded > m->ts ? recorded : m->ts,
                                     .copied = recorded,
                                     .by_origin_clock = recorded > m->ts,
-                                    .has_digest = subject.len > 0 && !s->config->allow_msg_counter,
-                                    .digest = digest_of(subject, m->data)};
+                                    .has_digest = h.subject.len > 0 && !s->config->allow_msg_counter,
+                                    .digest = digest_of(h.subject, m->data)};
     s->search.sought--;
 }
 
@@ -208,6 +208,12 @@ bool upstream_is_resumed(const struct upstream *in)
            is_number(js_metadata_get(&in->all->config->metadata, MIRROR_RESUME_KEY), in->seq);
 }
 
+/* A mirror before its opt_start_seq has copied nothing that another origin could contradict. */
+bool upstream_takes_any_origin(const struct upstream *in)
+{
+    return upstream_is_resumed(in) || (upstream_is_mirror(in) && in->seq < in->config->opt_start_seq);
+}
+
 bool source_mirrors_all(const struct stream_config *c)
 {
     return !is_filtered(&c->mirror) && c->mirror.opt_start_seq <= 1 && !c->mirror.has_opt_start_time &&
@@ -224,7 +230,7 @@ void verify_begin(struct upstream *in, int64_t now)
                                               : in->config->has_consumer ? CHECK_REREAD
                                                                          : CHECK_PROBE};
     in->offered.len = 0;
-    if (!known && !upstream_is_resumed(in))
+    if (!known && !upstream_takes_any_origin(in))
         codec_out_put(&in->offered, codec_out_slice(&in->identity));
 }
 
@@ -245,6 +251,20 @@ bool verify_note_clock(struct upstream *in, int64_t origin_now)
     return true;
 }
 
+static slice known_identity(const struct upstream *in)
+{
+    slice rest = codec_out_slice(&in->identity);
+    return take_word(&rest);
+}
+
+void verify_ancestry(struct upstream *in, slice ancestors)
+{
+    while (ancestors.len > 0) {
+        slice identity = take_word(&ancestors), last = take_word(&ancestors);
+        in->check.descends |= slice_eq(identity, known_identity(in)) && number_of(last) >= (int64_t)in->seq;
+    }
+}
+
 static void stop_mirror(struct upstream *in, const char *why, int64_t now)
 {
     const struct sourcing *s = in->all;
@@ -260,8 +280,9 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
             (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
             (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr,
             in->error.text, why, in->seq);
-    in->identity.len = 0;
+    in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
+    in->unrecorded = true;
     in->fails = in->fails < STOPPED_FAILS ? in->fails : STOPPED_FAILS;
     upstream_retry(in, true, now);
 }
@@ -290,6 +311,7 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
 void upstream_accept_origin(struct upstream *in)
 {
     in->check.step = CHECK_DONE;
+    in->unrecorded = true;
     in->identity.len = 0;
     codec_out_put(&in->identity, codec_out_slice(&in->offered));
     in->error.error = JS_OK;
@@ -298,7 +320,7 @@ void upstream_accept_origin(struct upstream *in)
 
 bool upstream_has_other_identity(const struct upstream *in)
 {
-    return in->offered.len > 0 && in->identity.len > 0 &&
+    return !in->check.descends && in->offered.len > 0 && in->identity.len > 0 &&
            !slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity));
 }
 

@@ -103,15 +103,13 @@ static bool reserve_id(struct stream *s, const struct incoming *d)
                            (!keeps_id(s, d->hdr) || msg_ids_reserve(&s->ids)));
 }
 
-/* Records what outlasts the message: its ID, and how far its source has been read. Follows reserve_id. */
+/* Adds the ID of a stored message to the duplicate window. Follows reserve_id. */
 static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     s->last_id_lost = !out_set(&s->last_id, id);
     if (id.len > 0 && keeps_id(s, d->hdr))
         (void)msg_ids_add(&s->ids, id, seq, window_start(s, d));
-    if (s->sources != NULL && header_found(&d->headers, HEADER_STREAM_SOURCE))
-        positions_copied(s, header_value(&d->headers, HEADER_STREAM_SOURCE), seq);
 }
 
 /* Removes what is older than a message on its subject, or in the stream if `filter` is empty. Returns an
@@ -164,13 +162,12 @@ static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_
 static enum store_rc roll_up(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     const struct stream_policy *policy = &s->policy.current;
-    slice scheduler = header_value(&d->headers, HEADER_SCHEDULER);
+    slice scheduler = schedule_ended_by(d);
     enum store_rc rc = STORE_OK;
     struct store_state st;
     if (d->rollup != ROLLUP_NONE || (d->entry->batch.len > 0 && policy->limits.max_per_subject > 0))
         rc = replace(s, d, seq, d->rollup, d->subject);
-    if (rc == STORE_OK && scheduler.len > 0 && policy->rollups &&
-        slice_eq_str(header_value(&d->headers, HEADER_SCHEDULE_NEXT), "purge"))
+    if (rc == STORE_OK && scheduler.len > 0)
         rc = replace(s, d, seq, ROLLUP_SUBJECT, scheduler);
     if (rc == STORE_OK && d->entry->batch.len > 0 && !d->entry->more)
         rc = end_batch(s);
@@ -258,9 +255,11 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     uint64_t last = 0;
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
                   stream_last_of(s, d->subject, &last) == STORE_OK;
-    enum store_rc rc = store_append(s->store, &a, d->ts, seq);
-    if (rc != STORE_OK)
+    enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
+    if (rc != STORE_OK) {
+        history_abort(d);
         return not_stored(s, d, rc);
+    }
     accepted(s, d, *seq);
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     if (s->tier != NULL && is_replicated(s))
@@ -277,15 +276,14 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
 }
 
 /* Nobody wants it: it only takes a sequence (semantics 1.5). */
-static enum stream_applied skip_it(struct stream *s, const struct incoming *d, uint64_t *seq)
+static enum stream_applied skip_it(struct stream *s, struct incoming *d, uint64_t *seq)
 {
-    struct store_state st;
-    enum store_rc rc = store_pass_over(s->store, d->ts);
-    if (rc != STORE_OK)
+    enum store_rc rc = history_begin(d) ? store_pass_over(s->store, d->ts) : STORE_NO_MEMORY;
+    if (rc != STORE_OK) {
+        history_abort(d);
         return not_stored(s, d, rc);
-    store_state(s->store, &st);
-    *seq = st.last;
-    positions_removed(s, *seq);
+    }
+    *seq = stream_last(s);
     accepted(s, d, *seq);
     if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
         schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);
@@ -386,7 +384,14 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
 {
     struct js_failure why;
     struct store_msg m;
-    struct incoming d = {.s = s, .entry = e, .ts = e->ts, .admitted = true, .why = &why};
+    struct incoming d = {.s = s,
+                         .entry = e,
+                         .ts = e->ts,
+                         .admitted = true,
+                         .why = &why,
+                         .seq = seq,
+                         .replayed = true,
+                         .no_interest = e->decision.no_interest};
     bool found = store_load(store_local(s->store), seq, &m) == STORE_OK, same = found && m.ts == e->ts;
     if (!incoming_begin(&d) || !reserve_id(s, &d))
         return STREAM_BROKEN;
@@ -397,6 +402,8 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
     if (!same && found) /* without a decision, the lost id may hide that this message was refused */
         return !e->decision.made && header_found(&d.headers, HEADER_EXPECTED_LAST_ID) ? STREAM_REFUSED
                                                                                       : STREAM_DUPLICATE;
+    if (!history_begin(&d))
+        return STREAM_BROKEN;
     accepted(s, &d, seq);
     d.total = counter_total(&d);
     (void)fast_applied(&d, seq);
@@ -431,7 +438,10 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     case STREAM_STORE:
         return apply_store(s, e, now, seq);
     case STREAM_SKIP:
-        return changed(store_skip(s->store, e->seq, e->count, stream_wall(s, now)));
+        return changed(history_log_prepare(s) ? store_skip(s->store, e->seq, e->count, stream_wall(s, now))
+                                              : STORE_NO_MEMORY);
+    case STREAM_FACT:
+        return changed(stream_apply_fact(s, e->message.data, stream_last(s)));
     case STREAM_REMOVE:
         rc = remove_one(s, e->seq, e->erase, e->why, &removed);
         *seq = removed;

@@ -2,6 +2,225 @@
 
 #include "jetstream/stream/stream_private.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#define FACTS_VERSION 1
+#define PRUNE_MIN     1024 /* facts */
+#define LAST_ID_MAX   512  /* bytes; a longer ID is known only while its message is stored */
+#define IDS_FILE_MAX  2000000
+#define WORTH_A_FILE  (UINT64_C(1) << 20) /* bytes of messages that a start would otherwise read */
+
+/* ---- changes ---- */
+
+const struct facts *stream_facts(const struct stream *s)
+{
+    return &s->facts;
+}
+
+bool history_set(struct stream *s, const struct fact *f)
+{
+    if (f->kind == FACT_POSITION && position_is_outdated(s, f))
+        return true;
+    return facts_set(&s->facts, f) && history_log_fact(s, f);
+}
+
+bool history_note(struct incoming *d, enum fact_kind kind, slice name, slice value)
+{
+    return (d->replayed || history_log_message(d)) &&
+           history_set(d->s, &(struct fact){kind, name, value, d->seq});
+}
+
+struct batch_range history_last_batch(const struct stream *s)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_BATCH, SLICE_EMPTY);
+    if (f == NULL || f->as_of == 0)
+        return (struct batch_range){0};
+    struct byte_reader r = byte_reader_of(f->value);
+    uint64_t count = take_uv(&r);
+    return (struct batch_range){f->as_of, f->as_of + count - 1, take_sv(&r)};
+}
+
+/* Records what recover.c needs to finish or undo a write that a crash cuts short. */
+static bool note_write(struct incoming *d)
+{
+    uint8_t room[2 * UV_MAX_BYTES];
+    const struct batch_range batch =
+        d->entry->batch.len > 0 ? history_last_batch(d->s) : (struct batch_range){0};
+    uint64_t place = d->seq <= batch.last ? d->seq - batch.first : 0;
+    if (d->entry->more && place == 0) {
+        size_t n = put_uv(room, d->entry->count);
+        n += put_uv(room + n, zigzag(d->ts));
+        if (!history_note(d, FACT_BATCH, SLICE_EMPTY, slice_make(room, n)))
+            return false;
+    }
+    const slice filters[2] = {d->rollup == ROLLUP_ALL       ? SLICE_LIT(">")
+                              : d->rollup == ROLLUP_SUBJECT ? d->subject
+                                                            : SLICE_EMPTY,
+                              schedule_ended_by(d)};
+    for (size_t i = 0; d->s->history.store != NULL && i < 2; i++) {
+        uint64_t replaced = 0;
+        if (filters[i].len == 0 || (stream_last_of(d->s, filters[i], &replaced) == STORE_OK && replaced == 0))
+            continue;
+        if (!history_note(d, FACT_ROLLUP, slice_make(room, put_uv(room, 2 * place + i)), filters[i]))
+            return false;
+    }
+    return true;
+}
+
+bool history_begin(struct incoming *d)
+{
+    struct stream *s = d->s;
+    slice id = header_value(&d->headers, HEADER_MSG_ID);
+    if (!d->replayed && !history_log_prepare(s))
+        return false;
+    if (d->hdr.len == 0 && !s->config.allow_msg_schedules)
+        return true;
+    if (!d->replayed)
+        d->seq = stream_last(s) + 1;
+    return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
+           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d);
+}
+
+void history_abort(const struct incoming *d)
+{
+    if (d->seq > 0)
+        facts_undo(&d->s->facts, d->seq - 1);
+    history_log_retract(d);
+}
+
+void history_undo(struct stream *s, uint64_t last)
+{
+    msg_ids_undo(&s->ids, last);
+    facts_undo(&s->facts, last);
+    s->history.through = s->history.through < last ? s->history.through : last;
+    s->history.settled = s->history.settled < last ? s->history.settled : last;
+    s->ids_through = s->ids_through < last ? s->ids_through : last;
+    history_log_invalidate(s);
+}
+
+enum store_rc stream_apply_fact(struct stream *s, slice data, uint64_t as_of)
+{
+    struct byte_reader r = byte_reader_of(data);
+    struct fact f = fact_read(&r);
+    f.as_of = as_of;
+    if (r.bad || !fact_is_shared(f.kind))
+        return STORE_BAD_STATE;
+    if (!history_set(s, &f))
+        return STORE_NO_MEMORY;
+    history_log_flush(s);
+    return STORE_OK;
+}
+
+bool stream_record(struct stream *s, enum fact_kind kind, slice name, slice value)
+{
+    struct byte_buf data = {0};
+    if (!s->leads || s->rewound)
+        return false;
+    fact_write(&data, &(struct fact){kind, name, value, 0});
+    const struct stream_entry e = {.kind = STREAM_FACT, .message.data = buf_view(&data)};
+    bool done =
+        !data.failed && (is_replicated(s) ? s->options.log.propose(s->options.log.ctx, &e)
+                                          : stream_apply_fact(s, e.message.data, stream_last(s)) == STORE_OK);
+    buf_free(&data);
+    if (done)
+        stream_wake(s, STREAM_NOW);
+    return done;
+}
+
+/* Only the last ID of a turn is recorded, which precedes that turn's commit. */
+static void note_last_id(struct stream *s)
+{
+    if (s->last_id.len == 0 || s->last_id.len > LAST_ID_MAX || s->config.has_mirror ||
+        !history_log_is_used(s))
+        return;
+    const struct fact f = {FACT_LAST_ID, SLICE_EMPTY, codec_out_slice(&s->last_id), stream_last(s)};
+    const struct fact *known = facts_get(&s->facts, f.kind, f.name);
+    if (known == NULL || known->as_of != f.as_of)
+        (void)history_set(s, &f); /* The next turn tries again. */
+}
+
+void history_turn(struct stream *s)
+{
+    if (!s->ready || s->rewound)
+        return;
+    note_last_id(s);
+    s->history.settled = stream_visible(s);
+    facts_settle(&s->facts, s->history.settled);
+    if (s->facts.index.count > 2 * s->history.pruned_to + PRUNE_MIN) {
+        facts_prune(&s->facts, schedule_fact_is_obsolete, s);
+        s->history.pruned_to = s->facts.index.count;
+    }
+    history_log_turn(s);
+}
+
+/* ---- snapshots and backups ---- */
+
+void stream_facts_write(const struct stream *s, struct byte_buf *out)
+{
+    buf_u8(out, FACTS_VERSION);
+    for (const struct fact *f = facts_next(&s->facts, NULL); f != NULL; f = facts_next(&s->facts, f)) {
+        if (fact_is_shared(f->kind))
+            fact_write(out, f);
+    }
+}
+
+/* A position stays, because this replica may have found it in later messages. A snapshot without facts hides
+ * the firings of schedules. */
+static bool is_replaced(void *has_facts, const struct fact *f)
+{
+    return *(bool *)has_facts ? fact_is_shared(f->kind) && f->kind != FACT_POSITION
+                              : f->kind == FACT_SCHEDULE;
+}
+
+enum store_rc stream_facts_read(struct stream *s, slice bytes, uint64_t last)
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    bool has_facts = take_u8(&r) == FACTS_VERSION;
+    history_log_invalidate(s);
+    facts_settle(&s->facts, UINT64_MAX);
+    facts_prune(&s->facts, is_replaced, &has_facts);
+    while (has_facts && reader_left(&r) > 0) {
+        const struct fact f = fact_read(&r);
+        if (r.bad || !fact_is_shared(f.kind))
+            return STORE_BAD_STATE;
+        if (f.as_of > last)
+            continue;
+        if (!history_set(s, &f))
+            return STORE_NO_MEMORY;
+        if (f.kind == FACT_SCHEDULE && s->ready)
+            schedules_follow(s, &f, true);
+    }
+    return STORE_OK;
+}
+
+void stream_backup_history(const struct stream *s, struct byte_buf *out)
+{
+    char identity[8];
+    struct byte_buf facts = {0};
+    uint8_t room[UV_MAX_BYTES];
+    stream_facts_write(s, &facts);
+    js_time_identity(s->options.created, identity);
+    fact_write(&facts, &(struct fact){FACT_ANCESTOR, slice_make(identity, sizeof identity),
+                                      slice_make(room, put_uv(room, stream_visible(s))), 0});
+    positions_write(s, buf_view(&facts), out);
+    out->failed |= facts.failed;
+    buf_free(&facts);
+}
+
+void stream_ancestors_write(const struct stream *s, struct codec_json_writer *w)
+{
+    char text[1024];
+    size_t len = 0;
+    for (const struct fact *f = NULL; len + 32 < sizeof text && (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind == FACT_ANCESTOR && f->name.len == 8)
+            len += (size_t)snprintf(text + len, 32, "%.8s %" PRIu64 " ", (const char *)f->name.ptr,
+                                    fact_number(f));
+    }
+    if (len > 0)
+        codec_json_put_string(w, "midge_restored_from", slice_make(text, len - 1));
+}
+
 void stream_history_write(const struct stream *s, struct byte_buf *out)
 {
     buf_u8(out, s->last_id_lost);
@@ -14,7 +233,6 @@ void stream_history_write(const struct stream *s, struct byte_buf *out)
 bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
 {
     struct byte_reader r = byte_reader_of(bytes);
-    struct msg_ids ids;
     uint64_t through;
     msg_ids_undo(&s->ids, last); /* the entries that follow add theirs again */
     if (bytes.len == 0) {
@@ -28,35 +246,90 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
     s->last_id_lost = !out_set(&s->last_id, last_id) || lost;
     if (reader_left(&r) == 0)
         return true;
-    if (!msg_ids_read(&ids, take_bytes(&r, reader_left(&r)), &through)) {
+    if (msg_ids_read(&s->ids, take_bytes(&r, reader_left(&r)), &through) != STORE_OK)
         stream_log(s, 2, "Stream '%.*s' could not use the message ids of a snapshot", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
-        return true;
-    }
-    msg_ids_replace(&s->ids, ids);
     s->forget_at = STORE_TIME_NONE;
     return true;
-}
-
-bool stream_knows_positions(const struct stream *s)
-{
-    return s->config.sources.count == 0 || (s->sources != NULL && source_table_is_complete(s->sources));
-}
-
-void stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity, uint64_t as_of)
-{
-    if (s->sources != NULL)
-        source_table_restore(s->sources, name, seq, identity, as_of);
 }
 
 int64_t stream_last_time(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
-    return s->positions.last_ts > 0 && s->positions.last_ts > st.last_ts ? s->positions.last_ts : st.last_ts;
+    return s->snapshot_last_ts > 0 && s->snapshot_last_ts > st.last_ts ? s->snapshot_last_ts : st.last_ts;
 }
 
 void stream_restore_last_time(struct stream *s, int64_t ts)
 {
-    s->positions.last_ts = ts;
+    s->snapshot_last_ts = ts;
+}
+
+/* ---- opening and closing ---- */
+
+/* Returns the facts that a restore has left in sources.db. */
+static slice restored_facts(slice file)
+{
+    struct side_reader r;
+    struct source_entry e;
+    for (enum side_fault f = side_open(&r, file); f == SIDE_GOOD;) {
+        f = side_get_source(&r, &e);
+        if (f == SIDE_GOOD && slice_eq(e.name, STREAM_FACTS_SOURCE))
+            return e.identity;
+    }
+    return SLICE_EMPTY;
+}
+
+enum store_rc stream_history_open(struct stream *s, struct store *store, const slice files[CHECKPOINT_FILES],
+                                  int64_t now)
+{
+    struct store_state st;
+    store_state(store, &st);
+    s->history.store = store->kind == STORE_FILE ? store_local(store) : NULL;
+    enum store_rc rc = s->history.store != NULL ? history_log_read(s, st.last, now) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    s->ids_through = s->history.through;
+    if (id_window(s) > 0 && msg_ids_file_through(files[CHECKPOINT_IDS]) > s->ids_through) {
+        rc = msg_ids_read(&s->ids, files[CHECKPOINT_IDS], &s->ids_through);
+        history_log_invalidate(s);
+    }
+    slice facts = s->facts.index.count == 0 ? restored_facts(files[CHECKPOINT_SOURCES]) : SLICE_EMPTY;
+    if (rc != STORE_NO_MEMORY && facts.len > 0)
+        rc = stream_facts_read(s, facts, st.last);
+    schedules_read(s, files[CHECKPOINT_SCHEDULES]);
+    return rc != STORE_NO_MEMORY && positions_open(s, files[CHECKPOINT_SOURCES], st.last) ? STORE_OK
+                                                                                          : STORE_NO_MEMORY;
+}
+
+/* A file without IDs records that the messages have none, which spares the next start reading them. */
+static bool needs_ids_file(const struct stream *s, int64_t now)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    if (s->ids.count > 0)
+        return s->ids.count <= IDS_FILE_MAX;
+    return st.bytes >= WORTH_A_FILE && id_window(s) > 0 && st.last_ts > stream_wall(s, now) - id_window(s);
+}
+
+bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, int64_t now,
+                             struct byte_buf *out)
+{
+    if (!s->ready || s->rewound || s->policy.suspended)
+        return false;
+    if (file == CHECKPOINT_SCHEDULES)
+        return !s->config.allow_msg_schedules || schedules_write(s, out);
+    if (file == CHECKPOINT_SOURCES && !stream_knows_positions(s))
+        return false;
+    if (file == CHECKPOINT_SOURCES && s->config.sources.count > 0)
+        positions_write(s, SLICE_EMPTY, out);
+    if (file == CHECKPOINT_IDS && needs_ids_file(s, now))
+        msg_ids_write(&s->ids, stream_visible(s), out);
+    return true;
+}
+
+void stream_history_close(struct stream *s)
+{
+    history_turn(s);
+    history_log_close(s);
 }

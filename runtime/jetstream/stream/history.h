@@ -1,14 +1,60 @@
-/* history.h: what a stream remembers of messages that it may no longer have, for the snapshots of its group:
- * the last message id, the ids of the duplicate window, and how far each source has been read.
+/* history.h: what a stream remembers of messages that it may no longer have: the IDs of its duplicate window,
+ * and its facts (facts.h).
  *
- * Owner thread: the stream's. The stream must be ready. */
+ * The history changes with the message that causes the change, and is as durable. With one replica it goes
+ * into the store's notes (history_log.c). With several, each replica derives it from the Raft log, and
+ * snapshots carry it. A fact without a message is an entry of its own. Messages are searched only where the
+ * history does not cover them, as after the Go server has written the store.
+ *
+ * Owner thread: the stream's. Except for stream_history_open, the stream must be open. */
 #ifndef JETSTREAM_STREAM_HISTORY_H
 #define JETSTREAM_STREAM_HISTORY_H
 
+#include "jetstream/stream/facts.h"
 #include "jetstream/stream/stream.h"
+
+/* ---- checkpoint files, which other servers read and which shorten a start ---- */
+
+enum checkpoint_file { CHECKPOINT_IDS, CHECKPOINT_SCHEDULES, CHECKPOINT_SOURCES, CHECKPOINT_FILES };
+
+/* Loads the store's notes and the contents of the files, which may be empty or damaged. Call it between
+ * stream_new and stream_open. After an error, such as a lack of memory, the stream must not be opened. */
+enum store_rc stream_history_open(struct stream *, struct store *, const slice files[CHECKPOINT_FILES],
+                                  int64_t now);
+/* Appends a file's content, or nothing if the stream needs no such file. Returns false if the content is not
+ * known now. */
+bool stream_checkpoint_write(const struct stream *, enum checkpoint_file, int64_t now, struct byte_buf *);
+/* Records that the history is complete. Call it before stream_end, unless the store will be destroyed. */
+void stream_history_close(struct stream *);
+
+/* ---- facts ---- */
+
+const struct facts *stream_facts(const struct stream *);
+/* [leader] Records a fact after all messages so far, or erases it if `value` is empty. A replicated stream
+ * has it after the commit. Returns false if the caller has to try again in a later turn. */
+bool stream_record(struct stream *, enum fact_kind, slice name, slice value);
+/* Applies the data of a STREAM_FACT entry that follows sequence `as_of`. */
+enum store_rc stream_apply_fact(struct stream *, slice data, uint64_t as_of);
+
+/* The value of a FACT_POSITION. */
+struct source_position {
+    uint64_t seq;
+    slice identity; /* of the origin; may be empty */
+    struct origin_times times;
+};
+/* Returns a source's position, which is all zero if it has none. It is valid until the stream changes. */
+struct source_position stream_position(const struct stream *, slice name);
+/* Like stream_record, for a position that no stored message shows. */
+bool stream_record_position(struct stream *, slice name, const struct source_position *);
+/* Returns true if the position of every configured source is known. */
+bool stream_knows_positions(const struct stream *);
+
+/* ---- snapshots and backups ---- */
 
 /* A snapshot carries no ids of a larger duplicate window. An id takes about 18 bytes. */
 #define STREAM_HISTORY_IDS_MAX 500000
+/* The facts travel as the identity of a source with this name, which other servers ignore. */
+#define STREAM_FACTS_SOURCE SLICE_LIT("$midge.facts")
 
 /* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a
  * later entry may remove. */
@@ -17,21 +63,20 @@ void stream_history_write(const struct stream *, struct byte_buf *);
  * stream_history_write; if they are empty, the stream keeps what it knows itself. Returns false if the
  * bytes are malformed. */
 bool stream_history_read(struct stream *, slice bytes, uint64_t last);
-
-/* Returns true if the position of every configured source is known. */
-bool stream_knows_positions(const struct stream *);
-/* Takes a source's position from a snapshot that ends at `as_of`, unless a later one is known. Ignores names
- * that are not tracked. */
-void stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
+/* The same pair for the facts. */
+void stream_facts_write(const struct stream *, struct byte_buf *);
+enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
+/* Takes a position from the Go server's part of a snapshot that ends at `as_of`, unless a later one is known.
+ * Returns false on allocation failure. */
+bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
+/* Appends the sources.db that a backup carries, with the facts. */
+void stream_backup_history(const struct stream *, struct byte_buf *);
+/* If the stream was restored, writes the member that tells a mirror or source from which backups. */
+void stream_ancestors_write(const struct stream *, struct codec_json_writer *);
 
 /* Returns the timestamp of the stream's last message, even if that is gone, or STORE_TIME_NONE. A replica
  * that has caught up never saw a removed message, and knows the time only from the snapshot. */
 int64_t stream_last_time(const struct stream *);
 void stream_restore_last_time(struct stream *, int64_t ts);
-
-/* Appends the content of sources.db as of the last durable message, and returns true, if the file is to be
- * written now. A start finds newer positions in the messages, so that is urgent only when one of those was
- * removed. */
-bool stream_positions_to_save(struct stream *, bool at_once, int64_t now, struct byte_buf *out);
 
 #endif

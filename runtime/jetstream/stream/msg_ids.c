@@ -173,12 +173,20 @@ static bool put(struct msg_ids *t, struct msg_id m)
 
 /* ---- what a stream asks ---- */
 
+struct msg_id_key msg_ids_key(const struct msg_ids *t, slice id)
+{
+    const struct msg_id m = key_of(t, id);
+    return (struct msg_id_key){m.hash, m.more};
+}
+
+bool msg_ids_add_key(struct msg_ids *t, struct msg_id_key key, uint64_t seq, int64_t ts)
+{
+    return put(t, (struct msg_id){.hash = key.hash, .more = key.more, .seq = seq, .ts = ts});
+}
+
 bool msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
 {
-    struct msg_id m = key_of(t, id);
-    m.seq = seq;
-    m.ts = ts;
-    return put(t, m);
+    return msg_ids_add_key(t, msg_ids_key(t, id), seq, ts);
 }
 
 static bool is_old(const struct msg_id *m, int64_t now, int64_t window)
@@ -214,7 +222,6 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
 
 void msg_ids_shift(struct msg_ids *t, int64_t step, int64_t now)
 {
-    t->rewinds++;
     for (size_t i = 0; i < used(t); i++) {
         struct msg_id *m = nth_entry(t, i);
         m->ts = m->ts < now - step ? wrap_add(m->ts, step) : now;
@@ -223,7 +230,6 @@ void msg_ids_shift(struct msg_ids *t, int64_t step, int64_t now)
 
 void msg_ids_undo(struct msg_ids *t, uint64_t last)
 {
-    t->rewinds++;
     while (used(t) > 0) {
         struct msg_id_ring *r = t->ring.used > 0 ? &t->ring : &t->old;
         struct msg_id *m = entry_at(r, r->used - 1);
@@ -234,12 +240,9 @@ void msg_ids_undo(struct msg_ids *t, uint64_t last)
     }
 }
 
-uint64_t msg_ids_newest(const struct msg_ids *t)
+uint64_t msg_ids_oldest(const struct msg_ids *t)
 {
-    uint64_t seq = 0;
-    for (size_t i = used(t); seq == 0 && i-- > 0;)
-        seq = nth_entry(t, i)->seq;
-    return seq;
+    return used(t) > 0 ? nth_entry(t, 0)->seq : 0;
 }
 
 void msg_ids_free(struct msg_ids *t)
@@ -247,14 +250,6 @@ void msg_ids_free(struct msg_ids *t)
     free_ring(&t->ring);
     free_ring(&t->old);
     t->count = 0;
-    t->rewinds++;
-}
-
-void msg_ids_replace(struct msg_ids *t, struct msg_ids with)
-{
-    msg_ids_free(t);
-    with.rewinds = t->rewinds;
-    *t = with;
 }
 
 /* ---- a file of them ---- */
@@ -267,10 +262,12 @@ static uint64_t sample(const struct msg_ids *t)
     return hash_bytes(file_name, t->seed);
 }
 
-void msg_ids_write_begin(const struct msg_ids *t, uint64_t through, struct msg_ids_writer *w,
-                         struct byte_buf *out)
+void msg_ids_write(const struct msg_ids *t, uint64_t through, struct byte_buf *out)
 {
-    *w = (struct msg_ids_writer){.through = through, .rewinds = t->rewinds, .start = out->len};
+    const struct hash_key key = hash_key_of(file_name);
+    uint8_t sum[STORE_SUM_SIZE];
+    struct msg_id previous = {0};
+    size_t start = out->len, count = 0;
     (void)buf_room(out, HEAD + t->count * ENTRY_USUAL + STORE_SUM_SIZE); /* growing would copy it all */
     buf_u8(out, VERSION);
     buf_u64(out, 0);
@@ -278,68 +275,27 @@ void msg_ids_write_begin(const struct msg_ids *t, uint64_t through, struct msg_i
     buf_u64(out, t->seed);
     buf_u64(out, t->other_seed);
     buf_u64(out, sample(t));
-}
-
-bool msg_ids_is_stale(const struct msg_ids *t, const struct msg_ids_writer *w)
-{
-    return w->rewinds != t->rewinds;
-}
-
-/* Returns the position after the last entry whose sequence is at most `seq`. */
-static size_t position_after(const struct msg_ids *t, uint64_t seq)
-{
-    size_t lo = 0, hi = used(t);
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2, live = mid;
-        while (live < hi && nth_entry(t, live)->seq == 0)
-            live++;
-        if (live < hi && nth_entry(t, live)->seq <= seq)
-            lo = live + 1;
-        else
-            hi = mid;
+    for (size_t i = 0; i < used(t); i++) {
+        const struct msg_id *m = nth_entry(t, i);
+        if (m->seq == 0 || m->seq > through)
+            continue;
+        buf_u64(out, m->hash);
+        buf_u32(out, m->more);
+        buf_uv(out, m->seq - previous.seq);
+        buf_sv(out, wrap_sub(m->ts, previous.ts));
+        previous = *m;
+        count++;
     }
-    return lo;
-}
-
-static void end_file(const struct msg_ids_writer *w, struct byte_buf *out)
-{
-    const struct hash_key key = hash_key_of(file_name);
-    uint8_t sum[STORE_SUM_SIZE];
     if (out->failed)
         return;
-    put_u64(out->ptr + w->start + 1, w->count);
-    hash_sum(&key, slice_from(buf_view(out), w->start), sum);
+    put_u64(out->ptr + start + 1, count);
+    hash_sum(&key, slice_from(buf_view(out), start), sum);
     buf_bytes(out, sum, sizeof sum);
 }
 
-/* A step pauses only where the sequence rises, so that the next one finds its position by the sequence. */
-bool msg_ids_write_some(const struct msg_ids *t, struct msg_ids_writer *w, size_t most, struct byte_buf *out)
+uint64_t msg_ids_file_through(slice bytes)
 {
-    const uint64_t count = w->count, seq = w->seq;
-    assert(!msg_ids_is_stale(t, w));
-    for (size_t i = position_after(t, seq); i < used(t); i++) {
-        const struct msg_id *m = nth_entry(t, i);
-        if (m->seq == 0 || m->seq > w->through)
-            continue;
-        if (w->count - count >= most && m->seq > w->seq && w->seq > seq)
-            return false;
-        buf_u64(out, m->hash);
-        buf_u32(out, m->more);
-        buf_uv(out, m->seq - w->seq);
-        buf_sv(out, wrap_sub(m->ts, w->ts));
-        w->seq = m->seq;
-        w->ts = m->ts;
-        w->count++;
-    }
-    end_file(w, out);
-    return true;
-}
-
-void msg_ids_write(const struct msg_ids *t, uint64_t through, struct byte_buf *out)
-{
-    struct msg_ids_writer w;
-    msg_ids_write_begin(t, through, &w, out);
-    (void)msg_ids_write_some(t, &w, SIZE_MAX, out);
+    return bytes.len >= HEAD ? get_u64(bytes.ptr + 1 + sizeof(uint64_t)) : 0;
 }
 
 static bool is_whole(slice bytes)
@@ -352,30 +308,31 @@ static bool is_whole(slice bytes)
     return memcmp(sum, bytes.ptr + bytes.len - sizeof sum, sizeof sum) == 0;
 }
 
-bool msg_ids_read(struct msg_ids *t, slice bytes, uint64_t *through)
+enum store_rc msg_ids_read(struct msg_ids *t, slice bytes, uint64_t *through)
 {
     struct msg_ids read = {0};
     struct msg_id m = {0};
     if (!is_whole(bytes))
-        return false;
+        return STORE_BAD_STATE;
     struct byte_reader r = byte_reader_of(slice_first(slice_from(bytes, 1), bytes.len - 1 - STORE_SUM_SIZE));
     uint64_t count = take_u64(&r);
-    *through = take_u64(&r);
+    uint64_t last = take_u64(&r);
     read.seed = take_u64(&r);
     read.other_seed = take_u64(&r);
     r.bad |= take_u64(&r) != sample(&read);
-    for (bool ok = !r.bad; ok && count > 0; count--) {
+    bool ok = !r.bad;
+    for (; ok && count > 0; count--) {
         m.hash = take_u64(&r);
         m.more = take_u32(&r);
         m.seq += take_uv(&r);
         m.ts = wrap_add(m.ts, take_sv(&r));
-        ok = !r.bad && m.seq != 0 && put(&read, m);
-        r.bad |= !ok;
+        r.bad |= m.seq == 0;
+        ok = !r.bad && put(&read, m);
     }
-    if (r.bad) {
-        msg_ids_free(&read);
-        return false;
-    }
+    msg_ids_free(ok ? t : &read);
+    if (!ok)
+        return r.bad ? STORE_BAD_STATE : STORE_NO_MEMORY;
     *t = read;
-    return true;
+    *through = last;
+    return STORE_OK;
 }

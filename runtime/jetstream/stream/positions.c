@@ -1,158 +1,227 @@
-/* Tracks how far each source has been read. */
+/* Records how far each source has been copied, and searches the messages for positions without a record. */
 #include "jetstream/stream/stream_private.h"
 
-#include "jetstream/stream/history.h"
+#define STEP_SIZE    4096 /* messages that one call looks at */
+#define IDENTITY_MAX 64
+#define VALUE_MAX    (3 * UV_MAX_BYTES + IDENTITY_MAX)
 
-#include <stdlib.h>
+/* ---- the facts ---- */
 
-#define NAMES_MAX 65536
-
-#define SAVE_APART            INT64_C(1000000000)
-#define SAVE_APART_REPLICATED (120 * SAVE_APART) /* The log and its snapshots have the positions, too. */
-#define SAVE_AT_ONCE_MAX      256 /* sources; a larger file is too costly to write with each ack */
-
-#define STEP_SIZE 4096 /* messages that one call looks at */
-
-/* Replaces the table and hands out the old one. Returns false and changes nothing on allocation failure. */
-static bool replace_table(struct stream *s, struct source_table **old)
+static slice encode(const struct source_position *p, uint8_t room[VALUE_MAX])
 {
-    struct byte_reader r = byte_reader_of(buf_view(&s->source_names));
-    size_t count = 0;
-    slice *names = malloc(s->source_names.len / 4 * sizeof(*names) + sizeof(*names));
-    while (names != NULL && reader_left(&r) > 0)
-        names[count++] = take_bytes(&r, take_u32(&r));
-    struct source_table *table = count == 0 ? NULL : source_table_new(names, count);
-    free(names);
-    if (table == NULL && s->source_names.len > 0)
+    size_t n = put_uv(room, p->seq), identity = p->identity.len <= IDENTITY_MAX ? p->identity.len : 0;
+    n += put_uv(room + n, zigzag(p->times.ts));
+    n += put_uv(room + n, zigzag(wrap_sub(p->times.latest, p->times.ts)));
+    memcpy(room + n, slice_ptr(p->identity), identity);
+    return slice_make(room, n + identity);
+}
+
+static struct source_position decode(const struct fact *f)
+{
+    struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
+    struct source_position p = {.seq = take_uv(&r)};
+    p.times.ts = take_sv(&r);
+    p.times.latest = wrap_add(p.times.ts, take_sv(&r));
+    p.identity = take_bytes(&r, reader_left(&r));
+    return p;
+}
+
+struct source_position stream_position(const struct stream *s, slice name)
+{
+    return decode(facts_get(&s->facts, FACT_POSITION, name));
+}
+
+bool stream_record_position(struct stream *s, slice name, const struct source_position *p)
+{
+    uint8_t room[VALUE_MAX];
+    return stream_record(s, FACT_POSITION, name, encode(p, room));
+}
+
+bool position_is_outdated(const struct stream *s, const struct fact *f)
+{
+    const struct fact *known = facts_get(&s->facts, FACT_POSITION, f->name);
+    return known != NULL && known->as_of > f->as_of && decode(known).seq != decode(f).seq;
+}
+
+bool positions_note(struct incoming *d)
+{
+    struct stream *s = d->s;
+    struct source_header h;
+    uint8_t room[VALUE_MAX];
+    if ((s->config.sources.count == 0 && s->source_names.len == 0) ||
+        !source_header_read(header_value(&d->headers, HEADER_STREAM_SOURCE), &h))
+        return true;
+    struct codec_out *name = &s->source_name;
+    name->len = 0;
+    source_header_name(&h, name);
+    s->snapshot_last_ts = 0;
+    const struct source_position p = {h.seq, h.identity, d->entry->decision.origin};
+    return codec_out_ok(name) && history_note(d, FACT_POSITION, codec_out_slice(name), encode(&p, room));
+}
+
+/* Takes a position that lacks the origin's times, unless the facts have the same one or a later one. */
+static bool import(struct stream *s, slice name, uint64_t seq, slice identity, uint64_t as_of)
+{
+    uint8_t room[VALUE_MAX];
+    const struct fact *known = facts_get(&s->facts, FACT_POSITION, name);
+    const struct source_position old = decode(known), p = {.seq = seq, .identity = identity};
+    if (known != NULL && (known->as_of >= as_of || (old.seq == seq && slice_eq(old.identity, identity))))
+        return true;
+    return history_set(s, &(struct fact){FACT_POSITION, name, encode(&p, room), as_of});
+}
+
+/* ---- the search ---- */
+
+static bool next_name(struct byte_reader *names, slice *name)
+{
+    *name = take_bytes(names, take_u32(names));
+    return !names->bad;
+}
+
+static struct byte_reader tracked_names(const struct stream *s)
+{
+    return byte_reader_of(buf_view(&s->source_names));
+}
+
+/* Turns the result of a complete search into facts. Returns false on allocation failure. */
+static bool end_search(struct stream *s)
+{
+    slice name, identity;
+    uint64_t seq;
+    if (s->search == NULL || !source_table_is_complete(s->search))
+        return true;
+    for (struct byte_reader r = tracked_names(s); next_name(&r, &name);) {
+        if (source_table_find(s->search, name, &seq, &identity) &&
+            !import(s, name, seq, identity, source_table_as_of(s->search, name)))
+            return false;
+    }
+    if (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL &&
+        !history_set(s, &(struct fact){.kind = FACT_UNSEARCHED}))
         return false;
-    *old = s->sources;
-    s->sources = table;
+    source_table_free(s->search);
+    s->search = NULL;
+    buf_free(&s->saved_sources);
     return true;
 }
 
-/* A position must never be ahead of the messages, or the copy has a hole. */
-enum store_rc positions_begin(struct stream *s)
+static bool has_all_facts(const struct stream *s)
 {
-    struct source_table *old;
-    struct store_state st;
-    store_state(s->store, &st);
-    if (s->sources != NULL && !is_replicated(s) && source_table_rewind(s->sources, st.last))
-        return STORE_OK;
-    source_table_free(s->sources); /* Its positions are void, also if no new table can be allocated. */
-    s->sources = NULL;
-    bool ok = replace_table(s, &old);
-    if (s->sources != NULL)
-        source_table_begin(s->sources, s->store, SLICE_EMPTY);
-    return ok ? STORE_OK : STORE_NO_MEMORY;
+    slice name;
+    for (struct byte_reader r = tracked_names(s); next_name(&r, &name);) {
+        if (facts_get(&s->facts, FACT_POSITION, name) == NULL)
+            return false;
+    }
+    return true;
 }
 
+enum store_rc positions_begin(struct stream *s)
+{
+    size_t count = 0;
+    if (s->source_names.len == 0)
+        return STORE_OK;
+    slice *names = malloc((s->source_names.len / 4 + 1) * sizeof *names);
+    for (struct byte_reader r = tracked_names(s); names != NULL && next_name(&r, &names[count]);)
+        count++;
+    struct source_table *table = names != NULL ? source_table_new(names, count) : NULL;
+    const struct fact *unsearched = facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY);
+    if (table != NULL) {
+        source_table_begin(table, s->store, buf_view(&s->saved_sources));
+        if (unsearched != NULL && has_all_facts(s))
+            source_table_stop_at(table, fact_number(unsearched));
+        for (size_t i = 0; unsearched == NULL && i < count; i++) {
+            if (facts_get(&s->facts, FACT_POSITION, names[i]) != NULL)
+                source_table_skip(table, names[i]);
+        }
+        source_table_free(s->search);
+        s->search = table;
+    }
+    free(names);
+    return table != NULL && end_search(s) ? STORE_OK : STORE_NO_MEMORY;
+}
+
+bool positions_open(struct stream *s, slice file, uint64_t last)
+{
+    uint8_t room[UV_MAX_BYTES];
+    if (s->config.sources.count == 0)
+        return true;
+    buf_slice(&s->saved_sources, file);
+    const struct fact f = {.kind = FACT_UNSEARCHED,
+                           .value = slice_make(room, put_uv(room, s->history.through + 1))};
+    return !s->saved_sources.failed &&
+           (s->history.through >= last || facts_get(&s->facts, f.kind, f.name) != NULL || history_set(s, &f));
+}
+
+/* Only a source without any record is worth a download from the tier. */
 enum store_rc stream_track_step(struct stream *s)
 {
     uint64_t looked_at;
-    return s->sources == NULL ? STORE_OK : source_table_piece(s->sources, s->store, STEP_SIZE, &looked_at);
+    if (s->search == NULL)
+        return STORE_OK;
+    struct store *store = s->tier != NULL && has_all_facts(s) ? store_local(s->store) : s->store;
+    enum store_rc rc = source_table_piece(s->search, store, STEP_SIZE, &looked_at);
+    return rc != STORE_OK || end_search(s) ? rc : STORE_NO_MEMORY;
 }
 
 enum store_rc stream_track_sources(struct stream *s, const slice *names, size_t count)
 {
-    struct source_table *old;
     buf_free(&s->source_names);
-    if (count > NAMES_MAX)
+    source_table_free(s->search);
+    s->search = NULL;
+    if (count > SOURCE_MAX)
         return STORE_TOO_MANY;
     for (size_t i = 0; i < count; i++) {
         buf_u32(&s->source_names, (uint32_t)names[i].len);
         buf_slice(&s->source_names, names[i]);
     }
-    bool ok = !s->source_names.failed && replace_table(s, &old);
-    if (ok && s->sources != NULL && old != NULL)
-        source_table_keep(s->sources, s->store, old);
-    else if (ok && s->sources != NULL)
-        source_table_begin(s->sources, s->store, s->options.sources);
-    if (ok)
-        source_table_free(old);
-    s->options.sources = SLICE_EMPTY;
-    return ok ? STORE_OK : STORE_NO_MEMORY;
+    enum store_rc rc = s->source_names.failed ? STORE_NO_MEMORY : positions_begin(s);
+    if (rc != STORE_OK)
+        buf_free(&s->source_names);
+    return rc;
 }
 
-bool stream_source_position(const struct stream *s, slice name, uint64_t *seq, slice *identity)
+bool stream_knows_positions(const struct stream *s)
 {
-    return s->sources != NULL && source_table_find(s->sources, name, seq, identity);
+    return s->config.sources.count == 0 || (s->source_names.len > 0 && s->search == NULL);
 }
+
+bool stream_restore_position(struct stream *s, slice name, uint64_t seq, slice identity, uint64_t as_of)
+{
+    if (s->search != NULL)
+        source_table_skip(s->search, name);
+    return import(s, name, seq, identity, as_of) && end_search(s);
+}
+
+/* ---- the Go server's form ---- */
 
 void stream_each_source(const struct stream *s, void *ctx,
                         void (*fn)(void *ctx, slice name, uint64_t seq, slice identity))
 {
-    struct byte_reader r = byte_reader_of(buf_view(&s->source_names));
-    while (reader_left(&r) > 0) {
-        slice name = take_bytes(&r, take_u32(&r)), identity;
-        uint64_t seq;
-        if (stream_source_position(s, name, &seq, &identity))
-            fn(ctx, name, seq, identity);
+    slice name;
+    for (struct byte_reader r = tracked_names(s); next_name(&r, &name);) {
+        const struct source_position p = stream_position(s, name);
+        fn(ctx, name, p.seq, p.identity);
     }
 }
 
-uint64_t stream_losses(const struct stream *s)
+/* A list without positions is written too: it replaces an outdated file, and tells a restore that nothing was
+ * copied. The stamp 0 makes a reader search the messages. */
+void positions_write(const struct stream *s, slice backup_facts, struct byte_buf *out)
 {
-    return s->losses;
-}
-
-void stream_set_saved_sources(struct stream *s, slice sources)
-{
-    s->options.sources = sources;
-}
-
-/* A table without positions is written too: it replaces an outdated file, and tells a restore that nothing
- * was copied. */
-static void encode(const struct stream *s, uint64_t last, struct byte_buf *out)
-{
-    if (!source_table_encode(s->sources, last, out))
-        side_put_head(out, 0, last + 1);
-}
-
-void stream_sources_write(const struct stream *s, struct byte_buf *out)
-{
-    struct store_state st;
-    *out = (struct byte_buf){0};
-    store_state(s->store, &st);
-    if (s->sources != NULL && source_table_is_complete(s->sources))
-        encode(s, st.last, out);
-}
-
-void positions_removed(struct stream *s, uint64_t seq)
-{
-    uint64_t through = seq > 0 ? seq : s->positions.copied;
-    if (through > s->positions.removed)
-        s->positions.removed = through;
-}
-
-void positions_copied(struct stream *s, slice header, uint64_t seq)
-{
-    s->positions.copied = seq;
-    s->positions.last_ts = 0;
-    if (is_replicated(s))
-        source_table_stored(s->sources, header, seq);
-    else
-        source_table_appended(s->sources, header, seq);
-}
-
-static bool is_save_due(const struct stream *s, int64_t now)
-{
-    if (is_replicated(s))
-        return now - s->positions.saved_at >= SAVE_APART_REPLICATED;
-    return now - s->positions.saved_at >= SAVE_APART ||
-           (s->positions.removed > s->positions.saved && s->config.sources.count <= SAVE_AT_ONCE_MAX);
-}
-
-bool stream_positions_to_save(struct stream *s, bool at_once, int64_t now, struct byte_buf *out)
-{
-    if (s->sources == NULL || s->rewound || !source_table_is_complete(s->sources) ||
-        !(at_once || is_save_due(s, now)))
-        return false;
-    uint64_t durable = stream_visible(s);
-    source_table_settle(s->sources, durable);
-    if (!source_table_take_unsaved(s->sources) && !at_once)
-        return false;
-    s->positions.saved = durable;
-    s->positions.saved_at = now;
-    encode(s, durable, out);
-    return !out->failed;
+    struct byte_buf list = {0};
+    bool backup = backup_facts.len > 0;
+    uint64_t count = backup, last = backup ? stream_last(s) : s->history.settled;
+    slice name;
+    for (struct byte_reader r = tracked_names(s); next_name(&r, &name);) {
+        const struct source_position p =
+            decode((backup ? facts_get : facts_get_settled)(&s->facts, FACT_POSITION, name));
+        if (p.seq > 0)
+            side_put_source(&list, &(struct source_entry){name, p.seq, p.identity});
+        count += p.seq > 0;
+    }
+    if (backup)
+        side_put_source(&list, &(struct source_entry){STREAM_FACTS_SOURCE, 0, backup_facts});
+    side_put_head(out, count, stream_knows_positions(s) ? last + 1 : 0);
+    buf_slice(out, buf_view(&list));
+    out->failed |= list.failed;
+    buf_free(&list);
 }

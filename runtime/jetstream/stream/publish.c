@@ -57,8 +57,10 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
                                        .data = d->data};
     struct stream_entry timed = *e;
     timed.ts = e->ts == STORE_TIME_NONE ? d->ts : e->ts;
-    timed.decision = (struct stream_decision){
-        .made = s->options.log.decides, .no_interest = policy_skips(d), .subject = d->subject};
+    timed.decision = (struct stream_decision){.made = s->options.log.decides,
+                                              .no_interest = policy_skips(d),
+                                              .subject = d->subject,
+                                              .origin = e->decision.origin};
     if (!inflight_add(&s->inflight, &m))
         return false;
     if (s->options.log.propose(s->options.log.ctx, &timed)) {

@@ -1,10 +1,10 @@
-/* Rebuilds a stream's derived state from its messages after it is opened. It reads nothing from a tier. */
+/* Completes a stream after it is opened: finishes or undoes a write that a crash has cut short, and reads the
+ * messages that its history does not cover. It reads nothing from a tier. */
 #include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 #include "store/tail.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
 #define STEP_SIZE 256 /* messages that one turn looks at, times PIECES */
@@ -15,6 +15,11 @@
 void recover_last_id(struct stream *s, uint64_t last)
 {
     struct store_msg m;
+    const struct fact *f = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
+    if (f != NULL && f->as_of == last) {
+        s->last_id_lost = !out_set(&s->last_id, f->value);
+        return;
+    }
     bool there = store_load(store_local(s->store), last, &m) == STORE_OK;
     s->last_id_lost = !there && last > 0;
     out_set(&s->last_id, there ? msg_header(m.hdr, header_name(HEADER_MSG_ID)) : SLICE_EMPTY);
@@ -34,29 +39,6 @@ static void find_window(struct stream *s, int64_t now)
     msg_ids_undo(&s->ids, st.last);
     if (s->recover_from <= s->ids_through)
         s->recover_from = s->ids_through + 1;
-}
-
-void stream_ids_read(struct stream *s, slice bytes)
-{
-    if (id_window(s) > 0 && !msg_ids_read(&s->ids, bytes, &s->ids_through))
-        s->ids_through = 0;
-}
-
-void stream_ids_write(const struct stream *s, struct byte_buf *out)
-{
-    if (s->ids.count > 0 && s->ids.count <= STREAM_IDS_MAX)
-        msg_ids_write(&s->ids, stream_visible(s), out);
-}
-
-const struct msg_ids *stream_ids(const struct stream *s)
-{
-    return &s->ids;
-}
-
-size_t stream_ids_count(const struct stream *s, uint64_t *newest)
-{
-    *newest = msg_ids_newest(&s->ids);
-    return s->ids.count;
 }
 
 /* Returns the message's number in an atomic batch, or 0 if it is in none, ends one, or comes from a source.
@@ -93,7 +75,8 @@ static enum store_rc check_pending(struct stream *s, const struct headers *h, ui
     return rc;
 }
 
-/* Sets *count to the length of the unfinished batch that ends at sequence `last`, or to 0. The headers of one
+/* For messages without notes, as the Go server and midge up to 0.3.0 wrote them.
+ * Sets *count to the length of the unfinished batch that ends at sequence `last`, or to 0. The headers of one
  * message prove nothing, because they may be copies. So each message of the range must have its own number in
  * that batch, and either one comes from a client or no schedule of theirs has ended. A gap is a message
  * without interest, or damage. */
@@ -136,16 +119,41 @@ static enum store_rc find_unfinished_batch(struct stream *s, uint64_t last, uint
 enum store_rc recover_tail(struct stream *s, int64_t now)
 {
     struct store_state st;
-    uint64_t count;
+    uint64_t count = 0;
+    enum store_rc rc = STORE_OK;
     store_state(s->store, &st);
-    if (st.msgs == 0 || is_replicated(s) || s->config.has_mirror)
+    if (is_replicated(s) || s->config.has_mirror)
         return STORE_OK;
-    enum store_rc rc = find_unfinished_batch(s, st.last, &count);
+    facts_undo(&s->facts, st.last);
+    const struct batch_range batch = history_last_batch(s);
+    if (st.last < batch.last && st.last_ts == batch.ts)
+        count = st.last - batch.first + 1;
+    else if (st.msgs > 0 && (st.last < batch.last || (!s->ready && st.last > s->history.through)))
+        rc = find_unfinished_batch(s, st.last, &count);
+    if (count == 0 && rc == STORE_OK && st.last < batch.last) /* Another server has dealt with the batch. */
+        return history_set(s, &(struct fact){.kind = FACT_BATCH}) ? STORE_OK : STORE_NO_MEMORY;
     if (count == 0)
         return rc;
     stream_log(s, 2, "Stream '%.*s' drops %" PRIu64 " messages of a batch that was not committed",
                (int)s->config.name.len, (const char *)s->config.name.ptr, count);
-    return store_truncate(s->store, st.last - count, stream_wall(s, now));
+    rc = store_truncate(s->store, st.last - count, stream_wall(s, now));
+    if (rc == STORE_OK)
+        history_undo(s, st.last - count);
+    return rc;
+}
+
+/* Repeats the removals of the last write, whose records a crash may have cut off. */
+static enum store_rc repeat_rollups(struct stream *s)
+{
+    const struct batch_range batch = history_last_batch(s);
+    uint64_t purged, first = batch.last == stream_last(s) ? batch.first : stream_last(s);
+    enum store_rc rc = STORE_OK;
+    for (const struct fact *f = NULL; rc == STORE_OK && (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind == FACT_ROLLUP && f->as_of >= first && f->as_of > s->history.closed_at)
+            rc = store_purge(s->store, slice_eq_str(f->value, ">") ? SLICE_EMPTY : f->value, f->as_of, 0,
+                             &purged);
+    }
+    return rc;
 }
 
 void recover_from_partial_write(struct stream *s, uint64_t last, enum store_rc rc, int64_t now)
@@ -174,6 +182,8 @@ static void restore_limits(struct stream *s, int64_t now)
     s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);
     rc = rc != STORE_OK ? rc : limited;
+    if (rc == STORE_OK && !is_replicated(s))
+        rc = repeat_rollups(s);
     if (rc != STORE_OK)
         stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));
@@ -191,14 +201,10 @@ void stream_open(struct stream *s, struct store *store, int64_t now)
 static bool note_id(struct stream *s, const struct store_msg *m)
 {
     slice id = msg_header(m->hdr, header_name(HEADER_MSG_ID));
-    return id.len == 0 || !keeps_id(s, m->hdr) || msg_ids_add(&s->ids, id, m->seq, m->ts);
-}
-
-/* Returns true if a later turn should repeat the read. To go on would let duplicates through. */
-static bool is_transient(enum store_rc rc)
-{
-    return rc == STORE_AGAIN || rc == STORE_NO_MEMORY || rc == STORE_ERRNO + EMFILE ||
-           rc == STORE_ERRNO + ENFILE;
+    if (id.len == 0 || !keeps_id(s, m->hdr))
+        return true;
+    history_log_invalidate(s);
+    return msg_ids_add(&s->ids, id, m->seq, m->ts);
 }
 
 bool recover_step(struct stream *s, int64_t now)
@@ -222,7 +228,7 @@ bool recover_step(struct stream *s, int64_t now)
                 return false;
             }
         }
-        if (is_transient(rc))
+        if (store_error_is_transient(rc))
             return false;
         if (rc == STORE_OK)
             continue;
@@ -231,7 +237,7 @@ bool recover_step(struct stream *s, int64_t now)
         store_state(s->store, &st);
         recover_last_id(s, st.last);
         rc = schedules_recover(s, now);
-        if (is_transient(rc) || rc == STORE_MORE)
+        if (store_error_is_transient(rc) || rc == STORE_MORE)
             return rc == STORE_MORE;
         if (rc != STORE_OK)
             stream_log(s, 3, "Schedules could not be read: %s", store_rc_text(rc));

@@ -233,6 +233,8 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
         done(ctx, &why, 0);
         return;
     }
+    if (config.duplicate_window > s->config.duplicate_window) /* The notes still have expired IDs. */
+        history_log_invalidate(s);
     bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;

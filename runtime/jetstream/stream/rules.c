@@ -147,6 +147,8 @@ enum verdict rule_duplicate(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
         return VERDICT_PASS;
+    if (s->rewound) /* The table may have the IDs of lost messages. */
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
     d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, id_window(s));
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/config/js_time.h"
+#include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
 
 #include <inttypes.h>
@@ -183,7 +184,12 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     headers_read(&h, m->hdr);
     slice next = header_value(&h, HEADER_SCHEDULE_NEXT);
     *out = (struct schedule_message){.seq = m->seq, .subject = m->subject, .move_to = STORE_TIME_NONE};
-    enum js_error error = read_schedule(r->s, &h, m->ts, stream_wall(r->s, r->now), &out->next);
+    if (dead_copy_addressee(m->hdr).len > 0) /* A redriven message does not cancel its subject's schedule. */
+        out->subject = SLICE_EMPTY;
+    /* Without a record of its firings, a schedule passes over the occurrences in the past. */
+    const struct fact *f = facts_get(&r->s->facts, FACT_SCHEDULE, m->subject);
+    int64_t from = f != NULL && f->as_of >= m->seq ? m->ts : stream_wall(r->s, r->now);
+    enum js_error error = read_schedule(r->s, &h, m->ts, from, &out->next);
     if (error != JS_OK && header_value(&h, HEADER_SCHEDULE).len > 0)
         out->next = keep_unreadable(r->s, m, error, r->now);
     out->scheduler = header_value(&h, HEADER_SCHEDULER);
@@ -241,7 +247,83 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
     schedules_plan(s, now);
 }
 
-void stream_schedules_read(struct stream *s, slice bytes)
+/* Makes a schedule of the table due at `at`, and ends its flight. STORE_TIME_NONE removes it. */
+static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
+{
+    const struct schedule_message m = {
+        .seq = seq, .subject = subject, .next = at, .move_to = STORE_TIME_NONE};
+    (void)schedule_table_stored(s->schedules, &m); /* its entry exists, so nothing is allocated */
+}
+
+/* ---- facts: what the schedule's own message does not show ---- */
+
+slice schedule_ended_by(const struct incoming *d)
+{
+    bool ends = d->s->policy.current.rollups &&
+                slice_eq_str(header_value(&d->headers, HEADER_SCHEDULE_NEXT), "purge");
+    return ends ? header_value(&d->headers, HEADER_SCHEDULER) : SLICE_EMPTY;
+}
+
+void schedules_follow(struct stream *s, const struct fact *f, bool exact)
+{
+    uint64_t seq;
+    int64_t known, next = unzigzag(fact_number(f));
+    if (s->schedules != NULL && !s->schedules_scan &&
+        schedule_table_find(s->schedules, f->name, &seq, &known) && seq <= f->as_of &&
+        (exact || next == STORE_TIME_NONE || next > known))
+        put_back(s, f->name, seq, next);
+}
+
+static bool note_next(struct incoming *d, slice subject, int64_t next)
+{
+    uint8_t room[UV_MAX_BYTES];
+    const struct fact f = {FACT_SCHEDULE, subject, slice_make(room, put_uv(room, zigzag(next))), d->seq};
+    if (d->replayed)
+        schedules_follow(d->s, &f, true);
+    return history_note(d, f.kind, f.name, f.value);
+}
+
+static bool cancels_schedule(const struct incoming *d)
+{
+    uint64_t seq;
+    int64_t next;
+    const struct stream *s = d->s;
+    const struct fact *f = facts_get(&s->facts, FACT_SCHEDULE, d->subject);
+    bool exists =
+        (f != NULL && unzigzag(fact_number(f)) != STORE_TIME_NONE) ||
+        (s->schedules != NULL && schedule_table_find(s->schedules, d->subject, &seq, &next) && seq < d->seq);
+    return exists && !d->no_interest && dead_copy_addressee(d->hdr).len == 0;
+}
+
+bool schedules_note(struct incoming *d)
+{
+    const struct headers *h = &d->headers;
+    slice pattern = header_value(h, HEADER_SCHEDULE), scheduler = header_value(h, HEADER_SCHEDULER);
+    struct js_time t;
+    int64_t due;
+    if (!d->s->config.allow_msg_schedules)
+        return true;
+    if (pattern.len > 0) /* A catch-up does not show the firings since. */
+        return d->entry->copied || slice_starts(pattern, SLICE_LIT("@at ")) ||
+               read_schedule(d->s, h, d->ts, d->ts, &due) != JS_OK || note_next(d, d->subject, due);
+    if (scheduler.len > 0)
+        return !js_time_read(header_value(h, HEADER_SCHEDULE_NEXT), &t) ||
+               note_next(d, scheduler, js_time_ns(t));
+    return !cancels_schedule(d) || note_next(d, d->subject, STORE_TIME_NONE);
+}
+
+bool schedule_fact_is_obsolete(void *stream, const struct fact *f)
+{
+    struct store_subject_state st;
+    if (f->kind != FACT_SCHEDULE)
+        return false;
+    enum store_rc rc = store_subject_state(((struct stream *)stream)->store, f->name, &st);
+    return rc == STORE_NOT_FOUND || (rc == STORE_OK && st.first > f->as_of);
+}
+
+/* ---- recovery ---- */
+
+void schedules_read(struct stream *s, slice bytes)
 {
     enum side_fault fault;
     if (!s->config.allow_msg_schedules || bytes.len == 0)
@@ -253,13 +335,12 @@ void stream_schedules_read(struct stream *s, slice bytes)
                    fault == SIDE_VERSION ? "msg scheduling: encoded version not known" : "unexpected EOF");
 }
 
-bool stream_schedules_write(const struct stream *s, struct byte_buf *out)
+bool schedules_write(const struct stream *s, struct byte_buf *out)
 {
     struct store_state st;
-    *out = (struct byte_buf){0};
     store_state(s->store, &st);
     /* It must not be ahead of the messages: others might come under their numbers. */
-    if (s->schedules == NULL || !s->ready || s->rewound || s->schedules_scan || stream_visible(s) < st.last)
+    if (s->schedules == NULL || s->schedules_scan || stream_visible(s) < st.last)
         return false;
     schedule_table_encode(s->schedules, st.last, out);
     return true;
@@ -299,6 +380,10 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
         return STORE_NO_MEMORY;
     enum store_rc rc = schedule_table_piece(s->schedules, s->store, SCAN_STEP, read_message, &r);
     s->schedules_scan = rc == STORE_MORE || rc == STORE_AGAIN;
+    for (const struct fact *f = NULL; !s->schedules_scan && (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind == FACT_SCHEDULE && f->as_of >= schedule_table_stamp(s->schedules))
+            schedules_follow(s, f, false);
+    }
     schedules_plan(s, now);
     return rc;
 }
@@ -368,14 +453,6 @@ static bool keep(struct codec_out *buf, struct store_msg *m)
     m->hdr.ptr = buf->ptr + m->subject.len;
     m->data.ptr = m->hdr.ptr + m->hdr.len;
     return true;
-}
-
-/* Ends the flight of a schedule that has made no message: it is due at `at`. */
-static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
-{
-    const struct schedule_message m = {
-        .seq = seq, .subject = subject, .next = at, .move_to = STORE_TIME_NONE};
-    (void)schedule_table_stored(s->schedules, &m); /* its entry exists, so nothing is allocated */
 }
 
 /* Stores or proposes the message that a schedule makes. `next` is STORE_TIME_NONE for its last one. */

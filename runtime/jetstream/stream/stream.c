@@ -49,8 +49,6 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (msgs < 0 && s->schedules != NULL && seq != 0)
         schedule_table_removed(s->schedules, subject, seq);
     s->schedules_stale |= msgs < 0 && s->schedules != NULL && seq == 0;
-    if (msgs < 0)
-        positions_removed(s, seq);
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
     else if (msgs < 0)
@@ -70,7 +68,6 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         return;
     if (rc != STORE_OK) {
         reply_queue_fail(&s->waiting, p.durable, rc);
-        msg_ids_undo(&s->ids, p.durable_seq);
         s->rewound = s->schedules_void = s->consumer_registry.owes_sweep = true;
         registry_interrupted(&s->consumer_registry);
     }
@@ -198,14 +195,14 @@ static bool write_ack_head(struct stream *s)
     return codec_out_ok(out);
 }
 
-#define BUFFERS 15
+#define BUFFERS 16
 
 static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
 {
     struct codec_out *all[BUFFERS] = {&s->domain,   &s->ack_head, &s->last_id,      &s->subject,
                                       &s->hdr[0],   &s->hdr[1],   &s->data,         &s->copy_subject,
                                       &s->copy_hdr, &s->account,  &s->account_hash, &s->ack,
-                                      &s->firing,   &s->fired,    &s->proposed_id};
+                                      &s->firing,   &s->fired,    &s->proposed_id,  &s->source_name};
     memcpy(out, all, sizeof(all));
 }
 
@@ -237,7 +234,7 @@ struct stream *stream_new(const struct stream_options *o)
         s->fast_at = STORE_TIME_NONE;
     memcpy(&s->ids.seed, o->hash_seed, sizeof(s->ids.seed));
     memcpy(&s->ids.other_seed, o->hash_seed + sizeof(s->ids.seed), sizeof(s->ids.other_seed));
-    s->inflight.seed = s->ids.seed;
+    s->inflight.seed = s->facts.index.seed = s->ids.seed;
     s->inflight.max_per_subject = o->config->max_msgs_per_subject;
     if (!stream_config_copy(&s->config, o->config) || !out_set(&s->domain, o->domain) ||
         !out_set(&s->account, o->account) || !out_set(&s->account_hash, o->account_hash) ||
@@ -283,7 +280,10 @@ void stream_free(struct stream *s)
     buf_free(&s->after);
     buf_free(&s->source_names);
     schedule_table_free(s->schedules);
-    source_table_free(s->sources);
+    source_table_free(s->search);
+    buf_free(&s->saved_sources);
+    buf_free(&s->history.note);
+    facts_free(&s->facts);
     inflight_free(&s->inflight);
     free(s->fetchers);
     buf_free(&s->expired);
@@ -376,7 +376,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     if ((s->tier != NULL && tier_roll_back(s->tier) != STORE_OK) || recover_tail(s, now) != STORE_OK)
         return false;
     store_state(s->store, &st);
-    msg_ids_undo(&s->ids, st.last);
+    history_undo(s, st.last);
     recover_last_id(s, st.last);
     enum store_rc rc = schedules_recover(s, now);
     if (rc == STORE_MORE)
@@ -393,6 +393,11 @@ bool stream_roll_back(struct stream *s, int64_t now)
     else
         registry_rewound(s, st.last, now);
     return true;
+}
+
+uint64_t stream_losses(const struct stream *s)
+{
+    return s->losses;
 }
 
 /* ---- one of several replicas ---- */
@@ -518,6 +523,8 @@ int64_t stream_wall(const struct stream *s, int64_t now)
 
 void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
+    if (s->ids.count > 0 && offset != s->view.wall_offset)
+        history_log_invalidate(s);
     msg_ids_shift(&s->ids, offset - s->view.wall_offset, now + offset);
     s->view.wall_offset = offset;
     if (s->store == NULL)
@@ -551,6 +558,7 @@ void stream_turn(struct stream *s, int64_t now)
     more |= run_long_work(s, now);
     more |= retention_step(s);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
+    history_turn(s);
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */
     stream_roll_back(s, now);
@@ -558,8 +566,6 @@ void stream_turn(struct stream *s, int64_t now)
     registry_notify(s, now);
     maintain(s, now);
     show_safe(s);
-    if (s->sources != NULL)
-        source_table_settle(s->sources, stream_visible(s));
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */

@@ -41,7 +41,6 @@
 
 #define STREAM_NOW 0 /* a time that is always due */
 
-struct msg_ids;
 struct stream;
 
 /* ---- effects ---- */
@@ -238,9 +237,6 @@ struct stream_options {
      * configuration allows schedules. */
     bool (*find_zone)(void *ctx, slice name, struct schedule_zone *);
     void *zone_ctx;
-    /* The source positions that stream_sources_write saved, or empty. The stream borrows the bytes until
-     * the first stream_track_sources. */
-    slice sources;
 };
 
 /* Creates a stream that has no store yet. Returns NULL on allocation failure. */
@@ -285,28 +281,6 @@ bool stream_set_log(struct stream *, struct stream_log, int64_t now);
  * it does without a log. */
 void stream_log_may_end(struct stream *, bool may);
 
-/* Initializes the buffer with the source positions, for stream_options.sources at the next start. If it is
- * empty, no file is needed. The caller frees the buffer. */
-void stream_sources_write(const struct stream *, struct byte_buf *);
-/* Initializes the buffer with the schedule table, for the next start. The caller frees the buffer. Returns
- * false if there is no table, or if it may not be saved now. */
-bool stream_schedules_write(const struct stream *, struct byte_buf *);
-/* Loads what stream_schedules_write saved. Call it between stream_new and stream_open. */
-void stream_schedules_read(struct stream *, slice bytes);
-#define STREAM_IDS_MAX 2000000
-/* Appends the ids of the duplicate window, including those of removed messages. Appends nothing if there
- * are none, or more than STREAM_IDS_MAX. */
-void stream_ids_write(const struct stream *, struct byte_buf *);
-/* Returns the table of those ids, for a caller that writes it in steps (msg_ids.h). */
-const struct msg_ids *stream_ids(const struct stream *);
-/* Loads what stream_ids_write saved, and ignores damaged bytes. Call it between stream_new and
- * stream_open. */
-void stream_ids_read(struct stream *, slice bytes);
-/* Returns the number of ids in the window. Sets *newest to the sequence of the last one, or to 0. */
-size_t stream_ids_count(const struct stream *, uint64_t *newest);
-/* Replaces stream_options.sources. The stream borrows the bytes until the next stream_track_sources. */
-void stream_set_saved_sources(struct stream *, slice sources);
-
 /* Stops the stream after all consumers have left. Waiting requests get no reply, and open batches are
  * discarded. Returns the store, or NULL if there was none. The caller must close or destroy the store
  * before stream_free, because its hooks point to the stream. No other call may follow. */
@@ -344,13 +318,20 @@ enum stream_entry_kind {
     STREAM_SKIP,   /* skips `count` sequences from `seq` on */
     STREAM_REMOVE, /* removes the message `seq` */
     STREAM_PURGE,  /* purges by filter (`subject`, may be empty), below `seq`, keeping `count` */
+    STREAM_FACT,   /* records the fact in `data` (history.h) */
+};
+/* What a source knows of its origin's timestamps at its position. Both are 0 if it knows nothing. */
+struct origin_times {
+    int64_t ts;     /* of the message there, or STORE_TIME_NONE */
+    int64_t latest; /* no message up to there is newer */
 };
 /* What the leader decided about a message when it proposed it, so that no replica decides it again from its
  * own configuration, consumers or last message id. Entries of Go leaders carry no decision. */
 struct stream_decision {
     bool made;
-    bool no_interest; /* the message only uses up a sequence */
-    slice subject;    /* after the stream's transform */
+    bool no_interest;           /* the message only uses up a sequence */
+    slice subject;              /* after the stream's transform */
+    struct origin_times origin; /* of a source's copy, also without `made` */
 };
 /* One change of a stream. */
 struct stream_entry {
@@ -494,7 +475,7 @@ void stream_state_write(struct stream *, struct codec_json_writer *, const struc
 /* Starts tracking how far these sources have been read, in place of the previous set. The names are those
  * of store/source_table.h. Returns STORE_OK, STORE_NO_MEMORY, or STORE_TOO_MANY for more than 65536 names. */
 enum store_rc stream_track_sources(struct stream *, const slice *names, size_t count);
-/* Takes a step in finding those positions, by reading the stream backward. Returns STORE_OK when all are
+/* Takes a step in finding the unrecorded ones, by reading the stream backward. Returns STORE_OK when all are
  * known. Call it again after STORE_MORE, and in a later turn after STORE_AGAIN. */
 enum store_rc stream_track_step(struct stream *);
 /* Returns how often the stream has lost its last messages to a failed write or a truncation. After each
@@ -502,9 +483,6 @@ enum store_rc stream_track_step(struct stream *);
 uint64_t stream_losses(const struct stream *);
 /* Returns true if the store's durable watermark has reached `mark` and no rollback is pending. */
 bool stream_is_durable(const struct stream *, uint64_t mark);
-/* Gets the last sequence that was stored from a source, and the identity of its origin. `identity` is
- * valid until the stream changes. Returns false if the name is not tracked. */
-bool stream_source_position(const struct stream *, slice name, uint64_t *seq, slice *identity);
 /* Calls `fn` with the position of each tracked source. */
 void stream_each_source(const struct stream *, void *ctx,
                         void (*fn)(void *ctx, slice name, uint64_t seq, slice identity));

@@ -9,6 +9,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/stream/headers.h"
+#include "jetstream/stream/history.h"
 #include "jetstream/stream/inflight.h"
 #include "jetstream/stream/consumer_registry.h"
 #include "jetstream/stream/msg_ids.h"
@@ -16,6 +17,7 @@
 #include "base/hash.h"
 #include "base/long_work.h"
 #include "interest/transform.h"
+#include "store/files.h"
 #include "store/schedule_table.h"
 #include "store/source_table.h"
 #include "jetstream/stream/reply_queue.h"
@@ -67,13 +69,22 @@ struct stream_tiering {
     struct tier_service *service; /* NULL: the stream can have no tier */
     struct env_loop *loop;
     const char *dir;
-    uint64_t ids_saved;
     bool had_limits; /* the tier enforced the limits in the last turn */
+};
+
+struct history_state {
+    struct store *store; /* the file store that has the notes, or NULL */
+    uint64_t through;    /* the notes that the start has read cover the messages up to here */
+    uint64_t closed_at;  /* the last sequence at their last clean stop */
+    uint64_t file_after; /* the newest file has the IDs of the messages after this one */
+    uint64_t settled;    /* the sequence of the last facts_settle */
+    size_t pruned_to;    /* the number of facts after the last pruning */
+    struct byte_buf note;
 };
 
 struct stream {
     struct stream_config config;
-    struct stream_options options; /* its `config` and slices are stale, except `sources` */
+    struct stream_options options; /* its `config` and slices are stale */
     struct codec_out domain;
     struct codec_out account;
     struct codec_out account_hash;
@@ -91,7 +102,7 @@ struct stream {
 
     /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;
-    uint64_t ids_through;             /* during recovery: ids.db covered the messages up to here */
+    uint64_t ids_through;             /* during recovery: `ids` covers the messages up to here */
     struct codec_out last_id;         /* of the last message that was accepted */
     bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
     struct codec_out proposed_id;     /* of the last message in `inflight` */
@@ -102,14 +113,12 @@ struct stream {
     bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
     bool schedules_scan;              /* the table is being rebuilt */
     int64_t schedule_at;              /* of the wall clock, like expire_at and forget_at */
-    struct {
-        uint64_t copied, removed; /* the highest sequences that came from a source, and that were removed */
-        uint64_t saved;           /* sources.db covers the messages through this sequence */
-        int64_t saved_at;
-        int64_t last_ts; /* from a snapshot, until the next copy; otherwise 0 */
-    } positions;
-    struct source_table *sources;
-    struct byte_buf source_names; /* a u32 length before each */
+    struct facts facts;
+    struct history_state history;
+    int64_t snapshot_last_ts;      /* for stream_last_time, until the next copy; otherwise 0 */
+    struct source_table *search;   /* for positions that have no fact; NULL: none is running */
+    struct byte_buf saved_sources; /* sources.db, until the first search has ended */
+    struct byte_buf source_names;  /* a u32 length before each */
 
     struct consumer_registry consumer_registry;
     struct reply_queue waiting;
@@ -151,6 +160,7 @@ struct stream {
     /* Scratch buffers for rewritten and republished messages. */
     struct codec_out copy_subject;
     struct codec_out copy_hdr;
+    struct codec_out source_name;
     struct codec_out firing; /* the schedule that is firing; `fired` holds its message's data */
     struct codec_out fired;
     /* The schedule that was last found unreadable. The sequence is 0 if there is none. */
@@ -201,7 +211,10 @@ struct incoming {
     slice total;           /* a counter's new value */
     uint64_t duplicate_of; /* with VERDICT_DUPLICATE: the sequence of the original */
     struct js_failure *why;
-    bool checked; /* validation has passed */
+    uint64_t seq;        /* set by history_begin, unless the message cannot change the history */
+    uint64_t notes_from; /* where its notes begin; 0: it has none */
+    bool replayed;       /* the store has or had the message as `seq` */
+    bool checked;        /* validation has passed */
     bool no_interest;
     enum header unmet;  /* with error 10071: the header whose expectation failed */
     bool reveals_state; /* the error reveals the stream's state, so it waits for durability */
@@ -355,6 +368,13 @@ static inline bool is_replicated(const struct stream *s)
     return s->options.log.propose != NULL;
 }
 
+static inline uint64_t stream_last(const struct stream *s)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    return st.last;
+}
+
 /* Keeps the messages of an atomic batch invisible until the last of them is durable. */
 void hide_until_durable(struct stream *, uint64_t first, uint64_t last);
 
@@ -471,15 +491,70 @@ enum store_rc schedules_recover(struct stream *, int64_t now);
 bool schedules_fire(struct stream *, size_t budget, int64_t now);
 /* Sets `schedule_at` from the table. */
 void schedules_plan(struct stream *, int64_t now);
+/* Returns the subject of the schedule that the message removes, or an empty slice. */
+slice schedule_ended_by(const struct incoming *);
+/* Records what the message does to a schedule, for history_begin. */
+bool schedules_note(struct incoming *);
+/* Applies a FACT_SCHEDULE to the table. Unless it is `exact`, the table may know of a later firing. */
+void schedules_follow(struct stream *, const struct fact *, bool exact);
+bool schedule_fact_is_obsolete(void *stream, const struct fact *);
+/* Read and write sched.db. The second returns false if the table may not be saved now. */
+void schedules_read(struct stream *, slice bytes);
+bool schedules_write(const struct stream *, struct byte_buf *);
+
+/* ---- history.c. Here and in the next two sections, false means an allocation failure. ---- */
+
+/* Records the history of a validated message, just before it is stored. Call history_abort if either fails.
+ */
+bool history_begin(struct incoming *);
+void history_abort(const struct incoming *);
+/* Sets a fact of the message in history_begin. */
+bool history_note(struct incoming *, enum fact_kind, slice name, slice value);
+/* Sets a fact on this replica. */
+bool history_set(struct stream *, const struct fact *);
+/* Drops the history of the messages after `last`, which the store has lost. */
+void history_undo(struct stream *, uint64_t last);
+/* Call it in each turn, before the commit. */
+void history_turn(struct stream *);
+struct batch_range {
+    uint64_t first, last;
+    int64_t ts;
+};
+/* Returns the last atomic batch that a stream without replicas has begun to store, or zeros. */
+struct batch_range history_last_batch(const struct stream *);
+
+/* ---- history_log.c ---- */
+
+bool history_log_is_used(const struct stream *);
+/* Loads the notes of a store that ends at `last`. Logs and ignores unusable ones. */
+enum store_rc history_log_read(struct stream *, uint64_t last, int64_t now);
+/* Replaces a stale log. Call it before the store uses another sequence. */
+bool history_log_prepare(struct stream *);
+/* Begins the message's notes, unless that is done. */
+bool history_log_message(struct incoming *);
+bool history_log_id(struct incoming *, slice id);
+bool history_log_fact(struct stream *, const struct fact *);
+void history_log_retract(const struct incoming *);
+/* Makes the next commit write the notes even without a message. */
+void history_log_flush(struct stream *);
+/* Reports a change of the history that no note describes, so that a checkpoint follows. */
+void history_log_invalidate(struct stream *);
+/* Writes a checkpoint if one is due. */
+void history_log_turn(struct stream *);
+void history_log_close(struct stream *);
 
 /* ---- positions.c ---- */
 
-/* Discards the source positions and starts finding them in the messages again. */
+/* Keeps sources.db for the first search in a store that ends at `last`. */
+bool positions_open(struct stream *, slice file, uint64_t last);
+/* Starts the search for the positions that have no fact. */
 enum store_rc positions_begin(struct stream *);
-/* Takes the Nats-Stream-Source of a new message. The stream must have a table of sources. */
-void positions_copied(struct stream *, slice header, uint64_t seq);
-/* Notes that a message is gone, or any number of them if `seq` is 0. */
-void positions_removed(struct stream *, uint64_t seq);
+/* Records the position that a copy shows, for history_begin. */
+bool positions_note(struct incoming *);
+/* Returns true if the stream knows a later position than this FACT_POSITION, as during a replay. */
+bool position_is_outdated(const struct stream *, const struct fact *);
+/* Appends sources.db: as of the last durable message, or with `backup_facts` as of the last one. */
+void positions_write(const struct stream *, slice backup_facts, struct byte_buf *);
 
 /* ---- recover.c ---- */
 

@@ -106,18 +106,6 @@ struct tier *stream_tier(const struct stream *s)
 
 /* ---- turns ---- */
 
-void stream_tier_ids_saved(struct stream *s, uint64_t through)
-{
-    s->tiering.ids_saved = through;
-}
-
-/* A start reads the ids that ids.db lacks from the disk's messages. A replica gets them from its log. */
-static uint64_t evictable(const struct stream *s)
-{
-    uint64_t saved = s->tiering.ids_saved > s->ids_through ? s->tiering.ids_saved : s->ids_through;
-    return is_replicated(s) || msg_ids_newest(&s->ids) <= saved ? UINT64_MAX : saved;
-}
-
 int64_t tiering_turn(struct stream *s, int64_t now)
 {
     if (!s->ready)
@@ -129,8 +117,7 @@ int64_t tiering_turn(struct stream *s, int64_t now)
                                    .busy = s->purges != NULL || s->policy.change.running || s->rewound,
                                    .outdated = s->policy.uninformed,
                                    .may_expire = s->leads && s->config.max_age > 0 && stream_may_expire(s),
-                                   .visible = stream_visible(s),
-                                   .evictable = evictable(s)};
+                                   .visible = stream_visible(s)};
     int64_t due = tier_turn(s->tier, &view);
     bool local = tier_limits_are_local(s->tier);
     if (local && s->tiering.had_limits)

@@ -20,9 +20,6 @@ enum store_rc stream_tier_open(struct stream *, struct tier_service *, struct ne
                                struct store **store);
 /* Returns the stream's tier, or NULL. The stream may be NULL. */
 struct tier *stream_tier(const struct stream *);
-/* Reports that ids.db has the message ids up to this sequence, so that a start need not read those messages.
- */
-void stream_tier_ids_saved(struct stream *, uint64_t through);
 /* Returns NULL, or the tier's present trouble as the end of a sentence about the stream. */
 const char *stream_tier_trouble(const struct stream *);
 

@@ -12,12 +12,6 @@
 
 enum { IS_PENDING = 1, IS_REDELIVERED = 2 };
 
-static uint64_t chained_sum(uint64_t before, slice record)
-{
-    const struct hash_key key = {{before, 0, 0, 0}};
-    return hash64(&key, slice_ptr(record), record.len);
-}
-
 /* ---- writing ---- */
 
 static void put_record(struct state_log *log, slice head, slice body, struct byte_buf *out)
@@ -29,7 +23,7 @@ static void put_record(struct state_log *log, slice head, slice body, struct byt
     buf_slice(out, body);
     if (out->failed)
         return;
-    log->sum = chained_sum(log->sum, slice_from(buf_view(out), start));
+    log->sum = hash_chained(log->sum, slice_from(buf_view(out), start));
     buf_u64(out, log->sum);
     log->size += out->len - start;
 }
@@ -143,7 +137,7 @@ static bool next_record(struct state_log *log, slice file, slice *body)
     struct byte_reader r = byte_reader_of(rest);
     *body = take_bytes(&r, take_u32(&r));
     uint64_t sum = take_u64(&r);
-    if (r.bad || body->len == 0 || sum != chained_sum(log->sum, slice_make(rest.ptr, 4 + body->len)))
+    if (r.bad || body->len == 0 || sum != hash_chained(log->sum, slice_make(rest.ptr, 4 + body->len)))
         return false;
     log->sum = sum;
     log->size += 4 + body->len + STORE_SUM_SIZE;
@@ -299,7 +293,7 @@ enum store_rc state_log_load(struct disk *d, const char *dir, const struct crypt
     if (rc == STORE_OK && has[DAT])
         rc = choose(key, buf_view(&bytes[DAT]), buf_view(&bytes[LOG]), s, found);
     found->version = found->log.size > 0    ? found->log.sum
-                     : has[DAT] || has[LOG] ? chained_sum(has[DAT], buf_view(&bytes[DAT]))
+                     : has[DAT] || has[LOG] ? hash_chained(has[DAT], buf_view(&bytes[DAT]))
                                             : STATE_VERSION_NONE;
     if (rc == STORE_OK)
         rc = read_next(key, buf_view(&bytes[NEXT]), s, found);

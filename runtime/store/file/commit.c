@@ -4,6 +4,7 @@
 
 #include "base/container_of.h"
 #include "store/file/doubt.h"
+#include "store/file/notes_private.h"
 #include "store/file/unreadable.h"
 #include "store/room.h"
 #include "store/sync_mode.h"
@@ -104,6 +105,7 @@ static void release_job(struct file_store *fs)
 {
     struct commit *c = &fs->commit;
     release_bytes(c);
+    storage_edits_free(&c->job.ahead);
     storage_edits_free(&c->job.edits);
     free_names(c->unlinks, c->unlink_count);
     *c = (struct commit){0};
@@ -163,6 +165,7 @@ void fs_start_again(struct file_store *fs, enum store_rc rc)
 {
     fs_log(fs, 3, "Write failed: %s", store_rc_text(rc));
     fs_note_failure(fs, rc, 0);
+    notes_committed(fs, false);
     tell(fs, rc);
     fs->failed = rc;
     fs->loaded = false;
@@ -221,6 +224,8 @@ static bool take_result(struct file_store *fs, int rc)
         fs_start_again(fs, files_rc(rc));
         return false;
     }
+    if (mark > 0)
+        notes_committed(fs, true);
     if (grew && fs->refused == 0)
         fs->failure = STORE_OK;
     if (wrote) /* else its file took no part in the sync */
@@ -531,7 +536,7 @@ static bool submit_one(struct file_store *fs)
         return false;
     if (fs->erases != NULL && fs_erase_is_due(fs))
         return continue_erase(fs);
-    if (b == NULL && unlinks_due(fs) == 0) {
+    if (b == NULL && unlinks_due(fs) == 0 && !notes_are_due(fs)) {
         fs->commit_wanted = fs->erases != NULL;
         if (fs->durable != fs->written)
             advance_watermark(fs, fs->written, fs->last);
@@ -561,6 +566,9 @@ static bool submit_one(struct file_store *fs)
     enum store_rc rc =
         fill_write(c, b, b->handed, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
+    if (rc == STORE_OK)
+        rc = notes_take(fs, &c->job.ahead);
+    c->job.direct &= c->job.ahead.count == 0;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
     if (rc != STORE_OK) {
@@ -594,7 +602,10 @@ static void extend_job(struct file_store *fs)
         !storage_is_queued(&c->job))
         return;
     struct commit longer = {0};
-    if (!fill_write(&longer, b, c->write.at, b->raw) || !storage_extend(&c->job, &c->write, &longer.write)) {
+    struct storage_edits notes = {0};
+    if (!fill_write(&longer, b, c->write.at, b->raw) || notes_take(fs, &notes) != STORE_OK ||
+        !storage_extend(&c->job, &c->write, &longer.write, &notes)) {
+        notes_put_back(fs, &notes);
         release_bytes(&longer);
         return;
     }

@@ -2,6 +2,7 @@
 #include "store/file/block_job.h"
 #include "store/file/summaries.h"
 
+#include "store/file/notes_private.h"
 #include "store/meta_file.h"
 
 #include <errno.h>
@@ -129,6 +130,7 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
 void fs_free_state(struct file_store *fs)
 {
     fs_abandon_meta(fs);
+    notes_free(fs);
     work_end_all(&fs->works);
     fetch_forget_all(fs);
     block_jobs_end(fs);
@@ -443,6 +445,7 @@ static enum store_rc fs_close(struct store *s, int64_t now)
     (void)now;
     /* Also out of the journal: the next to open this folder knows nothing of what it holds. */
     enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_settle(fs);
+    notes_sync_later(fs);
     if (rc == STORE_OK)
         rc = fs_write_index(fs);
     if (rc == STORE_OK)

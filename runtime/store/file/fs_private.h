@@ -396,6 +396,7 @@ struct file_store {
     struct erase *erases; /* that are not complete, oldest first */
     struct commit commit;
     struct upkeep upkeep;
+    struct notes *notes; /* notes.c; NULL: there are none */
     /* Why store_keeps_up has refused. */
     enum { AWAITS_NOTHING, AWAITS_WATERMARK, AWAITS_KEY } writer;
     bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */

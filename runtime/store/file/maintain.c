@@ -1,6 +1,7 @@
 /* Background work, a bounded piece a call. */
 #include "store/file/block_job.h"
 #include "store/file/summaries.h"
+#include "store/file/notes_private.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */
@@ -209,6 +210,7 @@ static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
     }
     fs->sync_due = now + interval;
     fs->upkeep.sync_wanted = true;
+    notes_sync_later(fs);
     return fs_commit(&fs->base);
 }
 

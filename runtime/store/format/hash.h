@@ -28,4 +28,11 @@ void hash_hex(const struct hash_key *, slice bytes, char hex[16]);
 /* The 8 characters that stand for a name in directory names and raft node ids (section 2). */
 void hash_name8(slice name, char out[8]);
 
+/* Returns the checksum of a log's record, which also covers the checksum of the record before it. */
+static inline uint64_t hash_chained(uint64_t before, slice record)
+{
+    const struct hash_key key = {{before, 0, 0, 0}};
+    return hash64(&key, slice_ptr(record), record.len);
+}
+
 #endif

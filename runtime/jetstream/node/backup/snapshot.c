@@ -384,7 +384,7 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
 static bool add_sources(struct js_snapshot *s, const struct hosted_stream *h)
 {
     struct byte_buf sources = {0};
-    stream_sources_write(h->engine, &sources);
+    stream_backup_history(h->engine, &sources);
     bool ok = !sources.failed;
     backup_add_sources(s->backup, buf_view(&sources), stream_last_time(h->engine));
     buf_free(&sources);

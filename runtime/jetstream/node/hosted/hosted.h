@@ -7,9 +7,8 @@
  *   early_pulls.c        pulls ahead of their interest    open_job.c     jobs that open files (shard.h)
  *   hosted_dead_letter.c  dead letters and redrives       ingest.c       incoming publishes
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
- *   hosted_ids.c         ids.db                           confirm.c      replies after an fsync
- *   hosted_schedules.c   sched.db                         events.c       events for the API loop
- *   hosted_mqtt.c        the queues of MQTT sessions
+ *   hosted_checkpoint.c  ids.db, sched.db, sources.db     confirm.c      replies after an fsync
+ *   hosted_mqtt.c        the queues of MQTT sessions      events.c       events for the API loop
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_HOSTED_H
@@ -154,8 +153,7 @@ void js_event_consumer_inactive(void *hosted_consumer);
  *
  * An origin is a stream that this one copies from. The engine runs only on the stream's leader, and the first
  * turn after the stream is ready starts it. It has "settled" when each origin has a consumer for it or has
- * failed to create one; before that, an origin with interest retention may drop messages. The positions in
- * the origins are kept in sources.db, and the identity of a mirror's origin in origin.db. A mirror with
+ * failed to create one; before that, an origin with interest retention may drop messages. A mirror with
  * mirror_direct also serves its origin's direct gets, while it is complete and current.
  *
  * All functions accept a stream that has no mirror or sources. */
@@ -175,12 +173,9 @@ bool hosted_source_is_settled(struct hosted_stream *);
 void hosted_source_write(struct hosted_stream *, struct codec_out *mirror, struct codec_out *sources);
 /* Makes a follower track the positions of its current sources. Returns false on allocation failure. */
 bool hosted_source_track(struct hosted_stream *);
-/* Writes sources.db, at once or if the stream says that it is due. That file is the only record of a position
- * whose message was removed. A failure is logged. */
-void hosted_source_save(struct hosted_stream *, bool at_once);
 /* Asks the origins to delete this stream's consumers. Call it before closing a stream that is deleted. */
 void hosted_source_leave(struct hosted_stream *);
-/* Saves the positions and stops the engine. A later hosted_source_turn starts a new one. */
+/* Stops the engine. A later hosted_source_turn starts a new one. */
 void hosted_source_close(struct hosted_stream *);
 
 /* ==== hosted_dead_letter.c: sends what a consumer emits for its dead letters and redrives, and receives the
@@ -200,43 +195,20 @@ bool hosted_redrive_listen(struct hosted_stream *, bool leads, uint32_t tag);
 /* Takes a message of that subscription. The result is that of stream_redrive. */
 bool hosted_redrive_take(struct hosted_stream *, const struct stream_message *, int64_t now);
 
-/* ==== hosted_ids.c: saves the message IDs of a file stream's duplicate window in ids.db.
+/* ==== hosted_checkpoint.c: reads and writes ids.db, sched.db and sources.db (stream/history.h).
  *
- * With that file, the stream detects a duplicate after a restart even if the original message was removed.
- * A memory stream has no such file. A failed write is logged.
- *
- * The stream must have an engine. */
+ * The stream's history does not depend on these files. A memory stream writes none, and reads those of the
+ * backup that it is restored from. Failures are logged. */
 
-#define HOSTED_IDS_STEP 8192
-
-/* Gives the saved IDs to the engine, before that gets its store. An unreadable file counts as empty. */
-void hosted_ids_load(struct hosted_stream *);
-/* Call it at the end of each turn. It saves the IDs at most every ten seconds, or at once after the store has
- * lost messages. A replica saves only a window that is too large for its Raft snapshot. The
- * periodic save of more than HOSTED_IDS_STEP IDs takes several turns. */
-void hosted_ids_turn(struct hosted_stream *, int64_t now);
-/* Before the stream closes: replaces the file if the IDs have changed, or if a start would read many
- * messages. */
-void hosted_ids_save(struct hosted_stream *);
-/* Abandons a save in steps, if there is one. Call it before the engine is freed. */
-void hosted_ids_cancel(struct hosted_stream *);
-
-/* ==== hosted_schedules.c: saves the next firing time of a file stream's schedules in the Go server's
- * sched.db.
- *
- * After a restart, the messages alone do not always determine those times. Memory streams and streams without
- * allow_msg_schedules have no such file. A failed write is logged.
- *
- * The stream must have an engine, but for hosted_schedules_write. */
-
-/* Gives the saved times to the engine, before that gets its store. An unreadable file counts as empty. */
-void hosted_schedules_load(struct hosted_stream *);
-/* Call it at the end of each turn. It saves the times at most every two minutes. */
-void hosted_schedules_turn(struct hosted_stream *, int64_t now);
-/* Initializes the buffer with the file's content, or empty if there is nothing to save yet. The stream must
- * still have its store. Pass the buffer to hosted_schedules_write. */
-void hosted_schedules_encode(struct hosted_stream *, struct byte_buf *);
-/* Replaces the file unless the buffer is empty, and frees the buffer. The store may be closed by then. */
-void hosted_schedules_write(struct hosted_stream *, struct byte_buf *);
+/* Reads a file in the stream's directory. A missing or unreadable one counts as empty. Returns only the
+ * errors that may pass, such as a lack of memory. */
+enum store_rc hosted_file_read(const struct hosted_stream *, const char *name, uint64_t max,
+                               struct byte_buf *);
+/* Gives the engine its history, before stream_open. Closes the store after an error. */
+enum store_rc hosted_checkpoint_load(struct hosted_stream *, struct store *);
+/* Writes the Go server's two files at most every two minutes. Call it at the end of each turn. */
+void hosted_checkpoint_turn(struct hosted_stream *, int64_t now);
+/* Writes all files, before an open stream closes. */
+void hosted_checkpoint_close(struct hosted_stream *);
 
 #endif

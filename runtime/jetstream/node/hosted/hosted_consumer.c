@@ -3,6 +3,7 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
 #include "store/format/bytes.h"
 
@@ -297,6 +298,8 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     codec_json_object(&w);
     (as_created ? consumer_create_info_write : consumer_info_write)(
         &w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now_of(c));
+    if (consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct)
+        stream_ancestors_write(c->stream->engine, &w);
     codec_json_object_end(&w);
     free(cluster.ptr);
     return ok && codec_out_ok(info);

@@ -1,14 +1,11 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
-#include "jetstream/stream/history.h"
-#include "store/source_table.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)1 << 30)
-#define TAG_DIRECT    UINT32_MAX /* above those of sourcing */
-#define POSITIONS_MAX (UINT64_C(64) << 20)
-#define ORIGIN        "origin.db"
+#define TAG_DIRECT    UINT32_MAX  /* above those of sourcing */
+#define ORIGIN        "origin.db" /* written by releases up to 0.3.0 */
 #define IDENTITY_MAX  64
 #define ASKED_MAX     NS_PER_SECOND       /* ns */
 #define YOUNG         (5 * NS_PER_SECOND) /* ns: a stream of that age was just created, not restarted */
@@ -21,10 +18,8 @@ struct hosted_source {
     struct sub **subs; /* of the engine */
     size_t sub_count, sub_cap;
     struct sub *direct[2]; /* of the origin's direct gets */
-    size_t origin_len; /* of the name in them, which queued gets need after an update has ended the mirror */
-    uint8_t identity[IDENTITY_MAX]; /* of a mirror's origin, as it is written down */
-    size_t identity_len;
-    int64_t configured;    /* monotonic: when its origins last changed */
+    size_t origin_len;  /* of the name in them, which queued gets need after an update has ended the mirror */
+    int64_t configured; /* monotonic: when its origins last changed */
     struct net_timer poll; /* for hosted_source_is_settled */
 };
 
@@ -153,60 +148,13 @@ void hosted_source_resume(struct hosted_stream *h)
         internal_sub_resume(&h->source->box);
 }
 
-/* ---- positions ---- */
-
-void hosted_source_save(struct hosted_stream *h, bool at_once)
-{
-    JS_ASSERT_OWNER(h->shard);
-    struct byte_buf sources = {0};
-    if (h->source != NULL && h->dir != NULL &&
-        stream_positions_to_save(h->engine, at_once, js_shard_now(h->shard), &sources))
-        hosted_file_write(h, SOURCE_TABLE_FILE, buf_view(&sources));
-    buf_free(&sources);
-}
-
-/* Reads the positions that the last run has saved, or that the backup of a memory stream has brought. */
-static void read_positions(const struct hosted_stream *h, struct byte_buf *out)
-{
-    hosted_file_read(h, h->dir != NULL ? h->dir : h->restored, SOURCE_TABLE_FILE, POSITIONS_MAX, out);
-}
+/* ---- lifecycle ---- */
 
 bool hosted_source_track(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct byte_buf positions = {0};
-    if (stream_config(h->engine)->sources.count > 0)
-        read_positions(h, &positions);
-    stream_set_saved_sources(h->engine, buf_view(&positions));
-    bool ok = sourcing_track(h->engine);
-    stream_set_saved_sources(h->engine, SLICE_EMPTY);
-    buf_free(&positions);
-    return ok;
+    return sourcing_track(h->engine);
 }
-
-/* ---- which one of the streams of its name a mirror follows ---- */
-
-static void read_identity(struct hosted_source *s)
-{
-    struct byte_buf file = {0};
-    hosted_file_read(s->stream, s->stream->dir, ORIGIN, IDENTITY_MAX, &file);
-    memcpy(s->identity, slice_ptr(buf_view(&file)), file.len);
-    s->identity_len = file.len;
-    buf_free(&file);
-}
-
-static void keep_identity(struct hosted_source *s)
-{
-    slice now = sourcing_mirrored(s->engine);
-    if (now.len == 0 || now.len > IDENTITY_MAX || slice_eq(now, slice_make(s->identity, s->identity_len)) ||
-        s->stream->dir == NULL)
-        return;
-    memcpy(s->identity, now.ptr, now.len);
-    s->identity_len = now.len;
-    hosted_file_write(s->stream, ORIGIN, now);
-}
-
-/* ---- lifecycle ---- */
 
 static struct hosted_source *make(struct hosted_stream *h, int64_t now)
 {
@@ -216,12 +164,14 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     s->stream = h;
     s->origin_len = stream_config(h->engine)->mirror.name.len;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
-    read_identity(s);
+    struct byte_buf identity = {0};
+    bool ok = !stream_config(h->engine)->has_mirror ||
+              hosted_file_read(h, ORIGIN, IDENTITY_MAX, &identity) == STORE_OK;
     const struct sourcing_options o = {
         .stream = h->engine,
         .account = h->account->name,
         .domain = h->shard->node->options.domain,
-        .mirrored = slice_make(s->identity, s->identity_len),
+        .mirrored = buf_view(&identity),
         .at_once = h->just_created || stream_wall(h->engine, now) - stream_created(h->engine) < YOUNG,
         .sink = {.ctx = s,
                  .send = send_message,
@@ -230,13 +180,9 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                  .wake_at = wake_at,
                  .random = random_bytes,
                  .log = log_line}};
-    struct byte_buf positions = {0};
-    read_positions(h, &positions);
-    stream_set_saved_sources(h->engine, buf_view(&positions));
     s->configured = h->shard->loop->now;
-    s->engine = sourcing_new(&o, now);
-    stream_set_saved_sources(h->engine, SLICE_EMPTY);
-    buf_free(&positions);
+    s->engine = ok ? sourcing_new(&o, now) : NULL;
+    buf_free(&identity);
     return s;
 }
 
@@ -276,7 +222,6 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
         return;
     }
     sourcing_run(s->engine, now);
-    keep_identity(s);
     if (!c->mirror_direct || !c->has_mirror || !sourcing_caught_up(s->engine))
         js_unsubscribe(&s->box, h->account, s->direct, 2);
     else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
@@ -320,8 +265,6 @@ void hosted_source_close(struct hosted_stream *h)
     struct hosted_source *s = h->source;
     if (s == NULL)
         return;
-    if (s->engine != NULL)
-        hosted_source_save(h, true);
     h->source = NULL;
     js_unsubscribe(&s->box, h->account, s->direct, 2);
     sourcing_free(s->engine);

@@ -105,12 +105,10 @@ void hosted_stream_run(struct hosted_stream *h)
         replica_turn(h, now);
     else
         stream_turn(h->engine, now);
-    hosted_source_save(h, false);
     js_confirm_turn(h);
     storage_unplug(h->shard->host.port);
     hosted_queues_turn(h, now);
-    hosted_ids_turn(h, now);
-    hosted_schedules_turn(h, now);
+    hosted_checkpoint_turn(h, now);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     js_goals_reply(h);
@@ -137,7 +135,7 @@ void hosted_stream_wake(struct hosted_stream *h)
     h->turn_queued = true;
     /* The end of a turn repeats its tasks several times, so long work goes to the end of the inbox instead.
      */
-    if (h->ids_save != NULL || (h->engine != NULL && stream_has_long_work(h->engine)))
+    if (h->engine != NULL && stream_has_long_work(h->engine))
         net_post(h->shard->loop, &h->turn);
     else
         net_soon(h->shard->loop, &h->turn);
@@ -395,28 +393,6 @@ void hosted_stream_follow_clock(struct hosted_stream *h)
     hosted_stream_wake(h);
 }
 
-/* ---- small files ---- */
-
-void hosted_file_read(const struct hosted_stream *h, const char *dir, const char *name, uint64_t max,
-                      struct byte_buf *out)
-{
-    char path[DISK_PATH_MAX];
-    if (dir != NULL && files_path(path, dir, name) &&
-        files_read(h->shard->host.disk, path, max, out) != STORE_OK)
-        out->len = 0;
-}
-
-void hosted_file_write(const struct hosted_stream *h, const char *name, slice content)
-{
-    char path[DISK_PATH_MAX];
-    int rc = h->dir != NULL && files_path(path, h->dir, name)
-                 ? storage_put_later(h->shard->host.port, path, content)
-                 : 0;
-    if (files_rc(rc) != STORE_OK)
-        log_wrn(h->shard->node->options.log, "JetStream could not write \"%s\": %s", path,
-                store_rc_text(files_rc(rc)));
-}
-
 /* ---- lifecycle ---- */
 
 static void describe_requester(const struct origin_client *who, struct client_info *out)
@@ -591,8 +567,6 @@ static bool is_listed(const struct hosted_stream *h)
 static void forget_last_engine(struct hosted_stream *h)
 {
     atomic_store(&h->leaderless, 0);
-    h->ids_due = h->schedules_due = 0;
-    h->ids_losses = 0;
     free(h->dir);
     h->dir = NULL;
 }
@@ -630,10 +604,10 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
         c->storage == STORE_FILE ? open_files(h, c, created, &store) : open_memory(h, c, &store);
     if (rc == STORE_OK)
         rc = stream_tier_open(h->engine, h->shard->node->options.tier, h->shard->loop, h->dir, &store);
+    if (rc == STORE_OK)
+        rc = hosted_checkpoint_load(h, store);
     if (rc != STORE_OK)
         return js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
-    hosted_ids_load(h);
-    hosted_schedules_load(h);
     stream_open(h->engine, store, js_shard_now(h->shard));
     set_state(h, HOSTED_STREAM_OPEN);
     js_quota_count(h, true);
@@ -700,7 +674,6 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
 {
     JS_ASSERT_OWNER(h->shard);
     enum store_rc rc = STORE_OK;
-    struct byte_buf schedules = {0};
     if (h->engine == NULL) {
         replica_close(h, false); /* The engine could not be allocated. */
         return rc;
@@ -712,9 +685,6 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     if (destroy)
         hosted_source_leave(h);
     hosted_source_close(h);
-    hosted_ids_cancel(h);
-    if (hosted_stream_is_open(h) && !destroy)
-        hosted_ids_save(h);
     js_unsubscribe(&h->box, h->account, h->subs, h->sub_count);
     js_unsubscribe(&h->box, h->account, h->direct, 2);
     (void)hosted_redrive_listen(h, false, TAG_REDRIVE); /* unsubscribing cannot fail */
@@ -729,14 +699,13 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     if (hosted_stream_is_open(h))
         js_quota_count(h, false);
     if (hosted_stream_is_open(h) && !destroy)
-        hosted_schedules_encode(h, &schedules);
+        hosted_checkpoint_close(h);
     set_state(h, HOSTED_STREAM_CLOSING);
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL)
         rc = destroy ? store_destroy_later(store) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
-    hosted_schedules_write(h, &schedules);
     hosted_queues_close(h);
     stream_free(h->engine);
     h->engine = NULL;

@@ -101,12 +101,9 @@ struct hosted_stream {
     struct msg_trace_part *traced; /* of the message that is being published; ingest.c */
     struct js_snapshot *snapshots; /* the backups that are being sent; snapshot.c */
 
-    /* When ids.db and sched.db are written next, and which state of the stream they hold. */
-    int64_t ids_due;
-    uint64_t ids_newest, ids_losses;
-    struct ids_save *ids_save; /* a write of ids.db in steps, or NULL */
-    int64_t schedules_due;
-    uint64_t schedules_of;
+    /* When the checkpoint files are written next, and which change of the store they hold. */
+    int64_t checkpoint_due;
+    uint64_t checkpoint_of;
 
     struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
 
@@ -225,12 +222,6 @@ void hosted_stream_maintain(struct hosted_stream *, int64_t now);
 void hosted_stream_wake(struct hosted_stream *);
 /* Runs the stream's turn now: commits writes, sends the replies that are due, and continues long work. */
 void hosted_stream_run(struct hosted_stream *);
-
-/* Reads a small file of the stream in `dir`, which may be NULL. An unreadable one leaves the buffer empty. */
-void hosted_file_read(const struct hosted_stream *, const char *dir, const char *name, uint64_t max,
-                      struct byte_buf *);
-/* Has a small file in the stream's directory replaced, if it has one. A failure is logged. */
-void hosted_file_write(const struct hosted_stream *, const char *name, slice content);
 
 /* Returns the options of the stream's file store, without `host`, `hooks` and `loop`. Writes the metadata
  * document to `meta`, which the caller frees. The options point into the arguments. */

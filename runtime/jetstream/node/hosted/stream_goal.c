@@ -56,7 +56,7 @@ static bool open_all(struct js_goal *g)
         return false;
     if (g->replica != NULL && !replica_open(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (g->restored != NULL && !hosted_source_track(h)) /* while the backup's files are there */
+    if (g->restored != NULL && !hosted_source_track(h)) /* for the first Raft snapshot */
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     return js_load_open_consumers(h, g->consumers, &g->failure);
 }

@@ -1,0 +1,107 @@
+#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/stream/history.h"
+#include "jetstream/stream/msg_ids.h"
+#include "store/source_table.h"
+#include "store/storage_edit.h"
+
+#define FILE_MAX       (UINT64_C(1) << 32)
+#define SAVE_INTERVAL  (120 * NS_PER_SECOND) /* and a second more for each BYTES_A_SECOND */
+#define BYTES_A_SECOND (1u << 20)
+
+static const char *const file_names[CHECKPOINT_FILES] = {[CHECKPOINT_IDS] = "ids.db",
+                                                         [CHECKPOINT_SCHEDULES] = "msgs/sched.db",
+                                                         [CHECKPOINT_SOURCES] = SOURCE_TABLE_FILE};
+
+static void warn(const struct hosted_stream *h, const char *verb, const char *path, enum store_rc rc)
+{
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+        log_wrn(h->shard->node->options.log, "JetStream could not %s \"%s\": %s", verb, path,
+                store_rc_text(rc));
+}
+
+enum store_rc hosted_file_read(const struct hosted_stream *h, const char *name, uint64_t max,
+                               struct byte_buf *out)
+{
+    char path[DISK_PATH_MAX];
+    const char *dir = h->dir != NULL ? h->dir : h->restored;
+    if (dir == NULL || !files_path(path, dir, name))
+        return STORE_OK;
+    enum store_rc rc = files_read(h->shard->host.disk, path, max, out);
+    warn(h, "read", path, rc);
+    out->len = rc == STORE_OK ? out->len : 0;
+    return store_error_is_transient(rc) ? rc : STORE_OK;
+}
+
+/* An ids.db that is ahead of the store must go, because other messages will get its sequences. */
+static void remove_ids(const struct hosted_stream *h)
+{
+    char path[DISK_PATH_MAX];
+    if (h->dir != NULL && files_path(path, h->dir, file_names[CHECKPOINT_IDS]))
+        warn(h, "remove", path, files_rc(disk_unlink(h->shard->host.disk, path)));
+}
+
+enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *store)
+{
+    struct byte_buf bytes[CHECKPOINT_FILES] = {0};
+    slice files[CHECKPOINT_FILES];
+    struct store_state st;
+    enum store_rc rc = STORE_OK;
+    for (size_t i = 0; rc == STORE_OK && i < CHECKPOINT_FILES; i++) {
+        rc = hosted_file_read(h, file_names[i], FILE_MAX, &bytes[i]);
+        files[i] = buf_view(&bytes[i]);
+    }
+    if (rc == STORE_OK)
+        rc = stream_history_open(h->engine, store, files, js_shard_now(h->shard));
+    store_state(store, &st);
+    if (rc == STORE_OK && msg_ids_file_through(files[CHECKPOINT_IDS]) > st.last)
+        remove_ids(h);
+    for (size_t i = 0; i < CHECKPOINT_FILES; i++)
+        buf_free(&bytes[i]);
+    if (rc != STORE_OK)
+        (void)store_close(store, js_shard_wall(h->shard));
+    h->checkpoint_due = js_shard_now(h->shard) + SAVE_INTERVAL;
+    h->checkpoint_of = 0;
+    return rc;
+}
+
+/* Returns false if the content is not known now. ids.db has a checksum, so it needs no fsync. */
+static bool save(struct hosted_stream *h, enum checkpoint_file file)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf bytes = {0};
+    if (!files_path(path, h->dir, file_names[file]) ||
+        !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
+        return false;
+    if (bytes.failed)
+        warn(h, "write", path, STORE_NO_MEMORY);
+    else if (bytes.len > 0 && file == CHECKPOINT_IDS)
+        warn(h, "write", path, files_replace(h->shard->host.disk, path, buf_view(&bytes)));
+    else if (bytes.len > 0)
+        warn(h, "write", path, files_rc(storage_put_later(h->shard->host.port, path, buf_view(&bytes))));
+    else if (file == CHECKPOINT_IDS)
+        remove_ids(h);
+    h->checkpoint_due += (int64_t)(bytes.len / BYTES_A_SECOND) * NS_PER_SECOND;
+    buf_free(&bytes);
+    return true;
+}
+
+void hosted_checkpoint_turn(struct hosted_stream *h, int64_t now)
+{
+    struct store_progress p;
+    if (now < h->checkpoint_due || h->dir == NULL)
+        return;
+    store_progress(stream_store(h->engine), &p);
+    h->checkpoint_due = now;
+    if (p.written == h->checkpoint_of || !save(h, CHECKPOINT_SCHEDULES))
+        return;
+    if (save(h, CHECKPOINT_SOURCES))
+        h->checkpoint_of = p.written;
+    h->checkpoint_due += SAVE_INTERVAL;
+}
+
+void hosted_checkpoint_close(struct hosted_stream *h)
+{
+    stream_history_close(h->engine);
+    for (int file = 0; h->dir != NULL && file < CHECKPOINT_FILES; file++)
+        (void)save(h, (enum checkpoint_file)file);
+}

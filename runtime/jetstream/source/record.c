@@ -1,0 +1,94 @@
+/* Records in the stream's history what no stored copy shows: where an upstream's consumer began, a position
+ * that has moved without a copy, and the identity of a mirror's origin. */
+#include "jetstream/source/source_private.h"
+
+enum { ACKNOWLEDGES = 1, CONTINUES = 2 };
+
+struct attachment attachment_of(const struct fact *f)
+{
+    struct byte_reader r = byte_reader_of(f->value);
+    struct attachment a = {.start = take_uv(&r)};
+    uint8_t flags = take_u8(&r);
+    a.acknowledges = (flags & ACKNOWLEDGES) != 0;
+    a.continues = (flags & CONTINUES) != 0;
+    a.delete_subject = take_bytes(&r, reader_left(&r));
+    return a;
+}
+
+static const struct fact *fact_of(const struct upstream *in, enum fact_kind kind)
+{
+    return facts_get(stream_facts(in->all->options.stream), kind, codec_out_slice(&in->name));
+}
+
+static bool record(const struct upstream *in, enum fact_kind kind, slice value)
+{
+    const struct fact *known = fact_of(in, kind);
+    return slice_eq(value, known != NULL ? known->value : SLICE_EMPTY) ||
+           stream_record(in->all->options.stream, kind, codec_out_slice(&in->name), value);
+}
+
+static bool record_attachment(const struct upstream *in)
+{
+    struct byte_buf value = {0};
+    struct codec_out to = js_out();
+    bool ok =
+        in->config->has_consumer || upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
+    buf_uv(&value, in->start);
+    buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0));
+    buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
+    ok = ok && !value.failed && record(in, FACT_ATTACHMENT, buf_view(&value));
+    buf_free(&value);
+    free(to.ptr);
+    return ok;
+}
+
+static bool record_position(const struct upstream *in)
+{
+    struct stream *stream = in->all->options.stream;
+    const struct source_position known = stream_position(stream, codec_out_slice(&in->name));
+    struct source_position p = {.seq = in->seq, .identity = codec_out_slice(&in->identity)};
+    if (in->seq > 0 && in->last.seq == in->seq && in->last.by_origin_clock)
+        p.times = (struct origin_times){in->last.ts, in->last.latest};
+    return (known.seq == p.seq && slice_eq(known.identity, p.identity) && known.times.ts == p.times.ts) ||
+           stream_record_position(stream, codec_out_slice(&in->name), &p);
+}
+
+/* A source that begins again keeps its old record until it has a consumer, so that a restart repeats that
+ * decision. */
+void upstream_record(struct upstream *in)
+{
+    if (!in->unrecorded || !codec_out_ok(&in->identity))
+        return;
+    if (upstream_is_mirror(in))
+        in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity));
+    else if (in->start != UINT64_MAX && (in->state == UPSTREAM_RUNNING || !in->recreated))
+        in->unrecorded = !record_position(in) || !record_attachment(in);
+}
+
+void upstream_locate(struct upstream *in)
+{
+    struct stream *stream = in->all->options.stream;
+    struct store_state st;
+    if (upstream_is_mirror(in)) {
+        store_state(stream_store(stream), &st);
+        in->seq = st.last;
+        return;
+    }
+    const struct source_position p = stream_position(stream, codec_out_slice(&in->name));
+    const struct fact *attached = fact_of(in, FACT_ATTACHMENT);
+    in->seq = p.seq;
+    in->identity.len = 0;
+    codec_out_put(&in->identity, p.identity);
+    if (p.times.latest != 0)
+        in->last = (struct last_copied){.seq = p.seq,
+                                        .ts = p.times.ts,
+                                        .latest = p.times.latest,
+                                        .copied = p.times.ts,
+                                        .by_origin_clock = true};
+    if (attached == NULL)
+        return;
+    const struct attachment a = attachment_of(attached);
+    in->start = a.start;
+    in->acknowledges = a.acknowledges;
+    in->continues = a.continues;
+}

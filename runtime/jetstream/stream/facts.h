@@ -1,0 +1,76 @@
+/* facts.h: a table of what a stream must remember after the messages that showed it are gone.
+ *
+ * A fact has a kind, a name and a value, and holds *as of* a sequence of the stream. The table keeps a
+ * replaced value until facts_settle reports that sequence as durable, so that a fact is undone together with
+ * its message. history.h makes the table durable.
+ *
+ * One thread owns a table. Zeroed memory with a random `index.seed` is an empty one. Returned facts are valid
+ * until the table changes. */
+#ifndef JETSTREAM_STREAM_FACTS_H
+#define JETSTREAM_STREAM_FACTS_H
+
+#include "base/table.h"
+#include "store/format/bytes.h"
+
+/* These values are stored. Only the capital letters travel in snapshots and backups. */
+enum fact_kind {
+    FACT_POSITION = 'P',   /* by source: how far it was copied */
+    FACT_ATTACHMENT = 'A', /* by source: where its consumer on the origin began */
+    FACT_ORIGIN = 'O',     /* the identity of a mirror's origin */
+    FACT_ANCESTOR = 'I',   /* by identity: the last sequence of the stream that a backup was taken from */
+    FACT_SCHEDULE = 'S',   /* by subject: when its schedule fires next, or that it was cancelled */
+    FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */
+    FACT_BATCH = 'b',      /* the length and timestamp of the atomic batch that begins at `as_of` */
+    FACT_ROLLUP = 'r',     /* by place in its batch: what the message `as_of` replaces */
+    FACT_UNSEARCHED = 'u', /* the first message that may show a newer position than the facts do */
+};
+
+struct fact {
+    enum fact_kind kind;
+    slice name;
+    slice value; /* empty: the fact is erased */
+    uint64_t as_of;
+};
+
+struct facts {
+    struct table index;
+    struct fact_version *oldest, *newest; /* the changes that can be undone */
+    uint64_t settled_through;             /* no other fact has a higher `as_of` */
+};
+
+static inline bool fact_is_shared(enum fact_kind kind)
+{
+    return kind >= 'A' && kind <= 'Z';
+}
+
+/* Returns the varint at the start of a fact's value. */
+static inline uint64_t fact_number(const struct fact *f)
+{
+    struct byte_reader r = byte_reader_of(f->value);
+    return take_uv(&r);
+}
+
+/* Copies the fact into the table. Returns false and changes nothing on allocation failure. */
+bool facts_set(struct facts *, const struct fact *);
+/* Return the current fact, or the one that no undo can take back. NULL: there is none. */
+const struct fact *facts_get(const struct facts *, enum fact_kind, slice name);
+const struct fact *facts_get_settled(const struct facts *, enum fact_kind, slice name);
+/* Returns the current fact that follows `after`, the first one for NULL, and NULL at the end. */
+const struct fact *facts_next(const struct facts *, const struct fact *after);
+
+/* Makes the changes through sequence `durable` final. */
+void facts_settle(struct facts *, uint64_t durable);
+/* Undoes the changes after sequence `last`. A settled fact after `last` is removed. */
+void facts_undo(struct facts *, uint64_t last);
+/* Removes the settled facts for which `is_obsolete` returns true. */
+void facts_prune(struct facts *, bool (*is_obsolete)(void *ctx, const struct fact *), void *ctx);
+void facts_free(struct facts *);
+
+/* Encodes a fact. Its first byte is the kind. */
+void fact_write(struct byte_buf *, const struct fact *);
+/* Decodes a fact, whose slices point into the reader's bytes. The caller checks `bad`. */
+struct fact fact_read(struct byte_reader *);
+/* Encodes the settled facts, and then the other changes in their order. */
+void facts_write_versions(const struct facts *, struct byte_buf *);
+
+#endif

@@ -1,0 +1,20 @@
+/* notes_private.h: how the commits of a file store carry its notes (store/notes.h). Owner thread only. */
+#ifndef STORE_FILE_NOTES_PRIVATE_H
+#define STORE_FILE_NOTES_PRIVATE_H
+
+#include "store/file/fs_private.h"
+
+/* Returns true if notes need a commit although no record waits. */
+bool notes_are_due(const struct file_store *);
+/* Moves the waiting notes into the edits that precede a commit's records. With a sync interval it writes
+ * them to their file instead. After an error the commit must fail. */
+enum store_rc notes_take(struct file_store *, struct storage_edits *ahead);
+/* Returns the edits of notes_take to the next commit, because no job has taken them. */
+void notes_put_back(struct file_store *, struct storage_edits *ahead);
+/* Reports that the commit has ended. After a failure the waiting notes are dropped. */
+void notes_committed(struct file_store *, bool succeeded);
+/* With a sync interval: makes the written notes durable in the background. */
+void notes_sync_later(struct file_store *);
+void notes_free(struct file_store *);
+
+#endif
