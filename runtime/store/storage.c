@@ -280,6 +280,11 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
     if (rc < 0 || before / MEASURE_EACH != journal_size(st->journal) / MEASURE_EACH)
         storage_check_space(st);
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
+        if (j->rc == -ENOMEM && j->write_count == 0 && j->edits.error == 0 && j->edits.count > 0) {
+            j->rc = storage_edits_without_journal(st, j, j->rc); /* Its edits could not be listed. */
+            j->journaled = j->rc == 0;
+            continue;
+        }
         if (!can_journal(j))
             continue;
         j->rc = rc == 0 ? storage_edits_apply(st, &j->ahead) : rc;
@@ -388,8 +393,10 @@ static void complete_jobs(struct storage *st, struct storage_job *jobs)
         j->rc = finish_job(st, j);
     while (jobs != NULL) {
         struct storage_job *next = jobs->next; /* deliver reuses the link, and its owner the job */
-        if (jobs->rc < 0)
+        if (jobs->rc < 0) {
+            storage_edits_note_failure(st, &jobs->edits, jobs->rc);
             storage_check_space(st);
+        }
         deliver(st, jobs);
         jobs = next;
     }

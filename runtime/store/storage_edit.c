@@ -209,14 +209,14 @@ bool storage_has_removal(struct storage *st, const char *path)
     return has;
 }
 
-int storage_removal_error(struct storage *st, const char *path)
+unsigned storage_removal_failures(struct storage *st)
 {
-    struct storage_file *f = storage_edited_file(st, slice_str(path), false);
-    if (f == NULL)
-        return 0;
-    int rc = f->edited.removal_rc;
-    storage_file_unref(f);
-    return rc;
+    return atomic_load(&st->removal_failures);
+}
+
+int storage_removal_error(struct storage *st, unsigned failures)
+{
+    return atomic_load(&st->removal_failures) != failures ? atomic_load(&st->removal_rc) : 0;
 }
 
 /* Makes the present segment depend on the path. `changed` says that an edit has just changed it. */
@@ -263,6 +263,16 @@ static bool removes_file(const struct journal_entry *e)
     return e->kind == JOURNAL_REMOVE && e->offset == 0;
 }
 
+void storage_edits_note_failure(struct storage *st, const struct storage_edits *l, int rc)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->items[i].kind == JOURNAL_REMOVE && !removes_file(&l->items[i])) {
+            atomic_store(&st->removal_rc, rc);
+            atomic_fetch_add(&st->removal_failures, 1);
+        }
+    }
+}
+
 /* Records the result of an edit that was listed. Under edit_lock. */
 static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
 {
@@ -273,7 +283,6 @@ static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
         return;
     struct edited *x = &f->edited;
     x->removed = e->kind == JOURNAL_REMOVE;
-    x->removal_rc = x->removed ? rc : 0;
     x->name_only = x->removed || (e->kind == JOURNAL_WRITE && !replaces(e));
     x->suspect = false;
     x->owed = rc < 0 && !removes_file(e);

@@ -67,7 +67,10 @@ bool storage_has_edits(struct storage *, const char *path);
 int storage_settle_edits(struct storage_port *, const char *path);
 /* [any thread] Returns true if a start could repeat a removal of that path. */
 bool storage_has_removal(struct storage *, const char *path);
-/* [any thread] Returns the error of a removal of that path that is applied but may not be durable, or 0. */
-int storage_removal_error(struct storage *, const char *path);
+/* [any thread] Returns how many removals of directories have failed. Read it before submitting one. */
+unsigned storage_removal_failures(struct storage *);
+/* [any thread] Returns 0 if none has failed since that count, or else the last error. A record for each path
+ * could itself fail, so a caller may get the error of a concurrent removal. */
+int storage_removal_error(struct storage *, unsigned failures);
 
 #endif

@@ -23,7 +23,6 @@
 struct edited {
     struct table_item item; /* first; in storage.edited, under the lock */
     atomic_bool removed;    /* the last edit removed it */
-    atomic_int removal_rc;  /* ... and why that may not be durable */
     bool name_only;         /* the last edit created or removed only its name, so it has no bytes to sync */
     bool suspect;           /* an fsync has failed, so a copy must replace the file */
     bool owed;              /* the last edit is in the journal but failed here; a sync repeats it */
@@ -108,9 +107,11 @@ struct storage {
         *laggard;   /* under the lock: a lone busy block whose names are to be synced, or NULL */
     size_t detours; /* pages that needed the journal only for such names, since the last one */
     struct journal *journal;
-    struct dirty_list *dirty;    /* oldest first; the last is the present segment's */
-    bool journal_broken;         /* a write to it failed: the next group begins a new segment */
-    atomic_bool stopped_growing; /* see storage_stop_growing */
+    struct dirty_list *dirty;     /* oldest first; the last is the present segment's */
+    bool journal_broken;          /* a write to it failed: the next group begins a new segment */
+    atomic_uint removal_failures; /* see storage_removal_error */
+    atomic_int removal_rc;        /* of the last one */
+    atomic_bool stopped_growing;  /* see storage_stop_growing */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
     atomic_bool adjusts_reserve;     /* a thread is taking or releasing the reserve */
@@ -183,6 +184,8 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *);
 /* After the journal has failed with `rc`: a job that only removes is done with fsyncs of its own, because it
  * may be what frees a full disk. Returns the job's result. */
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
+/* Records that a job has failed, if it removes a directory. */
+void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
 /* Lists the paths of the edits as dirty. That precedes their write to the journal, which may fail and still
  * leave them there. */
 int storage_edits_list(struct storage *st, const struct storage_edits *);

@@ -295,7 +295,7 @@ static void live(struct rig *r, struct life *l)
     enum store_rc rc = consumer_store_destroy(l->c);
     l->c = NULL;
     storage_await_edits(r->storage, DIR);
-    l->removed = rc == STORE_OK && storage_removal_error(r->storage, DIR) == 0;
+    l->removed = rc == STORE_OK && storage_removal_error(r->storage, 0) == 0;
     let_run(r);
 }
 

@@ -110,7 +110,7 @@ static void await_removal(void *ctx)
     struct js_goal *g = ctx;
     struct storage *storage = g->shard->node->writer.storage;
     storage_await_edits(storage, g->removed_dir);
-    g->rc = files_rc(storage_removal_error(storage, g->removed_dir));
+    g->rc = files_rc(storage_removal_error(storage, g->removal_failures));
 }
 
 /* Reaches the goal when the removal of its directory, whose result so far is g->rc, is durable. */
@@ -125,7 +125,7 @@ static void confirm_removal(struct js_goal *g)
     }
     bool pending = storage_edits_pending(n->writer.storage, dir);
     g->removed_dir = pending ? strdup(dir) : NULL;
-    g->rc = !pending                 ? files_rc(storage_removal_error(n->writer.storage, dir))
+    g->rc = !pending                 ? files_rc(storage_removal_error(n->writer.storage, g->removal_failures))
             : g->removed_dir == NULL ? STORE_NO_MEMORY
                                      : STORE_CLOSED; /* unless the job runs */
     g->removal =
@@ -517,6 +517,7 @@ void js_goal_reconcile(struct net_task *task, struct net_loop *l)
     }
     if (g->assigned)
         h->mark = g->mark;
+    g->removal_failures = storage_removal_failures(g->shard->node->writer.storage);
     (g->consumer.len > 0 ? reconcile_consumer : reconcile_stream)(g);
     if (hosted_stream_is_open(h))
         hosted_stream_wake(h);

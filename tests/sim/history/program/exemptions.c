@@ -156,8 +156,6 @@ static const struct exemption exemptions[] = {
      {"filter_subject"}},
     {"consumer-delete-is-not-atomic", DEFECT, " (lost|state): ", "^drop.*during (kill|power).*inconclusive",
      {"'interest'"}},
-    {"delete-without-memory-is-undone", DEFECT, " state: |^. unhealthy: the list",
-     EVENT "|^(stream|consumer) <C> ", {"^(drop|delete) <C> .*during failed_allocation"}},
     {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
      "^(publish|api.*MSG.DELETE).*during (fail|full).*\\[it has changed ..C.]", {NULL}},
     {"refused-removal-reaches-consumers", DEFECT, "^. lost: ", "",
