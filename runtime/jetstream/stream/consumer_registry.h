@@ -35,6 +35,7 @@ struct consumer_registry {
     struct stream_holder *holder; /* NULL: none */
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
     char unopened[256];
+    unsigned holds; /* see stream_hold_retention */
     bool migrating; /* see stream_set_migrating */
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;

@@ -66,6 +66,8 @@ const char *stream_awaited_consumer(const struct stream *);
 /* Says whether the stream is changing its servers. Consumers reach a server after their stream and leave it
  * first, so an interest stream keeps all messages until the change has ended. */
 void stream_set_migrating(struct stream *, bool migrating);
+/* Postpones the removals of interest retention until each call with `on` has had its call without. */
+void stream_hold_retention(struct stream *, bool on);
 /* Returns true for an interest stream that may have consumers which are not registered on this server. */
 bool stream_may_lack_consumers(const struct stream *);
 

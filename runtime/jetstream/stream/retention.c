@@ -200,12 +200,22 @@ static void cancel_removals(struct consumer_registry *m)
     m->sweep_from = m->early_from = m->early_to = m->released_from = 0;
 }
 
+void stream_hold_retention(struct stream *s, bool on)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    m->holds = on ? m->holds + 1 : m->holds - 1;
+    if (m->holds == 0)
+        stream_wake(s, STREAM_NOW);
+}
+
 bool retention_step(struct stream *s)
 {
     if (s->config.retention == RETENTION_LIMITS) {
         cancel_removals(&s->consumer_registry);
         return false;
     }
+    if (s->consumer_registry.holds > 0)
+        return false;
     bool more = settle(s);
     look_at_early(s);
     return sweep(s) || more;

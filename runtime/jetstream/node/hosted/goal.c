@@ -80,9 +80,33 @@ static void log_regroup(const struct js_goal *g, const char *what, const struct 
 
 /* ---- removals ---- */
 
+/* Until its removal is durable, a crash brings a consumer of a single server back. An interest stream
+ * therefore keeps a durable's backlog so long. In a cluster the meta group's log has the delete already. */
+static void hold_backlog(struct js_goal *g, const struct hosted_consumer *c)
+{
+    struct stream *s = g->stream->engine;
+    g->holds_backlog = g->shard->node->clustered == NULL &&
+                       stream_config(s)->retention == RETENTION_INTEREST &&
+                       consumer_config(c->engine)->durable_name.len > 0;
+    if (g->holds_backlog)
+        stream_hold_retention(s, true);
+}
+
+static void release_backlog(const struct js_goal *g)
+{
+    struct hosted_stream *h = g->stream;
+    if (!g->holds_backlog || !hosted_stream_is_open(h))
+        return;
+    if (g->rc != STORE_OK && h->dir != NULL && hosted_consumer_find(h, g->consumer) == NULL &&
+        stored_has_consumer(&g->shard->node->root, h->dir, g->consumer))
+        stream_note_unopened(h->engine, g->consumer);
+    stream_hold_retention(h->engine, false);
+}
+
 static void end_removal(void *ctx)
 {
     struct js_goal *g = ctx;
+    release_backlog(g);
     free(g->removed_dir);
     g->removed_dir = NULL;
     if (g->rc != STORE_OK)
@@ -470,8 +494,10 @@ static void reconcile_consumer(struct js_goal *g)
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->want == JS_WANT_REMOVED) {
         g->led = c != NULL || !js_group_has_live_leader(r->member.group);
-        if (c != NULL)
+        if (c != NULL) {
             consumer_advise_action(c->engine, false, js_shard_now(h->shard));
+            hold_backlog(g, c);
+        }
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
     } else {

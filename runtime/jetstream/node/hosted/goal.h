@@ -112,6 +112,7 @@ struct js_goal {
     struct js_preload *preload;
     struct js_open_job removal; /* waits until that is durable */
     char *removed_dir;
+    bool holds_backlog;
     unsigned removal_failures; /* storage_removal_failures when it began */
     struct js_goal *next_updating;
 };

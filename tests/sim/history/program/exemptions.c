@@ -154,8 +154,6 @@ static const struct exemption exemptions[] = {
      {"^(edit|update) <S>"}},
     {"reset-estimates-num-pending", DEFECT, "^..C. reply: /0/num_pending", "CONSUMER.RESET",
      {"filter_subject"}},
-    {"consumer-delete-is-not-atomic", DEFECT, " (lost|state): ", "^drop.*during (kill|power).*inconclusive",
-     {"'interest'"}},
     {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
      "^(publish|api.*MSG.DELETE).*during (fail|full).*\\[it has changed ..C.]", {NULL}},
     {"refused-removal-reaches-consumers", DEFECT, "^. lost: ", "",
