@@ -88,17 +88,22 @@ static bool has_last_copy(const struct placement_state *placement_view, struct g
     return (c.leaves_online && !c.stays_online) || (!c.stays && w->may_return);
 }
 
-/* Returns the same for the state of any durable consumer. One that is configured with a single replica does
- * not wait for a server that is down: it starts again on another one. */
+/* Returns the same for the state of a durable consumer. One that is configured with a single replica does not
+ * wait for a server that is down: it starts again on another one. */
+static bool takes_last_state(const struct meta_lead *l, const struct consumer_assignment *a,
+                             const struct peer_set *leaving)
+{
+    const struct copies c = find_copies(&l->placement_view, &a->group, leaving);
+    return a->config.durable_name.len > 0 &&
+           ((c.leaves_online && !c.stays_online) || (!c.stays && a->config.num_replicas != 1));
+}
+
 static bool has_last_state(const struct meta_lead *l, const struct asset_stream *s,
                            const struct peer_set *leaving)
 {
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *consumer = s->consumers.items[i].value;
-        if (consumer->stopped != NULL || consumer->now->config.durable_name.len == 0)
-            continue;
-        const struct copies c = find_copies(&l->placement_view, &consumer->now->group, leaving);
-        if ((c.leaves_online && !c.stays_online) || (!c.stays && consumer->now->config.num_replicas != 1))
+        if (consumer->stopped == NULL && takes_last_state(l, consumer->now, leaving))
             return true;
     }
     return false;
@@ -206,8 +211,11 @@ bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req,
     if (id.len == 0)
         return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
     lead_refresh(l, true);
-    return c != NULL ? lead_replace_in_consumer(l, s->now, c, id, wait, req->now, f)
-                     : replace_in_stream(l, s, id, wait, req->now, f);
+    if (c == NULL)
+        return replace_in_stream(l, s, id, wait, req->now, f);
+    struct peer_set leaving = {0};
+    peer_set_add(&leaving, id);
+    return lead_replace_in_consumer(l, s->now, c, id, wait || takes_last_state(l, c, &leaving), req->now, f);
 }
 
 /* ---- all streams ---- */
