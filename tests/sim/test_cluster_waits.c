@@ -68,8 +68,35 @@ static void a_lost_configuration_is_awaited_until_a_rescue(void)
     }
 }
 
+/* ---- removed servers and replicas ---- */
+
+static void remove_peer(unsigned client, const char *subject, unsigned server)
+{
+    char body[32];
+    snprintf(body, sizeof body, "{\"peer\":\"s%u\"}", server + 1);
+    CU_ASSERT_FATAL((strstr(subject, "SERVER") != NULL ? rig_await_system : rig_await)(
+        &rig, client, subject, body, "\"success\":true"));
+}
+
+static void a_removed_server_stays_out_until_its_restart(void)
+{
+    for (unsigned i = 1; i <= 2; i++) { /* a follower of the meta group, and its leader */
+        open_with_stream(3, "\"num_replicas\":3");
+        rig_run(&rig, RIG_SECOND);
+        remove_peer(order[0], "$JS.API.SERVER.REMOVE", order[i]);
+        rig_run(&rig, 400 * RIG_SECOND);
+        CU_ASSERT(rig_await_monitor(&rig, order[0], "JSZ", "\"cluster_size\":2"));
+        CU_ASSERT(rig_await_monitor(&rig, order[i], "HEALTHZ", "JetStream not enabled"));
+        rig_stop(&rig, order[i]);
+        rig_start(&rig, order[i]);
+        CU_ASSERT(rig_await_copy(&rig, order[i], 5));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_replica_without_the_configuration_lets_another_lead),
     UNIT_TEST(a_lost_configuration_is_awaited_until_a_rescue),
+    UNIT_TEST(a_removed_server_stays_out_until_its_restart),
 };
 UNIT_MAIN("what replicas wait for", tests)

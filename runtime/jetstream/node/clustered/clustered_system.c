@@ -112,7 +112,9 @@ static bool is_member(const struct js_clustered *c)
     return js_group_has_member(&s, js_cluster_self(c->node->cluster));
 }
 
-/* Closes this server's streams, unless it has been admitted again since its removal. */
+/* Closes this server's streams, unless it has been admitted again since its removal. A meta leader adds any
+ * server that answers it, once it has forgotten the removal. So a server that was removed while it took part
+ * falls silent, and only an operator's restart brings it back. */
 static void leave(struct js_clustered *c)
 {
     if (c->expelled || is_member(c))
@@ -121,6 +123,11 @@ static void leave(struct js_clustered *c)
     js_clustered_advise(c->node->api_shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED"),
                         "io.nats.jetstream.advisory.v1.server_removed", NULL, NULL);
     c->expelled = true;
+    if (js_stored_is_current(c)) {
+        log_wrn(c->node->options.log,
+                "JetStream stays disabled. To add this server to the cluster again, restart it");
+        js_group_event(js_cluster_meta(c->node->cluster), (struct raft_event){.type = RAFT_EV_NETWORK});
+    }
     js_accounts_apply_config(c->node);
 }
 
