@@ -180,6 +180,9 @@ static void a_consumer_evicts_a_former_member_that_is_a_target_again(void)
     run_until_log_is_deleted(former, 'S');
     rig_stop(&rig, leader);
     expect(meta, "$JS.API.STREAM.PEER.REMOVE.S", peer(leader), "\"success\":true");
+    /* Those two are a quorum, so the group waits for the one that may still have its copy. */
+    CU_ASSERT(rig_await_monitor(&rig, meta, "HEALTHZ", "midge cluster remove"));
+    CU_ASSERT(rig_await_system(&rig, meta, "$JS.API.SERVER.REMOVE", peer(leader), "\"success\":true"));
     CU_ASSERT_FATAL(await_replicas(meta, CONSUMER_INFO, 3));
     CU_ASSERT(await_replicas(meta, STREAM_INFO, 3));
     consume(meta, "message-2-");

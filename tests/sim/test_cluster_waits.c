@@ -1,5 +1,6 @@
 /* A replica waits for what it lacks, however long that takes, and an operator's request ends the wait. */
 #include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
 
 #define ACKED "\"seq\":"
@@ -94,9 +95,68 @@ static void a_removed_server_stays_out_until_its_restart(void)
     }
 }
 
+/* Two replicas acknowledge message 6 without the third, die, and are removed from the stream. */
+static void remove_dead_quorum(void)
+{
+    open_with_stream(5, "\"num_replicas\":3");
+    rig_kill(&rig, order[2]);
+    CU_ASSERT_FATAL(rig_publish(&rig, order[4], 6, 6, 1, 20));
+    rig_kill(&rig, order[0]);
+    rig_kill(&rig, order[1]);
+    rig_start(&rig, order[2]);
+    rig_run(&rig, 20 * RIG_SECOND);
+    remove_peer(order[4], "$JS.API.STREAM.PEER.REMOVE.S", order[0]);
+    remove_peer(order[4], "$JS.API.STREAM.PEER.REMOVE.S", order[1]);
+    rig_run(&rig, 120 * RIG_SECOND);
+    CU_ASSERT(rig_await_monitor(&rig, order[2], "HEALTHZ", "midge cluster remove"));
+}
+
+static void a_removed_quorum_is_awaited(void)
+{
+    remove_dead_quorum();
+    rig_start(&rig, order[0]);
+    CU_ASSERT(rig_await_copy(&rig, order[4], 6));
+    rig_close(&rig);
+}
+
+static void the_removal_of_their_servers_ends_the_wait(void)
+{
+    remove_dead_quorum();
+    remove_peer(order[4], "$JS.API.SERVER.REMOVE", order[0]);
+    remove_peer(order[4], "$JS.API.SERVER.REMOVE", order[1]);
+    CU_ASSERT(rig_await_copy(&rig, order[4], 5));
+    rig_close(&rig);
+}
+
+static void removed_servers_without_a_replica_end_the_wait(void)
+{
+    remove_dead_quorum();
+    for (unsigned i = 0; i < 2; i++) {
+        struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[order[i]]));
+        CU_ASSERT_EQUAL_FATAL(disk_rename(disk, "/data/jetstream", "/data/lost"), 0);
+        rig_start(&rig, order[i]);
+    }
+    CU_ASSERT(rig_await_copy(&rig, order[4], 5));
+    rig_close(&rig);
+}
+
+/* Each of two replicas has every acknowledged message. */
+static void a_removed_minority_is_not_awaited(void)
+{
+    open_with_stream(3, "\"num_replicas\":2");
+    rig_kill(&rig, order[0]);
+    remove_peer(order[2], "$JS.API.STREAM.PEER.REMOVE.S", order[0]);
+    CU_ASSERT(rig_await_copy(&rig, order[2], 5));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_replica_without_the_configuration_lets_another_lead),
     UNIT_TEST(a_lost_configuration_is_awaited_until_a_rescue),
     UNIT_TEST(a_removed_server_stays_out_until_its_restart),
+    UNIT_TEST(a_removed_quorum_is_awaited),
+    UNIT_TEST(the_removal_of_their_servers_ends_the_wait),
+    UNIT_TEST(removed_servers_without_a_replica_end_the_wait),
+    UNIT_TEST(a_removed_minority_is_not_awaited),
 };
 UNIT_MAIN("what replicas wait for", tests)

@@ -49,6 +49,8 @@ bool migration_prepare(struct migration *m, struct converge_input *in, const str
                        int64_t now)
 {
     m->leaderless = 0;
+    m->absent_count = 0;
+    m->awaited = 0;
     if (in->view->term != m->term) {
         m->term = in->view->term;
         m->asked = 0;
@@ -89,6 +91,48 @@ static raft_id id_of(slice text)
     return text.len == 8 ? raft_id_of((const char *)text.ptr) : 0;
 }
 
+static bool is_absent(const struct migration *m, raft_id id)
+{
+    for (size_t i = 0; i < m->absent_count; i++) {
+        if (m->absent[i] == id)
+            return true;
+    }
+    return false;
+}
+
+void migration_note_absent(struct migration *m, raft_id id)
+{
+    if (m->absent_count < PEER_SET_MAX && !is_absent(m, id))
+        m->absent[m->absent_count++] = id;
+}
+
+/* Returns whether a quorum may have committed entries without any of the members that stay. It may have
+ * included new peers whose admission this replica has missed. One that is online would ask for votes if it
+ * were a member. */
+static bool may_have_committed_apart(const struct converge_view *v, const struct asset_group *g,
+                                     const struct js_peers *servers)
+{
+    struct peer_set members = {0};
+    size_t others = g->desired.removed.count;
+    for (size_t i = 0; i < v->count; i++) {
+        if (v->peers[i].member)
+            peer_set_add(&members, slice_make(v->peers[i].id, 8));
+    }
+    for (size_t i = 0; i < g->peers.count; i++) {
+        const struct js_peer *p = js_peers_find(servers, id_of(g->peers.items[i]));
+        others += !peer_set_has(&members, g->peers.items[i]) && (p == NULL || !p->online);
+    }
+    return others > members.count / 2;
+}
+
+/* A Go server deletes its replica when it is removed. It and midge 0.3.0 report nothing, so their silence
+ * while they are online has to count. */
+static bool may_have_replica(const struct migration *m, const struct js_peers *servers, raft_id id)
+{
+    const struct js_peer *p = js_peers_find(servers, id);
+    return !is_absent(m, id) && (p == NULL || !p->online || p->reports_absence);
+}
+
 uint32_t migration_evictions(struct migration *m, const struct converge_view *v, const struct asset_group *g,
                              const struct js_peers *servers, const struct raft_status *meta, int64_t now,
                              raft_id out[PEER_SET_MAX])
@@ -106,11 +150,16 @@ uint32_t migration_evictions(struct migration *m, const struct converge_view *v,
     else if (m->leaderless == 0 || online > m->removed_online)
         m->leaderless = now;
     m->removed_online = online;
+    m->absent_count = m->leaderless != 0 ? m->absent_count : 0;
+    m->awaited = 0;
     for (size_t i = 0; m->leaderless != 0 && g->has_desired && i < removed->count && i < PEER_SET_MAX; i++) {
         raft_id id = id_of(removed->items[i]);
         if (id != 0 &&
             (!js_group_has_member(meta, id) || (is_silent(v, id) && now - m->leaderless >= SILENT)))
             out[count++] = id;
+        if (js_group_has_member(meta, id) && is_silent(v, id) && may_have_replica(m, servers, id) &&
+            may_have_committed_apart(v, g, servers))
+            m->awaited = id;
     }
-    return count;
+    return m->awaited == 0 ? count : 0;
 }

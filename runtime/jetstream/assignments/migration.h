@@ -17,6 +17,9 @@ struct migration {
     size_t report_count;
     int64_t leaderless; /* since when the group has no leader; 0: it has one */
     size_t removed_online;
+    raft_id absent[PEER_SET_MAX]; /* see migration_note_absent */
+    size_t absent_count;
+    raft_id awaited;                /* a removed server without which the group must not go on, or 0 */
     struct peer_set hosts, holders; /* for the last converge_input */
 };
 
@@ -26,8 +29,14 @@ void migration_note(struct migration *, const struct peer_state *, int64_t now);
  * consumer's group. Returns true if the caller is to query the states of the stream's replicas now. */
 bool migration_prepare(struct migration *, struct converge_input *, const struct asset_stream *stream,
                        int64_t now);
+/* Records a removed server's report that it has no replica, until the group has a leader again. */
+void migration_note_absent(struct migration *, raft_id);
 /* On any other replica, finds the removed members that keep the group from electing a leader: those that have
- * left the meta group, or stay silent. Stores them in `out` and returns their number. */
+ * left the meta group, or stay silent. Stores them in `out` and returns their number.
+ *
+ * Silence gives up no data. If a silent server may have committed entries that the others lack, it becomes
+ * `awaited`, and nobody is evicted until it answers, reports that it has no replica, or is removed from the
+ * meta group. */
 uint32_t migration_evictions(struct migration *, const struct converge_view *, const struct asset_group *,
                              const struct js_peers *, const struct raft_status *meta, int64_t now,
                              raft_id out[PEER_SET_MAX]);

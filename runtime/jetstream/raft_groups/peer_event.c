@@ -144,6 +144,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
         .mqtt_queues = (s->flags & JS_PEER_MQTT_QUEUES) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
+        .reports_absence = (s->flags & JS_PEER_REPORTS_ABSENCE) != 0,
         .has_clock = has_clock,
         .clock = has_clock ? wall - now : 0,
         .max_memory = js->config.max_memory,

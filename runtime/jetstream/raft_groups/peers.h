@@ -24,6 +24,7 @@ raft_id js_peer_id(slice server_name);
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
 #define JS_PEER_TIER              (UINT64_C(1) << 26)
 #define JS_PEER_LAME_DUCK         (UINT64_C(1) << 27)
+#define JS_PEER_REPORTS_ABSENCE   (UINT64_C(1) << 28) /* see migration_note_absent */
 #define JS_PEER_PENDING           (UINT64_C(1) << 29)
 /* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
@@ -42,6 +43,7 @@ struct js_peer {
     bool binary_snapshots, account_nrg;
     bool consumer_settings; /* it supports ordering by key and dead letters */
     bool pending_requests;  /* it announces JS_PEER_PENDING */
+    bool reports_absence;   /* it announces JS_PEER_REPORTS_ABSENCE */
     bool mqtt_queues;       /* it supports the queues of MQTT sessions */
     bool has_tier;          /* its configuration has a tier */
     bool has_clock;

@@ -469,6 +469,8 @@ void js_marks_request_barrier(const struct hosted_stream *, uint64_t *barrier);
 /* Starts, wakes or ends the migration of the asset that a committed change concerns. Returns false on
  * allocation failure. */
 bool js_converge_on_change(struct js_clustered *, const struct meta_change *);
+/* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
+bool js_converge_receive(struct js_clustered *, slice what, slice body);
 /* Records a peer's last sequence (peer_state.h). Returns false if no migration has that token. */
 bool js_converge_on_reply(struct js_clustered *, slice token, slice body);
 /* Returns false unless `body` queries the state of this server's replica. Otherwise the stream's loop sends

@@ -12,6 +12,7 @@
 #define RETRY       (5 * NS_PER_SECOND) /* a report that has changed nothing */
 #define LONG_WAIT   12u                 /* steps that only waited: about five seconds */
 #define STATE_QUERY "{\"state\":true}"
+#define ABSENT      "REPLICA.ABSENT" /* after $SYS.JSC.; the body is the peer ID and the name of the group */
 
 /* Steps in addition to those of enum converge_act. */
 enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_HEARTBEAT };
@@ -32,6 +33,7 @@ struct converging {
     /* The current step and its result. */
     struct converge_view view;
     int act;        /* an enum converge_act, or one of the steps above */
+    bool absent;    /* the stream is open and idle, and has no such replica */
     unsigned waits; /* consecutive steps that only waited */
     const char *type;
     char text[160]; /* the description for js_converge_status */
@@ -44,11 +46,11 @@ static void step_done(struct net_task *, struct net_loop *);
 
 /* ---- on the stream's loop ---- */
 
-static const struct group_member *member_of(const struct converging *g)
+static struct group_member *member_of(const struct converging *g)
 {
     if (g->consumer.len == 0)
         return replica_member(g->stream);
-    const struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
+    struct consumer_replica *r = consumer_replica_find(g->stream, g->consumer);
     return r == NULL ? NULL : &r->member;
 }
 
@@ -119,11 +121,14 @@ static void run_step(struct net_task *task, struct net_loop *l)
     (void)l;
     if (h->shard->stopped)
         return; /* it is freed with the node */
-    const struct group_member *m = member_of(g);
+    struct group_member *m = member_of(g);
     struct raft_group *group =
         hosted_stream_is_open(h) && stream_ready(h->engine) && m != NULL ? m->group : NULL;
     bool acts = g->act != CONVERGE_WAIT;
     g->view = (struct converge_view){.leaderless = false};
+    g->absent = m == NULL && hosted_stream_is_open(h) && js_marks_reached(h) != NULL;
+    if (m != NULL)
+        m->awaited = g->migration.awaited;
     if (group != NULL && acts)
         act(g, group);
     else if (group != NULL)
@@ -142,11 +147,44 @@ static void again(struct converging *g, int64_t wait)
     net_arm(l, &g->timer, l->now + wait, begin, g);
 }
 
+/* Tells the other replicas that they need not wait for this server, if it is removed from the group. Returns
+ * whether it has. The caller knows that no replica runs here. */
+static bool report_absence(const struct converging *g)
+{
+    struct js_clustered *c = g->clustered;
+    const struct js_account *account = js_account_find(c->node, g->account);
+    const struct asset_stream *s = meta_engine_stream(c->table, g->account, g->name);
+    const struct consumer_assignment *a = s == NULL ? NULL : meta_engine_consumer(s, g->consumer);
+    const struct asset_group *group = a != NULL                           ? &a->group
+                                      : s != NULL && g->consumer.len == 0 ? &s->now->group
+                                                                          : NULL;
+    if (group == NULL || !group_lingers(group, slice_str(c->self)) || account == NULL ||
+        account->state != JS_ACCOUNT_ON || !js_stored_is_current(c) || c->staging || c->failed)
+        return false;
+    struct codec_out out = js_out();
+    codec_out_put(&out, slice_str(c->self));
+    codec_out_put(&out, group->name);
+    js_clustered_send(c, SLICE_LIT("$SYS.JSC." ABSENT), &out);
+    return true;
+}
+
+bool js_converge_receive(struct js_clustered *c, slice what, slice body)
+{
+    if (!slice_eq_str(what, ABSENT))
+        return false;
+    for (struct converging *g = c->converging; g != NULL && body.len > sizeof(raft_id); g = g->next) {
+        if (!g->away &&
+            slice_eq_str(slice_from(body, sizeof(raft_id)), g->view.group)) /* The report is repeated. */
+            migration_note_absent(&g->migration, raft_id_of((const char *)body.ptr));
+    }
+    return true;
+}
+
 static void go_there(struct converging *g, int what)
 {
     g->stream = js_node_hosted(g->clustered->node, g->account, g->name);
     if (g->stream == NULL) {
-        again(g, LATER);
+        again(g, report_absence(g) ? RETRY : LATER);
         return;
     }
     g->act = what;
@@ -258,13 +296,12 @@ static void evict(struct converging *g, const struct asset_group *group, const s
     g->peer_count = migration_evictions(&g->migration, &g->view, group, js_cluster_peers(n->cluster), meta,
                                         n->api_loop->now, g->peers);
     if (g->peer_count == 0) {
-        again(g, LATER);
+        again(g, g->absent && report_absence(g) ? RETRY : LATER);
         return;
     }
-    log_limited_key(
-        n->options.log, LOG_WRN, group->name,
-        "JetStream cluster '%.*s > %.*s' has no quorum, and gives up what only its removed replicas hold",
-        LOG_SLICE(g->account), LOG_SLICE(g->name));
+    log_limited_key(n->options.log, LOG_WRN, group->name,
+                    "JetStream cluster '%.*s > %.*s' has no quorum, and goes on without its removed replicas",
+                    LOG_SLICE(g->account), LOG_SLICE(g->name));
     go_there(g, CONVERGE_EVICT);
 }
 

@@ -252,7 +252,8 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     int64_t now = js_node_wall(c->node);
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
     bool ok = true;
-    if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) || c->lead == NULL)
+    if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) ||
+        js_converge_receive(c, what, body) || c->lead == NULL)
         return;
     if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, false, body, now, &why);

@@ -384,9 +384,7 @@ void consumer_replica_view(const struct consumer_replica *r, struct codec_json_w
 const char *consumer_replica_health_error(const struct consumer_replica *r, char text[JS_HEALTH_TEXT])
 {
     bool young = r->shard->loop->now < r->young_until;
-    return r->state != CONSUMER_REPLICA_JOINED || young
-               ? NULL
-               : js_group_health_error(r->member.node->cluster, r->member.group, text);
+    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : group_member_health_error(&r->member, text);
 }
 
 void consumer_replica_put(const struct consumer_replica *r, struct codec_json_writer *w)

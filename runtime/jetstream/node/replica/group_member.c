@@ -41,6 +41,20 @@ void group_member_put(const struct group_member *m, raft_id leader, bool leads, 
     js_group_put_replicas(m->node->cluster, m->group, false, w);
 }
 
+const char *group_member_health_error(const struct group_member *m, char text[JS_HEALTH_TEXT])
+{
+    if (m->awaited == 0 || js_group_state(m->group).leader != 0)
+        return js_group_health_error(m->node->cluster, m->group, text);
+    const struct js_peer *p = js_node_peer(m->node, m->awaited);
+    slice name = p != NULL ? p->name : slice_make(&m->awaited, sizeof m->awaited);
+    snprintf(text, JS_HEALTH_TEXT,
+             "group waits for its removed replica %.*s, which may have the only copy of acknowledged data; "
+             "start that "
+             "server, or give the data up with `midge cluster remove %s%.*s`",
+             LOG_SLICE(name), p != NULL ? "" : "--id ", LOG_SLICE(name));
+    return text;
+}
+
 void group_member_check(const struct group_member *m, const struct group_lead *lead)
 {
     const struct raft_status s = js_group_state(m->group);

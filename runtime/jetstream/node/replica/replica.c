@@ -482,7 +482,7 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
            : damage != NULL ? damage
            : s.catching_up  ? "stream catching up"
            : lag != NULL    ? lag
-                            : js_group_health_error(r->member.node->cluster, r->member.group, text);
+                            : group_member_health_error(&r->member, text);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)

@@ -48,6 +48,7 @@ struct group_member {
     bool creates;                  /* as in replica_config */
     bool gave_up;                  /* a write has failed, so it must not be elected again */
     int64_t since;                 /* when it began to lead */
+    raft_id awaited;               /* as in struct migration */
     struct leader_check *check;
 };
 

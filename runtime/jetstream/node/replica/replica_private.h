@@ -26,6 +26,8 @@ void group_member_give_up(struct group_member *);
 /* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
 void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
 
+/* Returns an error for the health check, which may lie in `text`, or NULL. */
+const char *group_member_health_error(const struct group_member *, char text[JS_HEALTH_TEXT]);
 /* For checked builds: asserts that Raft and the group agree on the term in which this member leads, and that
  * Raft's indexes are in order. */
 void group_member_check(const struct group_member *, const struct group_lead *);
