@@ -222,7 +222,27 @@ static void test_truncation_removes_tombstone_of_torn_record(void)
     }
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_truncation_removes_tombstone_of_torn_record),
+/* The sequence lies before the only window of the last block, and that window is in the block's own image. */
+static void test_a_replica_erases_a_purged_message_again(void)
+{
+    struct rig r;
+    uint64_t purged;
+    bool removed;
+    start(&r, 1);
+    r.o.has_peers = true;
+    up(&r);
+    put(&r, "a");
+    CU_ASSERT_EQUAL(store_purge(r.s, SLICE_EMPTY, 0, 0, &purged), STORE_OK);
+    down(&r);
+    up(&r);
+    put(&r, "b");
+    CU_ASSERT(store_remove(r.s, 1, STORE_REMOVE_ERASE, &removed) == STORE_OK && !removed);
+    CHECK(&r, 2);
+    stop(&r);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_a_replica_erases_a_purged_message_again),
+                                         UNIT_TEST(test_truncation_removes_tombstone_of_torn_record),
                                          UNIT_TEST(test_overwritten_value_stays_gone),
                                          UNIT_TEST(test_evicted_message_stays_gone),
                                          UNIT_TEST(test_expired_message_stays_gone_when_the_clock_steps_back),

@@ -187,6 +187,9 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
         image_touch(c, *out);
         return STORE_OK;
     }
+    const struct span span = block_span(b, i);
+    if (span.at >= span.end) /* The sequence precedes the block's messages, which are all in its own image. */
+        return block_load(b, out);
     if (fetch_possible(b) && read_window(b, i, true, out) == STORE_OK)
         return STORE_OK;
     if (fetch_windows(b, i))
