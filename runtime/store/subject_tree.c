@@ -332,13 +332,25 @@ static void grow_root(struct subject_tree *t, struct subject_node *right, struct
     t->root = root;
 }
 
+/* As slice_cmp. Subjects are short, and the call of memcmp would cost more than the comparison. */
+static inline int compare(slice a, slice b)
+{
+    size_t at = 0;
+    for (size_t shorter = a.len < b.len ? a.len : b.len; at + 8 <= shorter; at += 8) {
+        uint64_t x = get_u64(a.ptr + at), y = get_u64(b.ptr + at);
+        if (x != y)
+            return __builtin_bswap64(x) < __builtin_bswap64(y) ? -1 : 1;
+    }
+    return slice_cmp(slice_from(a, at), slice_from(b, at));
+}
+
 /* Returns how many of the node's items are not after the subject. Sets *equal if one of them has it. */
 static uint32_t upper_bound(const struct subject_node *n, slice subject, struct subject_item **equal)
 {
     uint32_t lo = 0, hi = n->count;
     while (lo < hi) {
         uint32_t mid = (lo + hi) / 2;
-        int order = slice_cmp(subject_of(n->item[mid]), subject);
+        int order = compare(subject_of(n->item[mid]), subject);
         if (order == 0)
             *equal = n->item[mid];
         if (order <= 0)

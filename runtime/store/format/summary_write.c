@@ -27,6 +27,8 @@ struct summary_builder {
     struct summary_totals totals;
     struct byte_buf messages, subjects, names;
     uint32_t subject_count;
+    uint32_t recent; /* the subject of the last message */
+    bool repeats;    /* That was also the subject of the one before. */
     uint32_t *slots; /* open addressing; a subject's number plus 1 */
     uint32_t slot_count;
     uint64_t seed;
@@ -91,7 +93,7 @@ void summary_add_pair(struct summary_builder *builder, enum summary_list list, u
     l->distance = b - a;
 }
 
-static bool grow_slots(struct summary_builder *b)
+__attribute__((noinline)) static bool grow_slots(struct summary_builder *b)
 {
     uint32_t count = b->slot_count == 0 ? 64 : 4 * b->slot_count;
     uint32_t *slots = calloc(count, sizeof *slots);
@@ -109,27 +111,40 @@ static bool grow_slots(struct summary_builder *b)
     return true;
 }
 
-/* Appends the message with this index to the chain of its subject. */
-static bool link_message(struct summary_builder *b, slice name, uint32_t index, uint32_t *number)
+/* Makes the name the recent subject. A new one starts with the message that has this index. */
+__attribute__((noinline)) static bool look_up(struct summary_builder *b, slice name, uint32_t index)
 {
     if (2 * b->subject_count >= b->slot_count && !grow_slots(b))
         return false;
     uint32_t hash = (uint32_t)hash_bytes(name, b->seed), *slot;
     for (uint32_t at = hash; *(slot = &b->slots[at & (b->slot_count - 1)]) != 0; at++) {
-        struct subject *s = &subjects_of(b)[*slot - 1];
+        const struct subject *s = &subjects_of(b)[*slot - 1];
         if (s->hash == hash && slice_eq(name_of(b, s), name)) {
-            messages_of(b)[s->last].next = index;
-            s->last = index;
-            *number = *slot - 1;
+            b->repeats = b->recent == *slot - 1;
+            b->recent = *slot - 1;
             return true;
         }
     }
     const struct subject s = {hash, (uint32_t)b->names.len, (uint32_t)name.len, index, index};
     buf_bytes(&b->subjects, &s, sizeof s);
     buf_slice(&b->names, name);
-    *number = b->subject_count;
+    b->repeats = false;
+    b->recent = b->subject_count;
     *slot = ++b->subject_count;
     return !b->subjects.failed && !b->names.failed;
+}
+
+/* Appends the message with this index to the chain of its subject. */
+static bool link_message(struct summary_builder *b, slice name, uint32_t index, uint32_t *number)
+{
+    if (!(b->repeats && slice_eq(name_of(b, &subjects_of(b)[b->recent]), name)) && !look_up(b, name, index))
+        return false;
+    struct subject *s = &subjects_of(b)[b->recent];
+    if (s->last != index)
+        messages_of(b)[s->last].next = index;
+    s->last = index;
+    *number = b->recent;
+    return true;
 }
 
 static bool add_message(struct summary_builder *b, const struct record *r, struct summary_notes notes,
@@ -164,7 +179,8 @@ static void end_tombstone_run(struct summary_builder *b)
         summary_add_pair(b, SUMMARY_TOMBSTONES, b->run_first, b->run_end - 1);
 }
 
-static void add_tombstone(struct summary_builder *b, const struct record *r, bool is_floor)
+__attribute__((noinline)) static void add_tombstone(struct summary_builder *b, const struct record *r,
+                                                    bool is_floor)
 {
     struct summary_totals *t = &b->totals;
     int64_t ts = is_floor ? RECORD_TIME_NONE : r->ts;
