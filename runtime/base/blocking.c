@@ -1,5 +1,6 @@
 #include "base/blocking.h"
 
+#include "base/turn_work.h"
 #include "base/sync_exemption.h"
 
 #include <stdio.h>
@@ -38,6 +39,7 @@ enum sync_exemption sync_exemption_current(void)
 enum sync_exemption sync_exemption_begin(enum sync_exemption why)
 {
     enum sync_exemption outer = exemption;
+    (void)turn_exemption_begin();
     if (outer == SYNC_NOT_EXEMPT)
         exemption = why;
     return outer;
@@ -45,5 +47,6 @@ enum sync_exemption sync_exemption_begin(enum sync_exemption why)
 
 void sync_exemption_end(const enum sync_exemption *outer)
 {
+    turn_exemption_end(NULL);
     exemption = *outer;
 }

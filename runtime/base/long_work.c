@@ -1,5 +1,7 @@
 #include "base/long_work.h"
 
+#include "base/turn_work.h"
+
 #include <assert.h>
 
 /* A step that ends before its budget does is usually short. So many of them count as a full one. */
@@ -29,7 +31,7 @@ static struct long_task *pop(struct long_list *l)
 
 static enum long_step take_step(struct long_work *w, struct long_task *t, int64_t now)
 {
-    enum long_step result = t->step(t, LONG_STEP_BUDGET, now);
+    enum long_step result = t->step(t, turn_budget(LONG_STEP_BUDGET), now);
     if (result != LONG_DONE && !t->queued) /* its step may have added it again */
         push(result == LONG_MORE ? &w->ready : &w->waiting, t);
     return result;

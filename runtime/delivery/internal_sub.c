@@ -1,5 +1,6 @@
 #include "delivery/internal_sub.h"
 
+#include "base/turn_work.h"
 #include "base/container_of.h"
 #include "delivery/msg_trace.h"
 #include "net/await.h"
@@ -105,7 +106,8 @@ static struct internal_sub *box_of(struct mailbox *m)
 static void run(struct mailbox *m)
 {
     struct internal_sub *box = box_of(m);
-    for (unsigned n = 0; n < INTERNAL_MSGS_PER_TURN; n++) {
+    uint64_t deadline = turn_deadline();
+    for (unsigned n = 0; n < INTERNAL_MSGS_PER_TURN && turn_spent() < deadline; n++) {
         struct internal_msg *l = box->held != NULL ? box->held : mailbox_next(m);
         box->held = NULL;
         if (l == NULL)

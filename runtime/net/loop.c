@@ -1,5 +1,6 @@
 #include "net/loop.h"
 
+#include "base/turn_work.h"
 #include "base/container_of.h"
 #include "net/conn.h"
 #include "net/direct.h"
@@ -20,6 +21,7 @@ void net_enter(struct net_loop *l)
     if (l->reader.online)
         return;
     epoch_enter(&l->reader);
+    turn_begin(l->blocking.forbids_syncs);
     l->now = env_mono_ns(l->env);
     if (l->blocking.before != NULL && !l->ended)
         blocking_set_policy(&l->blocking);
@@ -28,6 +30,7 @@ void net_enter(struct net_loop *l)
 /* Ends a turn. In the simulator the thread goes on to run other loops, so the policy goes, too. */
 static void leave(struct net_loop *l)
 {
+    turn_end();
     epoch_leave(&l->reader);
     atomic_store_explicit(&l->busy_since, 0, memory_order_relaxed);
     if (l->ended || l->env->one_thread)

@@ -1,5 +1,7 @@
 #include "store/listing.h"
 
+#include "base/turn_work.h"
+
 enum {
     FILTER_COST = 4,    /* of starting with a filter, in looks at a subject */
     MESSAGE_COST = 4,   /* of reading a message */
@@ -177,7 +179,7 @@ enum store_rc store_list_lasts(struct store *s, struct store_filter f, struct st
     enum store_rc rc = walk_index(s, f, l, &budget);
     while (rc == STORE_OK && l->missing != NULL && subject_index_count(l->missing) > 0) {
         bool few = subject_index_count(l->missing) <= FEW_MISSING;
-        if (budget == 0)
+        if (budget == 0 || turn_is_overdue())
             return STORE_MORE;
         spend(&budget, few ? SEARCH_COST : MESSAGE_COST);
         rc = few ? search_one(s, l) : search_all(s, l);

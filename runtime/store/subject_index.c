@@ -6,6 +6,8 @@
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
 
+#include "base/turn_work.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -198,6 +200,7 @@ uint64_t subject_index_seed(const struct subject_index *x)
 
 void subject_index_clear(struct subject_index *x)
 {
+    turn_spend(x->items.count);
     table_free_items(&x->items);
     table_free_items(&x->lists);
     x->recent = NULL;
@@ -215,6 +218,7 @@ void subject_index_free(struct subject_index *x)
 
 static bool free_item(void *ctx, struct table_link *link)
 {
+    turn_spend(1);
     (void)ctx;
     free(link);
     return false;
@@ -318,6 +322,7 @@ bool subject_loader_add(struct subject_loader *l, slice subject, const struct su
 
 static void erase(struct subject_index *x, struct subject_item *it)
 {
+    turn_spend(TURN_REMOVAL_COST);
     list_drop(x, list_of(x, it));
     table_remove(&x->items, &it->link);
     x->recent = NULL;
@@ -429,6 +434,7 @@ static void settle(const struct subject_tree *t, struct cursor *c)
         struct subject_item *it = subject_tree_at(c->pos);
         struct subject_key next;
         c->item = NULL;
+        turn_spend(1);
         if (it == NULL || !slice_starts(subject_of(it), c->filter.prefix))
             return;
         if (subject_filter_test(&c->filter, subject_of(it), it->dots, &next)) {
@@ -568,6 +574,7 @@ bool subject_index_walk(struct subject_index *x, slice filter, struct subject_wa
             return pause_at(w, it);
         uint64_t skipped = subject_tree_skip(&pos, &f, unreported(w));
         size_t cost = skipped > 0 ? SKIP_COST : 1;
+        turn_spend(cost);
         if (skipped > 0) {
             w->seen += skipped;
         } else if (!subject_filter_test(&f, subject_of(it), it->dots, &key)) {
@@ -624,7 +631,7 @@ static void totals_of(struct subject_index *x, slice filter, struct totals *t)
         return;
     }
     uint64_t msgs, subjects;
-    subject_tree_sum(&x->tree, &f, &msgs, &subjects);
+    (void)subject_tree_sum(&x->tree, &f, UINT64_MAX, &msgs, &subjects);
     t->msgs += msgs;
     t->subjects += subjects;
 }
@@ -654,8 +661,22 @@ uint64_t subject_index_cost(struct subject_index *x, const slice *filters, size_
             continue;
         f.simple = f.tail = true;
         f.dots = subject_dots(f.prefix);
-        subject_tree_sum(&x->tree, &f, &msgs, &subjects);
+        (void)subject_tree_sum(&x->tree, &f, UINT64_MAX, &msgs, &subjects);
         cost += subjects;
     }
     return cost;
+}
+
+bool subject_index_totals_are_quick(struct subject_index *x, const slice *filters, size_t count,
+                                    uint64_t most)
+{
+    if (x->items.count <= most || subject_index_cost(x, filters, count, false) <= most + count)
+        return true;
+    bool quick = disjoint(filters, count) && subject_index_cost(x, filters, count, true) <= most + count;
+    for (size_t i = 0; quick && i < count; i++) {
+        const struct subject_filter f = subject_filter_make(filters[i]);
+        uint64_t msgs, subjects;
+        quick = f.literal || !f.simple || subject_tree_sum(&x->tree, &f, most, &msgs, &subjects);
+    }
+    return quick;
 }

@@ -124,6 +124,10 @@ bool subject_index_walk(struct subject_index *, slice filter, struct subject_wal
 void subject_index_totals(struct subject_index *, const slice *filters, size_t count, uint64_t *msgs,
                           uint64_t *subjects);
 
+/* Returns true if subject_index_totals looks at no more than about `most` subjects. */
+bool subject_index_totals_are_quick(struct subject_index *, const slice *filters, size_t count,
+                                    uint64_t most);
+
 /* Returns how many subjects subject_index_match visits at most, or with `totals` subject_index_totals: those
  * that begin with the literal tokens of a filter. Costs O(log subjects) for each filter. */
 uint64_t subject_index_cost(struct subject_index *, const slice *filters, size_t count, bool totals);

@@ -2,6 +2,7 @@
 #include "store/subject_tree.h"
 #include "store/subject_memory.h"
 
+#include "base/turn_work.h"
 #include "base/prefetch.h"
 
 #include <stdlib.h>
@@ -540,6 +541,7 @@ void subject_tree_clear(struct subject_tree *t)
 struct sum {
     const struct subject_filter *f;
     uint64_t msgs, subjects;
+    uint64_t looks, most;
 };
 
 /* -1 before all subjects with the prefix, 0 has it, 1 behind them. */
@@ -581,6 +583,7 @@ uint64_t subject_tree_skip(struct subject_pos *p, const struct subject_filter *f
 
 static void sum_leaf(struct sum *s, const struct subject_node *n, bool inside)
 {
+    s->looks += n->count;
     for (uint32_t i = 0; i < n->count; i++) {
         const struct subject_item *it = n->item[i];
         if (!dots_match(s->f, it->dots) || (!inside && side_of(s->f, it) != 0))
@@ -614,7 +617,7 @@ static void sum_node(struct sum *s, const struct subject_node *n, bool inside, b
         return;
     }
     int side = inside ? 0 : side_of(s->f, n->item[0]);
-    for (uint32_t i = 0; i < n->count && side <= 0; i++) {
+    for (uint32_t i = 0; i < n->count && side <= 0 && s->looks <= s->most; i++) {
         bool last = i + 1 == n->count;
         int next = inside || (last && next_inside) ? 0 : last ? 1 : side_of(s->f, n->item[i + 1]);
         if (side == 0 && next == 0)
@@ -625,14 +628,16 @@ static void sum_node(struct sum *s, const struct subject_node *n, bool inside, b
     }
 }
 
-void subject_tree_sum(const struct subject_tree *t, const struct subject_filter *f, uint64_t *msgs,
-                      uint64_t *subjects)
+bool subject_tree_sum(const struct subject_tree *t, const struct subject_filter *f, uint64_t most,
+                      uint64_t *msgs, uint64_t *subjects)
 {
-    struct sum s = {.f = f};
+    struct sum s = {.f = f, .most = most};
     if (t->root != NULL && f->prefix.len == 0)
         sum_inside(&s, t->root);
     else if (t->root != NULL)
         sum_node(&s, t->root, false, false);
     *msgs = s.msgs;
     *subjects = s.subjects;
+    turn_spend(s.looks / 8); /* These looks compare no tokens. */
+    return s.looks <= most;
 }

@@ -85,8 +85,9 @@ struct subject_pos subject_tree_next(struct subject_pos p);
 uint64_t subject_tree_skip(struct subject_pos *, const struct subject_filter *, uint64_t most);
 struct subject_item *subject_tree_at(struct subject_pos p); /* NULL at the end */
 
-/* Messages and subjects that a simple filter matches. */
-void subject_tree_sum(const struct subject_tree *t, const struct subject_filter *f, uint64_t *msgs,
-                      uint64_t *subjects);
+/* Sums the messages and subjects that a simple filter matches. Where subjects differ in their number of
+ * tokens, it has to look at each. It gives up after `most` of them, and then returns false. */
+bool subject_tree_sum(const struct subject_tree *t, const struct subject_filter *f, uint64_t most,
+                      uint64_t *msgs, uint64_t *subjects);
 
 #endif

@@ -2,6 +2,8 @@
 #include "store/repair.h"
 #include "tier/tier_private.h"
 
+#include "base/turn_work.h"
+
 #define BEFORE_ALL_MESSAGES 0 /* as the time of an update that must not expire anything */
 
 static struct store *local_of(struct store *s)
@@ -181,6 +183,7 @@ static enum store_rc bisect(struct tier *t, struct tier_segment *s, struct store
 
 static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
 {
+    TURN_EXEMPT();
     const struct store_state st = local_state(t);
     struct store_subject_state part = {0};
     enum store_rc rc = store_pending(t->local, f, st.first, false, &part.msgs);

@@ -1,6 +1,7 @@
 /* Who may wait: a connection loop aborts, a worker passes on its output first, and a log waits for nobody. */
 #include "base/log_queue_private.h"
 #include "base/sync_exemption.h"
+#include "base/turn_work.h"
 #include "net/env_uv.h"
 #include "net/mailbox.h"
 #include "unit.h"
@@ -184,7 +185,32 @@ static void a_stalled_log_drops_lines_and_says_how_many(void)
     CU_ASSERT(sink.closed);
 }
 
+static void work_at_once(struct net_task *task, struct net_loop *l)
+{
+    (void)task;
+    (void)l;
+    turn_spend(TURN_BOUND + 1);
+}
+
+static void work_with_exemption(struct net_task *task, struct net_loop *l)
+{
+    TURN_EXEMPT();
+    work_at_once(task, l);
+}
+
+static void a_worker_does_long_work_only_in_steps(void)
+{
+    CU_ASSERT(aborts(work_at_once, true));
+    CU_ASSERT(!aborts(work_with_exemption, true));
+    turn_begin(true);
+    for (int task = 0; task < 100; task++)
+        turn_spend(turn_budget(TURN_BOUND));
+    CU_ASSERT(turn_spent() <= TURN_SHARE + 100 * TURN_BUDGET_MIN);
+    turn_end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_worker_does_long_work_only_in_steps),
     UNIT_TEST(a_connection_loop_must_not_block),
     UNIT_TEST(a_worker_syncs_only_with_an_exemption),
     UNIT_TEST(a_worker_passes_on_its_output_before_it_blocks),

@@ -197,8 +197,60 @@ static void test_abandon(void)
     stop(&p);
 }
 
+static void put_key(struct store *s, uint64_t key)
+{
+    char subject[48];
+    uint64_t seq;
+    snprintf(subject, sizeof subject, "k.%u.%s", (unsigned)key,
+             key % 3 == 0   ? "a"
+             : key % 3 == 1 ? "b"
+                            : "c.d");
+    const struct store_append a = {.ts = FIXTURE_NOW, .subject = slice_str(subject)};
+    CU_ASSERT_EQUAL_FATAL(store_append(s, &a, FIXTURE_NOW, &seq), STORE_OK);
+}
+
+/* Subjects come and go on both sides of the walk over the index. */
+static void test_many_subjects_are_summed_in_steps(void)
+{
+    enum { KEYS = 9000 };
+    struct pair p;
+    start(&p, 0);
+    for (int i = 0; i < 2; i++) {
+        struct store *s = p.s[i];
+        struct store_cursor c;
+        uint64_t round = 0;
+        bool removed;
+        for (uint64_t key = 0; key < KEYS; key++)
+            put_key(s, key);
+        for (uint64_t k = 0; k < 4; k++) {
+            const slice filter = k % 2 == 0 ? SLICE_LIT("k.*.a") : SLICE_LIT("k.*.*");
+            const struct store_filter f = {.subjects = &filter, .count = 1};
+            uint64_t from = k / 2 * 2000, before = round;
+            for (c = (struct store_cursor){0};
+                 store_pending_piece(s, f, from, false, PIECE, &c) == STORE_MORE; round++) {
+                put_key(s, round * 997 % (KEYS + KEYS));
+                CU_ASSERT_EQUAL(store_remove(s, 1 + round * 613 % KEYS, STORE_REMOVE, &removed), STORE_OK);
+            }
+            CU_ASSERT(round - before > KEYS / PIECE / 2);
+            CU_ASSERT_EQUAL(c.count, pending(s, filter, from));
+        }
+        uint64_t matches = pending(s, SLICE_LIT("k.*.a"), 0);
+        c = (struct store_cursor){0};
+        for (round = 0; store_purge_piece(s, SLICE_LIT("k.*.a"), 0, 10, PIECE, &c) == STORE_MORE; round++)
+            put_key(s, round * 999 % KEYS);
+        CU_ASSERT_EQUAL(c.count, matches - 10);
+        CU_ASSERT_EQUAL(pending(s, SLICE_LIT("k.*.a"), 0), 10 + round);
+    }
+    stop(&p);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_purge),    UNIT_TEST(test_pending), UNIT_TEST(test_compact),
-    UNIT_TEST(test_truncate), UNIT_TEST(test_destroy), UNIT_TEST(test_abandon),
+    UNIT_TEST(test_many_subjects_are_summed_in_steps),
+    UNIT_TEST(test_purge),
+    UNIT_TEST(test_pending),
+    UNIT_TEST(test_compact),
+    UNIT_TEST(test_truncate),
+    UNIT_TEST(test_destroy),
+    UNIT_TEST(test_abandon),
 };
 UNIT_MAIN("store in pieces", tests)

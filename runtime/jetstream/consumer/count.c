@@ -9,6 +9,8 @@
  * included the message. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/turn_work.h"
+
 #define STEP_SIZE  65536 /* messages that one piece looks at */
 #define ONE_BY_ONE 256   /* so many new messages are counted by looking at them */
 
@@ -37,20 +39,22 @@ static uint64_t first_uncounted(const struct consumer *c)
 
 uint64_t num_pending_at_most(const struct consumer *c)
 {
-    uint64_t matches;
+    struct store_cursor total = {0};
     if (!c->counting || last_of(c) < first_uncounted(c))
         return num_pending(c);
     uint64_t most = num_pending(c) + last_of(c) - first_uncounted(c) + 1;
-    /* The subject index has the total, so this reads no message. */
-    bool known = store_pending(c->stream->store, filter_of(c), 0, false, &matches) == STORE_OK;
+    /* The subject index usually has the total at once. */
+    bool known = store_pending_piece(c->stream->store, filter_of(c), 0, false, 1, &total) == STORE_OK;
+    uint64_t matches = total.count;
+    store_abandon(c->stream->store, &total);
     return known && matches < most ? matches : most;
 }
 
 /* Takes one step through the messages after `counted`, and sets `counting` if more steps have to follow. */
 static enum store_rc count_some(struct consumer *c)
 {
-    enum store_rc rc =
-        store_pending_piece(c->stream->store, filter_of(c), first_uncounted(c), false, STEP_SIZE, &c->cursor);
+    enum store_rc rc = store_pending_piece(c->stream->store, filter_of(c), first_uncounted(c), false,
+                                           turn_budget(STEP_SIZE), &c->cursor);
     c->counting = rc == STORE_MORE || rc == STORE_AGAIN;
     c->fetching |= rc == STORE_AGAIN;
     if (rc == STORE_MORE)

@@ -5,6 +5,7 @@
  * list is read in steps, before the consumer counts or delivers anything. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/turn_work.h"
 #include "store/repair.h"
 
 #define STEP 32768 /* subjects */
@@ -24,7 +25,7 @@ bool in_lasts(const struct consumer *c)
 static enum store_rc load_step(struct consumer *c)
 {
     struct last_list *l = &c->lasts;
-    enum store_rc rc = store_list_lasts(c->stream->store, filter_of(c), &l->list, STEP);
+    enum store_rc rc = store_list_lasts(c->stream->store, filter_of(c), &l->list, turn_budget(STEP));
     l->left = l->list.seqs.count;
     l->loading = rc == STORE_MORE || rc == STORE_AGAIN;
     c->fetching |= rc == STORE_AGAIN;

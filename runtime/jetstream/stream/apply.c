@@ -1,6 +1,7 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/turn_work.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 
@@ -116,6 +117,7 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
  * error only if memory or the disk has failed. */
 static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq)
 {
+    TURN_EXEMPT(); /* A rollup is atomic with its message. */
     uint64_t purged;
     enum store_rc rc = seq <= 1 ? STORE_OK : store_purge(s->store, filter, seq, 0, &purged);
     if (rc != STORE_OK)
@@ -126,6 +128,7 @@ static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq)
 /* Removes what a complete batch replaces. The stream's own limits come last, when that no longer counts. */
 static enum store_rc end_batch(struct stream *s)
 {
+    TURN_EXEMPT(); /* The size of a batch bounds it. */
     struct byte_reader r = byte_reader_of(buf_view(&s->after));
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && !s->rewound && reader_left(&r) > 0) {

@@ -2,6 +2,8 @@
 #include "jetstream/stream/stream_private.h"
 #include "store/file_store.h"
 
+#include "base/turn_work.h"
+
 #define EXPIRE_STEP  1000 /* messages in one call */
 #define REMOVAL_COST 3    /* of a message that new limits remove, in the units of a budget */
 /* For calls to the store that must not expire anything. */
@@ -69,9 +71,12 @@ void policy_start(struct stream *s)
     s->policy.suspended = s->options.log.replays;
 }
 
-static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits)
+static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits, size_t budget)
 {
-    enum store_rc rc = store_update(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES);
+    TURN_EXEMPT();
+    enum store_rc rc = store_update_piece(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES, budget,
+                                          &(struct store_cursor){0});
+    rc = rc == STORE_MORE ? STORE_OK : rc;
     if (rc == STORE_OK)
         s->policy.in_store = *limits;
     s->policy.in_store.restored = false;
@@ -95,6 +100,13 @@ const struct stream_policy *stream_ordered_policy(const struct stream *s)
     return s->policy.ordered ? &s->policy.current : NULL;
 }
 
+/* With subject delete markers the leader's store names what has expired, and the leader proposes a marker or
+ * a removal for each. */
+static bool leader_names_each(const struct stream *s)
+{
+    return s->policy.current.limits.marker_ttl_ns > 0;
+}
+
 enum store_rc stream_set_policy(struct stream *s, const struct stream_policy *from_log)
 {
     struct policy_state *p = &s->policy;
@@ -105,7 +117,11 @@ enum store_rc stream_set_policy(struct stream *s, const struct stream_policy *fr
     if (p->suspended || (same && same_mode))
         return STORE_OK;
     review_messages(s);
-    return same ? STORE_OK : give_to_store(s, &next.limits);
+    /* The entry's steps of stream_expire_at remove the rest, before the log goes on. */
+    bool in_steps = from_log != NULL && s->tier == NULL && !leader_names_each(s);
+    return same ? STORE_OK
+                : give_to_store(s, &next.limits,
+                                in_steps ? turn_allows(LONG_STEP_BUDGET) / REMOVAL_COST : STORE_AT_ONCE);
 }
 
 enum store_rc stream_suspend_policy(struct stream *s)
@@ -114,7 +130,7 @@ enum store_rc stream_suspend_policy(struct stream *s)
     if (s->policy.suspended)
         return STORE_OK;
     s->policy.suspended = true;
-    return give_to_store(s, &none);
+    return give_to_store(s, &none, STORE_AT_ONCE);
 }
 
 /* A crash may have come between an append and the removals that it causes: the store repeats them. */
@@ -126,7 +142,7 @@ enum store_rc stream_resume_policy(struct stream *s)
     s->policy.suspended = false;
     limits.restored = true;
     review_messages(s);
-    return give_to_store(s, &limits);
+    return give_to_store(s, &limits, STORE_AT_ONCE);
 }
 
 static bool continue_change(struct stream *s, size_t budget)
@@ -167,6 +183,7 @@ static enum store_rc begin_change(struct stream *s, const struct store_limits *l
                                   int64_t now)
 {
     struct limit_change *c = &s->policy.change;
+    TURN_EXEMPT(); /* The first step looks at every subject for a new limit per subject. */
     size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : LONG_STEP_BUDGET / REMOVAL_COST;
     continue_change(s, STORE_AT_ONCE);
     *c = (struct limit_change){.began = stream_wall(s, now)};
@@ -199,13 +216,6 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
 }
 
 /* ---- expiry ---- */
-
-/* With subject delete markers the leader's store names what has expired, and the leader proposes a marker or
- * a removal for each. */
-static bool leader_names_each(const struct stream *s)
-{
-    return s->policy.current.limits.marker_ttl_ns > 0;
-}
 
 bool policy_expires_by_clock(struct stream *s)
 {
@@ -249,6 +259,7 @@ void policy_expire_before(struct stream *s, int64_t ts)
 {
     if (s->policy.ordered || s->expire_at == STORE_TIME_NONE || s->expire_at > ts)
         return;
+    TURN_EXEMPT();
     while (stream_expire_at(s, ts, NULL) == STORE_MORE) {
     }
 }

@@ -1,6 +1,7 @@
 /* The API's requests to a stream: purge, delete, get and update. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/turn_work.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/save_config.h"
 #include "jetstream/config/tier_settings.h"
@@ -131,7 +132,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     while (*end != NULL)
         end = &(*end)->next;
     *end = p;
-    purge_step(s, LONG_STEP_BUDGET, now);
+    purge_step(s, turn_allows(LONG_STEP_BUDGET), now);
 }
 
 enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_failure *why, bool *removed)

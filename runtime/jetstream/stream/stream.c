@@ -1,6 +1,7 @@
 /* A stream's life, and what time does to it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/turn_work.h"
 #include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "store/prepend.h"
@@ -421,6 +422,7 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 
 enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
 {
+    TURN_EXEMPT();
     struct store_state st;
     uint64_t purged;
     enum store_rc rc = STORE_OK;

@@ -5,6 +5,8 @@
  * for each of them (work.h). */
 #include "store/file/match_private.h"
 
+#include "base/turn_work.h"
+
 struct tally {
     struct file_store *fs;
     uint64_t from;
@@ -54,7 +56,7 @@ static void tally_matches(struct file_store *fs, const struct matcher *f, subjec
     }
 }
 
-void match_totals(struct file_store *fs, const struct matcher *f, uint64_t *msgs, uint64_t *subjects)
+static void match_totals(struct file_store *fs, const struct matcher *f, uint64_t *msgs, uint64_t *subjects)
 {
     *msgs = *subjects = 0;
     if (f->kind == MATCH_LITERAL) {
@@ -67,61 +69,52 @@ void match_totals(struct file_store *fs, const struct matcher *f, uint64_t *msgs
     }
 }
 
-/* What only a walk can tell: the matches in first..last, which are those wanted or those to leave out. */
-struct walk {
-    uint64_t first;
-    uint64_t last;
-    bool leave_out;
-};
-
-/* The cheapest way to count the matches at or above `from`: STORE_OK with *count, or STORE_MORE with a walk.
- */
-static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64_t from, uint64_t *count,
-                          struct walk *w)
+/* Chooses the cheapest way to count the matches at or above `from`. Returns STORE_OK with either the count,
+ * or a work that walks the matches which are wanted or those to leave out. */
+static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64_t from, size_t budget,
+                          struct store_cursor *c)
 {
-    uint64_t total, subjects;
+    enum { SHORT_WALK = 1024 };
+    const struct store_filter filter = matcher_filter(f);
     uint64_t tail = from <= fs->first ? fs->msg_count : live_between(fs, from, fs->last);
-    uint64_t head = fs->msg_count - tail;
-    *w = (struct walk){from, fs->last, false};
-    if (f->kind == MATCH_SET && head > 0 &&
-        tail * READ_COST < subject_index_cost(fs->subjects, f->set.subjects, f->set.count, true))
-        return STORE_MORE;
-    match_totals(fs, f, &total, &subjects);
-    if (from <= fs->first || total == 0) {
-        *count = total;
-        return STORE_OK;
-    }
-    if (total == fs->msg_count) { /* everything matches */
-        *count = tail;
-        return STORE_OK;
-    }
-    uint64_t shorter = tail < head ? tail : head;
-    bool short_walk = (shorter < 1024 && f->kind != MATCH_LITERAL) || shorter * READ_COST < subjects;
-    if (!short_walk) {
-        struct tally t = {.fs = fs, .from = from};
+    uint64_t head = fs->msg_count - tail, shorter = tail < head ? tail : head;
+    if (c->work == NULL && f->kind == MATCH_SET && head > 0 && work_prefers_walk(fs->subjects, filter, tail))
+        return work_plan_count(&fs->works, filter, from, fs->last, false, c) ? STORE_OK : STORE_NO_MEMORY;
+    enum store_rc rc = work_sum(&fs->works, fs->subjects, filter, fs->last, budget, c);
+    if (rc != STORE_OK)
+        return rc;
+    uint64_t total = f->kind == MATCH_ALL ? fs->msg_count : work_total(c->work, fs->subjects, filter);
+    struct tally t = {.fs = fs, .from = from};
+    if (head == 0 || total == 0 || total == fs->msg_count)
+        t.count = total < tail ? total : tail;
+    else if (f->kind == MATCH_LITERAL ||
+             (shorter >= SHORT_WALK &&
+              work_may_visit(fs->subjects, filter,
+                             shorter < budget / READ_COST ? (size_t)shorter * READ_COST : budget)))
         tally_matches(fs, f, tally_subject, &t);
-        *count = t.count;
-        if (!t.unknown)
-            return STORE_OK;
+    else
+        t.unknown = true;
+    if (!t.unknown) {
+        work_end(&fs->works, c);
+        c->count = t.count;
+        return STORE_OK;
     }
-    *w = tail <= head ? (struct walk){from, fs->last, false} : (struct walk){fs->first, from - 1, true};
-    return STORE_MORE;
+    bool planned = tail <= head ? work_plan_count(&fs->works, filter, from, fs->last, false, c)
+                                : work_plan_count(&fs->works, filter, fs->first, from - 1, true, c);
+    return planned ? STORE_OK : STORE_NO_MEMORY;
 }
 
-/* A piece of a walk. At its end all that match now are counted. */
+/* Takes a step of a walk. At its end, *count is the number of matches at that moment. */
 static enum store_rc walk_on(struct file_store *fs, struct store_work *w, size_t budget, uint64_t *count)
 {
     struct matcher f = matcher_of(fs, w->filter);
     enum store_rc rc = walk_count(fs, &f, &w->at, w->last, &budget, &w->found);
-    uint64_t total = 0, subjects;
-    if (rc == STORE_OK && w->leave_out)
-        match_totals(fs, &f, &total, &subjects);
     if (rc == STORE_OK)
-        *count = w->leave_out ? total - w->found : w->found;
+        *count = w->leave_out ? work_total(w, fs->subjects, w->filter) - w->found : w->found;
     return rc;
 }
 
-/* Blocks of which index.db alone has told are looked at one a piece. */
+/* Learns the ends of subjects in at most one block in each step. */
 static enum store_rc count_lasts(struct file_store *fs, const struct matcher *f, struct store_filter filter,
                                  uint64_t from, size_t budget, uint64_t *count)
 {
@@ -147,34 +140,25 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
                              bool last_per_subject, size_t budget, struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
-    struct store_work *w = c->work;
-    if (w == NULL || w->stale) {
-        if (fs->closed)
-            return STORE_CLOSED;
+    if (fs->closed)
+        return STORE_CLOSED;
+    if (c->work != NULL && c->work->stale)
         work_end(&fs->works, c);
+    if (work_is_unplanned(c)) {
         c->count = 0;
         struct matcher f = matcher_of(fs, filter);
-        if (fs->msg_count == 0 || from > fs->last || f.kind == MATCH_NOTHING)
+        if (c->work == NULL && (fs->msg_count == 0 || from > fs->last || f.kind == MATCH_NOTHING))
             return STORE_OK;
         uint64_t msgs = 0, subjects = 0;
         if (last_per_subject)
             match_totals(fs, &f, &msgs, &subjects);
         if (last_per_subject && msgs != subjects) /* where each has one message, that is its last */
             return count_lasts(fs, &f, filter, from, budget, &c->count);
-        struct walk walk;
-        enum store_rc rc = plan(fs, &f, from, &c->count, &walk);
-        if (rc != STORE_MORE)
+        enum store_rc rc = plan(fs, &f, from, last_per_subject ? STORE_AT_ONCE : budget, c);
+        if (rc != STORE_OK || c->work == NULL)
             return rc;
-        w = c->work = work_begin(&fs->works, filter);
-        if (w == NULL)
-            return STORE_NO_MEMORY;
-        w->counts = true;
-        w->filter.index = filter.index;
-        w->first = w->at = walk.first;
-        w->last = walk.last;
-        w->leave_out = walk.leave_out;
     }
-    enum store_rc rc = walk_on(fs, w, budget, &c->count);
+    enum store_rc rc = walk_on(fs, c->work, budget, &c->count);
     if (rc != STORE_MORE && rc != STORE_AGAIN)
         work_end(&fs->works, c);
     return rc;
@@ -191,6 +175,7 @@ enum store_rc fs_pending(struct store *s, struct store_filter filter, uint64_t f
 
 enum store_rc fs_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
+    TURN_EXEMPT();
     struct file_store *fs = fs_of(s);
     *st = (struct store_subject_state){0};
     if (fs->closed)

@@ -2,6 +2,8 @@
  * pieces, is first hidden so that it never comes back, and then deleted with fsyncs of its own. */
 #include "store/file/fs_private.h"
 
+#include "store/dispose.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -107,6 +109,8 @@ static void close_for_removal(struct file_store *fs)
     fs->closed = true;
     if (fs->commit.out && fs->commit.write.file != NULL)
         storage_file_hold(fs->commit.write.file);
+    subject_index_dispose(fs->subjects, fs->loop);
+    fs->subjects = NULL;
     fs_free_state(fs);
     if (fs->commit.out)
         fs_detach_commit(fs);

@@ -15,7 +15,8 @@
 struct expire_run {
     struct file_store *fs;
     int64_t now;
-    size_t left; /* removals that this call may still do */
+    size_t left;       /* removals that this call may still do */
+    uint64_t deadline; /* see budget_deadline */
     int64_t due;
     int64_t resume; /* when to continue work that is due already; or STORE_TIME_NONE */
     bool whole_blocks;
@@ -65,7 +66,7 @@ static enum store_rc let_go(struct expire_run *x, struct block *b, const struct 
 {
     struct file_store *fs = x->fs;
     uint64_t seq = m->seq;
-    x->left--;
+    x->left = turn_spent() < x->deadline ? x->left - 1 : 0;
     if (fs->limits.marker_ttl_ns <= 0)
         return fs_remove_message(
             fs, b, seq, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
@@ -193,8 +194,12 @@ static enum store_rc expire_ttl(struct expire_run *x)
 
 enum store_rc fs_expire_old(struct file_store *fs, int64_t now)
 {
-    struct expire_run x = {
-        .fs = fs, .now = now, .left = SIZE_MAX, .due = STORE_TIME_NONE, .whole_blocks = true};
+    struct expire_run x = {.fs = fs,
+                           .now = now,
+                           .left = SIZE_MAX,
+                           .deadline = UINT64_MAX,
+                           .due = STORE_TIME_NONE,
+                           .whole_blocks = true};
     return expire_age(&x);
 }
 
@@ -228,8 +233,13 @@ enum store_rc fs_expire(struct store *s, int64_t now, struct store_age_range *ra
         *next_due = now;
         return STORE_OK;
     }
-    struct expire_run x = {
-        .fs = fs, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE, .range = range};
+    struct expire_run x = {.fs = fs,
+                           .now = now,
+                           .left = max,
+                           .deadline = budget_deadline(max),
+                           .due = STORE_TIME_NONE,
+                           .resume = STORE_TIME_NONE,
+                           .range = range};
     enum store_rc rc = fs->limits.max_age_ns > 0 ? expire_age(&x) : STORE_OK;
     if (rc == STORE_OK && fs->limits.allow_ttl)
         rc = expire_ttl(&x);

@@ -109,6 +109,7 @@ static void done(void *ctx)
     struct fetch *f = ctx;
     struct file_store *fs = f->fs;
     if (fs != NULL) {
+        TURN_EXEMPT(); /* The size of a fetch and the length of the pool's queue bound it. */
         struct fetch **at = &fs->fetches;
         while (*at != f)
             at = &(*at)->next;

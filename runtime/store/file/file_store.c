@@ -392,6 +392,8 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
      * order. */
     if (rc == STORE_OK && fs->index_on_disk && fs->index_stale)
         rc = fs_drop_index_now(fs);
+    if (rc == STORE_OK && fs->subjects != NULL && subject_index_count(fs->subjects) > TURN_SHARE)
+        (void)fs_learn_ends(fs, last_block(fs)); /* Else the first put does it, and reports any error. */
     if (rc == STORE_OK)
         drop_batches(fs);
     fs->quiet = false;

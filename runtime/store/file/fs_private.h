@@ -46,6 +46,7 @@
 #include "base/due_heap.h"
 #include "base/sync_exemption.h"
 #include "base/table.h"
+#include "base/turn_work.h"
 #include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
@@ -241,6 +242,7 @@ struct block {
     struct summary *summary; /* its head, once that is validated (summaries.h) */
     struct draft *draft;
     struct table selections;
+    uint32_t end_searches;     /* while ends_unknown */
     uint32_t ends_page;        /* of the summary: where fs_learn_ends continues */
     bool summary_failed;       /* it could not be written or removed; maintenance tries again in minutes */
     struct storage_file *file; /* while it is written */
@@ -731,8 +733,10 @@ bool fs_apply_limits(struct file_store *, size_t budget);
 /* Must precede every change whose result depends on which messages the store holds. */
 static inline void fs_finish_limits(struct file_store *fs)
 {
-    if (fs->limit_work.totals || fs->limit_work.excess > 0)
+    if (fs->limit_work.totals || fs->limit_work.excess > 0) {
+        TURN_EXEMPT();
         fs_apply_limits(fs, STORE_AT_ONCE);
+    }
 }
 enum store_rc fs_expire(struct store *, int64_t now, struct store_age_range *, size_t max, int64_t *next_due);
 uint64_t fs_age_bound(struct store *, int64_t cutoff);

@@ -163,14 +163,13 @@ enum store_rc fs_write_index(struct file_store *fs)
     return rc;
 }
 
-/* Too much to be written now and then; at a stop it is written all the same. */
+/* Returns true if encoding it would hold up the shard. Only a stop writes it then. */
 bool fs_index_is_large(const struct file_store *fs)
 {
     uint64_t deletes = 0;
     for (size_t i = 0; i < fs->block_count; i++)
         deletes += fs->blocks[i]->deleted.count;
-    return deletes > OPTIONAL_MAX ||
-           (fs->subjects != NULL && subject_index_count(fs->subjects) > OPTIONAL_MAX);
+    return deletes > OPTIONAL_MAX || (fs->subjects != NULL && subject_index_count(fs->subjects) > TURN_SHARE);
 }
 
 void fs_drop_index(struct file_store *fs)

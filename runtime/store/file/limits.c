@@ -58,14 +58,15 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
     const struct store_limits *l = &fs->limits;
     if (l->discard != STORE_DISCARD_OLD)
         return STORE_OK;
+    uint64_t deadline = budget_deadline(budget);
     while (fs->msg_count > 0 && (over(l->max_msgs, fs->msg_count) || over(l->max_bytes, fs->byte_count))) {
         struct block *b = block_of(fs, fs->first);
         if (b == NULL)
             return STORE_CORRUPT;
-        if (budget == 0)
+        if (budget == 0 || (deadline != UINT64_MAX && turn_spent() >= deadline))
             return STORE_MORE;
-        bool whole = whole_block_goes(fs, b) && b->msgs <= budget;
-        budget -= whole ? (size_t)b->msgs : 1;
+        bool whole = whole_block_goes(fs, b) && block_drops_in_one_piece(b, budget);
+        budget_spend(&budget, whole ? b->msgs : 1);
         enum store_rc rc = whole ? fs_drop_block(fs, b) : fs_remove_message(fs, b, fs->first, REMOVAL_FRONT);
         if (rc != STORE_OK)
             return rc;
@@ -200,8 +201,8 @@ static enum store_rc remove_excess(struct file_store *fs, struct limit_work *w, 
     static const struct matcher all = {.kind = MATCH_ALL};
     struct store_msg m;
     enum store_rc rc = STORE_OK;
-    for (; rc == STORE_OK && w->excess > 0; budget--) {
-        rc = budget > 0 ? walk_up(fs, &all, w->at, w->last, &m) : STORE_MORE;
+    for (uint64_t deadline = budget_deadline(budget); rc == STORE_OK && w->excess > 0; budget--) {
+        rc = budget > 0 && turn_spent() < deadline ? walk_up(fs, &all, w->at, w->last, &m) : STORE_MORE;
         if (rc != STORE_OK)
             break;
         w->at = m.seq + 1;

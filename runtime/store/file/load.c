@@ -1,6 +1,7 @@
 /* From a block's file to its image. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
 #include "store/file/doubt.h"
 
 #include "store/file/salvage.h"
@@ -178,6 +179,7 @@ static void heal(const struct block *b, const struct image *m, size_t at, size_t
 /* Note the place of every message record, in the order of sequences. */
 static enum store_rc index_records(struct block *b, struct image *m)
 {
+    turn_spend(m->len / TURN_BYTES_A_UNIT);
     struct salvage s = salvage_of(m->buf->bytes, m->len, &b->hash);
     struct record r;
     struct damage d;

@@ -3,6 +3,8 @@
 #include "store/file/summaries.h"
 #include "store/file/notes_private.h"
 
+#include "base/turn_work.h"
+
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */
 #define MAJOR_GAIN     (256u << 10) /* bytes: such a compaction does not wait */
@@ -238,6 +240,7 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
 /* Again what an append could not do. */
 static enum store_rc enforce_again(struct file_store *fs)
 {
+    TURN_EXEMPT();
     if (fs_apply_limits(fs, LIMITS_A_CALL) || !fs->over_limits)
         return STORE_OK;
     enum store_rc rc = fs_enforce_all_subjects(fs);

@@ -1,5 +1,7 @@
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
 {
     if (f.count == 0)
@@ -18,6 +20,7 @@ struct matcher matcher_of(const struct file_store *fs, struct store_filter f)
 bool take_match(const struct block *b, const struct image *m, size_t i, const struct matcher *f,
                 struct store_msg *out)
 {
+    turn_spend(1);
     struct record r;
     if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) != RECORD_GOOD ||
         !matcher_takes(f, r.subject) || !block_is_live(b, r.seq))

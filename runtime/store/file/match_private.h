@@ -14,6 +14,12 @@ static inline void budget_spend(size_t *budget, uint64_t n)
         *budget -= n < *budget ? (size_t)n : *budget;
 }
 
+/* Returns the value of turn_spent at which a piece ends early, for example because its messages are large. */
+static inline uint64_t budget_deadline(size_t budget)
+{
+    return budget == STORE_AT_ONCE ? UINT64_MAX : turn_spent() + turn_allows(UINT32_MAX);
+}
+
 struct matcher {
     enum { MATCH_NOTHING, MATCH_ALL, MATCH_LITERAL, MATCH_SET } kind;
     slice literal;
@@ -79,10 +85,10 @@ bool gap_note(struct file_store *, struct store_filter, struct store_work *known
  * at *from. */
 enum store_rc walk_count(struct file_store *, const struct matcher *, uint64_t *from, uint64_t last,
                          size_t *budget, uint64_t *count);
+/* purge_some.c. Returns true if a piece with this budget may call fs_drop_block. */
+bool block_drops_in_one_piece(struct block *, size_t budget);
 /* Live messages in first..last, from memory. */
 uint64_t live_between(const struct file_store *, uint64_t first, uint64_t last);
-/* How many messages and subjects match, by the subject index. */
-void match_totals(struct file_store *, const struct matcher *, uint64_t *msgs, uint64_t *subjects);
 /* Where matches can lie at all, by the subject index: false when there are none. */
 bool match_bounds(struct file_store *, const struct matcher *, uint64_t *first, uint64_t *last);
 

@@ -1,6 +1,8 @@
 /* Parts of a block's file: where the bytes of a window lie, and how they are read. */
 #include "store/file/fs_private.h"
 
+#include "base/turn_work.h"
+
 /* Of a compressed block it is whole pieces, and behind the last of them 8 bytes as they are. */
 struct file_part block_file_part(const struct block *b, uint64_t at, uint64_t end)
 {
@@ -21,6 +23,7 @@ struct file_part block_file_part(const struct block *b, uint64_t at, uint64_t en
 
 enum store_rc part_read_exactly(struct disk_file *f, bool cached, uint64_t at, uint8_t *to, size_t len)
 {
+    turn_spend(TURN_READ_COST);
     ssize_t n = cached ? disk_pread_cached(f, to, len, at) : disk_pread(f, to, len, at);
     return n == -EAGAIN       ? STORE_AGAIN
            : n < 0            ? files_rc((int)n)

@@ -1,6 +1,8 @@
 /* Where reading a block can begin, and what else one look at all its records tells. */
 #include "store/file/fs_private.h"
 
+#include "base/turn_work.h"
+
 #define WINDOW_RECORDS 32u
 #define WINDOW_BYTES   (16u << 10)
 
@@ -101,6 +103,7 @@ void places_learn(struct block *b, slice plain)
 
 void places_learn_unverified(struct block *b, struct byte_buf *plain)
 {
+    turn_spend(plain->len / TURN_BYTES_A_UNIT);
     struct record r;
     size_t at = 0;
     places_learn(b, buf_view(plain));

@@ -5,6 +5,8 @@
  * back. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 #define DROP_COST        256   /* of dropping a block unread, in messages */
 #define DROP_ENTRIES_MAX 10000 /* of a summary by which one piece drops a block, whatever its budget */
 
@@ -50,12 +52,23 @@ static bool matches_unread(struct block *b, const struct matcher *f)
     return e != NULL && e->msgs == e->last - e->first + 1 && e->first <= b->first && b->last <= e->last;
 }
 
+bool block_drops_in_one_piece(struct block *b, size_t budget)
+{
+    return b->msgs <= budget || (block_open_summary(b) && b->summary->totals.entries <= DROP_ENTRIES_MAX);
+}
+
+/* Returns the part of a budget for reading one of the block's messages. */
+static uint64_t removal_cost(const struct block *b)
+{
+    return 1 + b->bytes / b->msgs / TURN_BYTES_A_UNIT;
+}
+
 /* The block goes, or as many of its first messages as the budget allows. */
 static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *budget)
 {
     unsigned generation = fs->generation;
     enum store_rc rc = STORE_OK;
-    if (b->msgs <= *budget || (block_open_summary(b) && b->summary->totals.entries <= DROP_ENTRIES_MAX)) {
+    if (block_drops_in_one_piece(b, *budget)) {
         budget_spend(budget, b->msgs);
         return fs_drop_block(fs, b);
     }
@@ -64,7 +77,8 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
     enum removal how = b->first == fs->first ? REMOVAL_FRONT
                        : bounded             ? REMOVAL_TOMBSTONE
                                              : REMOVAL_UNRECORDED;
-    for (; rc == STORE_OK && fs->generation == generation && *budget > 0; budget_spend(budget, 1))
+    uint64_t cost = removal_cost(b);
+    for (; rc == STORE_OK && fs->generation == generation && *budget > 0; budget_spend(budget, cost))
         rc = fs_remove_message(fs, b, b->first, how);
     return rc;
 }
@@ -87,7 +101,7 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
         }
         l->seq[l->count++] = first;
         w->at = first + 1;
-        budget_spend(budget, 1);
+        budget_spend(budget, removal_cost(b));
     }
 }
 
@@ -209,10 +223,11 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
     if (w->stale)
         w->sure = 0;
     w->stale = false;
+    uint64_t deadline = budget_deadline(budget);
     while (rc == STORE_OK && w->left > 0 && skip_to_subject(fs, &f, w) &&
            (b = block_from(fs, w->at)) != NULL && b->first <= w->last) {
         uint64_t before = fs->msg_count;
-        rc = budget > 0 ? purge_block(fs, b, w, &f, &budget) : STORE_MORE;
+        rc = budget > 0 && turn_spent() < deadline ? purge_block(fs, b, w, &f, &budget) : STORE_MORE;
         uint64_t gone = fs->msg_count < before ? before - fs->msg_count : 0;
         *purged += gone;
         w->left -= gone < w->left ? gone : w->left;
@@ -221,25 +236,28 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
     return rc;
 }
 
-/* Looking for where so many subjects lie costs more than it saves. */
-#define BOUNDS_MAX 4096
-
-/* Where the matches lie, and how many of them are to go: false when none is. */
-static bool plan(struct file_store *fs, uint64_t below, uint64_t keep, struct store_work *w)
+/* Finds where the matches lie, and how many of them are to go. Returns STORE_EOF if none is. */
+static enum store_rc plan(struct file_store *fs, struct store_filter filter, uint64_t below, uint64_t keep,
+                          size_t budget, struct store_cursor *c)
 {
-    struct matcher f = matcher_for_purge(fs, w->filter);
-    uint64_t msgs, subjects;
-    match_totals(fs, &f, &msgs, &subjects);
-    if (msgs <= keep)
-        return false;
-    w->left = msgs - keep;
-    w->at = fs->first;
-    w->last = fs->last;
-    if (f.kind != MATCH_ALL && subjects <= BOUNDS_MAX)
-        match_bounds(fs, &f, &w->at, &w->last);
-    if (below > 0 && below - 1 < w->last)
-        w->last = below - 1;
-    return w->at <= w->last;
+    const struct matcher f = matcher_for_purge(fs, filter);
+    uint64_t first = fs->first, last = fs->last;
+    enum store_rc rc = work_sum(&fs->works, fs->subjects, filter, last, budget, c);
+    if (rc != STORE_OK)
+        return rc;
+    uint64_t total = filter.count == 0 ? fs->msg_count : work_total(c->work, fs->subjects, filter);
+    rc = work_plan_purge(&fs->works, filter, total, keep, below, last, c);
+    if (rc != STORE_OK)
+        return rc;
+    if (f.kind != MATCH_ALL && work_may_visit(fs->subjects, filter, 0))
+        match_bounds(fs, &f, &first, &last);
+    c->work->at = first;
+    c->work->last = last < c->work->last ? last : c->work->last;
+    c->work->failures = fs->failures;
+    if (first <= c->work->last)
+        return STORE_OK;
+    work_end(&fs->works, c);
+    return STORE_EOF;
 }
 
 enum store_rc fs_compact(struct store *s, uint64_t first, uint64_t *purged)
@@ -259,7 +277,7 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
     fs_finish_limits(fs);
-    if (c->work == NULL) {
+    if (work_is_unplanned(c)) {
         bool any = filter.len == 0 || slice_eq_str(filter, ">"), all = any && (keep == 0 || below > 0);
         slice subject = any ? SLICE_LIT(">") : filter;
         if (below == 1)
@@ -269,16 +287,10 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         if (all && (below == 0 || below > fs->last))
             return budget == STORE_AT_ONCE ? fs_purge_all(fs, below, &c->count)
                                            : fs_purge_all_first(fs, below, c);
-        struct store_work w = {.filter = {.subjects = &subject, .count = !all}};
-        if (!plan(fs, below, all ? 0 : keep, &w))
-            return STORE_OK;
-        c->work = work_begin(&fs->works, w.filter);
-        if (c->work == NULL)
-            return STORE_NO_MEMORY;
-        c->work->at = w.at;
-        c->work->last = w.last;
-        c->work->left = w.left;
-        c->work->failures = fs->failures;
+        enum store_rc planned = plan(fs, (struct store_filter){.subjects = &subject, .count = !all}, below,
+                                     all ? 0 : keep, budget, c);
+        if (planned != STORE_OK)
+            return planned == STORE_EOF ? STORE_OK : planned;
         fs_drop_index(fs);
     } else if (c->work->tidies && c->work->failures == fs->failures) {
         return fs_purge_all_next(fs, budget, c);

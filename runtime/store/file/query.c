@@ -1,6 +1,8 @@
 /* Subjects, and where their first and last messages are. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 /* ---- exact ends ---- */
 
 /* The i-th message of an image, when it is live. */
@@ -23,6 +25,8 @@ enum store_rc fs_learn_ends(struct file_store *fs, struct block *b)
     rc = block_all(b, &m);
     if (rc != STORE_OK)
         return rc;
+    TURN_EXEMPT(); /* The size of a block bounds it. */
+    turn_spend(2 * m->count);
     for (size_t i = 0; i < m->count; i++) {
         if (live_record(b, m, i, &r) && (e = subject_index_find(fs->subjects, r.subject)) != NULL &&
             e->first_bound && e->first >= b->first) {
@@ -58,11 +62,15 @@ enum store_rc fs_learn_ends_at(struct store *s, uint64_t seq)
     return rc == STORE_OK ? STORE_MORE : rc;
 }
 
-/* A search finds one subject's end quickly only in a block with a summary. */
+/* A search finds one subject's end quickly only in a block with a summary. There, all ends are learned once
+ * the searches have cost as much as that does. */
 static enum store_rc prepare_search(struct file_store *fs, uint64_t bound)
 {
+    enum { SEARCH_COST = 64 }; /* in messages whose ends are learned */
     struct block *b = block_of(fs, bound);
-    return b == NULL || block_has_summary(b) ? STORE_OK : fs_learn_ends(fs, b);
+    if (b == NULL || !b->ends_unknown || (block_has_summary(b) && b->end_searches++ <= b->msgs / SEARCH_COST))
+        return STORE_OK;
+    return fs_learn_ends(fs, b);
 }
 
 enum store_rc fs_exact_first(struct file_store *fs, slice subject, struct subject_entry *e)
@@ -240,7 +248,8 @@ enum store_rc fs_subject_state(struct store *s, slice subject, struct store_subj
 struct last_list {
     struct file_store *fs;
     uint64_t max_seq;
-    size_t allowed; /* 0: no bound */
+    size_t allowed;     /* 0: no bound */
+    bool searches_each; /* The subjects are few, and the summaries find their messages. */
     uint64_t *seqs;
     size_t count;
     size_t cap;
@@ -274,6 +283,13 @@ static bool note_late(struct last_list *l, slice subject, const struct subject_e
 {
     if (e->first > l->max_seq)
         return true;
+    if (l->searches_each) {
+        struct store_msg m;
+        enum store_rc rc = walk_down(l->fs, &(struct matcher){.kind = MATCH_LITERAL, .literal = subject},
+                                     l->max_seq, e->first, &m);
+        l->rc = rc == STORE_EOF ? STORE_OK : rc;
+        return rc == STORE_EOF || (rc == STORE_OK && push_last(l, m.seq));
+    }
     if (l->late == NULL)
         l->late = subject_index_new_like(l->fs->subjects);
     if (l->late == NULL || !subject_index_put(l->late, subject, &(struct subject_entry){.msgs = 1}))
@@ -341,7 +357,8 @@ static enum store_rc list_lasts(struct file_store *fs, struct store_filter filte
         return STORE_CLOSED;
     if (fs->subjects == NULL || fs->msg_count == 0)
         return STORE_OK;
-    l->rc = resolve(fs, filter, (struct loose_ends){.most = l->max_seq});
+    l->searches_each = allowed > 0 && fs->summary_files.count > fs->block_count / 2;
+    l->rc = l->searches_each ? STORE_OK : resolve(fs, filter, (struct loose_ends){.most = l->max_seq});
     if (l->rc == STORE_OK)
         subject_index_match(fs->subjects, filter.subjects, filter.count, note_last, l);
     if (l->rc == STORE_OK && l->late != NULL)
@@ -367,6 +384,7 @@ enum store_rc fs_last_seqs(struct store *s, struct store_filter f, uint64_t max_
 enum store_rc fs_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                            size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
+    TURN_EXEMPT();
     struct last_list l;
     *total = 0;
     enum store_rc rc = list_lasts(fs_of(s), f, max_seq, allowed, &l);

@@ -1,6 +1,8 @@
 /* One message goes. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 #include <assert.h>
 #include <stdio.h>
 
@@ -309,6 +311,7 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
 static enum store_rc forget_message(struct file_store *fs, struct block *b, uint64_t seq, slice subject,
                                     uint64_t size, int64_t first_ts)
 {
+    turn_spend(TURN_REMOVAL_COST);
     bool interior = seq != fs->first;
     enum store_rc rc = uncount(fs, b, seq, size, first_ts);
     if (rc != STORE_OK) {

@@ -7,6 +7,8 @@
  */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 #define PIECE_WORK    49152 /* a unit is one message examined, */
 #define BYTES_A_UNIT  512   /* so many bytes of messages, */
 #define PLACES_A_UNIT 16    /* or so many places skipped */
@@ -71,7 +73,7 @@ static bool index_is_cheaper(struct search *s, const struct block *b)
         return false;
     if (s->index_cost == 0)
         s->index_cost = 1 + subject_index_cost(s->fs->subjects, m->set.subjects, m->set.count, false);
-    return s->index_cost <= work * READ_COST;
+    return s->index_cost <= (s->fs->may_ask ? turn_allows((size_t)work) : work) * READ_COST;
 }
 
 static void use_index(struct search *s)
@@ -213,7 +215,8 @@ static enum store_rc run(struct search *s, struct store_msg *out)
             use_index(s);
             continue;
         }
-        if (s->work >= PIECE_WORK && s->fs->may_ask && fetch_yield(s->fs))
+        if (s->work >= TURN_BUDGET_MIN && s->fs->may_ask && s->work >= turn_allows(PIECE_WORK) &&
+            fetch_yield(s->fs))
             return STORE_AGAIN;
         rc = step(s, b, out);
         s->work += 1 + s->sieve.skipped / PLACES_A_UNIT;

@@ -1,6 +1,10 @@
 /* The file of a block's summary (summaries.h). */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
+enum { ENTRY_BYTES = 32 }; /* Decoding so many bytes costs about as much as a look at a record. */
+
 bool block_has_summary(const struct block *b)
 {
     return b->summary != NULL || (!b->summary_failed && !b->damaged && b->fs->subjects != NULL &&
@@ -40,6 +44,7 @@ static enum store_rc open_once(struct summary_file *f)
 
 static enum store_rc read_range(void *ctx, uint64_t at, uint8_t *to, size_t len)
 {
+    turn_spend(len / ENTRY_BYTES);
     struct summary_file *f = ctx;
     enum store_rc rc = open_once(f);
     return rc == STORE_OK ? part_read_exactly(f->file, f->cached, at, to, len) : rc;

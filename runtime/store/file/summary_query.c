@@ -10,6 +10,7 @@
  */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
 #include "store/subject_filter.h"
 
 enum {
@@ -174,6 +175,7 @@ static void adopt_places(struct summary_query *q, struct block *b)
 /* Makes the ends of the entry's subject exact, where this entry alone proves them. */
 static void adopt_ends_of(const struct block *b, struct summary_cursor *c)
 {
+    turn_spend(2);
     struct subject_entry here = {0};
     while (summary_next_record(c)) {
         if (block_is_live(b, c->seq))
@@ -289,7 +291,8 @@ static enum store_rc query(struct block *b, slice key)
         return STORE_NOT_FOUND;
     if (fetch_possible(b) && fetch_has_query(b, key))
         return STORE_AGAIN;
-    enum store_rc rc = run_here(b, key, fetch_possible(b));
+    enum store_rc rc =
+        fetch_possible(b) && turn_is_overdue() ? STORE_AGAIN : run_here(b, key, fetch_possible(b));
     if (rc != STORE_AGAIN)
         return rc;
     struct summary_query *q = query_new(b, key);
@@ -384,6 +387,7 @@ enum store_rc summary_count(struct block *b, const struct matcher *f, uint64_t f
         select_range(b, f, first > b->first ? first : b->first, last < b->last ? last : b->last, &bits);
     if (rc != STORE_OK)
         return rc;
+    turn_spend(1 + (last - first) / 64);
     for (uint64_t i = bits.first; i < bits.end;) {
         bool whole = i % 8 == 0 && i + 8 <= bits.end && (b->deleted.count == 0 || bits.bytes[i / 8] == 0);
         *count += whole ? (uint64_t)__builtin_popcount(bits.bytes[i / 8]) : is_live_match(b, &bits, i);

@@ -6,6 +6,7 @@
  * is wrong, corrects it and reports it (load.c), and a block that is damaged is always read whole. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
 #include "store/file/unreadable.h"
 
 /* ---- windows ---- */
@@ -30,6 +31,7 @@ struct span block_span(const struct block *b, size_t i)
 /* Note where its records are: STORE_CORRUPT when one is not sound, or a live message is missing. */
 static enum store_rc index_window(struct block *b, struct image *m, const struct span *s)
 {
+    turn_spend(m->len / TURN_BYTES_A_UNIT);
     uint64_t last = 0, live = 0;
     struct record r;
     size_t at = 0;
@@ -190,7 +192,7 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
     const struct span span = block_span(b, i);
     if (span.at >= span.end) /* The sequence precedes the block's messages, which are all in its own image. */
         return block_load(b, out);
-    if (fetch_possible(b) && read_window(b, i, true, out) == STORE_OK)
+    if (fetch_possible(b) && !turn_is_overdue() && read_window(b, i, true, out) == STORE_OK)
         return STORE_OK;
     if (fetch_windows(b, i))
         return STORE_AGAIN;

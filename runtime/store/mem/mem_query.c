@@ -2,6 +2,8 @@
 #include "store/mem/mem_private.h"
 #include "store/format/stream_state.h"
 
+#include "base/turn_work.h"
+
 void mem_state(struct store *s, struct store_state *st)
 {
     struct mem_store *ms = mem_of(s);
@@ -137,37 +139,37 @@ static uint64_t count_from(struct mem_store *ms, const struct mem_filter *f, uin
     return head == 0 ? total : total - count_messages(ms, f, ms->first, from - 1);
 }
 
-/* A long walk over the shorter side, which goes in pieces: false when the count is quick. */
-static struct store_work *begin_walk(struct mem_store *ms, const struct mem_filter *f,
-                                     struct store_filter filter, uint64_t from, size_t budget)
+/* Returns STORE_OK with either the count, or a work that walks the shorter side in steps. */
+static enum store_rc plan(struct mem_store *ms, const struct mem_filter *f, struct store_filter filter,
+                          uint64_t from, size_t budget, struct store_cursor *c)
 {
     uint64_t tail = from <= ms->first ? ms->msgs : pages_count(&ms->pages, from, ms->last);
     uint64_t head = ms->msgs - tail;
-    if (budget == STORE_AT_ONCE || f->kind == MEM_ALL || head <= budget || tail <= budget)
-        return NULL;
-    struct store_work *w = work_begin(&ms->works, filter);
-    if (w == NULL) /* then at once */
-        return NULL;
-    w->counts = true;
-    w->filter.index = filter.index;
-    w->leave_out = head < tail;
-    w->first = w->at = w->leave_out ? ms->first : from;
-    w->last = w->leave_out ? from - 1 : ms->last;
-    return w;
+    bool needs_total = c->work != NULL || (f->kind == MEM_SET && head <= tail);
+    enum store_rc rc =
+        needs_total ? work_sum(&ms->works, ms->subjects, filter, ms->last, budget, c) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    if (c->work == NULL && (f->kind == MEM_ALL || head <= budget || tail <= budget)) {
+        c->count = count_from(ms, f, from);
+        return STORE_OK;
+    }
+    bool planned = head < tail
+                       ? work_plan_count(&ms->works, filter, ms->first, from > 0 ? from - 1 : 0, true, c)
+                       : work_plan_count(&ms->works, filter, from, ms->last, false, c);
+    return planned ? STORE_OK : STORE_NO_MEMORY;
 }
 
 static enum store_rc walk_on(struct mem_store *ms, struct store_work *w, size_t budget, uint64_t *count)
 {
-    uint64_t total = 0, subjects;
     struct mem_filter f = mem_filter_of(ms, w->filter);
     for (; pages_next(&ms->pages, w->at, &w->at) && w->at <= w->last; w->at++, budget--) {
         if (budget == 0)
             return STORE_MORE;
+        turn_spend(1);
         w->found += mem_filter_takes(&f, mem_subject(pages_get(&ms->pages, w->at)));
     }
-    if (w->leave_out)
-        subject_index_totals(ms->subjects, w->filter.subjects, w->filter.count, &total, &subjects);
-    *count = w->leave_out ? total - w->found : w->found;
+    *count = w->leave_out ? work_total(w, ms->subjects, w->filter) - w->found : w->found;
     return STORE_OK;
 }
 
@@ -175,18 +177,20 @@ enum store_rc mem_pending(struct store *s, struct store_filter filter, uint64_t 
                           size_t budget, struct store_cursor *c)
 {
     struct mem_store *ms = mem_of(s);
-    if (c->work == NULL || c->work->stale) {
-        struct mem_filter f = mem_filter_of(ms, filter);
+    if (c->work != NULL && c->work->stale)
         work_end(&ms->works, c);
+    if (work_is_unplanned(c)) {
+        struct mem_filter f = mem_filter_of(ms, filter);
+        enum store_rc rc = STORE_OK;
         c->count = 0;
-        if (ms->msgs == 0 || from > ms->last || f.kind == MEM_NOTHING)
+        if (c->work == NULL && (ms->msgs == 0 || from > ms->last || f.kind == MEM_NOTHING))
             return STORE_OK;
         if (last_per_subject)
             c->count = ms->subjects != NULL ? count_subjects(ms, &f, from, count_last) : 0;
-        else if ((c->work = begin_walk(ms, &f, filter, from, budget)) == NULL)
-            c->count = count_from(ms, &f, from);
-        if (c->work == NULL)
-            return STORE_OK;
+        else
+            rc = plan(ms, &f, filter, from, budget, c);
+        if (rc != STORE_OK || c->work == NULL)
+            return rc;
     }
     enum store_rc rc = walk_on(ms, c->work, budget, &c->count);
     if (rc != STORE_MORE)
@@ -196,6 +200,7 @@ enum store_rc mem_pending(struct store *s, struct store_filter filter, uint64_t 
 
 enum store_rc mem_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
+    TURN_EXEMPT();
     struct store_filter f = {.subjects = &filter, .count = 1};
     struct store_msg m;
     *st = (struct store_subject_state){0};
@@ -277,6 +282,7 @@ enum store_rc mem_last_seqs(struct store *s, struct store_filter f, uint64_t max
 enum store_rc mem_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                             size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
+    TURN_EXEMPT();
     struct lasts l;
     *total = 0;
     enum store_rc rc = list_lasts(mem_of(s), f, max_seq, allowed, &l);

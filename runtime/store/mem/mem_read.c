@@ -1,6 +1,8 @@
 /* Messages out. */
 #include "store/mem/mem_private.h"
 
+#include "base/turn_work.h"
+
 /* Messages looked at, at least, before the subject index is asked where matches are; and in one batch. */
 #define NEAR       256
 #define BATCH_LOOK 4096
@@ -146,6 +148,7 @@ static bool nearest_below(void *ctx, slice subject, struct subject_entry *e)
 static enum store_rc seek(struct mem_store *ms, const struct mem_filter *f, uint64_t from,
                           subject_index_fn fn, struct store_msg *out)
 {
+    TURN_EXEMPT();
     struct nearest n = {.ms = ms, .from = from};
     if (f->kind == MEM_LITERAL) {
         struct subject_entry *e = subject_index_find(ms->subjects, f->literal);

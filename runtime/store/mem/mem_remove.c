@@ -2,6 +2,8 @@
 #include "store/mem/mem_private.h"
 #include "store/format/stream_state.h"
 
+#include "base/turn_work.h"
+
 /* Take the message out of its subject's row. */
 static void unlink_subject(struct mem_store *ms, const struct mem_msg *m, uint64_t seq)
 {
@@ -146,6 +148,7 @@ enum store_rc mem_compact(struct store *s, uint64_t first, uint64_t *purged)
 /* A message at a time as long as the budget lasts; STORE_AT_ONCE always does. */
 static bool spend(size_t *budget)
 {
+    turn_spend(1);
     if (*budget == 0)
         return false;
     *budget -= *budget != STORE_AT_ONCE;
@@ -202,21 +205,13 @@ static enum store_rc drop_matches(struct tally *t, struct store_work *w, size_t 
 
 /* What is to go: STORE_EOF when nothing is. Without a filter (count 0) messages without a subject go, too. */
 static enum store_rc plan_purge(struct mem_store *ms, struct store_filter f, uint64_t below, uint64_t keep,
-                                struct store_cursor *c)
+                                size_t budget, struct store_cursor *c)
 {
-    uint64_t total = ms->msgs, subjects;
-    if (f.count > 0 && ms->subjects == NULL)
-        return STORE_EOF;
-    if (f.count > 0)
-        subject_index_totals(ms->subjects, f.subjects, f.count, &total, &subjects);
-    if (total <= keep)
-        return STORE_EOF;
-    c->work = work_begin(&ms->works, f);
-    if (c->work == NULL)
-        return STORE_NO_MEMORY;
-    c->work->left = total - keep;
-    c->work->last = below > 0 && below - 1 < ms->last ? below - 1 : ms->last;
-    return STORE_OK;
+    enum store_rc rc = work_sum(&ms->works, ms->subjects, f, ms->last, budget, c);
+    if (rc != STORE_OK)
+        return rc;
+    uint64_t total = f.count == 0 ? ms->msgs : work_total(c->work, ms->subjects, f);
+    return work_plan_purge(&ms->works, f, total, keep, below, ms->last, c);
 }
 
 enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
@@ -231,9 +226,9 @@ enum store_rc mem_purge(struct store *s, slice filter, uint64_t below, uint64_t 
         return mem_compact(s, below, &c->count);
     slice subject = any ? SLICE_LIT(">") : filter;
     enum store_rc rc = STORE_OK;
-    if (c->work == NULL)
+    if (work_is_unplanned(c))
         rc = plan_purge(ms, (struct store_filter){.subjects = &subject, .count = !all}, below, all ? 0 : keep,
-                        c);
+                        budget, c);
     if (rc != STORE_OK)
         return rc == STORE_EOF ? STORE_OK : rc;
     struct store_work *w = c->work;

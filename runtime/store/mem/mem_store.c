@@ -189,7 +189,7 @@ static enum store_rc mem_destroy(struct store *s, size_t budget, struct store_cu
     ms->msgs = ms->bytes = 0;
     for (; budget > 0 && pages_next(&ms->pages, 0, &seq); budget--)
         mem_msg_free(pages_take(&ms->pages, seq));
-    if (!subject_index_free_some(ms->subjects, &budget))
+    if (budget == 0 || !subject_index_free_some(ms->subjects, &budget))
         return STORE_MORE;
     ms->subjects = NULL;
     return mem_close(s, 0);

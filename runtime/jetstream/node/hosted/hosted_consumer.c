@@ -7,10 +7,13 @@
 #include "jetstream/stream/policy.h"
 #include "store/format/bytes.h"
 
+#include "base/turn_work.h"
+
 #include <inttypes.h>
 
 #define A_TURN        256             /* messages of one consumer before others get their turn */
 #define RETRY_NS      (2 * NS_PER_MS) /* when a reader that was behind is asked again */
+#define DELIVERY_COST 8               /* in the units of turn_work.h */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)256 << 20)
 
@@ -187,12 +190,13 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
 
 static void run_engine(struct net_task *task, struct net_loop *l)
 {
+    unsigned budget = (unsigned)turn_budget((size_t)A_TURN * DELIVERY_COST) / DELIVERY_COST;
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, run);
     (void)l;
     c->run_queued = false;
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
-    consumer_run(c->engine, now_of(c), A_TURN);
+    consumer_run(c->engine, now_of(c), budget);
     call_waiters_if_counted(c);
 }
 

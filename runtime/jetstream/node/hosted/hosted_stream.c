@@ -10,6 +10,8 @@
 #include "store/storage_edit.h"
 #include "jetstream/stream/loss.h"
 
+#include "store/dispose.h"
+
 /* Of direct gets, beside what may wait to be stored. */
 #define GETS_MSGS  100000
 #define GETS_BYTES ((size_t)64 << 20)
@@ -704,7 +706,7 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL)
-        rc = destroy ? store_destroy_later(store) : store_close(store, js_shard_wall(h->shard));
+        rc = destroy ? store_dispose(store, h->shard->loop->el) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
     hosted_queues_close(h);
     stream_free(h->engine);
