@@ -134,12 +134,25 @@ static bool send_with_backpressure(struct stream *s, struct direct_get *g, slice
     return taken;
 }
 
+/* Returns true if no crash can give a match to a request that has none. */
+static bool lacks_for_good(struct stream *s, const struct request *r)
+{
+    const slice *subject = r->last_by_subj.len > 0 ? &r->last_by_subj : &r->next_by_subj;
+    if (r->multi_last.count > 0)
+        return store_absence_is_durable(
+            s->store, (struct store_filter){.subjects = r->multi_last.items, .count = r->multi_last.count}, 0,
+            UINT64_MAX);
+    uint64_t first = r->has_start_time || r->last_by_subj.len > 0 ? 0 : r->seq;
+    bool is_one = first > 0 && subject->len == 0 && r->batch <= 0;
+    return store_absence_is_durable(s->store, (struct store_filter){.subjects = subject, .count = 1}, first,
+                                    is_one ? first : UINT64_MAX);
+}
+
 static void send_status(struct stream *s, struct direct_get *g, const char *status)
 {
     char hdr[160];
     int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
-    bool safe = reply_mark(s) == 0 ||
-                (s->tier == NULL && store_absence_is_durable(s->store, g->request.last_by_subj));
+    bool safe = reply_mark(s) == 0 || (s->tier == NULL && lacks_for_good(s, &g->request));
     send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, safe);
 }
 

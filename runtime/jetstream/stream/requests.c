@@ -166,6 +166,15 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
         done(ctx, &why, 0);
 }
 
+/* Returns true if no crash can give a match to a request that has none. */
+static bool lacks_for_good(struct stream *s, const struct stream_get_request *r)
+{
+    const slice *subject = r->last_by_subj.len > 0 ? &r->last_by_subj : &r->next_by_subj;
+    uint64_t first = r->start_time != STORE_TIME_NONE || r->last_by_subj.len > 0 ? 0 : r->seq;
+    return store_absence_is_durable(s->store, (struct store_filter){.subjects = subject, .count = 1}, first,
+                                    first > 0 && subject->len == 0 ? first : UINT64_MAX);
+}
+
 enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, struct store_msg *m,
                          bool *safe)
 {
@@ -185,7 +194,7 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
         rc = store_load(s->store, from, m);
     store_progress(s->store, &p);
     *safe = p.written == p.durable || (rc == STORE_OK && m->seq <= p.durable_seq) ||
-            (rc == STORE_NOT_FOUND && s->tier == NULL && store_absence_is_durable(s->store, r->last_by_subj));
+            ((rc == STORE_NOT_FOUND || rc == STORE_EOF) && s->tier == NULL && lacks_for_good(s, r));
     return tiering_result(s, rc);
 }
 

@@ -140,6 +140,7 @@ static void advance_watermark(struct file_store *fs, uint64_t mark, uint64_t las
     fs->committed = mark;
     fs->durable = mark < fs_erase_mark(fs) ? mark : fs_erase_mark(fs) - 1;
     fs->durable_seq = last_seq;
+    fs_trim_removals(fs);
     tell(fs, STORE_OK);
 }
 

@@ -141,6 +141,7 @@ void fs_free_state(struct file_store *fs)
     free(fs->blocks);
     free(fs->unlinks);
     free(fs->cuts);
+    buf_free(&fs->removals);
     seqset_free(&fs->summary_files);
     free(fs->lost.ranges);
     free(fs->inventory.listed.items);

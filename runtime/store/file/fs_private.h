@@ -406,6 +406,8 @@ struct file_store {
     bool journaled;     /* the storage's journal may hold bytes or names of its blocks */
     uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
     uint64_t removed_many_at;
+    struct byte_buf removals;     /* that are not durable yet (absence.c) */
+    uint64_t unlogged_at;         /* the mark of the last one that found no room there */
     struct meta_save *meta_save;  /* or NULL */
     bool commit_wanted;           /* submit again when the job that is out is done */
     struct later_unlink *unlinks; /* in order */
@@ -638,7 +640,9 @@ enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
 
 /* absence.c */
 /* Notes the removal of a message with that subject, or of unknown ones if it is empty. */
-void fs_note_removal(struct file_store *, slice subject);
+void fs_note_removal(struct file_store *, uint64_t seq, slice subject);
+/* Forgets the removals that have become durable. */
+void fs_trim_removals(struct file_store *);
 
 /* erase.c */
 /* Overwrites the record of a message whose removal is recorded. With fs_is_async the commits do that later,

@@ -11,7 +11,7 @@
 void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
     if (msgs < 0)
-        fs_note_removal(fs, subject);
+        fs_note_removal(fs, seq, subject);
     if (fs->hooks.changed != NULL && !fs->quiet)
         fs->hooks.changed(fs->hooks.ctx, msgs, bytes, seq, subject);
 }
