@@ -135,7 +135,8 @@ midge_warnings_for(test_consumer_power_cut.c)
 midge_test(test_consumer_power_cut test_consumer_power_cut.c)
 
 # The work of one turn of a loop.
-midge_warnings_for(test_turn_work.c)
+midge_warnings_for(test_turn_work.c test_large_streams.c)
+midge_test(test_large_streams test_large_streams.c)
 midge_test(test_turn_work test_turn_work.c)
 foreach(function epoch_collect fs_purge fs_pending consumer_store_open net_conn_flush envelope_seal
                  block_compact tombstones_collect consumer_run delivery_publish_matched)

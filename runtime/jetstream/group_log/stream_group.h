@@ -192,6 +192,8 @@ bool stream_group_remove(struct stream_group *, const struct entry_remove *);
 
 /* Handles a message that arrived on a subscription of the catch-up link. */
 void stream_group_message(struct stream_group *, slice subject, slice reply, slice body, int64_t now);
+/* Returns true if such a message has to wait for the disk. The owner offers it again after the next turn. */
+bool stream_group_defers(struct stream_group *, slice subject, slice body);
 
 struct stream_group_status {
     bool leads;

@@ -3,6 +3,8 @@
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
+#include "base/turn_work.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -381,6 +383,16 @@ static bool is_held(const struct stream_group *g)
     return g->stopped || g->waits || g->purging || catchup_fetch_runs(&g->fetch);
 }
 
+/* Returns true if the next entry stays in the queue until the disk has caught up. A follower cannot slow its
+ * leader down, so above a bound the thread waits for the disk instead. */
+static bool awaits_disk(struct stream_group *g, const struct committed *c)
+{
+    enum { QUEUED_MAX = 128 << 20 };
+    struct raft_entry e;
+    return !c->is_state && committed_entry(c, &e) && g->log.bytes <= QUEUED_MAX &&
+           !stream_keeps_up(g->stream, e.data.len);
+}
+
 static bool take_typed(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)
 {
     if (e->type == RAFT_NORMAL)
@@ -429,7 +441,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
     if (c->len == 0) /* a new leader */
         drop_batch(g);
     while (!is_held(g) && committed_entry(c, &e)) {
-        if (!take_typed(g, c->index, &e, now))
+        if (turn_is_overdue() || awaits_disk(g, c) || !take_typed(g, c->index, &e, now))
             return false;
         committed_advance(c, &e);
         group_resume(g);
@@ -447,7 +459,8 @@ void stream_group_delayed(struct stream_group *g, uint64_t index)
 bool group_apply(struct stream_group *g, int64_t now)
 {
     size_t budget = STEP_SIZE;
-    while (g->log.first != NULL && budget > 0 && !is_held(g)) {
+    uint64_t deadline = turn_deadline();
+    while (g->log.first != NULL && budget > 0 && turn_spent() < deadline && !is_held(g)) {
         struct committed *c = g->log.first;
         if (!take_committed(g, c, now, &budget))
             break;
@@ -458,5 +471,5 @@ bool group_apply(struct stream_group *g, int64_t now)
         committed_drop(&g->log);
         group_resume(g);
     }
-    return g->log.first != NULL && !is_held(g);
+    return g->log.first != NULL && !is_held(g) && !awaits_disk(g, g->log.first);
 }

@@ -93,6 +93,12 @@ static void take_request(struct stream_group *g, slice inbox, slice body, int64_
     g->feeds = f;
 }
 
+bool stream_group_defers(struct stream_group *g, slice subject, slice body)
+{
+    return catchup_fetch_runs(&g->fetch) && slice_eq_str(subject, g->fetch.inbox) &&
+           !stream_keeps_up(g->stream, body.len);
+}
+
 void stream_group_message(struct stream_group *g, slice subject, slice reply, slice body, int64_t now)
 {
     if (g->stream == NULL || !stream_ready(g->stream))

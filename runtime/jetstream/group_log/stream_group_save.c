@@ -99,8 +99,11 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     if (g->stopped)
         return;
     /* What was refused can not be found out again from the messages: that is saved at once. */
-    if ((g->save_soon || g->saved_failed != g->failed) && now >= g->save_after)
+    bool drafts = g->unsaved == 0 && store_syncs_each_commit(stream_store(g->stream));
+    if (((g->save_soon && !drafts) || g->saved_failed != g->failed) && now >= g->save_after)
         (void)save(g, true, now);
+    else if (g->save_soon && now >= g->save_after && !g->snapshot_pending && group_draft(g, now))
+        g->save_soon = false;
     if (!g->snapshot_pending && is_due(g, now)) {
         if ((g->adopted && !store_syncs_each_commit(stream_store(g->stream))) || g->unsaved >= STATE_TRIES)
             (void)save(g, g->unsaved >= STATE_TRIES, now);

@@ -103,6 +103,8 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
 {
     struct sourcing *s = in->all;
     bool mirror = upstream_is_mirror(in);
+    if (!stream_keeps_up(s->options.stream, l->hdr.len + l->data.len))
+        return STREAM_LATER;
     slice hdr = without_foreign(s, l->hdr);
     if (!mirror)
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),

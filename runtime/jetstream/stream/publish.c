@@ -92,6 +92,17 @@ static enum stream_applied take_message(struct incoming *d)
     return propose_message(d, &e) ? STREAM_APPLIED : STREAM_LATER;
 }
 
+bool stream_keeps_up(struct stream *s, uint64_t bytes)
+{
+    bool had_failed = s->rewound;
+    return store_keeps_up(s->store, bytes) && s->rewound == had_failed;
+}
+
+static bool disk_takes(struct stream *s, const struct stream_message *m)
+{
+    return stream_keeps_up(s, message_size(s->config.storage, m->subject, m->hdr, m->data));
+}
+
 enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e, int64_t now)
 {
     struct js_failure why = {0};
@@ -193,8 +204,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
     const struct stream_message *m = &p->message;
-    if (!is_replicated(s) &&
-        !store_keeps_up(s->store, message_size(s->config.storage, m->subject, m->hdr, m->data)))
+    if (!disk_takes(s, m))
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),
@@ -242,7 +252,7 @@ bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t no
         .kind = STREAM_STORE, .sourced = true, .as_stored = true, .ts = stream_wall(s, now), .message = *m};
     struct js_failure why = {0};
     struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
-    if (s->policy.change.running)
+    if (s->policy.change.running || !disk_takes(s, m))
         return false;
     stream_roll_back(s, now);
     if (!begin_or_refuse(&d))

@@ -244,7 +244,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
             return false;
         }
     } else if (l->tag == TAG_QUEUES) {
-        if (!hosted_queues_take(h, &m, now))
+        if (!stream_keeps_up(h->engine, m.data.len) || !hosted_queues_take(h, &m, now))
             return false;
     } else if (l->tag == TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))

@@ -79,6 +79,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         replica_repair_receive(&r->repair, l);
     else if (l->tag >= READS_TERM_TAG)
         reads_receive(&r->reads, l);
+    else if (r->engine != NULL && stream_group_defers(r->engine, l->subject, l->data))
+        return false;
     else if (r->engine != NULL)
         stream_group_message(r->engine, l->subject, l->reply, l->data, js_shard_now(r->member.stream->shard));
     return true;
@@ -352,6 +354,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     replica_repair_after(&r->repair);
     follow_role(r, before, now);
     reads_turn(&r->reads, now);
+    internal_sub_resume(&r->box);
     int64_t at = waits ? STORE_TIME_NONE : stream_group_deadline(r->engine);
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
     js_shard_arm(h->shard, &r->timer, earlier(at, reads_at(&r->reads)), on_wake, r);
