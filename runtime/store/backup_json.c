@@ -27,18 +27,35 @@ static void put_time(struct byte_buf *out, const char *key, int64_t ns)
     put_text(out, text);
 }
 
-static void put_sources(struct byte_buf *out, slice sources, int64_t last_ts)
+/* `name` has the comma before it, its quotes and its colon. */
+static void put_base64(struct byte_buf *out, const char *name, slice bytes)
 {
-    size_t size = codec_base64_size(sources.len, CODEC_BASE64_STD);
-    put_text(out, ",");
-    put_number(out, "midge_last_ts", last_ts > 0 ? (uint64_t)last_ts : 0);
-    put_text(out, ",\"midge_sources\":\"");
+    size_t size = codec_base64_size(bytes.len, CODEC_BASE64_STD);
+    put_text(out, name);
+    put_text(out, "\"");
     uint8_t *room = buf_room(out, size);
     if (room == NULL)
         return;
-    codec_base64_encode(sources, CODEC_BASE64_STD, room);
+    codec_base64_encode(bytes, CODEC_BASE64_STD, room);
     out->len += size;
     put_text(out, "\"");
+}
+
+void backup_put_remarks(struct byte_buf *out, const char *prefix, const struct remarks *remarks)
+{
+    struct byte_buf bytes = {0};
+    remarks_write(remarks, &bytes);
+    if (bytes.len > 0)
+        put_base64(out, prefix, buf_view(&bytes));
+    out->failed |= bytes.failed;
+    buf_free(&bytes);
+}
+
+static void put_sources(struct byte_buf *out, slice sources, int64_t last_ts)
+{
+    put_text(out, ",");
+    put_number(out, "midge_last_ts", last_ts > 0 ? (uint64_t)last_ts : 0);
+    put_base64(out, ",\"midge_sources\":", sources);
 }
 
 void backup_put_state(struct byte_buf *out, const struct store_state *s, size_t consumers, slice sources)
@@ -140,6 +157,7 @@ void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *c, 
         put_number(out, "midge_lasts_through",
                    c->state->lasts_through < last ? c->state->lasts_through : last);
     }
+    backup_put_remarks(out, ",\"midge_remarks\":", &c->state->remarks);
     put_text(out, "}");
 }
 
@@ -235,7 +253,7 @@ struct stream_parts {
 };
 
 /* `text` has its quotes. */
-static bool take_sources(struct byte_buf *out, slice text)
+static bool take_base64(struct byte_buf *out, slice text)
 {
     size_t len, error_at;
     uint8_t *room = buf_room(out, text.len);
@@ -252,7 +270,7 @@ static bool take_state(void *ctx, const struct codec_json_token *key, enum codec
     const struct stream_parts *p = ctx;
     struct store_state *s = p->state;
     if (member_is(key, "midge_sources"))
-        return first == CODEC_JSON_STRING && take_sources(p->sources, text);
+        return first == CODEC_JSON_STRING && take_base64(p->sources, text);
     if (member_is(key, "midge_last_ts")) {
         uint64_t ns;
         bool good = number_of(first, value, &ns) && ns <= INT64_MAX;
@@ -355,6 +373,7 @@ static bool take_consumer_state(void *ctx, const struct codec_json_token *key, e
 struct consumer_parts {
     slice config;
     slice state;
+    slice remarks;
     uint64_t lasts_through;
 };
 
@@ -362,6 +381,8 @@ static bool take_consumer(void *ctx, const struct codec_json_token *key, enum co
                           const struct codec_json_token *value, slice text)
 {
     struct consumer_parts *p = ctx;
+    if (first == CODEC_JSON_STRING && member_is(key, "midge_remarks"))
+        p->remarks = text;
     if (member_is(key, "midge_lasts_through"))
         return number_of(first, value, &p->lasts_through) && p->lasts_through <= STORE_SEQUENCE_MAX;
     if (first == CODEC_JSON_OBJECT && member_is(key, "config"))
@@ -369,6 +390,15 @@ static bool take_consumer(void *ctx, const struct codec_json_token *key, enum co
     if (first == CODEC_JSON_OBJECT && member_is(key, "state"))
         p->state = text;
     return true;
+}
+
+bool backup_get_remarks(slice json, struct remarks *remarks)
+{
+    struct byte_buf bytes = {0};
+    bool ok = json.len == 0 || (json.ptr[0] == '"' && take_base64(&bytes, json) &&
+                                remarks_read(remarks, buf_view(&bytes)) == STORE_OK);
+    buf_free(&bytes);
+    return ok;
 }
 
 bool backup_get_consumer(slice json, slice *config, struct consumer_state *state)
@@ -379,7 +409,7 @@ bool backup_get_consumer(slice json, slice *config, struct consumer_state *state
         return false;
     *config = p.config;
     state->lasts_through = p.lasts_through;
-    if (!each_member(p.state, take_consumer_state, state))
+    if (!each_member(p.state, take_consumer_state, state) || !backup_get_remarks(p.remarks, &state->remarks))
         return false;
     struct consumer_state none = {0};
     return consumer_state_check(&none, state, false, why, sizeof why) == NULL;

@@ -18,5 +18,9 @@ bool backup_get_consumer(slice json, slice *config, struct consumer_state *state
 void backup_put_consumer_meta(struct byte_buf *out, slice name, slice config, int64_t now);
 /* The configuration alone: the document without its members Created and Name. */
 void backup_put_consumer_config(struct byte_buf *out, slice meta);
+/* Appends `prefix` and the JSON value of midge_remarks, or nothing if there are no remarks. */
+void backup_put_remarks(struct byte_buf *, const char *prefix, const struct remarks *);
+/* Reads the JSON value of midge_remarks, which may be empty. */
+bool backup_get_remarks(slice json, struct remarks *);
 
 #endif

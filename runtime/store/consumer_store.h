@@ -61,6 +61,7 @@ bool consumer_store_has_state(const struct consumer_store *);
 
 enum store_rc consumer_store_delivered(struct consumer_store *, const struct consumer_delivery *);
 enum store_rc consumer_store_acked(struct consumer_store *, uint64_t dseq, uint64_t sseq);
+enum store_rc consumer_store_remark(struct consumer_store *, const struct remark *);
 /* Sets delivered_at or acked_at of the state. */
 void consumer_store_note_activity(struct consumer_store *, bool ack, int64_t now);
 void consumer_store_raise_floor(struct consumer_store *);

@@ -53,8 +53,7 @@ void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
         settle(c, dseq, seq, true, now);
     else
         acknowledge_all(c, dseq, seq, now);
-    if (c->redriven != NULL)
-        redriven_finished(c, seq);
+    redriven_finished(c, seq, now);
     c->last_ack = wall_of(c, now);
     if (was_full)
         make_ready(c);
@@ -94,13 +93,15 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
 /* It comes back at that time, wherever it stands now. */
 static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 {
-    int64_t then = stamp_of(c, now) + span(wait) - ack_wait_of(c, seq);
+    int64_t ack_wait = ack_wait_of(c, seq), then = stamp_of(c, now) + span(wait) - ack_wait;
     if (then < CONSUMER_TIME_MIN)
         then = CONSUMER_TIME_MIN;
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
                                      1, then};
     seq_queue_remove(&c->again, seq);
     (void)decide(c, &e, now);
+    (void)remark(c, (struct remark){.kind = REMARK_QUEUED, .key = seq}, now);
+    (void)remark(c, (struct remark){.kind = REMARK_DELAYED, .key = seq, .a = 1, .b = ack_wait}, now);
     expect_ack(c, seq, then - c->stamp_offset);
 }
 
@@ -109,7 +110,7 @@ static bool is_outdated(const struct consumer *c, const struct codec_ack_reply *
 {
     return to->delivered > 0 && awaits_ack(c, to->stream_seq) != NULL &&
            (to->delivered <= redeliveries_of(c, to->stream_seq) ||
-            to->consumer_seq < redriven_since(c, to->stream_seq));
+            to->consumer_seq < remark_on(c, REMARK_REDRIVEN, to->stream_seq).a);
 }
 
 /* A plain consumer takes a late termination or progress report as the Go server does, since programs rely on
@@ -134,7 +135,7 @@ static void refuse_message(struct consumer *c, const struct codec_ack_reply *to,
         delay(c, to->stream_seq, wait, now);
         return;
     }
-    retry(c, to->stream_seq, now);
+    retry_early(c, to->stream_seq, now);
 }
 
 bool consumer_takes_acks(const struct consumer_config *config)

@@ -41,7 +41,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     struct seqmap_entry *pending = seqmap_sorted(&state_of(c)->pending, &failed);
     for (size_t i = 0, n = pending == NULL ? 0 : state_of(c)->pending.count; i < n; i++) {
         if (!consumer_is_mark(pending[i].b))
-            retry(c, pending[i].key, now);
+            retry_early(c, pending[i].key, now);
     }
     free(pending);
     if (failed)
@@ -91,6 +91,14 @@ static void rewind_source(struct consumer *c, int64_t now)
         consumer_log(c, 2, "could not go back for its new filters: older jobs stay in the work queue");
 }
 
+/* New filters apply from the stored cursor on. How far this leader has looked beyond it depends on timing. */
+static void return_to_stored_cursor(struct consumer *c, int64_t now)
+{
+    c->next = stored_cursor(c);
+    if (c->next > state_of(c)->delivered.stream + 1) /* Retention goes by that sequence. */
+        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+}
+
 void consumer_update(struct consumer *c, struct consumer_config *config, int64_t now)
 {
     struct consumer_config old = c->config;
@@ -99,6 +107,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);
     consumer_store_set_policy(c->store, &policy);
+    if (!consumer_config_same_filters(&c->config, &old))
+        return_to_stored_cursor(c, now);
     record_filters(c, now);
     update_settings(c, &old);
     if (c->config.max_deliver != old.max_deliver || c->revives != may_revive(c))
@@ -160,6 +170,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     c->next = *at;
+    if (seq > c->stream->visible + 1)
+        written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     seq_queue_free(&c->again);

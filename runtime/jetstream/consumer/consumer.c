@@ -117,8 +117,7 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
-    if (e->ts == CONSUMER_EXHAUSTED ||
-        e->ts == CONSUMER_TERMINATED) /* Its dead letter is about to be sent. */
+    if (consumer_is_dying(e->ts)) /* Its dead letter is about to be sent. */
         set_timer(c, TIMER_FLUSH, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
@@ -131,6 +130,28 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
             dead_letters_forget(c, e->stream);
     }
     return rc == STORE_OK;
+}
+
+bool remark(struct consumer *c, struct remark r, int64_t now)
+{
+    const struct remark old = remark_on(c, r.kind, r.key);
+    if (old.a == r.a && old.b == r.b && slice_eq(old.text, r.text))
+        return true;
+    enum store_rc rc = consumer_store_remark(c->store, &r);
+    flush_soon(c, now);
+    if (rc != STORE_OK)
+        consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
+    else if (c->sink->remarked != NULL)
+        c->sink->remarked(c->ctx, &r);
+    return rc == STORE_OK;
+}
+
+uint64_t stored_cursor(const struct consumer *c)
+{
+    uint64_t next = state_of(c)->delivered.stream + 1, passed = remark_on(c, REMARK_PASSED, REMARK_ONLY).a;
+    if (next < c->config.opt_start_seq) /* a power cut has taken its state */
+        next = c->config.opt_start_seq;
+    return passed > next ? passed : next;
 }
 
 void apply_settings(struct consumer *c)
@@ -304,9 +325,10 @@ bool consumer_has_long_work(const struct consumer *c)
 static void go_on(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
-    c->next = state_of(c)->delivered.stream + 1;
-    if (c->next < c->config.opt_start_seq) /* a power cut has taken its state */
-        c->next = c->config.opt_start_seq;
+    c->next = stored_cursor(c);
+    requeue_early(c);
+    if (remarked(c, REMARK_SPENT)->count > 0)
+        set_timer(c, TIMER_REDRIVE, now);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
     record_filters(c, now);

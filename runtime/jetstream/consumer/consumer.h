@@ -137,6 +137,8 @@ struct consumer_sink {
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
      * replicated. */
     void (*decided)(void *ctx, const struct consumer_entry *);
+    /* The same for a remark. May be NULL. */
+    void (*remarked)(void *ctx, const struct remark *);
     /* Reports that a pull request has started or stopped waiting. NULL if the consumer is not replicated. */
     void (*waits)(void *ctx, slice reply, bool on);
 };

@@ -124,6 +124,7 @@ struct consumer {
     bool fetching; /* the store has returned STORE_AGAIN */
 
     struct seq_queue again;   /* due for another delivery, in this order */
+    uint64_t last_queued;     /* the highest place in a REMARK_QUEUED */
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
@@ -211,6 +212,14 @@ static inline const struct seqmap_entry *awaits_ack(const struct consumer *c, ui
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     return e != NULL && !consumer_is_mark(e->b) ? e : NULL;
 }
+static inline struct remark remark_on(const struct consumer *c, enum remark_kind kind, uint64_t key)
+{
+    return remarks_get(&state_of(c)->remarks, kind, key);
+}
+static inline const struct seqmap *remarked(const struct consumer *c, enum remark_kind kind)
+{
+    return remarks_of(&state_of(c)->remarks, kind);
+}
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
@@ -242,6 +251,10 @@ static inline void make_ready(struct consumer *c)
 {
     set_timer(c, TIMER_READY, CONSUMER_NOW);
 }
+/* Like decide, for a remark. Does nothing if the state has it already. */
+bool remark(struct consumer *, struct remark, int64_t now);
+/* Returns the sequence at which the consumer goes on according to its state. */
+uint64_t stored_cursor(const struct consumer *);
 /* Applies an entry to the state and passes it to sink->decided. Returns false if the store refused it. */
 bool decide(struct consumer *, const struct consumer_entry *, int64_t now);
 /* Restarts the inactivity period. */
@@ -364,27 +377,20 @@ bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_requ
 void redrive_run(struct consumer *, int64_t now);
 void redrive_free(struct consumer *);
 
-/* ---- redriven.c: what the leader remembers between redrives; the functions accept a NULL c->redriven ----
- */
+/* ---- redriven.c: redriven messages; the functions accept a NULL c->redriven ---- */
 struct redriven {
-    struct seqmap since; /* pending message -> a: the next consumer sequence at its redrive */
-    struct seqmap kept; /* message -> a: its dead letter, which stays for now, b: the hash of that one's id */
-    struct seqmap spent;             /* dead letter that is to be deleted -> b: the hash of its id */
-    struct codec_out stream, domain; /* of those dead letters */
-    struct seqmap unseen;            /* held messages whose dead letters the redrive has not met so far */
-    uint64_t next_seq;               /* where the next request of that redrive starts */
+    struct seqmap unseen; /* held messages whose dead letters the redrive has not met so far */
+    uint64_t next_seq;    /* where the next request of that redrive starts */
 };
 /* Creates c->redriven if it is missing. Returns false on allocation failure. */
 bool redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
 /* Fills `unseen` with all held messages. Returns false on allocation failure. */
 bool redriven_list_held(struct consumer *);
-/* Returns the consumer sequence below which a delivery of the message was before its redrive, or 0. */
-uint64_t redriven_since(const struct consumer *, uint64_t seq);
 /* Reports that a message was acknowledged or has a new dead letter, so that a kept one can go. */
-void redriven_finished(struct consumer *, uint64_t seq);
+void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
 /* Reports that the stream has removed a message, so that a kept dead letter stays for good. */
-void redriven_removed(struct consumer *, uint64_t seq);
+void redriven_removed(struct consumer *, uint64_t seq, int64_t now);
 /* Reports that the consumer sequences begin again. */
 void redriven_reset(struct consumer *);
 
@@ -483,6 +489,10 @@ bool may_deliver_again(const struct consumer *, uint64_t deliveries);
 void queue_redelivery(struct consumer *, uint64_t seq);
 /* Queues a pending message for redelivery, or exhausts it after its last delivery. */
 void retry(struct consumer *, uint64_t seq, int64_t now);
+/* Like retry, for a reason that the delivery time does not show, such as a NAK. Records it in the state. */
+void retry_early(struct consumer *, uint64_t seq, int64_t now);
+/* Queues those messages again, in their order, after a restart or a change of leader. */
+void requeue_early(struct consumer *);
 /* Applies a new max_deliver to queued and to exhausted messages. */
 void apply_max_deliver(struct consumer *, int64_t now);
 /* Takes a message out of the queues for redelivery. */

@@ -1,9 +1,9 @@
 /* Dead letters (docs/ordering.md).
  *
  * A message that is terminated or exhausted stays pending, with a mark in place of its delivery time. That
- * mark is all that is stored or replicated. The leader publishes a copy of each marked message, and settles
- * the message when a stream has acknowledged the copy. It repeats a copy under the same message id until
- * then.
+ * mark and the client's reason are all that is stored or replicated. The leader publishes a copy of each
+ * marked message, and settles the message when a stream has acknowledged the copy. It repeats a copy under
+ * the same message id until then.
  *
  * A message is *held* instead of settled if its key is to stop, or if the stream would remove it although its
  * copy has no body. It then stays pending with the mark CONSUMER_HELD until it is redriven or released.
@@ -37,10 +37,9 @@ struct dead_letters {
     struct seq_queue fresh, failed;
     struct flight flights[FLIGHTS]; /* by rising deadline */
     size_t flight_count, flight_bytes;
-    struct seqmap details; /* sequence -> a: the address of the client's reason, b: its length */
-    struct seqmap large;   /* sequence -> a: from OMIT_AFTER on, its copy has no body */
-    bool overdraw;         /* the account is full: copies ask for the overdraft until none is left */
-    bool incomplete;       /* the state may have marked messages that are in none of the three */
+    struct seqmap large; /* sequence -> a: from OMIT_AFTER on, its copy has no body */
+    bool overdraw;       /* the account is full: copies ask for the overdraft until none is left */
+    bool incomplete;     /* the state may have marked messages that are in none of the three */
     int64_t retry_at, backoff;
     uint64_t stored, failures;
     int64_t report_at;
@@ -80,32 +79,8 @@ static bool end_flight(struct dead_letters *d, uint64_t seq)
     return true;
 }
 
-static uint8_t *detail_of(const struct seqmap_entry *e)
-{
-    return (uint8_t *)(uintptr_t)e->a; /* NOLINT(performance-no-int-to-ptr) */
-}
-
-/* Without room the copy goes without the client's reason. */
-static void keep_detail(struct dead_letters *d, uint64_t seq, slice detail)
-{
-    detail = slice_first(detail, DEAD_DETAIL_MAX);
-    uint8_t *copy = detail.len > 0 && d->details.count < DETAILS_MAX ? malloc(detail.len) : NULL;
-    struct seqmap_entry *e = copy == NULL ? NULL : seqmap_put(&d->details, seq);
-    if (e == NULL) {
-        free(copy);
-        return;
-    }
-    free(detail_of(e));
-    e->a = (uintptr_t)memcpy(copy, detail.ptr, detail.len);
-    e->b = (int64_t)detail.len;
-}
-
 static void empty(struct dead_letters *d)
 {
-    for (const struct seqmap_entry *e = seqmap_after(&d->details, 0); e != NULL;
-         e = seqmap_after(&d->details, e->key))
-        free(detail_of(e));
-    seqmap_free(&d->details);
     seqmap_free(&d->large);
     seq_queue_free(&d->fresh);
     seq_queue_free(&d->failed);
@@ -155,11 +130,6 @@ void dead_letters_forget(struct consumer *c, uint64_t seq)
     struct dead_letters *d = c->dead;
     if (count_marked(d) == 0)
         return;
-    const struct seqmap_entry *e = seqmap_get(&d->details, seq);
-    if (e != NULL) {
-        free(detail_of(e));
-        seqmap_remove(&d->details, seq);
-    }
     seq_queue_remove(&d->fresh, seq);
     seq_queue_remove(&d->failed, seq);
     if (end_flight(d, seq))
@@ -198,11 +168,10 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
         return false;
     dequeue(c, seq);
     run_at(c, CONSUMER_NOW);
-    if (!open_queues(c))
-        return true;
-    if (seq_queue_push(&c->dead->fresh, seq))
-        keep_detail(c->dead, seq, detail);
-    else
+    /* Without room the copy goes without the client's reason. */
+    detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
+    (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = detail}, now);
+    if (open_queues(c) && !seq_queue_push(&c->dead->fresh, seq))
         c->dead->incomplete = true;
     return true;
 }
@@ -311,7 +280,8 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
-    redriven_finished(c, seq);
+    (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq}, now);
+    redriven_finished(c, seq, now);
     dead_letters_forget(c, seq);
     if (c->order != NULL && !c->settings.stop_key)
         order_forget(c, seq);
@@ -377,7 +347,6 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
                        struct codec_out *hdr)
 {
     struct dead_letters *d = c->dead;
-    const struct seqmap_entry *detail = seqmap_get(&d->details, m->seq);
     struct dead_origin origin = dead_origin_of(c);
     origin.reason = consumer_mark(mark) == CONSUMER_TERMINATED ? DEAD_TERMINATED
                     : consumer_mark(mark) == CONSUMER_EXPIRED  ? DEAD_EXPIRED
@@ -387,7 +356,7 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
     if (origin.reason == DEAD_MAX_DELIVER && c->settings.expire_after > 0 &&
         may_deliver_again(c, origin.deliveries))
         origin.reason = DEAD_EXPIRED; /* while it waited for another delivery */
-    origin.detail = detail == NULL ? SLICE_EMPTY : slice_make(detail_of(detail), (size_t)detail->b);
+    origin.detail = remark_on(c, REMARK_REASON, m->seq).text;
     origin.key = key;
     dead_copy_headers(hdr, &origin, m);
     struct seqmap_entry *large = m->hdr.len + m->data.len >= OMIT_FROM ? seqmap_put(&d->large, m->seq) : NULL;
@@ -452,7 +421,7 @@ static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t no
     } else { /* max_deliver was raised meanwhile */
         (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, stamp_of(c, now)},
                      now);
-        queue_redelivery(c, seq);
+        retry_early(c, seq, now);
     }
     dead_letters_forget(c, seq);
     make_ready(c);

@@ -7,8 +7,8 @@
 #define DYING_MAX 4096 /* dead letters that may be under way before expiry waits for them */
 #define RETRY     (100 * MS)
 
-/* Finds the oldest message that is yet to be delivered. A redriven message lies below the cursor, and so does
- * not expire again. */
+/* Finds the oldest message that is yet to be delivered. A redriven message does not expire before its
+ * delivery. */
 static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t now)
 {
     const struct seqmap_entry *e =
@@ -17,7 +17,7 @@ static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t n
         c->expired_through = state_of(c)->delivered.stream;
         return find_unseen(c, m, now);
     }
-    if (e->b != CONSUMER_WAITING) {
+    if (e->b != CONSUMER_WAITING || remark_on(c, REMARK_REDRIVEN, e->key).a != 0) {
         c->expired_through = e->key;
         return FOUND_GONE;
     }
@@ -27,23 +27,31 @@ static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t n
 }
 
 /* Expires the messages that wait for another delivery, and returns when to look again. They get the mark of
- * an exhausted message, so that a late ack still counts. */
+ * an exhausted message, so that a late ack still counts. The age of a redriven message counts from its
+ * redrive. */
 static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned budget)
 {
-    for (; budget > 0; budget--) {
-        struct store_msg m;
-        const struct seqmap_entry *e = seqmap_after(&c->again.places, 0);
-        if (e == NULL)
-            return CONSUMER_IDLE;
-        if (dead_letters_count(c) >= DYING_MAX || awaits_ack(c, e->key) == NULL ||
-            load_pending(c, e->key, &m, now) != STORE_OK)
+    const struct seqmap_entry *e;
+    int64_t next = CONSUMER_IDLE;
+    for (uint64_t seq = 0; (e = seqmap_after(&c->again.places, seq)) != NULL;) {
+        seq = e->key;
+        const struct remark redriven = remark_on(c, REMARK_REDRIVEN, seq);
+        struct store_msg m = {.ts = redriven.b};
+        if (dead_letters_count(c) >= DYING_MAX || awaits_ack(c, seq) == NULL ||
+            (redriven.a == 0 && load_pending(c, seq, &m, now) != STORE_OK))
             return now + RETRY;
         int64_t due = monotonic_of(c->stream, wrap_add(m.ts, c->settings.expire_after));
-        if (due > now)
-            return due;
-        dead_letter(c, m.seq, CONSUMER_EXHAUSTED, SLICE_EMPTY, now);
+        if (due <= now && budget-- == 0)
+            return CONSUMER_NOW;
+        if (due <= now) {
+            dead_letter(c, seq, CONSUMER_EXHAUSTED, SLICE_EMPTY, now);
+            continue;
+        }
+        next = due < next ? due : next;
+        if (redriven.a == 0)
+            break;
     }
-    return CONSUMER_NOW;
+    return next;
 }
 
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)

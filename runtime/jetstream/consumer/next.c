@@ -122,11 +122,22 @@ static enum found find_last(struct consumer *c, struct candidate *m, int64_t now
     return FOUND_GONE;
 }
 
+/* As in the Go server, a search that a client has caused passes the other subjects for good. That is each
+ * pull request, and the first subscription of a push consumer. */
+static enum found found_nothing(struct consumer *c, int64_t now)
+{
+    bool first = c->bound && remark_on(c, REMARK_PASSED, REMARK_ONLY).a == 0;
+    bool asked = is_push(c) ? first : c->waiting.count > 0 && c->next > stored_cursor(c);
+    if (asked && has_filter(c) && !c->config.direct)
+        (void)remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = c->next}, now);
+    return FOUND_NONE;
+}
+
 static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
 {
     uint64_t visible = c->stream->visible;
     if (c->next > visible)
-        return FOUND_NONE;
+        return found_nothing(c, now);
     if (c->next >= c->gap.from && c->next < c->gap.before)
         c->next = c->gap.before;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &m->msg, NULL);
@@ -137,7 +148,7 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     c->next = visible + 1;
     if (rc == STORE_EOF)
         c->ahead = 0;
-    return FOUND_NONE;
+    return found_nothing(c, now);
 }
 
 /* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one or that

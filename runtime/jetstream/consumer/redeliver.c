@@ -15,6 +15,9 @@ int64_t ack_wait_of(const struct consumer *c, uint64_t seq)
 {
     const struct codec_json_ints *backoff = &c->config.backoff;
     uint64_t step = backoff->count > 0 ? redeliveries_of(c, seq) : 0;
+    const struct remark delayed = remark_on(c, REMARK_DELAYED, seq);
+    if (delayed.a != 0)
+        return span(delayed.b);
     if (backoff->count == 0)
         return span(c->config.ack_wait);
     return span(backoff->items[step < backoff->count ? step : backoff->count - 1]);
@@ -93,6 +96,28 @@ void retry(struct consumer *c, uint64_t seq, int64_t now)
         queue_redelivery(c, seq);
     else
         exhaust(c, seq, deliveries + 1, now);
+}
+
+void retry_early(struct consumer *c, uint64_t seq, int64_t now)
+{
+    retry(c, seq, now);
+    if (seq_queue_has(&c->again, seq) && remark_on(c, REMARK_QUEUED, seq).a == 0)
+        (void)remark(c, (struct remark){.kind = REMARK_QUEUED, .key = seq, .a = ++c->last_queued}, now);
+}
+
+void requeue_early(struct consumer *c)
+{
+    const struct seqmap *queued = remarked(c, REMARK_QUEUED);
+    struct due_heap order = {0};
+    for (const struct seqmap_entry *e = seqmap_after(queued, 0); e != NULL;
+         e = seqmap_after(queued, e->key)) {
+        c->last_queued = e->a > c->last_queued ? e->a : c->last_queued;
+        if (awaits_ack(c, e->key) != NULL && !due_heap_push(&order, (struct due){(int64_t)e->a, e->key}))
+            queue_redelivery(c, e->key);
+    }
+    for (; order.count > 0; due_heap_pop(&order))
+        queue_redelivery(c, due_heap_first(&order)->seq);
+    due_heap_free(&order);
 }
 
 void dequeue(struct consumer *c, uint64_t seq)

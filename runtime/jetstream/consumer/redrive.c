@@ -33,6 +33,8 @@
 #define TOKEN_BIT     (UINT64_C(1) << 63) /* distinguishes the replies from those to dead letters */
 #define BODY_MAX      4096
 
+enum { LETTERS_STREAM = 1, LETTERS_DOMAIN }; /* the keys of REMARK_LETTERS */
+
 struct body {
     void *memory;
     slice key, stream, domain;
@@ -128,6 +130,16 @@ static bool is_cleanup(const struct redrive *r)
     return r->reply.len == 0;
 }
 
+/* Forgets that the dead letters first..last are to be deleted. Returns true if one was. */
+static bool forget_spent(struct consumer *c, uint64_t first, uint64_t last, int64_t now)
+{
+    const struct seqmap_entry *e;
+    bool any = false;
+    while ((e = seqmap_after(remarked(c, REMARK_SPENT), first - 1)) != NULL && e->key <= last)
+        any = remark(c, (struct remark){.kind = REMARK_SPENT, .key = e->key}, now);
+    return any;
+}
+
 void redrive_free(struct consumer *c)
 {
     struct redrive *r = c->redrive;
@@ -221,9 +233,9 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
         end_request(c, failure, more, now);
     else if (failure != NULL)
         consumer_log(c, 2, "keeps the dead letters of %llu finished messages: %s",
-                     (unsigned long long)c->redriven->spent.count, failure->text);
+                     (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
     redrive_free(c);
-    if (c->redriven->spent.count > 0)
+    if (remarked(c, REMARK_SPENT)->count > 0)
         set_timer(c, TIMER_REDRIVE, failure != NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
 }
 
@@ -262,14 +274,26 @@ static void send_step(struct consumer *c, enum step step, struct consumer_messag
         fail(c, SLICE_LIT("no responders"), now);
 }
 
+static bool is_name(slice name)
+{
+    return name.len <= JS_NAME_MAX && codec_subject_is_valid(name) && !codec_subject_has_wildcard(name) &&
+           memchr(name.ptr, '.', name.len) == NULL;
+}
+
 /* Sends the open JSON object to an endpoint of the dead-letter stream's API, and frees it. */
 static void call_api(struct consumer *c, enum step step, const char *endpoint, struct codec_json_writer *w,
                      int64_t now)
 {
     struct redrive *r = c->redrive;
     char to[2 * JS_NAME_MAX + 64];
-    slice domain = is_cleanup(r) ? codec_out_slice(&c->redriven->domain) : r->body.domain;
-    slice stream = codec_out_slice(is_cleanup(r) ? &c->redriven->stream : &r->stream);
+    slice domain = is_cleanup(r) ? remark_on(c, REMARK_LETTERS, LETTERS_DOMAIN).text : r->body.domain;
+    slice stream =
+        is_cleanup(r) ? remark_on(c, REMARK_LETTERS, LETTERS_STREAM).text : codec_out_slice(&r->stream);
+    if (is_cleanup(r) && (!is_name(stream) || (domain.len > 0 && !is_name(domain)))) {
+        free(w->out->ptr);
+        fail(c, SLICE_LIT("its stream is unknown"), now);
+        return;
+    }
     int n = snprintf(to, sizeof to, "$JS.%.*s%sAPI.STREAM.%s%.*s", (int)domain.len,
                      (const char *)slice_ptr(domain), domain.len > 0 ? "." : "", endpoint, (int)stream.len,
                      (const char *)slice_ptr(stream));
@@ -298,7 +322,7 @@ static void find_stream(struct consumer *c, int64_t now)
 static void end_letters(struct consumer *c, int64_t now)
 {
     if (is_cleanup(c->redrive)) {
-        seqmap_remove(&c->redriven->spent, c->redrive->at);
+        forget_spent(c, c->redrive->at, c->redrive->at, now);
         finish(c, NULL, false, now);
     } else {
         c->redrive->step = STEP_UNSEEN;
@@ -310,7 +334,7 @@ static void get_letter(struct consumer *c, int64_t now)
 {
     struct redrive *r = c->redrive;
     if (is_cleanup(r)) {
-        const struct seqmap_entry *e = seqmap_after(&c->redriven->spent, 0);
+        const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_SPENT), 0);
         r->at = e != NULL ? e->key : STORE_SEQUENCE_MAX + 1;
     }
     if (r->at > r->body.end_seq) {
@@ -418,12 +442,11 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
 static bool mark_again(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), seq, 1, CONSUMER_REDRIVING};
-    struct seqmap_entry *since = decide(c, &e, now) ? seqmap_put(&c->redriven->since, seq) : NULL;
-    if (since == NULL) {
+    const struct remark since = {.kind = REMARK_REDRIVEN, .key = seq, .a = e.consumer, .b = wall_of(c, now)};
+    if (!decide(c, &e, now) || !remark(c, since, now)) {
         fail(c, SLICE_LIT("the consumer's state cannot be written"), now);
         return false;
     }
-    since->a = e.consumer;
     dequeue(c, seq);
     if (c->dead != NULL)
         dead_letters_forget(c, seq);
@@ -455,23 +478,18 @@ static int64_t id_hash(const struct dead_letter_view *v)
 static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
-    struct redriven *d = c->redriven;
-    struct seqmap_entry *e = seqmap_get(&d->kept, v->seq);
+    const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_KEPT), v->seq);
     if (!removes_by_limits(c->stream->config) || (e != NULL && e->b != id_hash(v))) {
         delete_letter(c, now);
         return;
     }
-    d->stream.len = d->domain.len = 0;
-    codec_out_put(&d->stream, codec_out_slice(&r->stream));
-    codec_out_put(&d->domain, r->body.domain);
-    if (!codec_out_ok(&d->stream) || !codec_out_ok(&d->domain) ||
-        (e = seqmap_put(&d->kept, v->seq)) == NULL) {
-        d->stream.len = d->domain.len = 0;
+    if (!remark(c, (struct remark){REMARK_LETTERS, LETTERS_STREAM, .text = codec_out_slice(&r->stream)},
+                now) ||
+        !remark(c, (struct remark){REMARK_LETTERS, LETTERS_DOMAIN, .text = r->body.domain}, now) ||
+        !remark(c, (struct remark){REMARK_KEPT, v->seq, .a = r->at, .b = id_hash(v)}, now)) {
         fail(c, SLICE_LIT("out of memory"), now);
         return;
     }
-    e->a = r->at;
-    e->b = id_hash(v);
     if (r->marked > 0)
         count_redriven(c, now);
     pass_letter(c, NULL, now);
@@ -508,17 +526,17 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
 static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
-    const struct seqmap_entry *e = seqmap_get(&c->redriven->spent, seq);
+    const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_SPENT), seq);
     bool spent = e != NULL && v != NULL && e->b == id_hash(v), cleanup = is_cleanup(r);
     if (cleanup && seq > r->at)
-        seqmap_remove_between(&c->redriven->spent, r->at, seq - 1);
+        forget_spent(c, r->at, seq - 1, now);
     r->at = seq;
     r->marked = 0;
     if (spent) {
         delete_letter(c, now);
         return true;
     }
-    seqmap_remove(&c->redriven->spent, seq);
+    forget_spent(c, seq, seq, now);
     if (cleanup)
         get_letter(c, now);
     return cleanup;
@@ -553,15 +571,9 @@ static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
 
 static void letter_deleted(struct consumer *c, int64_t now)
 {
-    if (!seqmap_remove(&c->redriven->spent, c->redrive->at))
+    if (!forget_spent(c, c->redrive->at, c->redrive->at, now))
         count_redriven(c, now);
     pass_letter(c, NULL, now);
-}
-
-static bool is_name(slice name)
-{
-    return name.len <= JS_NAME_MAX && codec_subject_is_valid(name) && !codec_subject_has_wildcard(name) &&
-           memchr(name.ptr, '.', name.len) == NULL;
 }
 
 static void take_names(struct consumer *c, const struct codec_json_strings *names, int64_t now)

@@ -1,29 +1,17 @@
-/* Tracks the messages that were redriven in place until they are finished (redrive.c).
- *
- * None of this is stored. A new leader leaves a kept dead letter in its stream, so a job may be repeated but
- * is never lost. An allocation failure has the same effect. */
+/* Tracks the messages that were redriven in place until they are finished (redrive.c). */
 #include "jetstream/consumer/consumer_private.h"
-
-#include "jetstream/config/document.h"
 
 bool redriven_open(struct consumer *c)
 {
-    if (c->redriven == NULL && (c->redriven = malloc(sizeof *c->redriven)) != NULL)
-        *c->redriven = (struct redriven){.stream = js_out(), .domain = js_out()};
+    if (c->redriven == NULL)
+        c->redriven = calloc(1, sizeof *c->redriven);
     return c->redriven != NULL;
 }
 
 void redriven_free(struct consumer *c)
 {
-    struct redriven *d = c->redriven;
-    if (d == NULL)
-        return;
     redriven_reset(c);
-    seqmap_free(&d->kept);
-    seqmap_free(&d->spent);
-    free(d->stream.ptr);
-    free(d->domain.ptr);
-    free(d);
+    free(c->redriven);
     c->redriven = NULL;
 }
 
@@ -37,37 +25,25 @@ bool redriven_list_held(struct consumer *c)
     return ok;
 }
 
-uint64_t redriven_since(const struct consumer *c, uint64_t seq)
+void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
 {
-    const struct seqmap_entry *e = c->redriven == NULL ? NULL : seqmap_get(&c->redriven->since, seq);
-    return e == NULL ? 0 : e->a;
+    const struct remark kept = remark_on(c, REMARK_KEPT, seq);
+    if (kept.a != 0 &&
+        remark(c, (struct remark){.kind = REMARK_SPENT, .key = kept.a, .a = 1, .b = kept.b}, now) &&
+        c->timers[TIMER_REDRIVE] == CONSUMER_IDLE && c->redrive == NULL)
+        set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
+    redriven_removed(c, seq, now);
 }
 
-void redriven_finished(struct consumer *c, uint64_t seq)
+void redriven_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
-    const struct seqmap_entry *kept = c->redriven == NULL ? NULL : seqmap_get(&c->redriven->kept, seq);
-    struct seqmap_entry *spent = kept == NULL ? NULL : seqmap_put(&c->redriven->spent, kept->a);
-    if (spent != NULL) {
-        spent->b = kept->b;
-        if (c->timers[TIMER_REDRIVE] == CONSUMER_IDLE && c->redrive == NULL)
-            set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
-    }
-    redriven_removed(c, seq);
-}
-
-void redriven_removed(struct consumer *c, uint64_t seq)
-{
-    if (c->redriven == NULL)
-        return;
-    seqmap_remove(&c->redriven->since, seq);
-    seqmap_remove(&c->redriven->kept, seq);
-    seqmap_remove(&c->redriven->unseen, seq);
+    (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
+    if (c->redriven != NULL)
+        seqmap_remove(&c->redriven->unseen, seq);
 }
 
 void redriven_reset(struct consumer *c)
 {
-    if (c->redriven == NULL)
-        return;
-    seqmap_free(&c->redriven->since);
-    seqmap_free(&c->redriven->unseen);
+    if (c->redriven != NULL)
+        seqmap_free(&c->redriven->unseen);
 }

@@ -12,7 +12,7 @@ bool consumer_needs(const struct consumer *c, uint64_t seq)
     const struct consumer_state *s = state_of(c);
     if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
         return true;
-    return seq >= c->next || seqmap_get(&s->pending, seq) != NULL;
+    return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
 }
 
 /* The stored floor stays behind where nothing is pending: what was passed over needs no ack. */
@@ -42,7 +42,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
                                           consumer_mark(e->b) != CONSUMER_EXPIRED;
     if (!pending && again == 0)
         return;
-    redriven_removed(c, seq);
+    redriven_removed(c, seq, now);
     if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
         consumer_store_forget(c->store, seq);
         dequeue(c, seq);
@@ -155,8 +155,9 @@ static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
     uint64_t first = store_trusted_first(c->stream->store);
     next = next > first ? next : first;
     c->next = c->next > next ? c->next : next;
-    if (state_of(c)->delivered.stream < c->next - 1)
-        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
+    next = stored_cursor(c) > next ? stored_cursor(c) : next;
+    if (state_of(c)->delivered.stream < next - 1)
+        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = next}, now);
     consumer_store_raise_floor(c->store);
     flush_soon(c, now);
     if (in_lasts(c))
@@ -231,6 +232,8 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
+    if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)
+        last = remark_on(c, REMARK_RESET, REMARK_ONLY).a - 1;
     if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
         consumer_log(c, 2, "delivered sequence %llu past last stream sequence of %llu",
                      (unsigned long long)delivered, (unsigned long long)last);

@@ -80,6 +80,16 @@ static uint64_t trailer_of(slice skip_entry, size_t index)
     return skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
 }
 
+/* Returns false if the skip entry has no remark after those. */
+static bool take_remark(struct consumer_group *g, slice skip_entry)
+{
+    struct byte_reader in = byte_reader_of(slice_from(skip_entry, 1 + 3 * sizeof(uint64_t)));
+    const struct remark r = remark_read(&in);
+    if (!in.bad && consumer_store_remark(g->options.state, &r) == STORE_NO_MEMORY)
+        consumer_group_stop(g, store_rc_text(STORE_NO_MEMORY));
+    return !in.bad;
+}
+
 static struct consumer_entry move_of(const struct entry *e, slice bytes)
 {
     struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
@@ -126,6 +136,8 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
         return;
     case ENTRY_SKIP:
     case ENTRY_RESET:
+        if (e.op == ENTRY_SKIP && take_remark(g, bytes))
+            return;
         if (e.at.seq > 0 && e.at.seq <= STORE_SEQUENCE_MAX) {
             const struct consumer_entry move = move_of(&e, bytes);
             take_change(g, &move, now);

@@ -55,6 +55,20 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     out_end(g, at);
 }
 
+/* The remark follows the two trailers of a skip entry that skips nothing. */
+static void on_remarked(void *ctx, const struct remark *r)
+{
+    struct consumer_group *g = ctx;
+    if (!group_leads(g))
+        return;
+    size_t at = out_begin(g);
+    entry_put_skip(&g->out, 1);
+    buf_u64(&g->out, 0);
+    buf_u64(&g->out, 0);
+    remark_write(&g->out, r);
+    out_end(g, at);
+}
+
 void consumer_group_skip(struct consumer_group *g, uint64_t seq)
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_SKIPPED,
@@ -310,6 +324,7 @@ static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .log = on_log,
                                              .dead_letter = on_dead_letter,
                                              .decided = on_decided,
+                                             .remarked = on_remarked,
                                              .waits = on_waits};
 
 const struct consumer_sink *consumer_group_effects(struct consumer_group *g, const struct consumer_sink *real,

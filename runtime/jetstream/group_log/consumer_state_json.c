@@ -1,6 +1,7 @@
 #include "jetstream/group_log/consumer_state_json.h"
 
 #include "jetstream/config/fields.h"
+#include "store/backup_json.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@ struct document {
     struct consumer_position delivered, ack_floor;
     slice pending, redelivered; /* objects with a sequence for each key */
     uint64_t midge_lasts_through, midge_skipped_through, midge_filters;
+    slice midge_remarks;
 };
 
 static const struct codec_json_field position_rows[] = {
@@ -37,6 +39,7 @@ static const struct codec_json_field document_rows[] = {
     FIELD(struct document, redelivered, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, midge_lasts_through, CODEC_JSON_T_UINT, OMIT),
     FIELD(struct document, midge_skipped_through, CODEC_JSON_T_UINT, OMIT),
+    FIELD(struct document, midge_remarks, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, midge_filters, CODEC_JSON_T_UINT, OMIT),
 };
 static const struct codec_json_table document_table =
@@ -85,6 +88,14 @@ bool consumer_state_put_json(struct codec_json_writer *w, const struct consumer_
         codec_json_put_uint(w, "midge_skipped_through", s->skipped_through);
     if (s->filters != 0)
         codec_json_put_uint(w, "midge_filters", s->filters);
+    struct byte_buf remarks = {0};
+    backup_put_remarks(&remarks, "", &s->remarks);
+    if (remarks.len > 0 && !remarks.failed) {
+        codec_json_key(w, SLICE_LIT("midge_remarks"));
+        codec_json_raw(w, buf_view(&remarks));
+    }
+    ok = ok && !remarks.failed;
+    buf_free(&remarks);
     codec_json_object_end(w);
     return ok;
 }
@@ -157,7 +168,8 @@ bool consumer_state_read_json(struct consumer_state *s, slice json)
     s->lasts_through = d.midge_lasts_through;
     s->skipped_through = d.midge_skipped_through;
     s->filters = d.midge_filters;
-    if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false))
+    if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false) &&
+        backup_get_remarks(d.midge_remarks, &s->remarks))
         return true;
     consumer_state_free(s);
     return false;

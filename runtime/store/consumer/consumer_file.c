@@ -7,6 +7,7 @@
 #define LASTS_TAG   'L' /* before lasts_through, after the fields that the Go server reads */
 #define SKIPPED_TAG 'S' /* before skipped_through, after that */
 #define FILTERS_TAG 'F' /* before the digest of the filters, after that */
+#define REMARKS_TAG 'R' /* before the length of the remarks, after that */
 #define SECOND      1000000000LL
 #define BAD_BIT     (1ULL << 63)
 #define ENTRY_MIN1  2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
@@ -80,6 +81,15 @@ void consumer_state_encode(const struct consumer_state *s, int64_t now, struct b
         buf_u8(out, FILTERS_TAG);
         buf_uv(out, s->filters);
     }
+    struct byte_buf remarks = {0};
+    remarks_write(&s->remarks, &remarks);
+    if (remarks.len > 0) {
+        buf_u8(out, REMARKS_TAG);
+        buf_uv(out, remarks.len);
+        buf_slice(out, buf_view(&remarks));
+    }
+    out->failed |= remarks.failed;
+    buf_free(&remarks);
 }
 
 static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsigned version, uint64_t count)
@@ -156,7 +166,7 @@ static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigne
             s->skipped_through = value;
         else if (tag == FILTERS_TAG)
             s->filters = value;
-        else
+        else if (tag != REMARKS_TAG || remarks_read(&s->remarks, take_bytes(r, value)) != STORE_OK)
             break;
     }
     return true;

@@ -7,6 +7,7 @@ void consumer_state_free(struct consumer_state *s)
 {
     seqmap_free(&s->pending);
     seqmap_free(&s->redelivered);
+    remarks_free(&s->remarks);
     *s = (struct consumer_state){0};
 }
 
@@ -14,7 +15,9 @@ bool consumer_state_copy(struct consumer_state *to, const struct consumer_state 
 {
     *to = *from;
     to->pending = to->redelivered = (struct seqmap){0};
-    if (seqmap_copy(&to->pending, &from->pending) && seqmap_copy(&to->redelivered, &from->redelivered))
+    to->remarks = (struct remarks){0};
+    if (remarks_copy(&to->remarks, &from->remarks) && seqmap_copy(&to->pending, &from->pending) &&
+        seqmap_copy(&to->redelivered, &from->redelivered))
         return true;
     consumer_state_free(to);
     return false;
@@ -22,6 +25,7 @@ bool consumer_state_copy(struct consumer_state *to, const struct consumer_state 
 
 void consumer_state_recount(struct consumer_state *s)
 {
+    remarks_end(&s->remarks, 1, UINT64_MAX, &s->pending);
     s->waiting = s->held = 0;
     for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL;
          e = seqmap_after(&s->pending, e->key)) {
@@ -45,6 +49,7 @@ static void remove_pending(struct consumer_state *s, uint64_t sseq)
     s->waiting -= e != NULL && e->b == CONSUMER_WAITING;
     s->held -= e != NULL && consumer_is_held(e->b);
     seqmap_remove(&s->pending, sseq);
+    remarks_end(&s->remarks, sseq, sseq, &s->pending);
 }
 
 static void raise_to(uint64_t *value, uint64_t to)
@@ -204,6 +209,7 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
     s->floor.stream = sseq;
     seqmap_remove_upto(&s->pending, sseq);
     seqmap_remove_upto(&s->redelivered, sseq);
+    remarks_end(&s->remarks, 1, sseq, &s->pending);
     if (s->waiting + s->held > 0)
         consumer_state_recount(s);
     return STORE_OK;
@@ -249,7 +255,9 @@ void consumer_state_reset(struct consumer_state *s, uint64_t start)
     seqmap_free(&s->redelivered);
     s->floor = s->delivered = (struct consumer_position){0, start};
     s->delivered_at = s->acked_at = 0;
-    s->waiting = s->held = 0;
+    consumer_state_recount(s);
+    (void)remarks_set(&s->remarks, &(struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY});
+    (void)remarks_set(&s->remarks, &(struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY});
 }
 
 void consumer_state_raise(struct consumer_state *s, const struct consumer_policy *p, uint64_t start)
@@ -266,6 +274,11 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
     bool bound_moved = s->lasts_through > last;
     if (bound_moved)
         s->lasts_through = last;
+    struct seqmap_entry *passed = seqmap_get(remarks_of(&s->remarks, REMARK_PASSED), REMARK_ONLY);
+    if (passed != NULL && passed->a - 1 > last) {
+        passed->a = last + 1;
+        bound_moved = true;
+    }
     if (s->delivered.stream <= last)
         return bound_moved;
     if (s->floor.stream > last) {
@@ -273,7 +286,7 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         seqmap_free(&s->pending);
         seqmap_remove_above(&s->redelivered, last);
         s->floor = s->delivered = at;
-        s->waiting = s->held = 0;
+        consumer_state_recount(s);
         return true;
     }
     seqmap_remove_above(&s->pending, last);

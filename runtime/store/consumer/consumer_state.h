@@ -2,13 +2,13 @@
  *
  * The same for consumers in files and in memory. Transitions follow spec/storage.md section 12.3; a refused
  * one changes nothing. The encoded form is o.dat version 2, which is also the body of a consumer's raft
- * snapshot; versions 1 and 2 are read. lasts_through, skipped_through and filters follow the Go server's
- * fields, and that server ignores them.
- * Owner: one thread. Zeroed memory is the state of a new consumer. */
+ * snapshot; versions 1 and 2 are read. lasts_through, skipped_through, filters and remarks follow the Go
+ * server's fields, and that server ignores them. Owner: one thread. Zeroed memory is the state of a new
+ * consumer. */
 #ifndef STORE_CONSUMER_CONSUMER_STATE_H
 #define STORE_CONSUMER_CONSUMER_STATE_H
 
-#include "store/consumer/seqmap.h"
+#include "store/consumer/remarks.h"
 #include "store/format/bytes.h"
 #include "store/store.h"
 
@@ -76,6 +76,7 @@ struct consumer_state {
      * job that it has passed since then was acknowledged if it matches those filters. 0: the state was
      * written by a server that does not record them. */
     uint64_t filters;
+    struct remarks remarks;
     /* When this server last applied a delivery and an ack; 0: never. They are not stored. */
     int64_t delivered_at, acked_at;
     /* The wall clock of the server that encoded the delivery times, to the second; 0: unknown. */
@@ -97,7 +98,7 @@ struct consumer_delivery {
 };
 
 void consumer_state_free(struct consumer_state *); /* leaves the state of a new consumer */
-/* Sets `waiting` and `held` after `pending` was filled or cut from outside. */
+/* Updates `waiting`, `held` and the remarks after `pending` was filled or cut from outside. */
 void consumer_state_recount(struct consumer_state *);
 /* num_ack_pending: the pending messages that were delivered. */
 static inline uint64_t consumer_state_unacked(const struct consumer_state *s)

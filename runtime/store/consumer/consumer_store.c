@@ -97,7 +97,7 @@ static void note_entry(struct consumer_store *c, uint64_t sseq)
         return;
     if (c->changed.len / sizeof sseq > entries + CHANGED_FEW)
         note_all(c);
-    else
+    else if (sseq <= STORE_SEQUENCE_MAX) /* An ack may name any number. */
         buf_u64(&c->changed, sseq);
 }
 
@@ -568,12 +568,34 @@ bool consumer_store_has_state(const struct consumer_store *c)
     return c->loaded || c->state.delivered.consumer != 0 || c->state.delivered.stream != 0;
 }
 
+enum store_rc consumer_store_remark(struct consumer_store *c, const struct remark *r)
+{
+    enum store_rc rc = remarks_set(&c->state.remarks, r);
+    if (rc != STORE_OK)
+        return rc;
+    if (c->dir != NULL)
+        buf_u64(&c->changed, STATE_CHANGED_REMARK + r->kind);
+    note_entry(c, r->key);
+    return STORE_OK;
+}
+
+static void remove_remark(struct consumer_store *c, enum remark_kind kind, uint64_t seq)
+{
+    if (remarks_get(&c->state.remarks, kind, seq).a != 0)
+        (void)consumer_store_remark(c, &(struct remark){.kind = kind, .key = seq}); /* cannot fail */
+}
+
+/* A new time ends a NAK's delay, and a redelivery or a mark ends the NAK. */
 enum store_rc consumer_store_delivered(struct consumer_store *c, const struct consumer_delivery *d)
 {
     enum store_rc rc = consumer_state_delivered(&c->state, &c->policy, d);
-    if (rc == STORE_OK)
-        note_entry(c, d->sseq);
-    return rc;
+    if (rc != STORE_OK)
+        return rc;
+    note_entry(c, d->sseq);
+    remove_remark(c, REMARK_DELAYED, d->sseq);
+    if (d->count > 1 || consumer_is_mark(d->ts))
+        remove_remark(c, REMARK_QUEUED, d->sseq);
+    return STORE_OK;
 }
 
 enum store_rc consumer_store_acked(struct consumer_store *c, uint64_t dseq, uint64_t sseq)

@@ -10,7 +10,11 @@
 #define VERSIONS_SIZE 16
 #define SECOND        INT64_C(1000000000)
 
-enum { IS_PENDING = 1, IS_REDELIVERED = 2 };
+enum { IS_PENDING = 1, IS_REDELIVERED = 2, IS_CARRIER = 4 };
+
+/* Remarks travel in the sequences of entries, seven bytes in each. 0.3.0 takes such an entry for the removal
+ * of a message that cannot exist. */
+#define CARRIER_BYTES 7
 
 /* ---- writing ---- */
 
@@ -102,10 +106,21 @@ static void put_all_entries(const struct consumer_state *s, struct byte_buf *out
     }
 }
 
+static void put_carriers(const struct byte_buf *remarks, struct byte_buf *out)
+{
+    out->failed |= remarks->failed;
+    for (size_t at = 0; at < remarks->len; at += CARRIER_BYTES) {
+        uint8_t seq[sizeof(uint64_t)] = {[CARRIER_BYTES] = 0x40};
+        memcpy(seq, remarks->ptr + at, remarks->len - at < CARRIER_BYTES ? remarks->len - at : CARRIER_BYTES);
+        buf_uv(out, get_u64(seq));
+        buf_u8(out, IS_CARRIER);
+    }
+}
+
 void state_log_add(struct state_log *log, const struct store_host *host, const struct crypt_key *key,
                    const struct consumer_state *s, const slice *changed, struct byte_buf *out)
 {
-    struct byte_buf body = {0};
+    struct byte_buf body = {0}, remarks = {0};
     uint64_t pending = changed != NULL ? empty_through(&s->pending) : UINT64_MAX;
     uint64_t redelivered = changed != NULL ? empty_through(&s->redelivered) : UINT64_MAX;
     const uint64_t head[] = {s->floor.consumer,   s->floor.stream,  s->delivered.consumer,
@@ -113,13 +128,24 @@ void state_log_add(struct state_log *log, const struct store_host *host, const s
                              s->filters,          pending + 1,      redelivered + 1};
     for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
         buf_uv(&body, head[i]);
-    if (changed == NULL)
+    if (changed == NULL) {
         put_all_entries(s, &body);
+        remark_write(&remarks, &(struct remark){.kind = REMARK_QUEUED, .key = 0});
+        remarks_write(&s->remarks, &remarks);
+    }
     for (size_t at = 0; changed != NULL && at < changed->len; at += sizeof(uint64_t)) {
         uint64_t seq = get_u64(changed->ptr + at);
-        if (seq > pending || seq > redelivered)
+        if (seq >= STATE_CHANGED_REMARK) {
+            at += sizeof(uint64_t);
+            const struct remark r = remarks_get(&s->remarks, (enum remark_kind)(seq - STATE_CHANGED_REMARK),
+                                                get_u64(changed->ptr + at));
+            remark_write(&remarks, &r);
+        } else if (seq > pending || seq > redelivered) {
             put_entry(s, seq, &body);
+        }
     }
+    put_carriers(&remarks, &body);
+    buf_free(&remarks);
     seal(host, key, &body);
     put_record(log, SLICE_EMPTY, buf_view(&body), out);
     out->failed |= body.failed;
@@ -170,16 +196,22 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
         *head[i] = take_uv(&r);
     seqmap_remove_upto(&s->pending, take_uv(&r) - 1);
     seqmap_remove_upto(&s->redelivered, take_uv(&r) - 1);
+    struct byte_buf remarks = {0};
     enum store_rc rc = STORE_OK;
+    remarks_end(&s->remarks, 1, empty_through(&s->pending), &s->pending);
     while (rc == STORE_OK && !r.bad && reader_left(&r) > 0) {
         uint64_t seq = take_uv(&r);
         uint8_t flags = take_u8(&r);
-        if (seq == 0)
-            return STORE_BAD_STATE;
-        rc = take_value(&s->pending, seq, flags & IS_PENDING, true, &r);
+        for (int i = 0; flags == IS_CARRIER && i < CARRIER_BYTES; i++)
+            buf_u8(&remarks, (uint8_t)(seq >> 8 * i));
+        rc = seq == 0 ? STORE_BAD_STATE : take_value(&s->pending, seq, flags & IS_PENDING, true, &r);
         if (rc == STORE_OK)
             rc = take_value(&s->redelivered, seq, flags & IS_REDELIVERED, false, &r);
+        remarks_end(&s->remarks, seq, seq, &s->pending);
     }
+    if (rc == STORE_OK)
+        rc = remarks.failed ? STORE_NO_MEMORY : remarks_read(&s->remarks, buf_view(&remarks));
+    buf_free(&remarks);
     return rc == STORE_OK && r.bad ? STORE_BAD_STATE : rc;
 }
 

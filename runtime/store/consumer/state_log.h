@@ -24,6 +24,8 @@
 #define STATE_LOG_FILE  "o.log"
 #define STATE_NEXT_FILE "o.next"
 
+#define STATE_CHANGED_REMARK (UINT64_C(1) << 63)
+
 #define STATE_VERSION_NONE 0 /* of a directory that has neither o.dat nor o.log */
 
 /* Where the next record goes. A size of 0 means that there is no log to continue. */
@@ -41,7 +43,8 @@ void state_log_begin_next(struct state_log *, const struct store_host *, const s
                           const struct consumer_state *, int64_t now, const uint64_t versions[2],
                           struct byte_buf *out);
 /* Writes the next record to `out`. `changed` lists the stream sequences (u64) whose entries were set or
- * removed, or is NULL for all. Removals below the lowest remaining entry need not be listed. */
+ * removed, or is NULL for all. Removals below the lowest remaining entry need not be listed. A changed
+ * remark is listed as STATE_CHANGED_REMARK plus its kind, followed by its key. */
 void state_log_add(struct state_log *, const struct store_host *, const struct crypt_key *key,
                    const struct consumer_state *, const slice *changed, struct byte_buf *out);
 

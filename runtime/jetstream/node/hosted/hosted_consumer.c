@@ -343,22 +343,53 @@ static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_ou
         send_reply(r, true);
 }
 
-/* $JS.API.CONSUMER.RESET is answered here, not by the API: it stands in the order of acks and deliveries. */
+/* `at` is 0 after a failure. */
+static void reply_to_reset(struct hosted_consumer *c, slice to, uint64_t at, struct js_failure *why)
+{
+    struct codec_out info = js_out(), text = js_out();
+    bool done =
+        at > 0 && (hosted_consumer_describe(c, false, &info) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+    js_reset_write(&text, done ? NULL : why, consumer_config(c->engine),
+                   c->stream->shard->node->options.version, done ? codec_out_slice(&info) : SLICE_EMPTY, at);
+    free(info.ptr);
+    reply_when_safe(c, to, text);
+}
+
+struct reset_waiter {
+    struct consumer_waiter waiter; /* first */
+    uint64_t at;
+    size_t len;
+    uint8_t reply[];
+};
+
+static void on_reset_counted(struct consumer_waiter *waiter, struct hosted_consumer *c)
+{
+    struct reset_waiter *w = (struct reset_waiter *)waiter;
+    struct js_failure why = {0};
+    if (c != NULL)
+        reply_to_reset(c, slice_make(w->reply, w->len), w->at, &why);
+    free(w);
+}
+
+/* $JS.API.CONSUMER.RESET is answered here, not by the API: it stands in the order of acks and deliveries.
+ * The reply waits for a count of the pending messages that takes more than one step. */
 static void reset(struct hosted_consumer *c, const struct consumer_request *r, int64_t now)
 {
     struct js_failure why = {0};
-    struct codec_out info = js_out(), text = js_out();
     uint64_t seq = 0, at = 0;
     if (r->reply.len == 0)
         return;
     stream_report_removals(c->stream->engine, now);
     bool done = js_reset_read(r->data, &seq, &why) && consumer_reset(c->engine, seq, now, &at, &why);
-    if (done && !hosted_consumer_describe(c, false, &info))
-        done = js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    js_reset_write(&text, done ? NULL : &why, consumer_config(c->engine),
-                   c->stream->shard->node->options.version, done ? codec_out_slice(&info) : SLICE_EMPTY, at);
-    free(info.ptr);
-    reply_when_safe(c, r->reply, text);
+    struct reset_waiter *w =
+        done && !consumer_update_count(c->engine, now) ? malloc(sizeof *w + r->reply.len) : NULL;
+    if (w == NULL) {
+        reply_to_reset(c, r->reply, done ? at : 0, &why);
+        return;
+    }
+    *w = (struct reset_waiter){.waiter.fn = on_reset_counted, .at = at, .len = r->reply.len};
+    memcpy(w->reply, r->reply.ptr, w->len);
+    hosted_consumer_when_counted(c, &w->waiter);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)

@@ -87,7 +87,8 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 {
     const struct store_state st = hosted_store_state(h);
     const struct consumer_state *s = consumer_store_state(consumer_state_store(c));
-    if (h->replica == NULL && (s->delivered.stream > st.last || s->lasts_through > st.last))
+    if (h->replica == NULL && (s->delivered.stream > st.last || s->lasts_through > st.last ||
+                               remarks_get(&s->remarks, REMARK_PASSED, REMARK_ONLY).a > st.last + 1))
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
