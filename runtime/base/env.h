@@ -28,6 +28,7 @@ struct env;
 struct env_loop;
 struct env_listener;
 struct env_pipe;
+struct memory_budget;
 
 /* An endpoint. In the simulated world only sockaddr_in and sockaddr_in6 exist too. */
 struct env_addr {
@@ -107,8 +108,9 @@ struct env_ops {
 struct env {
     const struct env_ops *ops;
     struct disk *disk;
-    struct bucket *bucket; /* stands in for every tier that is configured (tier/bucket.h); or NULL */
-    bool one_thread;       /* all loops run in the caller's: nobody may wait for another one */
+    struct bucket *bucket;        /* stands in for every tier that is configured (tier/bucket.h); or NULL */
+    struct memory_budget *memory; /* base/memory_budget.h; NULL: no limit. Set before the server is made. */
+    bool one_thread;              /* all loops run in the caller's: nobody may wait for another one */
 };
 /* The loop, listener and pipe objects of an implementation start with a pointer to the env's ops. */
 struct env_loop {
@@ -116,6 +118,7 @@ struct env_loop {
 };
 struct env_listener {
     const struct env_ops *ops;
+    bool vital; /* [loop] Its connections may take half of the descriptors that others leave free. */
 };
 struct env_pipe {
     const struct env_ops *ops;

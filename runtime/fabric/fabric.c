@@ -437,7 +437,8 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 struct fabric *fabric_new(const struct fabric_options *o)
 {
-    static const struct net_listener_handler handler = {.accepted = route_accept, .trouble = on_trouble};
+    static const struct net_listener_handler handler = {
+        .accepted = route_accept, .trouble = on_trouble, .vital = true};
     struct fabric *f = calloc(1, sizeof *f);
     if (f == NULL) {
         net_tls_context_drop(o->params.tls);

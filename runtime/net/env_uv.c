@@ -4,6 +4,7 @@
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "net/job_pool.h"
+#include "base/descriptors.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -424,8 +425,9 @@ int env_uv_adopt(int fd, struct env_pipe **out)
 #define RESERVED_DESCRIPTORS_MAX 1024
 
 /* Returns whether the next descriptor would be one of the highest eighth. Accepted connections leave those to
- * the store, reloads and outgoing connections. `fd` is any open descriptor. */
-static bool only_reserve_is_free(int fd)
+ * the store, reloads and outgoing connections, except that vital ones may take half. `fd` is any open
+ * descriptor. */
+static bool only_reserve_is_free(int fd, bool vital)
 {
     struct rlimit r;
     int next = getrlimit(RLIMIT_NOFILE, &r) == 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
@@ -433,14 +435,14 @@ static bool only_reserve_is_free(int fd)
         return false; /* accept4 reports the cause. */
     close(next);
     rlim_t reserve = r.rlim_cur / 8 < RESERVED_DESCRIPTORS_MAX ? r.rlim_cur / 8 : RESERVED_DESCRIPTORS_MAX;
-    return (rlim_t)next >= r.rlim_cur - reserve;
+    return (rlim_t)next >= r.rlim_cur - (vital ? reserve / 2 : reserve);
 }
 
 static int real_accept(struct env_listener *s, struct env_pipe **out)
 {
     struct env_addr peer;
     int fd;
-    if (only_reserve_is_free(CONTAINER_OF(s, struct real_listener, base)->fd))
+    if (only_reserve_is_free(CONTAINER_OF(s, struct real_listener, base)->fd, s->vital))
         return -EMFILE;
     do {
         peer.len = sizeof peer.sa;
@@ -878,6 +880,14 @@ static const struct env_ops real_ops = {
     .usage = real_usage,
 };
 
+/* Lasting files get a quarter of the limit. */
+static size_t descriptors_for_files(void)
+{
+    enum { MOST = 1 << 16 };
+    struct rlimit r;
+    return getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur / 4 < MOST ? (size_t)(r.rlim_cur / 4) : MOST;
+}
+
 struct env *env_uv_new(void)
 {
     struct real_env *e = calloc(1, sizeof *e);
@@ -885,12 +895,12 @@ struct env *env_uv_new(void)
         return NULL;
     e->compute.pool = job_pool_new(COMPUTE_THREADS);
     e->disk.pool = job_pool_new(DISK_THREADS);
-    if (e->compute.pool == NULL || e->disk.pool == NULL) {
+    e->base.disk = descriptors_new(disk_posix(), descriptors_for_files());
+    if (e->compute.pool == NULL || e->disk.pool == NULL || e->base.disk == NULL) {
         env_uv_free(&e->base);
         return NULL;
     }
     e->base.ops = &real_ops;
-    e->base.disk = disk_posix();
     return &e->base;
 }
 
@@ -900,5 +910,6 @@ void env_uv_free(struct env *e)
         return;
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->compute.pool);
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->disk.pool);
+    descriptors_free(e->disk);
     free(e);
 }

@@ -99,6 +99,7 @@ int net_listener_open(struct net_listener *s, const struct env_addr *addr, struc
         s->socket = NULL;
         return err;
     }
+    s->socket->vital = s->handler.vital;
     return env_listener_addr(s->socket, bound);
 }
 

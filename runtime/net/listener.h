@@ -17,6 +17,7 @@ struct net_listener_handler {
     void (*accepted)(struct net_loop *l, struct env_pipe *pipe, void *ctx);
     /* On the first loop: accept failed with err (-errno) and sleeps that long (0: it went on at once). */
     void (*trouble)(int err, int sleep_ms, void *ctx);
+    bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
 /* [any] NULL when out of memory. */

@@ -5,6 +5,7 @@
 #include "store/files.h"
 #include "store/format/bytes.h"
 #include "store/storage_job.h"
+#include "base/descriptors.h"
 
 #include <midge/raft.h>
 
@@ -268,7 +269,7 @@ static int keep_open(struct raft_files *f, const char *name, bool syncs_name, st
         return 0;
     if (!path_of(f, name, path))
         return -ENAMETOOLONG;
-    int rc = disk_open(f->disk, path, DISK_WRITE | DISK_CREATE, &file);
+    int rc = disk_open_lasting(f->disk, path, DISK_WRITE | DISK_CREATE, &file);
     if (rc != 0)
         return rc;
     *kept = file;

@@ -9,6 +9,7 @@
 #include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
+#include "base/descriptors.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -96,7 +97,7 @@ static struct place *place_of(const struct file_log *l, uint64_t index)
 static int open_file(struct disk *d, const char *path, int flags, struct disk_file **kept)
 {
     struct disk_file *f;
-    int rc = disk_open(d, path, flags, &f);
+    int rc = disk_open_lasting(d, path, flags, &f);
     if (rc == 0)
         *kept = f;
     return rc;

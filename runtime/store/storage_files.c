@@ -1,10 +1,11 @@
 #include "store/storage_private.h"
+#include "base/descriptors.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too: each holds a descriptor */
+#define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too */
 
 #define SYNCS_A_STEP 64 /* files of an old segment that are synced at once */
 #define SEGMENTS_MAX 16 /* at which the groups wait for the oldest to retire */
@@ -54,7 +55,7 @@ int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, b
     f->path = strdup(path);
     int rc = f->dir == NULL || f->path == NULL ? -ENOMEM : n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
     if (rc == 0)
-        rc = disk_open(p->storage->opt.disk, path, DISK_WRITE | (create ? DISK_CREATE : 0), &f->file);
+        rc = disk_open_lasting(p->storage->opt.disk, path, DISK_WRITE | (create ? DISK_CREATE : 0), &f->file);
     if (rc < 0) {
         free_file(f);
         return rc;

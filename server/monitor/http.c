@@ -494,7 +494,8 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 struct http_server *http_server_new(const struct http_config *config)
 {
-    static const struct net_listener_handler listener = {.accepted = on_accepted, .trouble = on_trouble};
+    static const struct net_listener_handler listener = {
+        .accepted = on_accepted, .trouble = on_trouble, .vital = true};
     struct http_server *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;

@@ -1,5 +1,6 @@
 #include "sim/sim_env.h"
 #include "sim/sim_world.h"
+#include "base/descriptors.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -113,7 +114,9 @@ struct sim_env *sim_env_new(struct sim_host *h, struct disk *disk)
     struct rng *server_rng = sched_rng(h->world->sched, RNG_SERVER);
     struct sim_env *e = sim_alloc(sizeof *e);
     e->base.ops = &sim_env_ops;
-    e->base.disk = disk;
+    /* The budget is so small that every cluster exceeds it. */
+    e->base.disk = disk != NULL ? descriptors_new(disk, 6) : NULL;
+    sim_must(disk == NULL || e->base.disk != NULL, "out of memory");
     e->base.one_thread = true;
     e->world = h->world;
     e->host = h;
@@ -134,6 +137,7 @@ void sim_env_free(struct sim_env *e)
     sim_must(e->loops == 0, "an env was freed before its loops");
     sim_must(e->fds == 0, "an env was freed with listeners or pipes open");
     e->world->envs--;
+    descriptors_free(e->base.disk);
     free(e);
 }
 

@@ -18,7 +18,7 @@
 #define EXTEND_MAX   (64u << 10)  /* bytes of a job that takes more records while it is queued */
 #define SMALL_BYTES  (UINT64_C(64) << 20)
 #define SMALL_BLOCKS 256
-#define DROPPED_MAX  64 /* unwritten blocks, each of which holds a descriptor */
+#define DROPPED_MAX  64 /* unwritten blocks */
 #define BACKLOG_MAX \
     ((size_t)2 * STORE_BLOCK_MAX) /* bytes not yet durable at which the owner waits for the disk */
 /* store_keeps_up refuses earlier, because an append may also write tombstones and drop blocks. */

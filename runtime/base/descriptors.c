@@ -1,0 +1,519 @@
+#include "base/descriptors.h"
+
+#include "base/table.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define IDLE_TICKS    3
+#define CLOSES_A_TICK 2048
+
+struct ring {
+    struct ring *older, *newer;
+};
+
+/* `names` is held from before a name of a lasting file changes until `files` says so, and while such a file
+ * is opened again. `lock` covers the other fields of the disk and its files, and never a call of the inner
+ * disk. It is taken second. */
+struct budgeted_disk {
+    struct disk base;
+    struct disk *inner;
+    size_t budget;
+    pthread_mutex_t names, lock;
+    struct table files; /* the lasting files that have a name, by its hash */
+    struct ring idle;   /* those with a descriptor and without a running call */
+    size_t held;
+    unsigned tick;
+};
+
+struct lasting_file {
+    struct disk_file base;
+    struct budgeted_disk *disk;
+    struct table_link link;
+    struct ring place;
+    struct lasting_file *moved; /* see struct move */
+    struct disk_file *inner;    /* NULL: it has no descriptor */
+    char *path;                 /* changes under both locks */
+    int flags;
+    int close_error; /* for the next fsync */
+    unsigned calls;  /* that are running */
+    unsigned used;   /* the tick of the last one */
+    bool unlinked;   /* changes under both locks */
+};
+
+static const struct disk_ops budgeted_ops;
+
+static struct budgeted_disk *disk_of(struct disk *d)
+{
+    return d != NULL && d->ops == &budgeted_ops ? CONTAINER_OF(d, struct budgeted_disk, base) : NULL;
+}
+
+static struct lasting_file *file_of(struct disk_file *f)
+{
+    return CONTAINER_OF(f, struct lasting_file, base);
+}
+
+/* ---- descriptors ---- */
+
+static void ring_remove(struct ring *r)
+{
+    r->older->newer = r->newer;
+    r->newer->older = r->older;
+}
+
+/* Under the lock. Returns a file with that path, or NULL. */
+static struct lasting_file *find(struct budgeted_disk *d, const char *path)
+{
+    struct table_link *l = table_first(&d->files, table_hash(&d->files, slice_str(path)));
+    while (l != NULL && strcmp(CONTAINER_OF(l, struct lasting_file, link)->path, path) != 0)
+        l = table_next(l);
+    return l == NULL ? NULL : CONTAINER_OF(l, struct lasting_file, link);
+}
+
+/* NFS reports a failed write at the close. The file may be freed by then, so its hash finds it. */
+static void note_close_error(struct budgeted_disk *d, uint64_t hash, int rc)
+{
+    pthread_mutex_lock(&d->lock);
+    for (struct table_link *l = table_first(&d->files, hash); l != NULL; l = table_next(l))
+        CONTAINER_OF(l, struct lasting_file, link)->close_error = rc;
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* Closes the least recently used descriptor if more than `kept` are held and it has been idle for `ticks`. */
+static bool close_oldest(struct budgeted_disk *d, size_t kept, unsigned ticks)
+{
+    struct disk_file *inner = NULL;
+    uint64_t hash = 0;
+    pthread_mutex_lock(&d->lock);
+    struct lasting_file *f =
+        d->idle.newer == &d->idle ? NULL : CONTAINER_OF(d->idle.newer, struct lasting_file, place);
+    if (f != NULL && d->held > kept && d->tick - f->used >= ticks) {
+        ring_remove(&f->place);
+        inner = f->inner;
+        hash = f->link.hash;
+        f->inner = NULL;
+        d->held--;
+    }
+    pthread_mutex_unlock(&d->lock);
+    if (inner == NULL)
+        return false;
+    int rc = disk_close(inner);
+    if (rc < 0)
+        note_close_error(d, hash, rc);
+    return true;
+}
+
+/* Returns true if a call has failed for lack of descriptors, and is worth repeating. */
+static bool made_room(struct budgeted_disk *d, int rc)
+{
+    return (rc == -EMFILE || rc == -ENFILE) && close_oldest(d, 0, 0);
+}
+
+static int budgeted_open(struct disk *d, const char *path, int flags, struct disk_file **out)
+{
+    int rc;
+    do
+        rc = disk_open(descriptors_inner(d), path, flags, out);
+    while (made_room(disk_of(d), rc));
+    return rc;
+}
+
+static void end_call(struct lasting_file *f)
+{
+    struct budgeted_disk *d = f->disk;
+    pthread_mutex_lock(&d->lock);
+    f->used = d->tick;
+    if (--f->calls == 0 && f->inner != NULL) {
+        f->place = (struct ring){.older = d->idle.older, .newer = &d->idle};
+        d->idle.older->newer = &f->place;
+        d->idle.older = &f->place;
+    }
+    bool over = d->held > d->budget;
+    pthread_mutex_unlock(&d->lock);
+    if (over)
+        close_oldest(d, d->budget, 0);
+}
+
+static int reopen(struct lasting_file *f)
+{
+    struct budgeted_disk *d = f->disk;
+    struct disk_file *inner = NULL;
+    pthread_mutex_lock(&d->names);
+    int rc = f->inner != NULL ? 0
+             : f->unlinked    ? -ESTALE
+                              : budgeted_open(&d->base, f->path, f->flags, &inner);
+    if (rc == 0 && inner != NULL) {
+        pthread_mutex_lock(&d->lock);
+        f->inner = inner;
+        d->held++;
+        pthread_mutex_unlock(&d->lock);
+    }
+    pthread_mutex_unlock(&d->names);
+    return rc;
+}
+
+/* On success f->inner is valid until end_call, which must follow in either case. */
+static int begin_call(struct lasting_file *f)
+{
+    pthread_mutex_lock(&f->disk->lock);
+    bool is_open = f->inner != NULL;
+    if (f->calls++ == 0 && is_open)
+        ring_remove(&f->place);
+    pthread_mutex_unlock(&f->disk->lock);
+    return is_open ? 0 : reopen(f);
+}
+
+static bool is_unlinked(struct lasting_file *f)
+{
+    pthread_mutex_lock(&f->disk->lock);
+    bool unlinked = f->unlinked;
+    pthread_mutex_unlock(&f->disk->lock);
+    return unlinked;
+}
+
+/* ---- calls on a lasting file ---- */
+
+int disk_open_lasting(struct disk *disk, const char *path, int flags, struct disk_file **out)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    assert((flags & DISK_DIRECT) == 0);
+    if (d == NULL)
+        return disk_open(disk, path, flags, out);
+    struct lasting_file *f = malloc(sizeof *f);
+    if (f == NULL)
+        return -ENOMEM;
+    *f = (struct lasting_file){.base.ops = &budgeted_ops,
+                               .disk = d,
+                               .path = strdup(path),
+                               .flags = flags & (DISK_READ | DISK_WRITE),
+                               .calls = 1};
+    int rc = f->path == NULL ? -ENOMEM : budgeted_open(disk, path, flags, &f->inner);
+    if (rc < 0) {
+        free(f->path);
+        free(f);
+        return rc;
+    }
+    pthread_mutex_lock(&d->lock);
+    table_add(&d->files, &f->link, table_hash(&d->files, slice_str(path)));
+    d->held++;
+    pthread_mutex_unlock(&d->lock);
+    end_call(f);
+    *out = &f->base;
+    return 0;
+}
+
+static int lasting_close(struct disk_file *file)
+{
+    struct lasting_file *f = file_of(file);
+    struct budgeted_disk *d = f->disk;
+    pthread_mutex_lock(&d->lock);
+    assert(f->calls == 0);
+    if (!f->unlinked)
+        table_remove(&d->files, &f->link);
+    if (f->inner != NULL) {
+        ring_remove(&f->place);
+        d->held--;
+    }
+    pthread_mutex_unlock(&d->lock);
+    int rc = f->inner != NULL ? disk_close(f->inner) : f->close_error;
+    free(f->path);
+    free(f);
+    return rc;
+}
+
+static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint64_t at)
+{
+    struct lasting_file *f = file_of(file);
+    ssize_t n = begin_call(f);
+    if (n == 0)
+        n = disk_pread(f->inner, buf, len, at);
+    end_call(f);
+    return n;
+}
+
+static int lasting_stat(struct disk_file *file, struct disk_stat *out)
+{
+    struct lasting_file *f = file_of(file);
+    int rc = begin_call(f);
+    if (rc == 0)
+        rc = disk_file_stat(f->inner, out);
+    end_call(f);
+    return rc;
+}
+
+static ssize_t lasting_pwritev(struct disk_file *file, const struct iovec *iov, int count, uint64_t at)
+{
+    struct lasting_file *f = file_of(file);
+    ssize_t n = begin_call(f);
+    if (n == 0) {
+        n = disk_pwritev(f->inner, iov, count, at);
+    } else if (is_unlinked(f)) {
+        n = 0;
+        for (int i = 0; i < count; i++)
+            n += (ssize_t)iov[i].iov_len;
+    }
+    end_call(f);
+    return n;
+}
+
+static int resize(struct lasting_file *f, int (*call)(struct disk_file *, uint64_t), uint64_t size)
+{
+    int rc = begin_call(f);
+    rc = rc == 0 ? call(f->inner, size) : is_unlinked(f) ? 0 : rc;
+    end_call(f);
+    return rc;
+}
+
+static int lasting_truncate(struct disk_file *f, uint64_t size)
+{
+    return resize(file_of(f), disk_truncate, size);
+}
+
+static int lasting_reserve(struct disk_file *f, uint64_t size)
+{
+    return resize(file_of(f), disk_reserve, size);
+}
+
+/* Syncs the nearest directory above the file that still exists, so that no power cut brings the file back. */
+static int sync_removal(struct lasting_file *f)
+{
+    char dir[DISK_PATH_MAX];
+    int rc = -ENOENT;
+    pthread_mutex_lock(&f->disk->lock);
+    snprintf(dir, sizeof dir, "%s", f->path);
+    pthread_mutex_unlock(&f->disk->lock);
+    for (char *slash; rc == -ENOENT && (slash = strrchr(dir, '/')) != NULL;) {
+        *slash = '\0';
+        rc = disk_sync_dir(&f->disk->base, dir);
+    }
+    return rc == -ENOENT ? 0 : rc;
+}
+
+static int lasting_sync(struct disk_file *file)
+{
+    struct lasting_file *f = file_of(file);
+    int rc = begin_call(f);
+    rc = rc == 0 ? disk_sync(f->inner) : rc == -ENOENT || is_unlinked(f) ? sync_removal(f) : rc;
+    pthread_mutex_lock(&f->disk->lock);
+    rc = rc == 0 ? f->close_error : rc;
+    f->close_error = 0;
+    pthread_mutex_unlock(&f->disk->lock);
+    end_call(f);
+    return rc;
+}
+
+static int lasting_lock(struct disk_file *f)
+{
+    (void)f;
+    return -EINVAL;
+}
+
+/* ---- names ---- */
+
+static bool is_lasting(struct budgeted_disk *d, const char *path)
+{
+    pthread_mutex_lock(&d->lock);
+    bool found = find(d, path) != NULL;
+    pthread_mutex_unlock(&d->lock);
+    return found;
+}
+
+static void note_unlinked(struct budgeted_disk *d, const char *path)
+{
+    pthread_mutex_lock(&d->lock);
+    for (struct lasting_file *f; (f = find(d, path)) != NULL; f->unlinked = true)
+        table_remove(&d->files, &f->link);
+    pthread_mutex_unlock(&d->lock);
+}
+
+struct move {
+    const char *from, *to;
+    struct lasting_file *first; /* of the moved files, which `moved` chains */
+};
+
+/* Without memory for its new path a file gets an empty one, and its writes and its next fsync fail. */
+static bool stays(void *ctx, struct table_link *link)
+{
+    struct move *m = ctx;
+    struct lasting_file *f = CONTAINER_OF(link, struct lasting_file, link);
+    size_t len = strlen(m->from);
+    if (strncmp(f->path, m->from, len) != 0 || (f->path[len] != '\0' && f->path[len] != '/'))
+        return true;
+    size_t size = strlen(m->to) + strlen(f->path + len) + 1;
+    char *path = malloc(size);
+    if (path != NULL) {
+        snprintf(path, size, "%s%s", m->to, f->path + len);
+        free(f->path);
+        f->path = path;
+    } else {
+        f->path[0] = '\0';
+        f->close_error = -ENOMEM;
+    }
+    f->moved = m->first;
+    m->first = f;
+    return false;
+}
+
+/* Visits all lasting files. Directories are seldom renamed. */
+static void note_moved(struct budgeted_disk *d, const char *from, const char *to)
+{
+    struct move m = {from, to, NULL};
+    pthread_mutex_lock(&d->lock);
+    table_sweep(&d->files, stays, &m);
+    for (struct lasting_file *f = m.first; f != NULL; f = f->moved)
+        table_add(&d->files, &f->link, table_hash(&d->files, slice_str(f->path)));
+    pthread_mutex_unlock(&d->lock);
+}
+
+static int budgeted_rename(struct disk *disk, const char *from, const char *to)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    struct disk_stat st;
+    bool moves = is_lasting(d, from) || disk_stat(d->inner, from, &st) < 0 || st.is_dir;
+    if (!moves && !is_lasting(d, to))
+        return disk_rename(d->inner, from, to);
+    pthread_mutex_lock(&d->names);
+    int rc = disk_rename(d->inner, from, to);
+    if (rc == 0)
+        note_unlinked(d, to);
+    if (rc == 0 && moves)
+        note_moved(d, from, to);
+    pthread_mutex_unlock(&d->names);
+    return rc;
+}
+
+static int budgeted_unlink(struct disk *disk, const char *path)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (!is_lasting(d, path))
+        return disk_unlink(d->inner, path);
+    pthread_mutex_lock(&d->names);
+    int rc = disk_unlink(d->inner, path);
+    if (rc == 0 || rc == -ENOENT)
+        note_unlinked(d, path);
+    pthread_mutex_unlock(&d->names);
+    return rc;
+}
+
+/* ---- the other calls ---- */
+
+static int budgeted_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
+{
+    int rc;
+    do
+        rc = disk_list(descriptors_inner(d), path, fn, ctx);
+    while (made_room(disk_of(d), rc));
+    return rc;
+}
+
+static int budgeted_sync_dir(struct disk *d, const char *path)
+{
+    int rc;
+    do
+        rc = disk_sync_dir(descriptors_inner(d), path);
+    while (made_room(disk_of(d), rc));
+    return rc;
+}
+
+static int budgeted_stat(struct disk *d, const char *path, struct disk_stat *out)
+{
+    return disk_stat(descriptors_inner(d), path, out);
+}
+
+static bool budgeted_is_link(struct disk *d, const char *path)
+{
+    return disk_is_link(descriptors_inner(d), path);
+}
+
+static int budgeted_mkdir(struct disk *d, const char *path)
+{
+    return disk_mkdir(descriptors_inner(d), path);
+}
+
+static int budgeted_rmdir(struct disk *d, const char *path)
+{
+    return disk_rmdir(descriptors_inner(d), path);
+}
+
+static int budgeted_space(struct disk *d, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
+{
+    return disk_space(descriptors_inner(d), path, free_bytes, total_bytes);
+}
+
+/* Files that do not last are those of the inner disk. */
+static const struct disk_ops budgeted_ops = {
+    .open = budgeted_open,
+    .close = lasting_close,
+    .pread = lasting_pread,
+    .pwritev = lasting_pwritev,
+    .truncate = lasting_truncate,
+    .reserve = lasting_reserve,
+    .sync = lasting_sync,
+    .file_stat = lasting_stat,
+    .stat = budgeted_stat,
+    .is_link = budgeted_is_link,
+    .rename = budgeted_rename,
+    .unlink = budgeted_unlink,
+    .mkdir = budgeted_mkdir,
+    .rmdir = budgeted_rmdir,
+    .list = budgeted_list,
+    .sync_dir = budgeted_sync_dir,
+    .lock = lasting_lock,
+    .space = budgeted_space,
+};
+
+/* ---- the budget ---- */
+
+struct disk *descriptors_new(struct disk *inner, size_t budget)
+{
+    struct budgeted_disk *d = malloc(sizeof *d);
+    if (d == NULL)
+        return NULL;
+    *d = (struct budgeted_disk){
+        .base.ops = &budgeted_ops, .inner = inner, .budget = budget, .idle = {&d->idle, &d->idle}};
+    pthread_mutex_init(&d->names, NULL);
+    pthread_mutex_init(&d->lock, NULL);
+    return &d->base;
+}
+
+void descriptors_free(struct disk *disk)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (d == NULL)
+        return;
+    assert(d->files.count == 0 && d->held == 0);
+    pthread_mutex_destroy(&d->names);
+    pthread_mutex_destroy(&d->lock);
+    free(d);
+}
+
+void descriptors_close_idle(struct disk *disk)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (d == NULL)
+        return;
+    pthread_mutex_lock(&d->lock);
+    d->tick++;
+    pthread_mutex_unlock(&d->lock);
+    for (unsigned n = 0; n < CLOSES_A_TICK && close_oldest(d, 0, IDLE_TICKS); n++) {
+    }
+}
+
+size_t descriptors_held(struct disk *disk)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (d == NULL)
+        return 0;
+    pthread_mutex_lock(&d->lock);
+    size_t held = d->held;
+    pthread_mutex_unlock(&d->lock);
+    return held;
+}
+
+struct disk *descriptors_inner(struct disk *disk)
+{
+    const struct budgeted_disk *d = disk_of(disk);
+    return d != NULL ? d->inner : disk;
+}

@@ -1,0 +1,35 @@
+/* descriptors.h: one budget of descriptors for the files that a server keeps open.
+ *
+ * A *budgeted disk* passes all calls on to another disk. A *lasting* file, such as a stream's last block or a
+ * Raft log, has a descriptor only while it is in use: the disk closes the least recently used ones beyond the
+ * budget, those that are idle, and one whenever a call fails with EMFILE. The next call opens the file again.
+ *
+ * A lasting file follows the renames and unlinks of its disk. If it has lost both its name and its
+ * descriptor, writes are discarded, reads fail with ESTALE, and an fsync makes the loss of the name durable.
+ *
+ * A file is closed without an fsync. Linux reports a failed writeback to a later descriptor as long as it
+ * caches the inode, which the storage relies on for edited files too.
+ *
+ * Any thread. Any call on a lasting file may also fail as disk_open does. */
+#ifndef BASE_DESCRIPTORS_H
+#define BASE_DESCRIPTORS_H
+
+#include "base/disk.h"
+
+/* Returns NULL on allocation failure. `inner` must outlive the result. */
+struct disk *descriptors_new(struct disk *inner, size_t budget);
+/* All files must be closed. NULL is allowed. */
+void descriptors_free(struct disk *);
+
+/* The following accept any disk, and do nothing special for one without a budget. */
+
+/* Opens a lasting file as disk_open does. It cannot be locked, and DISK_DIRECT is not allowed. */
+int disk_open_lasting(struct disk *, const char *path, int flags, struct disk_file **out);
+/* Closes the descriptors that no call has used for some seconds. Call it once a second. */
+void descriptors_close_idle(struct disk *);
+/* Returns the number of descriptors that lasting files hold now. */
+size_t descriptors_held(struct disk *);
+/* Returns the disk that does the work. */
+struct disk *descriptors_inner(struct disk *);
+
+#endif

@@ -1,0 +1,105 @@
+/* Lasting files share a budget of descriptors, and behave as open files while they have none. */
+#include "base/descriptors.h"
+#include "sim/sim_disk.h"
+#include "store/files.h"
+#include "unit.h"
+
+static struct sched *sched;
+static struct sim_disk *sim;
+static struct disk *disk;
+
+static void begin(size_t budget)
+{
+    sched = sched_new(1);
+    sim = sim_disk_new(sched);
+    sim_disk_mkdirs(sim, "/d");
+    disk = descriptors_new(sim_disk_base(sim), budget);
+}
+
+static void end(struct disk_file *f)
+{
+    CU_ASSERT_EQUAL(disk_close(f), 0);
+    descriptors_free(disk);
+    sim_disk_free(sim);
+    sched_free(sched);
+}
+
+static struct disk_file *create(const char *path)
+{
+    struct disk_file *f;
+    CU_ASSERT_EQUAL_FATAL(disk_open_lasting(disk, path, DISK_WRITE | DISK_CREATE | DISK_TRUNC, &f), 0);
+    CU_ASSERT_EQUAL(disk_pwrite(f, "a", 1, 0), 1);
+    return f;
+}
+
+static bool holds(const char *path, const char *text)
+{
+    struct byte_buf bytes = {0};
+    bool same = files_read(disk, path, 99, &bytes) == STORE_OK && slice_eq_str(buf_view(&bytes), text);
+    buf_free(&bytes);
+    return same;
+}
+
+static void an_fsync_covers_the_writes_of_an_earlier_descriptor(void)
+{
+    begin(0);
+    struct disk_file *f = create("/d/f");
+    CU_ASSERT(disk_pwrite(f, "b", 1, 1) == 1 && disk_sync(f) == 0 && disk_sync_dir(disk, "/d") == 0);
+    CU_ASSERT_EQUAL(descriptors_held(disk), 0);
+    sim_disk_crash(sim);
+    sim_disk_start(sim);
+    CU_ASSERT(holds("/d/f", "ab"));
+    end(f);
+}
+
+static void a_file_follows_its_renames(void)
+{
+    begin(0);
+    struct disk_file *f = create("/d/f");
+    CU_ASSERT(disk_rename(disk, "/d/f", "/d/g") == 0 && disk_rename(disk, "/d", "/e") == 0);
+    CU_ASSERT(disk_pwrite(f, "b", 1, 1) == 1 && holds("/e/g", "ab"));
+    end(f);
+}
+
+static void a_file_never_reaches_its_successor(void)
+{
+    for (int unlinks = 0; unlinks < 2; unlinks++) {
+        char byte;
+        begin(0);
+        struct disk_file *f = create("/d/f");
+        CU_ASSERT(!unlinks || disk_unlink(disk, "/d/f") == 0);
+        CU_ASSERT_EQUAL((unlinks ? files_write_plain : files_replace)(disk, "/d/f", SLICE_LIT("new")),
+                        STORE_OK);
+        CU_ASSERT(disk_pwrite(f, "b", 1, 1) == 1 && disk_truncate(f, 0) == 0 && disk_sync(f) == 0);
+        CU_ASSERT_EQUAL(disk_pread(f, &byte, 1, 0), -ESTALE);
+        CU_ASSERT(holds("/d/f", "new"));
+        end(f);
+    }
+}
+
+static void a_file_that_another_program_deleted_takes_no_write(void)
+{
+    begin(0);
+    struct disk_file *f = create("/d/f");
+    CU_ASSERT_EQUAL(disk_unlink(sim_disk_base(sim), "/d/f"), 0);
+    CU_ASSERT_EQUAL(disk_pwrite(f, "b", 1, 1), -ENOENT);
+    end(f);
+}
+
+static void a_descriptor_yields_when_the_process_has_none_left(void)
+{
+    begin(8);
+    struct disk_file *f = create("/d/f");
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .times = 1, .error = -EMFILE});
+    CU_ASSERT(descriptors_held(disk) == 1 && holds("/d/f", "a") && descriptors_held(disk) == 0);
+    end(f);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(an_fsync_covers_the_writes_of_an_earlier_descriptor),
+    UNIT_TEST(a_file_follows_its_renames),
+    UNIT_TEST(a_file_never_reaches_its_successor),
+    UNIT_TEST(a_file_that_another_program_deleted_takes_no_write),
+    UNIT_TEST(a_descriptor_yields_when_the_process_has_none_left),
+};
+UNIT_MAIN("the budget of descriptors", tests)
