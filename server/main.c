@@ -17,6 +17,7 @@
 #include "server/process/signal_cmd.h"
 #include "server/process/tools.h"
 #include "server/version.h"
+#include "base/memory_budget.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,6 +35,7 @@
 struct reload_call;
 
 struct program {
+    struct memory_budget memory;
     struct arena *arena;
     const char *name; /* base name, as the operator started it */
     struct flags flags;
@@ -286,13 +288,33 @@ static void raise_descriptor_limit(void)
     }
 }
 
+static int64_t measure_memory(void *env, bool reclaim)
+{
+    struct env_usage usage;
+    if (reclaim)
+        allocator_reclaim();
+    env_usage(env, &usage);
+    return (int64_t)usage.resident;
+}
+
+/* An idle server would be under pressure with a limit below LEAST. */
+static void limit_memory(struct program *p)
+{
+    enum { LEAST = 32 << 20 };
+    int64_t limit = memory_limit("");
+    p->memory.limit = limit > LEAST ? limit : LEAST;
+    p->memory.measure = measure_memory;
+    p->memory.ctx = p->env;
+    p->env->memory = limit > 0 ? &p->memory : NULL;
+}
+
 static int serve(struct program *p, struct options *o)
 {
     char err[512];
     sigset_t set;
     ignore_signals();
     block_signals(&set);
-    raise_descriptor_limit();
+    limit_memory(p);
     p->main_thread = pthread_self();
     struct server_config config = {
         .env = p->env,
@@ -408,6 +430,7 @@ int main(int argc, char **argv)
     tools_run(argc, argv);
     host_setup_crypto(CRYPTO_PROGRAM);
     p.arena = arena_new(0);
+    raise_descriptor_limit(); /* The env takes its budget from the limit. */
     p.env = env_uv_new();
     p.log = p.env != NULL ? log_new(p.env) : NULL;
     p.name = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];

@@ -413,6 +413,7 @@ static bool make_loops(struct server *s, char *err)
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, strerror(-rc));
+    memory_watch_start(&s->memory_watch, s->host.loops, s->config.log);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
     if (s->options->mqtt.l.port != 0 &&
         (s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream)) == NULL)

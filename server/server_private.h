@@ -28,6 +28,7 @@
 #include "server/operator/jwt_accounts.h"
 #include "server/system/user_info.h"
 #include "server/wiring/websocket.h"
+#include "net/memory_watch.h"
 
 /* A task by which another thread has the first loop do something. */
 struct control_task {
@@ -52,6 +53,7 @@ struct server {
     struct client_settings *first_settings;
     /* Likewise, the settings of the reload that added the first leaf nodes; or NULL. */
     struct client_settings *first_leaf_settings;
+    struct memory_watch memory_watch;
     struct net_listener *listener;
     struct jwt_accounts *jwt_accounts;
     struct websocket_server *websocket;

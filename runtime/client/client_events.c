@@ -1,5 +1,6 @@
 #include "client/client_principal.h"
 #include "client/client_private.h"
+#include "base/memory_budget.h"
 
 #include <midge/info.h>
 #include <stdlib.h>
@@ -242,6 +243,9 @@ static __attribute__((noinline)) void stall(struct client *c)
 {
     int64_t wait = c->origin.stall < c->stall_budget ? c->origin.stall : c->stall_budget;
     c->origin.stall = 0;
+    /* The rest of the read could exceed the memory limit before any outbox is written or closed. */
+    if (wait <= 0 && memory_budget_pressure(c->host->env->memory) == MEMORY_EXHAUSTED)
+        net_conn_pause(&c->conn, c->conn.loop->now);
     if (wait <= 0)
         return;
     c->stall_budget -= wait;

@@ -73,7 +73,8 @@ static inline enum delivery_verdict judge(const struct client *to, const struct 
         return DELIVERY_NO;
     if (o->stalls && from->patient)
         return DELIVERY_NOT_NOW;
-    if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall)
+    if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
+        outbox_is_nearly_full(o))
         return DELIVERY_NO;
     if ((sub->flags & CLIENT_SUB_FILTERED) && denies(to, sub, m))
         return DELIVERY_NO;
@@ -172,7 +173,7 @@ static const char *obstacle(const struct client *to, const struct origin *from, 
                                                           : "Not delivered because subscription is closed";
     if (o->state != OUTBOX_OPEN)
         return "Not delivered because client is closed";
-    if (o->stalls && client_settings(to->host)->no_stall)
+    if (outbox_is_nearly_full(o) && client_settings(to->host)->no_stall)
         return "Not delivered because fast producer not stalled and consumer is slow";
     return NULL;
 }

@@ -35,6 +35,7 @@ static void enlist(struct net_conn *c, struct net_loop *loop, struct env_pipe *p
 {
     *c = (struct net_conn){.loop = loop, .pipe = pipe, .handler = handler, .read_size = READ_LEAST};
     outbox_init(&c->out, loop, max_pending);
+    c->out.memory = loop->env->memory;
     pthread_mutex_init(&c->writer, NULL);
     c->next = loop->conns;
     if (c->next != NULL)
@@ -710,6 +711,17 @@ void net_conn_seal(struct net_conn *c)
     outbox_unlock(&c->out);
 }
 
+void net_conn_shed(struct net_conn *c)
+{
+    outbox_lock(&c->out);
+    c->out.state = OUTBOX_TOO_MUCH;
+    outbox_unlock(&c->out);
+    if (c->closing)
+        net_conn_close_now(c, false);
+    else
+        flush(c, false);
+}
+
 /* All is written, or it took too long. What the kernel has not sent yet would be lost if the peer goes on
  * talking to a closed socket: then wait for that, too. */
 static void end_lingering(struct net_conn *c)
@@ -788,6 +800,7 @@ void net_conn_close_now(struct net_conn *c, bool reset)
     outbox_lock(&c->out);
     if (c->out.state == OUTBOX_OPEN)
         c->out.state = OUTBOX_CLOSED;
+    outbox_discharge(&c->out);
     bool touched = c->out.scheduled;
     outbox_unlock(&c->out);
     retire(c, touched); /* while somebody's list still holds it, the flush that ends this frees it */

@@ -137,6 +137,8 @@ bool net_conn_idle_out(const struct net_conn *c);
 
 /* Nothing more is appended to its outbox; what lies there is still written. For who is about to close it. */
 void net_conn_seal(struct net_conn *c);
+/* Drops what waits, and ends the connection as one that has exceeded max_pending. */
+void net_conn_shed(struct net_conn *c);
 /* Its memory stays until as many net_conn_unhold, however early it is closed: others still point to it. */
 void net_conn_hold(struct net_conn *c);
 void net_conn_unhold(struct net_conn *c);

@@ -1,11 +1,16 @@
 #include "net/outbox.h"
 
+#include "base/memory_budget.h"
+
 #include <stdlib.h>
 
 /* Chunks start small, so that a PONG does not cost 64 KiB, and double while bytes keep coming. Sizes include
  * the chunk's header, to fill malloc's own size classes. */
-#define CHUNK_MIN 1024
-#define CHUNK_MAX 65536
+#define CHUNK_MIN   1024
+#define CHUNK_MAX   65536
+#define CHARGE_STEP ((size_t)16 << 10)
+#define BACKLOG_MIN ((size_t)256 << 10) /* bytes that stall while memory is short; fewer do when it is full \
+                                         */
 
 struct body *body_new(size_t len)
 {
@@ -55,6 +60,23 @@ void outbox_free(struct outbox *o)
     o->head = o->tail = NULL;
 }
 
+/* Brings the budget and `stalls` up to date with so many pending bytes. */
+static void charge(struct outbox *o, size_t pending)
+{
+    size_t before = o->charged;
+    o->charged = pending - pending % CHARGE_STEP;
+    memory_budget_add(o->memory, MEMORY_OUTBOXES, (int64_t)o->charged - (int64_t)before);
+    enum memory_pressure p = memory_budget_pressure_on(o->memory, MEMORY_OUTBOXES);
+    o->stalls = outbox_is_nearly_full(o) || (p >= MEMORY_SHORT && o->charged >= BACKLOG_MIN) ||
+                (p >= MEMORY_FULL && o->charged > 0);
+}
+
+void outbox_discharge(struct outbox *o)
+{
+    charge(o, 0);
+    o->memory = NULL;
+}
+
 /* The last chunk's length is told by `at` until now. */
 static void seal(struct outbox *o)
 {
@@ -94,6 +116,8 @@ uint8_t *outbox_grow(struct outbox *o, size_t n)
     c->len = 0;
     c->cap = (uint32_t)(size - sizeof *c);
     append_chunk(o, c);
+    if (o->memory != NULL)
+        charge(o, o->pending + n);
     return o->at = c->data + before;
 }
 
@@ -119,6 +143,8 @@ bool outbox_put_body(struct outbox *o, struct body *b, const uint8_t *at, size_t
     c->cap = 0;
     append_chunk(o, c);
     outbox_account(o, len, t);
+    if (o->memory != NULL)
+        charge(o, o->pending);
     return true;
 }
 
@@ -172,7 +198,9 @@ struct chunk *outbox_take(struct outbox *o)
 void outbox_count_written(struct outbox *o, size_t n)
 {
     o->pending -= n;
-    if (o->pending <= o->max_pending / 4 * 3)
+    if (o->memory != NULL)
+        charge(o, o->pending);
+    else if (!outbox_is_nearly_full(o))
         o->stalls = false;
 }
 

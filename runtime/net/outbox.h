@@ -20,6 +20,7 @@
 
 #include <midge/slice.h>
 
+struct memory_budget;
 struct net_loop;
 
 /* Shared, immutable once published. Freed by the last body_drop, on any thread. */
@@ -59,7 +60,7 @@ struct outbox {
     bool attention; /* set by who appends: the owner runs its handler's `attention` once */
     bool idle;      /* all that was taken out is written, and a loop may write without its owner */
     bool waits;     /* its owner takes what lies here when the pipe is writable again: wake it for no more */
-    bool stalls;    /* pending passed 3/4 of max_pending and has not fallen below since */
+    bool stalls;    /* pending is above 3/4 of max_pending, or a backlog while memory is short */
     uint8_t head_room; /* bytes left free in front of the first chunk: layer.h */
     void *counted;     /* of who delivers: has got all messages since ... */
     size_t pending;    /* bytes */
@@ -72,8 +73,10 @@ struct outbox {
     int write_error;       /* of another loop's write: -errno, for the owner to report */
     struct chunk *head;
     struct net_loop *owner;
-    struct outbox *next; /* in the one list that holds it while `scheduled` */
-    size_t ahead;        /* bytes that another loop wrote of what waits now */
+    struct outbox *next;          /* in the one list that holds it while `scheduled` */
+    size_t ahead;                 /* bytes that another loop wrote of what waits now */
+    struct memory_budget *memory; /* of its connection's env; or NULL */
+    size_t charged;               /* the part of `pending` that this budget counts */
 };
 
 struct mailbox;
@@ -111,11 +114,16 @@ static inline void outbox_touch(struct outbox *o, struct touched *t)
 /* Private: outbox_room in a new chunk. */
 uint8_t *outbox_grow(struct outbox *o, size_t n);
 
+static inline bool outbox_is_nearly_full(const struct outbox *o)
+{
+    return o->pending > o->max_pending / 4 * 3;
+}
+
 /* Private: counts n appended bytes against the limits. */
 static inline void outbox_account(struct outbox *o, size_t n, struct touched *t)
 {
     o->pending += n;
-    if (o->pending > o->max_pending / 4 * 3) {
+    if (outbox_is_nearly_full(o)) {
         o->stalls = true;
         if (o->pending > o->max_pending && o->state == OUTBOX_OPEN)
             o->state = OUTBOX_TOO_MUCH;
@@ -143,6 +151,8 @@ static inline void outbox_put(struct outbox *o, size_t n, struct touched *t)
 bool outbox_put_body(struct outbox *o, struct body *b, const uint8_t *at, size_t len, struct touched *t);
 /* All chunks, taken out; NULL: none. */
 struct chunk *outbox_detach(struct outbox *o);
+/* Takes the outbox of a closed connection out of the memory budget. */
+void outbox_discharge(struct outbox *o);
 /* Put chunks that were not written back before those that came meanwhile; not empty. */
 void outbox_attach(struct outbox *o, struct chunk *list);
 /* (Lock held; it was taken off a list.) True when its owner will look at it anyway, and it is in no list any

@@ -18,6 +18,7 @@
 #define STORE_BLOCK_MAX (8u << 20)
 
 struct env_loop;
+struct memory_budget;
 struct store_cache;
 
 /* What the file stores of one shard share. Outlives them. */
@@ -38,6 +39,8 @@ struct store_cache *store_cache_new(size_t budget);
 struct store_cache_pool {
     size_t budget;
     atomic_size_t used;
+    struct memory_budget
+        *memory; /* under its pressure each cache keeps a quarter of its own budget; or NULL */
 };
 /* Lets an empty cache grow beyond its own budget into the part of the pool that the other caches do not use.
  * It shrinks again, at the latest in store_cache_rest, when they need their share. */

@@ -14,4 +14,7 @@ void allocator_start(void);
 /* Call every ALLOCATOR_TICK_S seconds. It may return free pages to the operating system. */
 void allocator_tick(void);
 
+/* [any thread] Returns all free pages to the operating system now. */
+void allocator_reclaim(void);
+
 #endif

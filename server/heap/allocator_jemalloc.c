@@ -33,6 +33,11 @@ void allocator_tick(void)
         (void)mallctl(ARENA_CALL(MALLCTL_ARENAS_ALL, "decay"), NULL, NULL, NULL, 0);
 }
 
+void allocator_reclaim(void)
+{
+    (void)mallctl(ARENA_CALL(MALLCTL_ARENAS_ALL, "purge"), NULL, NULL, NULL, 0);
+}
+
 /* Returns 0 if jemalloc was built without statistics. */
 static size_t statistic(const char *name)
 {

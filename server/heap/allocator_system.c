@@ -40,6 +40,11 @@ void allocator_tick(void)
     plan.cost = read_clock(CLOCK_THREAD_CPUTIME_ID) - before;
 }
 
+void allocator_reclaim(void)
+{
+    malloc_trim(0);
+}
+
 #if __GLIBC_PREREQ(2, 33)
 void heap_usage(struct heap_usage *out)
 {
@@ -55,6 +60,10 @@ void allocator_start(void)
 }
 
 void allocator_tick(void)
+{
+}
+
+void allocator_reclaim(void)
 {
 }
 

@@ -9,6 +9,8 @@
 #include "base/arena.h"
 #include "base/float_text.h"
 #include "server/monitor/stall.h"
+#include "base/descriptors.h"
+#include "base/memory_budget.h"
 
 #include <math.h>
 
@@ -172,13 +174,13 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
 /* ---- the disk ---- */
 
 /* What streams and raft groups wait for. */
-static void put_syncs(const struct metrics *m, const struct disk *disk)
+static void put_syncs(const struct metrics *m, struct disk *disk)
 {
     static const char name[] = "disk_sync_seconds";
     struct disk_sync_times t;
     uint64_t count = 0;
     char text[FLOAT_TEXT_MAX];
-    if (!disk_sync_times(disk, &t))
+    if (!disk_sync_times(descriptors_inner(disk), &t))
         return;
     text_printf(m->text,
                 "# HELP %s_%s Duration of fsync calls.\n"
@@ -196,6 +198,31 @@ static void put_syncs(const struct metrics *m, const struct disk *disk)
     metrics_end_sample(m, (double)t.total_ns / 1e9);
     metrics_begin_sample(m, "disk_sync_seconds_count");
     metrics_end_sample(m, (double)count);
+}
+
+/* ---- the budgets ---- */
+
+static void put_budgets(const struct metrics *m, struct env *env)
+{
+    static const char *const parts[MEMORY_PARTS] = {
+        [MEMORY_CACHES] = "caches",   [MEMORY_OUTBOXES] = "outboxes",      [MEMORY_QUEUES] = "stream_queues",
+        [MEMORY_BATCHES] = "batches", [MEMORY_STREAMS] = "memory_streams", [MEMORY_INDEXES] = "indexes"};
+    const struct memory_budget *b = env->memory;
+    metrics_put_number(m, "store_open_files", "Descriptors that streams and Raft groups hold.",
+                       (double)descriptors_held(env->disk));
+    if (b == NULL)
+        return;
+    metrics_put_number(m, "memory_limit_bytes", "The limit of the cgroup, or GOMEMLIMIT.", (double)b->limit);
+    metrics_put_number(m, "memory_pressure", "From 0, ample, to 4, slow consumers are closed.",
+                       (double)memory_budget_pressure(b));
+    metrics_put_number(m, "memory_closed_connections", "Slow consumers closed to keep the memory limit.",
+                       (double)atomic_load(&b->closed));
+    metrics_declare(m, "memory_part_bytes", "Memory by its use.");
+    for (size_t i = 0; i < MEMORY_PARTS; i++) {
+        metrics_begin_sample(m, "memory_part_bytes");
+        metrics_put_label(m, "part", slice_str(parts[i]));
+        metrics_end_sample(m, (double)atomic_load(&b->parts[i]));
+    }
 }
 
 /* ---- a scrape ---- */
@@ -321,6 +348,7 @@ static void put_local(const struct metrics *m, struct view_request *a)
     put_subsz(m, &stats, subsz_cached(h));
     put_accounts(m, a, accounts_now(&h->accounts));
     put_syncs(m, h->env->disk);
+    put_budgets(m, h->env);
 }
 
 static bool is_prefix(slice s)

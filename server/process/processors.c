@@ -159,15 +159,22 @@ int64_t memory_limit_of_environment(void)
     return 0;
 }
 
+/* 0 stands for no limit. */
+static int64_t lower_limit(int64_t a, int64_t b)
+{
+    return a == 0 || (b > 0 && b < a) ? b : a;
+}
+
+int64_t memory_limit(const char *root)
+{
+    double granted = cgroup_limit(root, "memory", old_memory_of, memory_of);
+    return lower_limit(granted < NO_LIMIT ? (int64_t)granted : 0, memory_limit_of_environment());
+}
+
 int64_t memory_usable(const char *root)
 {
     long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
-    double granted = cgroup_limit(root, "memory", old_memory_of, memory_of);
-    const int64_t limits[] = {pages > 0 && size > 0 ? (int64_t)pages * size : 0,
-                              granted < NO_LIMIT ? (int64_t)granted : 0, memory_limit_of_environment(),
-                              PTRDIFF_MAX < INT64_MAX ? PTRDIFF_MAX : 0 /* a 32-bit address space */};
-    int64_t least = 0;
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
-        least = limits[i] > 0 && (least == 0 || limits[i] < least) ? limits[i] : least;
-    return least;
+    int64_t machine = lower_limit(pages > 0 && size > 0 ? (int64_t)pages * size : 0,
+                                  PTRDIFF_MAX < INT64_MAX ? PTRDIFF_MAX : 0 /* a 32-bit address space */);
+    return lower_limit(machine, memory_limit(root));
 }

@@ -15,6 +15,9 @@ unsigned processors_usable(const char *root);
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);
 
+/* Returns the least of the limits of the control groups and GOMEMLIMIT, in bytes; 0 without any. */
+int64_t memory_limit(const char *root);
+
 /* Returns the least of the physical memory, the limits of the control groups and GOMEMLIMIT, in bytes; 0 if
  * none is known. `root` is as above. Reads files. */
 int64_t memory_usable(const char *root);

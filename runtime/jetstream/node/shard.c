@@ -1,9 +1,13 @@
 #include "jetstream/node/recovery/recovery.h"
+#include "base/descriptors.h"
+#include "base/memory_budget.h"
+#include "store/subject_index.h"
 
 #include <stdarg.h>
 
 #define CACHE_PER_SHARD  ((size_t)8 << 20)
 #define CACHE_SHARDS_MIN 8
+#define CACHE_PART       8  /* of a memory limit, at most */
 #define MAINTAINED_MAX   64 /* streams looked after in one tick */
 
 /* ---- the storage threads ---- */
@@ -219,6 +223,19 @@ static void visit_stores(struct js_shard *s, int64_t now)
     }
 }
 
+static void count_indexes(struct js_shard *s)
+{
+    struct memory_budget *budget = s->loop->env->memory;
+    int64_t bytes = 0;
+    for (const struct hosted_stream *h = s->streams; budget != NULL && h != NULL; h = h->next) {
+        struct store *store = hosted_stream_is_open(h) ? store_local(stream_store(h->engine)) : NULL;
+        const struct subject_index *index = store != NULL ? store->ops->index(store) : NULL;
+        bytes += index != NULL ? (int64_t)subject_index_memory(index) : 0;
+    }
+    memory_budget_add(budget, MEMORY_INDEXES, bytes - s->index_bytes);
+    s->index_bytes = bytes;
+}
+
 /* Maintains the next streams in rotation: compression, compaction and index.db. */
 static void on_tick(void *ctx)
 {
@@ -233,6 +250,9 @@ static void on_tick(void *ctx)
     s->next_maintained = h;
     visit_stores(s, now);
     store_cache_rest(s->host.cache);
+    count_indexes(s);
+    if (s->loop->index == 0)
+        descriptors_close_idle(s->host.disk);
     tier_service_tick(s->node->options.tier, s->loop->el);
     js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }
@@ -256,6 +276,9 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
     unsigned shards = o->loops->count - 1; /* The API loop has no streams. */
     w->cache.budget =
         o->cache != 0 ? o->cache : CACHE_PER_SHARD * (shards < CACHE_SHARDS_MIN ? CACHE_SHARDS_MIN : shards);
+    w->cache.memory = o->env->memory;
+    if (w->cache.memory != NULL && (int64_t)w->cache.budget > w->cache.memory->limit / CACHE_PART)
+        w->cache.budget = (size_t)(w->cache.memory->limit / CACHE_PART);
     size_t cache = w->cache.budget / o->loops->count;
     s->node = node;
     s->loop = &o->loops->loops[index];

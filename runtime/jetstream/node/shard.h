@@ -51,6 +51,7 @@ struct js_shard {
     struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
+    int64_t index_bytes;                 /* as the memory budget counts them */
     struct js_cluster_time cluster_time; /* of its replicated streams */
     _Atomic int64_t clock_offset;        /* [any] shard.c */
     int64_t clock_checked;               /* the loop's time in the turn that last measured that offset */

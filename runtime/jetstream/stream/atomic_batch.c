@@ -6,6 +6,7 @@
  * can therefore cut off the partial batch (recover.c) and leave the stream as it was. */
 #include "jetstream/stream/stream_private.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <midge/headers.h>
 #include <stdlib.h>
@@ -19,7 +20,10 @@ struct atomic_batch {
     struct atomic_batch *next;
     uint64_t count;
     int64_t touched;
+    int64_t charged;          /* through stream_options.stage */
     struct byte_buf messages; /* subject, headers, data; a u32 length before each */
+    enum js_error
+        shortage; /* why its messages were dropped; the next one with a reply subject gets that error */
     size_t id_len;
     uint8_t id[BATCH_ID_MAX];
 };
@@ -74,13 +78,26 @@ static struct atomic_batch **find(struct stream *s, slice id)
     return at;
 }
 
+static enum js_error charge(struct stream *s, struct atomic_batch *b, int64_t bytes)
+{
+    enum js_error error = s->options.stage != NULL ? s->options.stage(s->options.quota.ctx, bytes) : JS_OK;
+    b->charged += error == JS_OK ? bytes : 0;
+    return error;
+}
+
+static void drop_messages(struct stream *s, struct atomic_batch *b)
+{
+    (void)charge(s, b, -b->charged);
+    s->staged_bytes -= b->messages.len;
+    buf_free(&b->messages);
+}
+
 static void drop(struct stream *s, struct atomic_batch **at)
 {
     struct atomic_batch *b = *at;
     *at = b->next;
     s->atomic_open--;
-    s->staged_bytes -= b->messages.len;
-    buf_free(&b->messages);
+    drop_messages(s, b);
     free(b);
     ledger_release(s->options.atomic_batches, 1);
 }
@@ -312,11 +329,35 @@ static enum verdict find_or_open(struct incoming *d, uint64_t seq, bool eob, str
 static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob)
 {
     struct byte_buf checked = {0};
+    (void)charge(d->s, b, -b->charged);
     enum verdict v = admit_all(d->s, b, d->now, d->why, &checked);
     if (v == VERDICT_PASS)
         store_all(d, b, &checked, eob);
     buf_free(&checked);
     return v;
+}
+
+/* The commit checks the quota for the whole batch, so its own message needs no charge. */
+static enum verdict make_room(struct incoming *d, struct atomic_batch *b, bool ends)
+{
+    assert(b != NULL);
+    enum js_error error =
+        b->shortage != JS_OK || ends ? b->shortage : charge(d->s, b, (int64_t)(d->hdr.len + d->data.len));
+    return error == JS_OK ? VERDICT_PASS : refuse(d, error);
+}
+
+/* A batch that does not fit gives its room back at once. It ends when its publisher learns why. */
+static void end_if_short(struct incoming *d)
+{
+    struct stream *s = d->s;
+    struct atomic_batch **at = find(s, header_value(&d->headers, HEADER_BATCH_ID)), *b = *at;
+    enum js_error error = d->why->error;
+    if (b == NULL || (error != JS_ERR_ACCOUNT_RESOURCES_EXCEEDED && error != JS_ERR_INSUFFICIENT_RESOURCES))
+        return;
+    b->shortage = error;
+    drop_messages(s, b);
+    if (d->entry->message.reply.len > 0)
+        drop(s, at);
 }
 
 bool atomic_publish(struct incoming *d)
@@ -331,13 +372,15 @@ bool atomic_publish(struct incoming *d)
     header_number(&d->headers, HEADER_BATCH_SEQ, &seq);
     if (v == VERDICT_PASS)
         v = find_or_open(d, seq, eob, &at);
+    if (v == VERDICT_PASS)
+        v = make_room(d, *at, ends);
     if (v != VERDICT_PASS) {
+        end_if_short(d);
         trace_outcome(d);
         reply_error(s, reply, d->why, 0);
         return true;
     }
     struct atomic_batch *b = *at;
-    /* find_or_open has found it: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
     size_t before = b->messages.len;
     v = stage(d, b, seq, eob, &abandoned);
     if (v == VERDICT_PASS && !ends) {

@@ -227,6 +227,9 @@ struct stream_options {
     /* Reserves bytes like quota.reserve, with its `ctx`, up to STREAM_OVERDRAFT above the limit. Returns
      * false if they do not fit. May be NULL. */
     bool (*overdraw)(void *ctx, int64_t bytes);
+    /* Charges the bytes of an open atomic batch, or returns them if they are negative, which cannot fail. It
+     * gets quota.ctx, and may be NULL. */
+    enum js_error (*stage)(void *ctx, int64_t bytes);
     struct stream_batch_limits batches;
     /* Server-wide counters of open batches, which must outlive the stream. Each is required if the
      * configuration allows that kind of batch. */

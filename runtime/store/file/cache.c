@@ -2,6 +2,7 @@
 #include "store/file/fs_private.h"
 
 #include "base/prefetch.h"
+#include "base/memory_budget.h"
 
 #include <sys/mman.h>
 
@@ -40,7 +41,10 @@ static size_t budget_now(struct store_cache *c)
     size_t rounded = used - used % POOL_STEP;
     if (rounded != c->pooled)
         atomic_fetch_add_explicit(&c->pool->used, rounded - c->pooled, memory_order_relaxed);
+    memory_budget_follow(c->pool->memory, MEMORY_CACHES, (int64_t)c->pooled, (int64_t)rounded);
     c->pooled = rounded;
+    if (memory_budget_pressure(c->pool->memory) >= MEMORY_TIGHT)
+        return c->budget / 4;
     size_t others = atomic_load_explicit(&c->pool->used, memory_order_relaxed) - c->pooled;
     size_t unused = c->pool->budget > others ? c->pool->budget - others : 0;
     return unused > c->budget ? unused : c->budget;
@@ -50,8 +54,10 @@ void store_cache_free(struct store_cache *c)
 {
     if (c == NULL)
         return;
-    if (c->pool != NULL)
+    if (c->pool != NULL) {
         atomic_fetch_sub_explicit(&c->pool->used, c->pooled, memory_order_relaxed);
+        memory_budget_follow(c->pool->memory, MEMORY_CACHES, (int64_t)c->pooled, 0);
+    }
     if (c->spare != NULL)
         image_buf_release(c->spare);
     free(c);
@@ -125,7 +131,8 @@ void image_buf_release(struct image_buf *b)
 static void buf_recycle(struct store_cache *c, struct image_buf *b)
 {
     bool keep = b->refs == 1 && b->cap >= SPARE_MIN && b->cap <= (size_t)2 * STORE_BLOCK_MAX &&
-                (c->spare == NULL || c->spare->cap < b->cap);
+                (c->spare == NULL || c->spare->cap < b->cap) &&
+                (c->pool == NULL || memory_budget_pressure(c->pool->memory) == MEMORY_AMPLE);
     struct image_buf *gone = keep ? c->spare : b;
     if (keep) {
         c->spare = b;

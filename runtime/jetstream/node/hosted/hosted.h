@@ -120,6 +120,8 @@ void js_quota_count(struct hosted_stream *, bool on);
 
 /* Implements stream_options.overdraw. */
 bool js_quota_overdraw(void *stream, int64_t bytes);
+/* Implements stream_options.stage. */
+enum js_error js_quota_stage(void *stream, int64_t bytes);
 
 /* ==== confirm.c: delays a reply about an R1 consumer until what it confirms is durable.
  *

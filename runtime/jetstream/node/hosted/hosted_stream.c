@@ -9,6 +9,7 @@
 #include "store/prefetch.h"
 #include "store/storage_edit.h"
 #include "jetstream/stream/loss.h"
+#include "base/memory_budget.h"
 
 #include "store/dispose.h"
 
@@ -551,6 +552,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .overdraw = js_quota_overdraw,
+                               .stage = js_quota_stage,
                                .batches = batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};
@@ -654,6 +656,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     free(h->consumers.items);
     free(h->prepared_consumers.items);
     free(h->consumer_replica_names.items);
+    memory_budget_follow(l->env->memory, MEMORY_QUEUES, (int64_t)h->waiting_bytes, 0);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);
 }

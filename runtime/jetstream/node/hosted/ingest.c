@@ -2,10 +2,13 @@
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "base/memory_budget.h"
 
 #define STALL_NS                                                                               \
     (2 * NS_PER_MS) /* before the next message of who publishes into a queue that is half full \
                      */
+
+#define BACKLOG_MIN ((size_t)64 << 10) /* bytes from which a queue yields to the memory budget */
 
 static size_t size_of(const struct message *m)
 {
@@ -42,16 +45,28 @@ static bool post(struct hosted_stream *h, struct delivery *d, struct origin *fro
     return taken;
 }
 
+static struct memory_budget *budget_of(const struct hosted_stream *h)
+{
+    return h->shard->node->options.env->memory;
+}
+
+static enum memory_pressure pressure_on(const struct hosted_stream *h, size_t bytes)
+{
+    return bytes < BACKLOG_MIN ? MEMORY_AMPLE : memory_budget_pressure_on(budget_of(h), MEMORY_QUEUES);
+}
+
 static void count(struct hosted_stream *h, size_t msgs, size_t size)
 {
     atomic_fetch_add_explicit(&h->waiting, msgs, memory_order_relaxed);
-    atomic_fetch_add_explicit(&h->waiting_bytes, size, memory_order_relaxed);
+    size_t before = atomic_fetch_add_explicit(&h->waiting_bytes, size, memory_order_relaxed);
+    memory_budget_follow(budget_of(h), MEMORY_QUEUES, (int64_t)before, (int64_t)(before + size));
 }
 
 static void uncount(struct hosted_stream *h, size_t size)
 {
     atomic_fetch_sub_explicit(&h->waiting, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&h->waiting_bytes, size, memory_order_relaxed);
+    size_t before = atomic_fetch_sub_explicit(&h->waiting_bytes, size, memory_order_relaxed);
+    memory_budget_follow(budget_of(h), MEMORY_QUEUES, (int64_t)before, (int64_t)(before - size));
 }
 
 static bool accepts(struct hosted_stream *h, slice hdr)
@@ -69,12 +84,15 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
         return DELIVERY_NO;
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->waiting_bytes, memory_order_relaxed);
-    bool too_many = msgs >= o->max_buffered_msgs, too_much = bytes + size > o->max_buffered_size;
+    enum memory_pressure pressure = pressure_on(h, bytes);
+    bool too_many = msgs >= o->max_buffered_msgs;
+    bool too_much = bytes + size > o->max_buffered_size || pressure == MEMORY_EXHAUSTED;
     count(h, 1, size);
     if (too_many || too_much || !post(h, d, from, m)) {
         uncount(h, size);
         refuse(h, d, m, too_many);
-    } else if (msgs >= o->max_buffered_msgs / 2 || bytes >= o->max_buffered_size / 2) {
+    } else if (msgs >= o->max_buffered_msgs / 2 || bytes >= o->max_buffered_size / 2 ||
+               pressure >= MEMORY_SHORT) {
         from->stall = from->stall > STALL_NS ? from->stall : STALL_NS;
     }
     return DELIVERY_YES;
@@ -86,7 +104,8 @@ static bool takes_runs(struct delivery_service *ingress)
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     const struct js_node_options *o = &h->shard->node->options;
     return accepts(h, SLICE_EMPTY) && h->waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
-           h->waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2;
+           h->waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
+           pressure_on(h, h->waiting_bytes) < MEMORY_SHORT;
 }
 
 static void take_run(struct delivery_service *ingress, struct delivery *d, struct origin *from,

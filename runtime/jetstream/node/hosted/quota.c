@@ -1,4 +1,5 @@
 #include "jetstream/node/hosted/hosted.h"
+#include "base/memory_budget.h"
 
 #define LOG_APART (10 * NS_PER_SECOND)
 
@@ -14,6 +15,18 @@ static bool may_log(const struct hosted_stream *h, _Atomic int64_t *logged)
     return (last == 0 || now - last >= LOG_APART) && atomic_compare_exchange_strong(logged, &last, now);
 }
 
+static bool fits_in_memory(const struct hosted_stream *h, int64_t bytes)
+{
+    struct js_node *n = h->shard->node;
+    if (memory_budget_admits(n->options.env->memory, bytes))
+        return true;
+    if (may_log(h, &n->limit_logged))
+        log_err(n->options.log,
+                "JetStream memory resource limits exceeded for server (the process may use %lld bytes)",
+                (long long)n->options.env->memory->limit);
+    return false;
+}
+
 static bool server_has_room(void *ctx)
 {
     struct hosted_stream *h = ctx;
@@ -21,7 +34,7 @@ static bool server_has_room(void *ctx)
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     if (limit < 0 || atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed) < limit)
-        return hosted_queues_admit(h);
+        return (!memory || fits_in_memory(h, 0)) && hosted_queues_admit(h);
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
                 memory ? "memory" : "file", memory ? "max_memory_store" : "max_file_store", (long long)limit);
@@ -50,7 +63,10 @@ static void changed(void *ctx, int64_t bytes)
     struct js_node *n = h->shard->node;
     account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
     h->quota_bytes += bytes;
-    atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
+    int64_t before =
+        atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
+    if (in_memory(h))
+        memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
 static enum js_error reserve(void *ctx, int64_t bytes)
@@ -76,6 +92,24 @@ bool js_quota_overdraw(void *stream, int64_t bytes)
     if (fits)
         changed(h, bytes);
     return fits;
+}
+
+/* A commit makes two more copies of its batch. */
+enum js_error js_quota_stage(void *stream, int64_t bytes)
+{
+    struct hosted_stream *h = stream;
+    struct memory_budget *budget = h->shard->node->options.env->memory;
+    enum js_error error = JS_OK;
+    if (bytes <= 0)
+        changed(h, bytes);
+    else if (budget != NULL &&
+             !fits_in_memory(h, 3 * bytes + 2 * atomic_load(&budget->parts[MEMORY_BATCHES])))
+        error = JS_ERR_INSUFFICIENT_RESOURCES;
+    else
+        error = reserve(h, bytes);
+    if (error == JS_OK)
+        memory_budget_add(budget, MEMORY_BATCHES, bytes);
+    return error;
 }
 
 struct stream_quota js_quota_of(struct hosted_stream *h)

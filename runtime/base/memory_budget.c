@@ -1,0 +1,64 @@
+#include "base/memory_budget.h"
+
+#define MEASUREMENTS 256 /* while the parts grow by the whole limit */
+#define MARGIN       50  /* the part of the limit that is freed beyond the need */
+
+static int64_t threshold(const struct memory_budget *b, enum memory_pressure p)
+{
+    static const int percent[] = {
+        [MEMORY_TIGHT] = 65, [MEMORY_SHORT] = 75, [MEMORY_FULL] = 85, [MEMORY_EXHAUSTED] = 90};
+    return b->limit / 100 * percent[p];
+}
+
+static enum memory_pressure pressure_at(const struct memory_budget *b, int64_t size)
+{
+    enum memory_pressure p = MEMORY_EXHAUSTED;
+    while (size < threshold(b, p))
+        p--;
+    return p;
+}
+
+/* Free pages are returned before they raise the pressure above `tolerated`. */
+static void measure(struct memory_budget *b, enum memory_pressure tolerated)
+{
+    atomic_store(&b->grown, 0);
+    int64_t size = b->measure(b->ctx, false);
+    if (pressure_at(b, size) > tolerated)
+        size = b->measure(b->ctx, true);
+    if (size > 0) {
+        atomic_store(&b->size, size);
+        atomic_store(&b->pressure, (int)pressure_at(b, size));
+    }
+    if (b->alarm != NULL && memory_budget_pressure_on(b, MEMORY_OUTBOXES) == MEMORY_EXHAUSTED)
+        b->alarm(b->alarm_ctx);
+}
+
+void memory_budget_refresh(struct memory_budget *b)
+{
+    if (b != NULL)
+        measure(b, MEMORY_TIGHT);
+}
+
+void memory_budget_add(struct memory_budget *b, enum memory_part part, int64_t bytes)
+{
+    if (b == NULL || bytes == 0)
+        return;
+    atomic_fetch_add_explicit(&b->parts[part], bytes, memory_order_relaxed);
+    if (bytes > 0 &&
+        atomic_fetch_add_explicit(&b->grown, bytes, memory_order_relaxed) + bytes >= b->limit / MEASUREMENTS)
+        measure(b, memory_budget_pressure(b));
+}
+
+bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
+{
+    if (b == NULL)
+        return true;
+    int64_t over = atomic_load_explicit(&b->size, memory_order_relaxed) + bytes - threshold(b, MEMORY_FULL);
+    return over < 0 || (over < b->limit / 10 && over < atomic_load(&b->parts[MEMORY_OUTBOXES]) +
+                                                           atomic_load(&b->parts[MEMORY_QUEUES]));
+}
+
+int64_t memory_budget_excess(const struct memory_budget *b)
+{
+    return b == NULL ? 0 : atomic_load(&b->size) - threshold(b, MEMORY_EXHAUSTED) + b->limit / MARGIN;
+}

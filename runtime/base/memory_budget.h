@@ -1,0 +1,83 @@
+/* memory_budget.h: keeps a server within its limit of memory.
+ *
+ * The budget goes by the measured size of the process, so everything counts. The *parts* that can grow
+ * quickly report their changes in steps, and each 1/256 of the limit that they grow triggers a measurement. A
+ * timer makes the others (net/memory_watch.h).
+ *
+ *     size   what yields
+ *     65 %   the caches shrink
+ *     75 %   consumers pause and publishers are slowed, where an outbox or a stream's queue has a backlog
+ *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
+ *     90 %   the connection with the largest backlog is closed, and a stream with a backlog refuses publishes
+ *
+ * Backlogs yield only while their part has 1/32 of the limit. Otherwise they are not the cause.
+ *
+ * Any thread; no call takes a lock of the server. Every function accepts NULL, which is no limit. */
+#ifndef BASE_MEMORY_BUDGET_H
+#define BASE_MEMORY_BUDGET_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum memory_part {
+    MEMORY_CACHES,
+    MEMORY_OUTBOXES, /* a shared payload counts for each outbox */
+    MEMORY_QUEUES,   /* publishes that wait for their streams */
+    MEMORY_BATCHES,
+    MEMORY_STREAMS, /* the messages of memory streams */
+    MEMORY_INDEXES, /* of the subjects of all streams */
+    MEMORY_PARTS
+};
+
+enum memory_pressure { MEMORY_AMPLE, MEMORY_TIGHT, MEMORY_SHORT, MEMORY_FULL, MEMORY_EXHAUSTED };
+
+/* The owner fills in the first three fields, and zeroes the rest. It outlives the server. */
+struct memory_budget {
+    int64_t limit;
+    /* Returns the size of the process, or 0 if that is unknown. With `reclaim` it first returns free memory
+     * to the system. */
+    int64_t (*measure)(void *ctx, bool reclaim);
+    void *ctx;
+    /* Is called after each measurement that finds the outboxes exhausted. Set before anything is counted. */
+    void (*alarm)(void *ctx);
+    void *alarm_ctx;
+    _Atomic int64_t size;
+    atomic_int pressure;
+    _Atomic int64_t parts[MEMORY_PARTS];
+    _Atomic int64_t grown;   /* since the last measurement */
+    _Atomic uint64_t closed; /* connections */
+};
+
+/* Counts a change of a part. */
+void memory_budget_add(struct memory_budget *, enum memory_part, int64_t bytes);
+/* The same for a quantity that changes with each message. It counts whole steps of 64 KiB. */
+static inline void memory_budget_follow(struct memory_budget *b, enum memory_part part, int64_t from,
+                                        int64_t to)
+{
+    enum { STEP = 64 << 10 };
+    if (b != NULL && from / STEP != to / STEP)
+        memory_budget_add(b, part, (to / STEP - from / STEP) * STEP);
+}
+/* Measures now. */
+void memory_budget_refresh(struct memory_budget *);
+
+static inline enum memory_pressure memory_budget_pressure(const struct memory_budget *b)
+{
+    return b == NULL ? MEMORY_AMPLE
+                     : (enum memory_pressure)atomic_load_explicit(&b->pressure, memory_order_relaxed);
+}
+/* Returns the pressure on a part that holds backlogs. */
+static inline enum memory_pressure memory_budget_pressure_on(const struct memory_budget *b,
+                                                             enum memory_part part)
+{
+    enum memory_pressure p = memory_budget_pressure(b);
+    return p == MEMORY_AMPLE || atomic_load(&b->parts[part]) < b->limit / 32 ? MEMORY_AMPLE : p;
+}
+/* Returns true if the server may keep so many more bytes that it cannot give back. */
+bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
+/* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */
+int64_t memory_budget_excess(const struct memory_budget *);
+
+#endif

@@ -1,0 +1,27 @@
+/* memory_watch.h: measures the server's memory by a timer, and closes the connections with the largest
+ * backlogs when it is exhausted (base/memory_budget.h). They end as slow consumers do.
+ *
+ * It runs on the first of the connection loops. One round visits each connection twice. */
+#ifndef NET_MEMORY_WATCH_H
+#define NET_MEMORY_WATCH_H
+
+#include "net/loop.h"
+
+struct log;
+
+/* All fields are private. */
+struct memory_watch {
+    struct net_loops *loops;
+    struct log *log;
+    struct net_task task; /* starts the watch, starts a round or ends one */
+    struct net_timer timer;
+    atomic_bool busy;       /* `task` is posted, or a round is running */
+    _Atomic size_t largest; /* the backlog that the round has found */
+    _Atomic int64_t excess; /* the bytes that it still has to free */
+};
+
+/* [any] Starts a zeroed watch before the loops have a connection, if their env has a budget. The watch must
+ * stay until the loops are freed. */
+void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *);
+
+#endif

@@ -1,0 +1,222 @@
+/* A server keeps to its budgets of memory and descriptors. The simulated process has the size of the budget's
+ * parts, plus a base that a test may raise. */
+#include "base/descriptors.h"
+#include "base/memory_budget.h"
+#include "sim/cluster_rig.h"
+#include "unit.h"
+
+#define MIB (INT64_C(1) << 20)
+
+enum { SIZE = 8000, STUCK = 8 };
+
+static struct cluster_rig rig;
+static struct memory_budget budget;
+static int64_t base, peak;
+
+static int64_t measure(void *ctx, bool reclaim)
+{
+    int64_t size = base;
+    (void)ctx;
+    (void)reclaim;
+    for (int i = 0; i < MEMORY_PARTS; i++)
+        size += budget.parts[i];
+    peak = size > peak ? size : peak;
+    return size;
+}
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
+struct sim_env *__real_sim_env_new(struct sim_host *, struct disk *);
+struct sim_env *__wrap_sim_env_new(struct sim_host *, struct disk *);
+
+struct sim_env *__wrap_sim_env_new(struct sim_host *host, struct disk *disk)
+{
+    struct sim_env *e = __real_sim_env_new(host, disk);
+    sim_env_base(e)->memory = disk != NULL && budget.limit > 0 ? &budget : NULL;
+    return e;
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+static void open_limited(void)
+{
+    budget = (struct memory_budget){.limit = 16 * MIB, .measure = measure};
+    base = peak = 4 * MIB;
+    rig_open(&rig, 1, 1, "");
+}
+
+/* Whatever was counted has been given back. */
+static void close_limited(void)
+{
+    CU_ASSERT(peak < budget.limit);
+    rig_close(&rig);
+    for (int i = 0; i < MEMORY_INDEXES; i++)
+        CU_ASSERT_EQUAL(budget.parts[i], 0);
+    budget.limit = 0;
+}
+
+static void create_stream(const char *storage)
+{
+    char body[128];
+    snprintf(body, sizeof body,
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_atomic\":true,\"storage\":\"%s\"}", storage);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", body, "did_create"));
+}
+
+static void create_consumer(unsigned n)
+{
+    char subject[64], body[128];
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.C%u", n);
+    snprintf(body, sizeof body, "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C%u\"}}", n);
+    CU_ASSERT(rig_expect(&rig, 0, subject, body, "num_pending"));
+}
+
+static struct sim_client *subscriber(const char *subject, unsigned n)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "SUB %s.%u 3\r\n", subject, n);
+    sim_client_sync(c);
+    sim_client_pause(c, true);
+    return c;
+}
+
+static void publish(struct sim_client *c, const char *subject, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        sim_client_send(c, "PUB %s %d\r\n%0*d\r\n", subject, SIZE, SIZE, 0);
+        if (i % 10 == 9)
+            sim_client_sync(c);
+    }
+}
+
+static unsigned read_all(struct sim_client *c, const char *text)
+{
+    sim_client_pause(c, false);
+    rig_run(&rig, RIG_SECOND / 2);
+    return sim_client_count(c, text);
+}
+
+static void the_largest_backlogs_are_closed(void)
+{
+    open_limited();
+    struct sim_client *publisher = rig_client(&rig, 0, false), *small = subscriber("small", 0);
+    for (unsigned i = 0; i < STUCK; i++)
+        subscriber("large", 0);
+    publish(publisher, "small.0", 100);
+    publish(publisher, "large.0", 400);
+    CU_ASSERT(budget.closed > 0 && budget.closed < STUCK);
+    CU_ASSERT_EQUAL(read_all(small, "MSG small.0"), 100);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(&rig, 0, "VARZ"), "\"slow_consumers\":0"));
+    close_limited();
+}
+
+static void a_backlog_that_is_not_the_cause_stays(void)
+{
+    open_limited();
+    base = 15 * MIB;
+    struct sim_client *c = subscriber("small", 0);
+    publish(rig_client(&rig, 0, false), "small.0", 50);
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(read_all(c, "MSG small.0"), 50);
+    close_limited();
+}
+
+static void consumers_pause_and_lose_nothing(void)
+{
+    struct sim_client *workers[STUCK];
+    open_limited();
+    create_stream("file");
+    CU_ASSERT(rig_publish(&rig, 0, 1, 250, 1, SIZE));
+    for (unsigned i = 0; i < STUCK; i++) {
+        create_consumer(i);
+        workers[i] = subscriber("to", i);
+        sim_client_send(workers[i], "PUB $JS.API.CONSUMER.MSG.NEXT.S.C%u to.%u 3\r\n250\r\n", i, i);
+    }
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(memory_budget_pressure(&budget), MEMORY_SHORT);
+    CU_ASSERT(budget.parts[MEMORY_CACHES] < MIB / 2);
+    for (unsigned i = 0; i < STUCK; i++)
+        CU_ASSERT_EQUAL(read_all(workers[i], "message-"), 250);
+    CU_ASSERT_EQUAL(budget.closed, 0);
+    close_limited();
+}
+
+static void a_memory_stream_refuses_messages_until_there_is_room(void)
+{
+    open_limited();
+    create_stream("memory");
+    publish(rig_client(&rig, 0, false), "s.0", 2000);
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", "x", "10023"));
+    CU_ASSERT(budget.parts[MEMORY_STREAMS] > 9 * MIB);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.S", "", "\"success\":true"));
+    CU_ASSERT(rig_await(&rig, 0, "s.0", "x", "{\"stream\""));
+    close_limited();
+}
+
+/* Returns how many of so many messages an atomic batch takes before a reply has the error. */
+static unsigned stage(const char *id, unsigned count, const char *error)
+{
+    char hdr[96];
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned n = 0; n < count; n++) {
+        int len = snprintf(hdr, sizeof hdr,
+                           "NATS/1.0\r\nNats-Batch-Id: %s\r\nNats-Batch-Sequence: %u\r\n\r\n", id, n + 1);
+        sim_client_send(c, "HPUB s.0 _A.b %d %d\r\n%s%0*d\r\n", len, len + SIZE, hdr, SIZE, 0);
+        rig_run(&rig, 5 * RIG_MS);
+        if (strstr(sim_client_sync(c), error) != NULL)
+            return n;
+    }
+    return count;
+}
+
+static void open_batches_keep_to_the_memory_limit(void)
+{
+    open_limited();
+    create_stream("file");
+    unsigned taken = stage("a", 900, "10023");
+    CU_ASSERT(taken > 300 && taken < 500);
+    CU_ASSERT_EQUAL(stage("b", 10, "err_code"), 10);
+    close_limited();
+}
+
+static void open_batches_share_the_quota_of_their_account(void)
+{
+    rig_open(&rig, 1, 1, "");
+    rig.limits = "{max_file: 100000}";
+    CU_ASSERT(rig_reload(&rig, 0));
+    create_stream("file");
+    CU_ASSERT_EQUAL(stage("a", 8, "err_code"), 8);
+    CU_ASSERT_EQUAL(stage("b", 8, "10002"), 4);
+    rig_run(&rig, 11 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.INFO", "", "\"storage\":0,"));
+    rig_close(&rig);
+}
+
+static size_t descriptors_of(unsigned server)
+{
+    return descriptors_held(sim_env_base(sim_server_env(rig.servers[server]))->disk);
+}
+
+static void idle_replicas_hold_no_descriptor(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    for (unsigned i = 0; i < 10; i++)
+        create_consumer(i);
+    rig_kill(&rig, 1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await_copy(&rig, 1, 0) && rig_publish(&rig, 0, 1, 5, 1, 100));
+    CU_ASSERT(descriptors_of(1) > 0 && descriptors_of(1) <= 6);
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT_EQUAL(descriptors_of(0) + descriptors_of(1) + descriptors_of(2), 0);
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(the_largest_backlogs_are_closed),
+    UNIT_TEST(a_backlog_that_is_not_the_cause_stays),
+    UNIT_TEST(consumers_pause_and_lose_nothing),
+    UNIT_TEST(a_memory_stream_refuses_messages_until_there_is_room),
+    UNIT_TEST(open_batches_keep_to_the_memory_limit),
+    UNIT_TEST(open_batches_share_the_quota_of_their_account),
+    UNIT_TEST(idle_replicas_hold_no_descriptor),
+};
+UNIT_MAIN("budgets of memory and descriptors", tests)
