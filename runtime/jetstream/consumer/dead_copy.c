@@ -1,5 +1,6 @@
 #include "jetstream/consumer/dead_copy.h"
 
+#include "jetstream/config/copy_rules.h"
 #include "jetstream/config/errors.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/js_time.h"
@@ -11,9 +12,8 @@
 #include <stdio.h>
 #include <strings.h>
 
-#define OURS     "Midge-Dead-Letter-"
-#define ORIGINAL "Midge-Original-"
-#define CRLF     SLICE_LIT("\r\n")
+#define OURS "Midge-Dead-Letter-"
+#define CRLF SLICE_LIT("\r\n")
 
 unsigned dead_copy_hops(slice hdr)
 {
@@ -97,10 +97,11 @@ static void put_original(struct codec_out *out, slice block)
     (void)next_line(&block); /* the version, and a status that would make the copy look like the server's */
     while (block.len > 0) {
         slice line = next_line(&block);
-        if (line.len == 0 || begins(line, OURS))
+        enum copy_action action = copy_action_for(COPY_DEAD_LETTER, line, NULL);
+        if (line.len == 0 || action == COPY_DROP)
             continue;
-        if (begins(line, "Nats-") || begins(line, "KV-Operation"))
-            codec_out_put(out, SLICE_LIT(ORIGINAL));
+        if (action == COPY_RENAME)
+            codec_out_put(out, SLICE_LIT(COPY_PREFIX));
         codec_out_put(out, line);
         codec_out_put(out, CRLF);
     }
@@ -185,10 +186,11 @@ static bool put_kept(struct codec_out *out, slice block, bool restore)
     bool any = false;
     (void)next_line(&block);
     while (block.len > 0) {
-        slice line = next_line(&block), name = slice_from(line, sizeof ORIGINAL - 1);
-        if (line.len == 0 || begins(line, OURS) || begins(line, "Nats-") || begins(line, "KV-Operation"))
+        slice line = next_line(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
+        if (line.len == 0 || copy_action_for(COPY_REDRIVE, line, NULL) == COPY_DROP)
             continue;
-        bool prefixed = begins(line, ORIGINAL) && (begins(name, "Nats-") || begins(name, "KV-Operation"));
+        bool prefixed =
+            begins(line, COPY_PREFIX) && copy_action_for(COPY_DEAD_LETTER, name, NULL) == COPY_RENAME;
         codec_out_put(out, restore && prefixed ? name : line);
         codec_out_put(out, CRLF);
         any = true;

@@ -606,6 +606,9 @@ static void take_reply(struct consumer *c, const struct api_reply *a, int64_t no
         end_letters(c, now);
     else if (r->step == STEP_STORE && !keeps_interest(c) && is_full(&a->error)) /* No ack will make room. */
         pass_letter(c, "the stream no longer has the message, and is full", now);
+    else if (r->step == STEP_STORE && (a->error.err_code == JS_ERR_STREAM_MESSAGE_EXCEEDS_MAXIMUM ||
+                                       a->error.err_code == JS_ERR_STREAM_HEADER_EXCEEDS_MAXIMUM))
+        pass_letter(c, "the message is now too large for the stream", now);
     else if (a->has_error)
         fail(c, a->error.description, now);
     else if (r->step == STEP_FIND)

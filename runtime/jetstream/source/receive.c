@@ -13,28 +13,12 @@
 
 /* ---- headers ---- */
 
-static bool is_foreign(slice line)
-{
-    return slice_starts(line, SLICE_LIT("Nats-Expected-")) || slice_starts(line, SLICE_LIT("Nats-Batch-")) ||
-           slice_starts(line, SLICE_LIT(SOURCE_TIME_HEADER ":"));
-}
-
-/* What was asked of the origin is not asked of us, and its batches are not ours. */
-static slice without_foreign(struct sourcing *s, slice hdr)
+/* Returns the headers without those that were addressed to the origin. */
+static slice without_foreign(struct sourcing *s, enum copy_kind kind, slice hdr)
 {
     struct codec_out *out = &s->hdr[0];
-    slice rest = hdr;
-    bool any = false;
     out->len = 0;
-    while (rest.len > 0) {
-        const uint8_t *end = memchr(rest.ptr, '\n', rest.len);
-        slice line = end == NULL ? rest : slice_first(rest, (size_t)(end - rest.ptr) + 1);
-        if (is_foreign(line))
-            any = true;
-        else
-            codec_out_put(out, line);
-        rest = slice_from(rest, line.len);
-    }
+    bool any = copy_header_lines(out, kind, hdr, NULL);
     /* "NATS/1.0" and an empty line are no headers. */
     return !any ? hdr : out->len <= sizeof "NATS/1.0\r\n\r\n" - 1 ? SLICE_EMPTY : codec_out_slice(out);
 }
@@ -105,13 +89,15 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     bool mirror = upstream_is_mirror(in);
     if (!stream_keeps_up(s->options.stream, l->hdr.len + l->data.len))
         return STREAM_LATER;
-    slice hdr = without_foreign(s, l->hdr);
+    enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
+    slice hdr = without_foreign(s, kind, l->hdr);
     if (!mirror)
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));
     const struct stream_entry e = {
         .kind = STREAM_STORE,
         .sourced = true,
+        .copy = kind,
         .decision.origin = mirror ? (struct origin_times){0} : upstream_times_with(in, r->timestamp),
         .mirrored = mirror,
         .seq = mirror ? r->stream_seq : 0,

@@ -2,7 +2,6 @@
  * (docs/spec/jetstream-semantics.md 1.6). Beside the stream counts what is on its way into it. */
 #include "jetstream/stream/stream_private.h"
 
-#include "jetstream/consumer/dead_copy.h"
 #include "store/msg_ttl.h"
 
 static enum verdict admit_ttl(struct incoming *d)
@@ -75,25 +74,25 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
-/* Refuses a message that exceeds a limit with discard new. A redriven message never evicts another one. */
+/* Refuses a message that exceeds a limit with discard new. */
 static enum verdict admit_limits(struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     struct store_state st;
     struct store_subject_state on = {0};
     enum store_rc rc = STORE_OK;
-    bool redriven = dead_copy_addressee(d->hdr).len > 0 && !d->entry->mirrored;
-    if (c->discard != STORE_DISCARD_NEW && !redriven)
+    const struct copy_limits copy = copy_limits_of(d->entry->copy);
+    if (c->discard != STORE_DISCARD_NEW && !copy.never_evicts)
         return VERDICT_PASS;
     store_state(d->s->store, &st);
     uint64_t msgs = st.msgs + d->s->inflight.growth.msgs + d->batch->msgs + 1;
     uint64_t bytes = st.bytes + d->s->inflight.growth.bytes + d->batch->bytes +
                      message_size(c->storage, d->subject, d->hdr, d->data);
-    if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs)
+    if (c->max_msgs > 0 && !copy.replaces && msgs > (uint64_t)c->max_msgs)
         rc = STORE_MAX_MSGS;
     else if (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes)
         rc = STORE_MAX_BYTES;
-    if (rc == STORE_OK && (c->discard_new_per_subject || redriven) && c->max_msgs_per_subject > 0 &&
+    if (rc == STORE_OK && (c->discard_new_per_subject || copy.never_evicts) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
         store_subject_state(d->s->store, d->subject, &on);
         msgs = on.msgs + count_in_flight(&d->s->inflight, d->subject) +

@@ -9,7 +9,8 @@
 #include <midge/subject.h>
 
 #define NS_PER_S     1000000000LL
-#define EXPIRE_COST  10 /* of one message, in the units of a budget */
+#define MARKER_MAX   160 /* bytes of headers */
+#define EXPIRE_COST  10  /* of one message, in the units of a budget */
 #define EXPIRE_APART (250 * (NS_PER_S / 1000))
 
 /* Says already that its subject is gone. */
@@ -38,7 +39,7 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why,
 /* Its rollup removes what has expired. Returns false when a limit or the quota refuses it. */
 static bool store_marker(struct stream *s, slice subject, int64_t now)
 {
-    uint8_t block[160];
+    uint8_t block[MARKER_MAX];
     char ttl[CODEC_DURATION_TEXT];
     struct codec_out out = codec_out_on(block, sizeof(block));
     size_t n = codec_duration_text(s->policy.current.limits.marker_ttl_ns / NS_PER_S * NS_PER_S, ttl);
@@ -49,6 +50,7 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     codec_headers_end(&out);
     struct stream_entry e = {.kind = STREAM_STORE,
                              .sourced = true,
+                             .copy = COPY_MARKER,
                              .as_stored = true,
                              .ts = stream_wall(s, now),
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
@@ -59,6 +61,17 @@ static bool is_newest(struct stream *s, slice subject, uint64_t seq)
 {
     struct store_subject_state st;
     return store_subject_state(s->store, subject, &st) == STORE_OK && st.last == seq;
+}
+
+static bool lacks_room_for_marker(const struct stream *s, slice subject)
+{
+    const struct store_limits *l = &s->policy.current.limits;
+    struct store_state st;
+    store_state(s->store, &st);
+    uint64_t bytes = st.bytes + s->inflight.bytes + MARKER_MAX +
+                     message_size(STORE_FILE, subject, SLICE_EMPTY, SLICE_EMPTY);
+    return (l->max_msgs > 0 && st.msgs + s->inflight.msgs >= (uint64_t)l->max_msgs) ||
+           (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes);
 }
 
 /* `late`: an update of the limits has queued the messages, and their subjects may have new ones by now. */
@@ -75,7 +88,10 @@ static void handle_expired(struct stream *s, bool late, int64_t now)
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
         marker =
             marker && inflight_find(&s->inflight, subject) == NULL && (!late || is_newest(s, subject, seq));
-        if (!marker || !store_marker(s, subject, now))
+        /* Limits precede a rollup, so in a full stream the marker would be refused or evict another message.
+         */
+        bool removed = marker && lacks_room_for_marker(s, subject) && stream_submit(s, &gone, now);
+        if ((!marker || !store_marker(s, subject, now)) && !removed)
             stream_submit(s, &gone, now);
     }
     buf_free(&expired);

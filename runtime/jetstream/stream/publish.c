@@ -248,8 +248,12 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
 
 bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t now)
 {
-    const struct stream_entry e = {
-        .kind = STREAM_STORE, .sourced = true, .as_stored = true, .ts = stream_wall(s, now), .message = *m};
+    const struct stream_entry e = {.kind = STREAM_STORE,
+                                   .sourced = true,
+                                   .copy = COPY_REDRIVE,
+                                   .as_stored = true,
+                                   .ts = stream_wall(s, now),
+                                   .message = *m};
     struct js_failure why = {0};
     struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
     if (s->policy.change.running || !disk_takes(s, m))

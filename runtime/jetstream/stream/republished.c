@@ -68,32 +68,13 @@ static bool returns_to_origin(const struct stream_config *c, const struct stream
     return leads_with(source, m->subject);
 }
 
-static bool is_for_first_stream(const struct stream_config *c, slice line)
-{
-    return begins(line, "Nats-Stream-Source:") || begins(line, "Nats-Expected-") ||
-           begins(line, "Nats-Scheduler:") || begins(line, "Nats-Schedule-Next:") ||
-           (begins(line, "Nats-Batch-") && !c->allow_atomic) ||
-           (begins(line, "Nats-TTL:") && !c->allow_msg_ttl) ||
-           (begins(line, "Nats-Incr:") && !c->allow_msg_counter) ||
-           (begins(line, "Nats-Rollup:") && !stream_policy_of(c).rollups);
-}
-
 bool republished_strip(const struct stream_config *c, const struct stream_message *m, struct codec_out *out)
 {
     size_t appended = m->reply.len > 0 ? 0 : find_appended(m->hdr);
     /* A copy in a loop keeps its headers, because its refusal ends the loop. */
     if (appended == 0 || was_republished_there_before(m->hdr, appended) || returns_to_origin(c, m))
         return false;
-    bool stripped = false;
-    slice rest = slice_first(m->hdr, appended);
-    codec_out_put(out, take_through(&rest, '\n'));
-    while (rest.len > 0) {
-        slice line = take_through(&rest, '\n');
-        if (is_for_first_stream(c, line))
-            stripped = true;
-        else
-            codec_out_put(out, line);
-    }
+    bool stripped = copy_header_lines(out, COPY_REPUBLISH, slice_first(m->hdr, appended), c);
     codec_out_put(out, slice_from(m->hdr, appended));
     return stripped;
 }

@@ -71,7 +71,7 @@ enum verdict rule_sealed(struct incoming *d)
 enum verdict rule_size(struct incoming *d)
 {
     int32_t max = d->s->config.max_msg_size;
-    if (max >= 0 && d->hdr.len + d->data.len > (size_t)max)
+    if (max >= 0 && (copy_limits_of(d->entry->copy).body_only ? 0 : d->hdr.len) + d->data.len > (size_t)max)
         return refuse(d, JS_ERR_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
     return rule_header_size(d);
 }

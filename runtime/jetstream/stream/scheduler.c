@@ -393,17 +393,12 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
 /* Headers of the message that is copied, without those that are about its own storing. */
 static void copy_headers(struct codec_out *out, slice hdr)
 {
-    static const char *const dropped[] = {"Nats-Schedule", "Nats-Expected-", "Nats-Batch-",
-                                          "Nats-Msg-Id:",  "Nats-TTL:",      "Nats-Rollup:"};
     codec_headers_begin(out, 0, SLICE_EMPTY);
     for (size_t at = 0; at + 2 < hdr.len;) {
         const uint8_t *end = memchr(hdr.ptr + at, '\n', hdr.len - at);
         size_t len = end == NULL ? hdr.len - at : (size_t)(end - hdr.ptr) + 1 - at;
         slice line = slice_make(hdr.ptr + at, len);
-        bool keep = at > 0 && len > 2;
-        for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++)
-            keep = keep && !slice_starts(line, slice_str(dropped[i]));
-        if (keep)
+        if (at > 0 && len > 2 && copy_action_for(COPY_SCHEDULE, line, NULL) == COPY_KEEP)
             codec_out_put(out, line);
         at += len;
     }
@@ -472,6 +467,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
         return STORE_NO_MEMORY;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .sourced = true,
+                                   .copy = COPY_SCHEDULE,
                                    .ts = stream_wall(s, now),
                                    .message = {.subject = header_value(h, HEADER_SCHEDULE_TARGET),
                                                .hdr = codec_out_slice(&s->copy_hdr),

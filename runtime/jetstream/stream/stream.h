@@ -35,7 +35,7 @@
 #include "base/ledger.h"
 #include "jetstream/consumer/consumer.h"
 
-#include "jetstream/config/stream_config.h"
+#include "jetstream/config/copy_rules.h"
 #include "jetstream/stream/schedule.h"
 #include "store/store.h"
 
@@ -345,13 +345,14 @@ struct stream_entry {
     struct stream_decision decision;
     /* The message comes from a mirror, source, schedule or expiry, so the rules for clients do not apply. */
     bool sourced;
-    bool as_stored; /* the subject is final: the stream's transform does not apply */
-    bool mirrored;  /* `seq` and `ts` are those of the mirror's origin */
-    bool copied;    /* copied from another replica: stored unchanged and without validation */
-    bool admitted;  /* has passed stream_admit */
-    bool recent;    /* the leader has just accepted it, whatever `ts` says */
-    bool more;      /* more entries of its atomic batch follow */
-    bool erase;     /* for STREAM_REMOVE: overwrite the message's bytes */
+    enum copy_kind copy; /* for the admission; the log does not keep it */
+    bool as_stored;      /* the subject is final: the stream's transform does not apply */
+    bool mirrored;       /* `seq` and `ts` are those of the mirror's origin */
+    bool copied;         /* copied from another replica: stored unchanged and without validation */
+    bool admitted;       /* has passed stream_admit */
+    bool recent;         /* the leader has just accepted it, whatever `ts` says */
+    bool more;           /* more entries of its atomic batch follow */
+    bool erase;          /* for STREAM_REMOVE: overwrite the message's bytes */
     uint64_t seq;
     uint64_t count;
     int64_t ts; /* when the leader accepted the message; STORE_TIME_NONE: now */

@@ -136,8 +136,6 @@ static const struct exemption exemptions[] = {
      {"^consumer <C> .*'ack_policy':'all'|order_by|midge.tier", "PURGE|MSG.DEL|" EVICTS}},
     {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
      {"^update <S> .*max_msg_size"}},
-    {"replicas-refuse-a-marker", DEFECT, "^[ST] state: ", "^tick", {CLUSTER, "marker_ttl",
-     "'discard':'new'"}},
     {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
      {"^(edit|update) <S>"}},
     {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
