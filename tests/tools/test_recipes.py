@@ -69,16 +69,11 @@ def check_stream_fields(scenarios):
 
 
 def check_publish_rules():
-    def table(file):
-        body = find(r"struct \w+ rules\[\] = \{(.*?)\n\};", text_of(file))[0]
-        return find(r"\{(\w+),[^}]*\},([^\n]*)", body)
-
-    apply, admit = "runtime/jetstream/stream/apply.c", "runtime/jetstream/stream/admit.c"
-    single, named = dict(table(apply)), set(find(r"\w+", text_of(admit)))
-    for rule in single:
-        check(rule in named, f"the publish rule {rule} is missing in admit.c")
-    for rule, remark in table(admit):
-        check(rule in single or remark != "", f"the publish rule {rule} is missing in apply.c")
+    body = find(r" rules\[\] = \{(.*?)\n\};", text_of("runtime/jetstream/stream/admit.c"))[0]
+    rows = find(r"\{(\w+), (\w+)[^}]*\},([^\n]*)", body)
+    for rule, path, remark in rows:
+        has_twin = any(other == rule and other_path != path for other, other_path, _ in rows)
+        check(path == "BOTH" or has_twin or remark != "", f"the publish rule {rule} is only for {path} messages")
 
 
 def check_endpoints(scenarios):

@@ -1,15 +1,16 @@
-/* What is asked before a message is stored by somebody else: by all replicas, or with the rest of its batch
- * (docs/spec/jetstream-semantics.md 1.6). Beside the stream counts what is on its way into it. */
+/* The table of rules by which a stream accepts a message (docs/spec/jetstream-semantics.md 1.4 and 1.6).
+ *
+ * A message is *direct* if it is stored at once. It is *staged* if it goes through the log or is part of a
+ * batch, and the rules then also count the messages in flight. */
 #include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
 
 static enum verdict admit_ttl(struct incoming *d)
 {
-    int64_t ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
-    if (ttl != 0 && !d->s->config.allow_msg_ttl)
-        return refuse(d, JS_ERR_MESSAGE_TTL_DISABLED);
-    return ttl == MSG_TTL_INVALID ? refuse(d, JS_ERR_MESSAGE_TTL_INVALID) : VERDICT_PASS;
+    if (msg_ttl_parse(header_value(&d->headers, HEADER_TTL)) != MSG_TTL_INVALID)
+        return VERDICT_PASS;
+    return refuse(d, d->s->config.allow_msg_ttl ? JS_ERR_MESSAGE_TTL_INVALID : JS_ERR_MESSAGE_TTL_DISABLED);
 }
 
 static enum verdict admit_id(struct incoming *d)
@@ -102,43 +103,79 @@ static enum verdict admit_limits(struct incoming *d)
     return rc == STORE_OK ? VERDICT_PASS : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
-/* The counterpart of the table in apply.c. A row that is not in that table says what corresponds to it, and
- * tests/tools/test_recipes.py checks that no rule is in only one of the two files. */
-static const struct rule rules[] = {
-    {rule_record_size, 0},
-    {rule_header_size, RULE_HEADERS}, /* part of rule_size */
-    {rule_increment, RULE_HEADERS},
-    {rule_expected_stream, RULE_HEADERS},
-    {admit_ttl, RULE_HEADERS | RULE_CLIENTS}, /* rule_ttl_allowed */
-    {admit_id, RULE_HEADERS},                 /* rule_duplicate */
-    {rule_no_source, RULE_HEADERS | RULE_CLIENTS},
-    {rule_counter, 0},
-    {admit_last_seq, RULE_HEADERS},    /* rule_expected_last_seq */
-    {admit_subject_seq, RULE_HEADERS}, /* rule_expected_subject_seq */
-    {rule_schedule, RULE_HEADERS | RULE_CLIENTS},
-    {rule_scheduler, RULE_HEADERS | RULE_CLIENTS},
-    {admit_rollup, RULE_HEADERS},  /* rule_rollup */
-    {admit_limits, 0},             /* the store checks this in a single append */
-    {admit_last_id, RULE_HEADERS}, /* rule_expected_last_id */
+enum {
+    DIRECT = 1,
+    STAGED = 2,
+    BOTH = DIRECT | STAGED,
+    APPLIED = 4, /* also when an admitted message is stored, on every replica */
+    HEADERS = 8, /* only for a message with headers */
+    CLIENTS = 16 /* not for a message from a source, a schedule or the stream itself */
 };
 
-static enum verdict admit_after(struct incoming *d, const struct inflight *batch)
+/* A rule has two rows where the Go server's order differs between the two paths, because the first refusal is
+ * the reply. tests/tools/test_recipes.py checks that any other row for one path says why. */
+static const struct rule {
+    enum verdict (*check)(struct incoming *);
+    int when;
+} rules[] = {
+    {rule_record_size, BOTH},
+    {rule_sealed, DIRECT}, /* staged: batch_check_first */
+    {rule_size, DIRECT},   /* staged: batch_check_first */
+    {rule_header_size, BOTH | HEADERS},
+    {rule_increment, BOTH | HEADERS},
+    {rule_expected_stream, BOTH | HEADERS},
+    {rule_ttl_allowed, BOTH | HEADERS | CLIENTS},
+    {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
+    /* A duplicate with a wrong expected sequence gets "duplicate" if it is staged, and 10071 if it is direct.
+     */
+    {admit_id, STAGED | HEADERS},
+    {rule_no_source, STAGED | HEADERS | CLIENTS},
+    {rule_counter, STAGED},
+    {admit_last_seq, STAGED | HEADERS},
+    {admit_subject_seq, BOTH | HEADERS},
+    {admit_last_seq, DIRECT | HEADERS},
+    {rule_schedule, BOTH | HEADERS | CLIENTS},
+    {rule_scheduler, BOTH | HEADERS | CLIENTS},
+    {rule_no_source, DIRECT | HEADERS | CLIENTS},
+    {admit_id, DIRECT | HEADERS},
+    {rule_expected_last_id, DIRECT | APPLIED | HEADERS}, /* staged: admit_last_id */
+    {admit_rollup, BOTH | APPLIED | HEADERS},
+    {admit_limits, STAGED},            /* direct: the store checks them */
+    {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
+    {rule_counter, DIRECT},
+    {rule_size, DIRECT},        /* again, for a counter's new body */
+    {rule_server_room, DIRECT}, /* staged: admit_quota */
+};
+
+static const struct inflight no_batch;
+
+/* Returns the first verdict other than VERDICT_PASS, if there is one. */
+static enum verdict check(struct incoming *d, int path, const struct inflight *batch)
 {
+    int skipped = (d->entry->sourced ? CLIENTS : 0) | (d->hdr.len == 0 ? HEADERS : 0);
+    enum verdict v = VERDICT_PASS;
     d->batch = batch;
-    enum verdict v = rules_check(d, rules, sizeof(rules) / sizeof(rules[0]));
+    for (size_t i = 0; v == VERDICT_PASS && i < sizeof rules / sizeof rules[0]; i++) {
+        if ((rules[i].when & (path | skipped)) == path)
+            v = rules[i].check(d);
+    }
     d->batch = NULL;
     return v;
 }
 
+enum verdict stream_validate(struct incoming *d)
+{
+    return check(d, d->admitted ? APPLIED : DIRECT, &no_batch);
+}
+
 enum verdict stream_admit(struct incoming *d)
 {
-    static const struct inflight nothing;
-    return admit_after(d, &nothing);
+    return check(d, STAGED, &no_batch);
 }
 
 enum verdict stream_admit_with(struct incoming *d, struct inflight *batch)
 {
-    enum verdict v = admit_after(d, batch);
+    enum verdict v = check(d, STAGED, batch);
     if (v != VERDICT_PASS)
         return v;
     const struct inflight_message m = {.subject = d->subject,
@@ -188,13 +225,12 @@ enum verdict batch_check_first(struct incoming *d)
 
 enum verdict admit_mirrored(struct incoming *d)
 {
-    static const struct inflight nothing;
     enum verdict v = incoming_begin(d) ? batch_check_first(d) : refuse_no_memory(d);
     if (v == VERDICT_PASS)
         v = rule_record_size(d);
     if (v != VERDICT_PASS || !is_replicated(d->s)) /* with one replica the store checks the limits */
         return v;
-    d->batch = &nothing;
+    d->batch = &no_batch;
     v = admit_limits(d);
     d->batch = NULL;
     return v;

@@ -28,30 +28,6 @@ enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-/* ---- checks ---- */
-
-/* docs/spec/jetstream-semantics.md 1.4, rows 3 to 26. What is not marked RULE_ONCE is asked on every replica.
- */
-static const struct rule rules[] = {
-    {rule_record_size, RULE_ONCE},
-    {rule_sealed, RULE_ONCE},
-    {rule_size, RULE_ONCE},
-    {rule_increment, RULE_ONCE | RULE_HEADERS},
-    {rule_expected_stream, RULE_ONCE | RULE_HEADERS},
-    {rule_ttl_allowed, RULE_ONCE | RULE_HEADERS | RULE_CLIENTS},
-    {rule_expected_subject_seq, RULE_ONCE | RULE_HEADERS},
-    {rule_expected_last_seq, RULE_ONCE | RULE_HEADERS},
-    {rule_schedule, RULE_ONCE | RULE_HEADERS | RULE_CLIENTS},
-    {rule_scheduler, RULE_ONCE | RULE_HEADERS | RULE_CLIENTS},
-    {rule_no_source, RULE_ONCE | RULE_HEADERS | RULE_CLIENTS},
-    {rule_duplicate, RULE_ONCE | RULE_HEADERS},
-    {rule_expected_last_id, RULE_HEADERS},
-    {rule_rollup, RULE_HEADERS},
-    {rule_counter, RULE_ONCE},
-    {rule_size, RULE_ONCE},
-    {rule_server_room, RULE_ONCE},
-};
-
 /* ---- answers ---- */
 
 void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
@@ -326,7 +302,7 @@ static bool lacks_interest(const struct incoming *d)
 static enum stream_applied validate_and_store(struct incoming *d, int64_t now, uint64_t *seq)
 {
     struct stream *s = d->s;
-    switch (rules_check(d, rules, sizeof(rules) / sizeof(rules[0]))) {
+    switch (stream_validate(d)) {
     case VERDICT_PASS:
         d->checked = true;
         d->no_interest = lacks_interest(d);

@@ -1,4 +1,4 @@
-/* The validation rules for a message, one function each. apply.c and admit.c put them in order. */
+/* The validation rules for a message, one function each. admit.c puts them in order. */
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/consumer/dead_copy.h"
@@ -40,19 +40,6 @@ enum verdict refuse_sequence(struct incoming *d, enum header said, uint64_t actu
     js_fail_text(d->why, JS_ERR_STREAM_WRONG_LAST_SEQUENCE, "%" PRIu64, actual);
     d->reveals_state = true;
     return VERDICT_REFUSED;
-}
-
-enum verdict rules_check(struct incoming *d, const struct rule *rules, size_t count)
-{
-    int unasked = (d->admitted ? RULE_ONCE : 0) | (d->entry->sourced ? RULE_CLIENTS : 0);
-    for (const struct rule *r = rules; r < rules + count; r++) {
-        if ((r->when & unasked) != 0 || ((r->when & RULE_HEADERS) != 0 && d->hdr.len == 0))
-            continue;
-        enum verdict v = r->check(d);
-        if (v != VERDICT_PASS)
-            return v;
-    }
-    return VERDICT_PASS;
 }
 
 enum verdict rule_record_size(struct incoming *d)
@@ -110,16 +97,6 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     if (rc != STORE_OK)
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
     return last == want ? VERDICT_PASS : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);
-}
-
-enum verdict rule_expected_last_seq(struct incoming *d)
-{
-    uint64_t want;
-    struct store_state st;
-    store_state(d->s->store, &st);
-    if (!header_number(&d->headers, HEADER_EXPECTED_LAST_SEQ, &want) || want == st.last)
-        return VERDICT_PASS;
-    return refuse_sequence(d, HEADER_EXPECTED_LAST_SEQ, st.last);
 }
 
 enum verdict rule_no_source(struct incoming *d)

@@ -204,7 +204,7 @@ struct incoming {
     slice hdr;     /* as it will be stored */
     slice data;
     struct headers headers;       /* of hdr */
-    bool admitted;                /* a leader or a batch commit has validated it: RULE_ONCE is skipped */
+    bool admitted;                /* a leader or a batch commit has validated it */
     const struct inflight *batch; /* during admission: the earlier messages of its batch */
     enum rollup rollup;
     int64_t ttl;           /* seconds, as the store takes it */
@@ -237,21 +237,10 @@ bool incoming_remove_header(struct incoming *, enum header);
 
 /* ---- rules.c ---- */
 
-enum {
-    RULE_ONCE = 1,    /* skipped for an admitted message */
-    RULE_HEADERS = 2, /* skipped for a message without headers */
-    RULE_CLIENTS = 4, /* skipped for a message from a source, a schedule or the stream itself */
-};
-struct rule {
-    enum verdict (*check)(struct incoming *);
-    int when;
-};
 /* Returns how long the stream keeps message ids, and whether it keeps that of a message with these headers.
  * A stream with sources may have no duplicate window, and then keeps only the ids of redriven messages. */
 int64_t id_window(const struct stream *);
 bool keeps_id(const struct stream *, slice hdr);
-/* Runs the rules that apply, in order. Returns the first verdict other than VERDICT_PASS, if there is one. */
-enum verdict rules_check(struct incoming *, const struct rule *, size_t count);
 
 /* These record the error in the message's `why` and return VERDICT_REFUSED. */
 enum verdict refuse(struct incoming *, enum js_error);
@@ -267,7 +256,6 @@ enum verdict rule_header_size(struct incoming *);
 enum verdict rule_expected_stream(struct incoming *);
 enum verdict rule_ttl_allowed(struct incoming *);
 enum verdict rule_expected_subject_seq(struct incoming *);
-enum verdict rule_expected_last_seq(struct incoming *);
 enum verdict rule_no_source(struct incoming *);
 enum verdict rule_duplicate(struct incoming *);
 enum verdict rule_expected_last_id(struct incoming *);
@@ -284,6 +272,8 @@ enum verdict rule_scheduler(struct incoming *);
 
 /* ---- admit.c ---- */
 
+/* Validates a message that is about to be stored. An admitted one gets only the checks of every replica. */
+enum verdict stream_validate(struct incoming *);
 /* Validates a message against the stream and the entries in flight, before the leader proposes it. */
 enum verdict stream_admit(struct incoming *);
 /* Validates a message like stream_admit, also against the earlier messages of its batch. Adds it to
