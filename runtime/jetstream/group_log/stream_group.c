@@ -247,10 +247,20 @@ static void step_down(void *ctx)
     g->sink.step_down(g->sink.ctx);
 }
 
+/* The caller proposes nothing meanwhile, so the log runs empty. */
+static bool is_removing(void *ctx)
+{
+    struct stream_group *g = ctx;
+    g->removal_proposed = g->removal_proposed && (g->out_count > 0 || g->log.first != NULL || g->purging ||
+                                                  !g->sink.has_settled(g->sink.ctx));
+    return g->removal_proposed;
+}
+
 struct stream_log stream_group_log(struct stream_group *g)
 {
     return (struct stream_log){.ctx = g,
                                .step_down = step_down,
+                               .is_removing = is_removing,
                                .propose = on_propose,
                                .decides = g->decides,
                                .replays = true,
@@ -264,6 +274,7 @@ bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
     if (!out_begin(g, &at))
         return false;
     mine.last = g->next - g->failed;
+    g->removal_proposed = true;
     entry_put_purge(&g->out, &mine);
     return out_end(g, at);
 }
@@ -273,6 +284,7 @@ bool stream_group_remove(struct stream_group *g, const struct entry_remove *r)
     size_t at;
     if (!out_begin(g, &at))
         return false;
+    g->removal_proposed |= r->seq > 0;
     entry_put_remove(&g->out, r);
     return out_end(g, at);
 }

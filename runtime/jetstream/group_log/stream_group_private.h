@@ -61,6 +61,7 @@ struct stream_group {
     uint64_t failed;       /* the number of refused messages (clfs) */
     uint64_t saved_failed; /* `failed` in the last snapshot */
     bool purging;
+    bool removal_proposed;  /* for stream_log.is_removing */
     uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
     struct byte_buf purge;  /* the running purge's entry, for its reply */
     bool stopped;           /* group_stop was called: nothing more is applied */

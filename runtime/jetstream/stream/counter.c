@@ -254,16 +254,32 @@ static enum verdict count(struct incoming *d, const struct store_msg *last, stru
     return v;
 }
 
-/* The last message on the subject, be it on its way into the stream. */
+/* Returns true if the messages in flight may evict the message `seq`, or one of themselves if that is 0. */
+static bool may_be_evicted(const struct stream *s, uint64_t seq)
+{
+    enum { SMALLEST = 32 }; /* bytes of a counter's message */
+    const struct stream_config *c = &s->config;
+    struct store_state st;
+    store_state(s->store, &st);
+    uint64_t older = seq == 0 ? st.msgs : st.last - seq < st.msgs ? st.msgs - (st.last - seq) - 1 : 0;
+    uint64_t msgs = st.msgs - older + s->inflight.msgs;
+    uint64_t bytes = (seq == 0 ? 0 : st.bytes - older * SMALLEST) + s->inflight.bytes;
+    return s->inflight.msgs > 0 && ((c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs) ||
+                                    (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes));
+}
+
+/* Loads the counter's last message. Returns STORE_AGAIN also while an entry in flight may remove it. */
 static enum store_rc load_last(const struct incoming *d, struct store_msg *m)
 {
-    const struct inflight_subject *on = d->batch == NULL ? NULL : inflight_find(d->batch, d->subject);
-    if (on == NULL)
-        on = inflight_find(&d->s->inflight, d->subject);
-    if (on == NULL)
-        return store_load_last(d->s->store, d->subject, m);
-    *m = (struct store_msg){.subject = d->subject, .hdr = on->hdr, .data = on->data};
-    return STORE_OK;
+    const struct stream *s = d->s;
+    const struct inflight_subject *own = inflight_find(d->batch, d->subject);
+    const struct inflight_subject *on = own != NULL ? own : inflight_find(&s->inflight, d->subject);
+    if (s->options.log.is_removing != NULL && s->options.log.is_removing(s->options.log.ctx))
+        return STORE_AGAIN;
+    if (on != NULL)
+        *m = (struct store_msg){.subject = d->subject, .hdr = on->hdr, .data = on->data};
+    enum store_rc rc = on != NULL ? STORE_OK : store_load_last(s->store, d->subject, m);
+    return rc == STORE_OK && own == NULL && may_be_evicted(s, m->seq) ? STORE_AGAIN : rc;
 }
 
 slice counter_total(const struct incoming *d)

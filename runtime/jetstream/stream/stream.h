@@ -207,6 +207,8 @@ struct stream_log {
     bool replays;
     /* Proposes a record of the stream's tier, which the owner passes to stream_tier_apply. May be NULL. */
     bool (*propose_tier)(void *ctx, slice record);
+    /* Returns true if a purge or delete that a client has requested may be in flight. May be NULL. */
+    bool (*is_removing)(void *ctx);
     /* Hands the leadership to another replica. May be NULL. */
     void (*step_down)(void *ctx);
 };

@@ -130,8 +130,6 @@ static const struct exemption exemptions[] = {
     {"interest-keeps-what-precedes-a-start", DEFECT, "^S state: /message",
      EVENT "|^(consumer|edit|drop|ack|fetch|api.*RESET)", {"'interest'",
      "^(stream|update) [MG].*(opt_start_seq|mirror_resume)|last_per_subject"}},
-    {"counter-ignores-removals-in-flight", DEFECT, "^." DIFFERS ".*val", "^publish . (pipelined|fast)",
-     {CLUSTER, "'max_(msgs|bytes)':[1-9]"}},
     {"ack-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "",
      {"^consumer <C> .*'ack_policy':'all'|order_by|midge.tier", "PURGE|MSG.DEL|" EVICTS}},
     {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
