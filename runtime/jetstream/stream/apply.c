@@ -283,7 +283,7 @@ bool incoming_is_unwanted(const struct incoming *d)
 }
 
 /* The leader's decision holds. If the last consumer of a kept message has left since, the message is removed
- * through the log like the others of that consumer. */
+ * through the log like the others of that consumer. So is one that precedes the start of its consumers. */
 static bool lacks_interest(const struct incoming *d)
 {
     struct stream *s = d->s;
@@ -291,7 +291,9 @@ static bool lacks_interest(const struct incoming *d)
     if (decision->made && (decision->no_interest || !s->leads))
         return decision->no_interest;
     bool none = incoming_is_unwanted(d);
-    if (none && decision->made) {
+    bool precedes_a_start = !none && s->config.retention == RETENTION_INTEREST &&
+                            stream_last(s) + 1 < s->consumer_registry.latest_start;
+    if ((none && decision->made) || precedes_a_start) {
         struct store_state st;
         store_state(s->store, &st);
         stream_settled(s, st.last + 1);

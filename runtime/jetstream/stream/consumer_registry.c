@@ -19,6 +19,7 @@ void registry_free(struct consumer_registry *m)
 {
     filter_index_free(m->filters);
     buf_free(&m->gone);
+    buf_free(&m->lost);
     buf_free(&m->settled);
     free(m->list);
 }
@@ -95,6 +96,16 @@ static bool is_internal(const struct consumer_config *c)
     return c->direct;
 }
 
+/* Adds a consumer to the registry's sums, or takes it out. */
+static void count_consumer(struct consumer_registry *m, const struct consumer_config *c, bool joins)
+{
+    uint64_t digest = consumer_is_copier(c) ? 0 : consumer_config_filter_digest(c);
+    m->workers = joins ? m->workers + digest : m->workers - digest;
+    m->copiers = joins ? m->copiers + consumer_is_copier(c) : m->copiers - consumer_is_copier(c);
+    m->internal = joins ? m->internal + is_internal(c) : m->internal - is_internal(c);
+    m->latest_start = c->opt_start_seq > m->latest_start ? c->opt_start_seq : m->latest_start;
+}
+
 /* Adds the consumer to `with_dead_letters`, or takes it out, if it belongs there by its configuration. */
 static void list_dead_letters(struct consumer_registry *m, struct stream_consumer *who, bool add)
 {
@@ -167,7 +178,8 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
         stream_check_interest(s);
     }
     m->count++;
-    m->internal += is_internal(config);
+    count_consumer(m, config, true);
+    absent_note_consumer(s, config, false);
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     s->view.owner = s;
@@ -182,6 +194,7 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
     struct consumer_registry *m = &s->consumer_registry;
     remove_filters(m, who->config, filter_count(who->config), who);
     list_dead_letters(m, who, false);
+    count_consumer(m, who->config, false);
     bool done = add_filters(m, config, who);
     if (!done)
         add_filters(m, who->config, who); /* what was freed a moment ago is there */
@@ -189,6 +202,8 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
         who->config = config;
     list_dead_letters(m, who, true);
     note_hidden(s, who);
+    count_consumer(m, who->config, true);
+    absent_note_consumer(s, who->config, false);
     uint64_t digest = consumer_config_filter_digest(who->config);
     bool has_new_filters = s->config.retention == RETENTION_WORKQUEUE && digest != who->filter_digest;
     who->filter_digest = digest;
@@ -216,7 +231,9 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     remove_filters(m, who->config, filter_count(who->config), who);
     unlink_matches(m, who);
     list_dead_letters(m, who, false);
-    m->internal -= is_internal(who->config);
+    count_consumer(m, who->config, false);
+    if (deleted)
+        absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
     /* The probe of a mirror or source never acknowledges, and may have kept jobs that others have. */
@@ -428,8 +445,10 @@ void stream_report_removals(struct stream *s, int64_t now)
 void registry_retention_changed(struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
-    for (size_t i = 0; i < m->count; i++)
+    for (size_t i = 0; i < m->count; i++) {
         m->list[i]->ops->wake(m->list[i]->consumer);
+        absent_note_consumer(s, m->list[i]->config, false);
+    }
     if (s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
 }

@@ -27,10 +27,20 @@ struct stream_consumer {
     struct stream_consumer *next_with_dead_letters;
 };
 
+static inline bool consumer_is_copier(const struct consumer_config *c)
+{
+    return c->direct || c->sourcing || c->ack_policy == CONSUMER_ACK_FLOW_CONTROL;
+}
+
 struct consumer_registry {
     struct stream_consumer **list; /* sorted by name */
     size_t count;
-    size_t internal; /* how many are direct consumers of mirrors and sources */
+    size_t internal;           /* how many are direct consumers of mirrors and sources */
+    size_t copiers;            /* how many belong to mirrors and sources, direct or not */
+    uint64_t workers;          /* the sum of the filter digests of the others */
+    uint64_t proposed_workers; /* that sum plus 1 while its fact is in flight */
+    struct byte_buf lost;      /* the names from absent_find_lost, each after its length */
+    uint64_t latest_start;     /* no consumer has a higher opt_start_seq */
     struct filter_index *filters;
     struct stream_holder *holder; /* NULL: none */
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */

@@ -9,7 +9,7 @@ struct need {
     struct stream_holder *holder; /* NULL: none */
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
-    bool matched;
+    bool matched, matched_worker;
 };
 
 /* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
@@ -17,6 +17,8 @@ struct need {
 static bool position_counts(const struct stream_consumer *m, uint64_t seq)
 {
     const struct consumer_state *s = m->ops->state != NULL ? m->ops->state(m->consumer) : NULL;
+    if (s != NULL && s->delivered.stream < s->lasts_through) /* It releases what it has passed at the end. */
+        return false;
     return s == NULL || (seq > s->skipped_through && (s->filters == 0 || s->filters == m->filter_digest));
 }
 
@@ -25,6 +27,7 @@ static bool does_not_need(void *ctx, void *who)
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     n->matched = true;
+    n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
     return (n->consumed || position_counts(m, n->seq)) && !m->ops->needs(m->consumer, n->seq);
@@ -53,8 +56,9 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
     if (s->config.retention == RETENTION_WORKQUEUE)
-        return !n.matched && !consumed;
-    return awaits_dead_letter(&s->consumer_registry, seq);
+        return !consumed && (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
+    return awaits_dead_letter(&s->consumer_registry, seq) ||
+           (!consumed && absent_consumer_may_need(s, seq, subject));
 }
 
 /* The leader of a replicated stream proposes the removal. A Go leader does not when a message loses its last
@@ -188,6 +192,8 @@ static bool sweep(struct stream *s)
 
 void stream_check_interest(struct stream *s)
 {
+    if (s->config.retention == RETENTION_INTEREST)
+        absent_find_lost(s);
     if (s->config.retention != RETENTION_LIMITS)
         retention_sweep(s, 1);
 }
@@ -216,6 +222,7 @@ bool retention_step(struct stream *s)
     }
     if (s->consumer_registry.holds > 0)
         return false;
+    absent_note_workers(s);
     bool more = settle(s);
     look_at_early(s);
     return sweep(s) || more;

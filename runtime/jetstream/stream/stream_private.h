@@ -533,6 +533,18 @@ void history_log_invalidate(struct stream *);
 void history_log_turn(struct stream *);
 void history_log_close(struct stream *);
 
+/* ---- absent_consumers.c ---- */
+
+/* Records a change of a copied work queue's workers. Call it in each turn. */
+void absent_note_workers(struct stream *);
+/* Records that a consumer has joined, has changed or is deleted. */
+void absent_note_consumer(struct stream *, const struct consumer_config *, bool deleted);
+/* Finds the consumers that a restart has ended, after the others have joined. */
+void absent_find_lost(struct stream *);
+/* Both return true if a sweep has to keep the message for a consumer that is not there. */
+bool absent_worker_may_need(const struct stream *, uint64_t seq);
+bool absent_consumer_may_need(const struct stream *, uint64_t seq, slice subject);
+
 /* ---- positions.c ---- */
 
 /* Keeps sources.db for the first search in a store that ends at `last`. */

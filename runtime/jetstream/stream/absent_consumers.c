@@ -1,0 +1,109 @@
+/* Keeps a retention sweep from taking an absent consumer for one that has finished.
+ *
+ * A sweep repeats the removals that a crash or an election has interrupted, by the positions of the present
+ * consumers. Two facts record where those do not tell the whole story:
+ *
+ *   FACT_WORKERS   The workers of a copied work queue have changed. Up to there, a job that only its mirror
+ * or source has acknowledged may have been waiting for a worker that is gone. FACT_VOLATILE  A durable with
+ * mem_storage has lost its state in a restart. An interest stream keeps the messages up to that restart for
+ * the consumer that replaces it. */
+#include "jetstream/stream/stream_private.h"
+
+#include <midge/subject.h>
+
+/* ---- work queues ---- */
+
+void absent_note_workers(struct stream *s)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    uint8_t room[UV_MAX_BYTES];
+    const struct fact *f = facts_get(&s->facts, FACT_WORKERS, SLICE_EMPTY);
+    if (s->config.retention != RETENTION_WORKQUEUE || m->copiers == 0 || !s->leads ||
+        (f != NULL ? fact_number(f) : 0) == m->workers)
+        m->proposed_workers = 0;
+    else if (m->proposed_workers != m->workers + 1 &&
+             stream_record(s, FACT_WORKERS, SLICE_EMPTY, slice_make(room, put_uv(room, m->workers))))
+        m->proposed_workers = m->workers + 1;
+}
+
+bool absent_worker_may_need(const struct stream *s, uint64_t seq)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_WORKERS, SLICE_EMPTY);
+    uint64_t workers = s->consumer_registry.workers;
+    return f == NULL ? workers != 0 : seq <= f->as_of || fact_number(f) != workers;
+}
+
+/* ---- interest streams. The value of a fact is 1 if the consumer is lost, and then its filters. ---- */
+
+static void set_volatile(struct stream *s, slice name, const struct byte_buf *value)
+{
+    if (value->failed ||
+        !history_set(s, &(struct fact){FACT_VOLATILE, name, buf_view(value), stream_last(s)}))
+        stream_log(s, 3, "Out of memory: a restart may drop the backlog of a consumer with mem_storage");
+    history_log_flush(s);
+    stream_wake(s, STREAM_NOW);
+}
+
+void absent_note_consumer(struct stream *s, const struct consumer_config *c, bool deleted)
+{
+    struct byte_buf value = {0};
+    bool is_volatile = !deleted && c->mem_storage && c->durable_name.len > 0 && s->history.store != NULL &&
+                       !is_replicated(s) && s->config.retention == RETENTION_INTEREST;
+    const slice *filters = c->filter_subjects.count > 0 ? c->filter_subjects.items : &c->filter_subject;
+    if (is_volatile)
+        buf_u8(&value, 0);
+    for (size_t i = 0; is_volatile && (i == 0 || i < c->filter_subjects.count); i++) {
+        buf_uv(&value, filters[i].len);
+        buf_slice(&value, filters[i]);
+    }
+    if (is_volatile || facts_get(&s->facts, FACT_VOLATILE, c->durable_name) != NULL)
+        set_volatile(s, c->durable_name, &value);
+    buf_free(&value);
+}
+
+void absent_find_lost(struct stream *s)
+{
+    struct byte_buf *names = &s->consumer_registry.lost;
+    struct store_state st;
+    store_state(s->store, &st);
+    buf_free(names);
+    for (const struct fact *f = NULL; (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind != FACT_VOLATILE || stream_consumer_find(s, f->name) != NULL)
+            continue;
+        buf_uv(names, f->name.len);
+        buf_slice(names, f->name);
+    }
+    for (struct byte_reader r = byte_reader_of(buf_view(names)); !names->failed && reader_left(&r) > 0;) {
+        slice name = take_bytes(&r, take_uv(&r));
+        const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, name);
+        struct byte_buf value = {0};
+        if (fact_number(f) == 0) {
+            buf_u8(&value, 1);
+            buf_slice(&value, slice_from(f->value, 1));
+        }
+        if (fact_number(f) == 0 || f->as_of < st.first)
+            set_volatile(s, name, &value);
+        buf_free(&value);
+    }
+}
+
+static bool has_filter_for(const struct fact *f, slice subject)
+{
+    for (struct byte_reader r = byte_reader_of(slice_from(f->value, 1)); reader_left(&r) > 0;) {
+        slice filter = take_bytes(&r, take_uv(&r));
+        if (filter.len == 0 || codec_subject_matches(filter, subject))
+            return true;
+    }
+    return false;
+}
+
+bool absent_consumer_may_need(const struct stream *s, uint64_t seq, slice subject)
+{
+    const struct byte_buf *names = &s->consumer_registry.lost;
+    for (struct byte_reader r = byte_reader_of(buf_view(names)); reader_left(&r) > 0;) {
+        const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, take_bytes(&r, take_uv(&r)));
+        if (f != NULL && fact_number(f) != 0 && seq <= f->as_of && has_filter_for(f, subject))
+            return true;
+    }
+    return names->failed;
+}
