@@ -194,9 +194,11 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
-    struct codec_json_pair *merged;
+    struct codec_json_pair *pinned = NULL, *merged = NULL;
     bool copied =
+        (*c == NULL || js_metadata_keep_pinned(&config.metadata, &(*c)->config.metadata, &pinned)) &&
         consumer_settings_inherit(&config, &s->config, &merged) && consumer_config_copy(&own, &config);
+    free(pinned);
     free(merged);
     if (!copied) {
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);

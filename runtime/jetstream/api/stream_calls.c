@@ -48,6 +48,24 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
             js_screen_allows_create(call->r.client, call->r.account, &c, &call->failure));
 }
 
+/* Gives the request the pinned settings of the stream of its name, if there is one. */
+static bool keep_pinned(struct js_call *call, struct stream_config *next)
+{
+    const struct meta_stream *s = call_stream(call);
+    struct stream_config view = *next, copy;
+    struct codec_json_pair *merged = NULL;
+    if (!js_metadata_pin_is_valid(&next->metadata))
+        return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                            "stream metadata " JS_PIN_KEY " must be \"true\" or \"false\"");
+    bool ok = s == NULL || js_metadata_keep_pinned(&view.metadata, &s->config.metadata, &merged);
+    if (merged != NULL && (ok = stream_config_copy(&copy, &view))) {
+        stream_config_free(next);
+        *next = copy;
+    }
+    free(merged);
+    return ok || js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+}
+
 static enum meta_verdict decide(struct js_call *call, struct meta_account *a, struct stream_document *d,
                                 struct meta_stream **s)
 {
@@ -55,7 +73,7 @@ static enum meta_verdict decide(struct js_call *call, struct meta_account *a, st
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else if (check_consumer_settings(call, &d->config))
+    else if (keep_pinned(call, &d->config) && check_consumer_settings(call, &d->config))
         return meta_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
     return META_REFUSED;
 }
@@ -111,7 +129,7 @@ void start_stream_update(struct js_call *call)
         return;
     /* What makes no sense at all is told first. */
     const struct stream_rules rules = meta_stream_rules(a, &d->config, d->pedantic);
-    if (!stream_config_check(&d->config, &rules, &call->failure)) {
+    if (!keep_pinned(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
         call_refuse(call);
         return;
     }

@@ -165,13 +165,16 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
     *out = (struct consumer_settings){.per_key = 1, .look_ahead = CONSUMER_LOOK_AHEAD};
     for (size_t i = 0; i < c->metadata.count; i++) {
         const struct codec_json_pair *p = &c->metadata.items[i];
-        if (!slice_starts(p->key, PREFIX))
+        bool is_pin = slice_eq_str(p->key, JS_PIN_KEY);
+        if (is_pin && ok && !js_metadata_pin_is_valid(&c->metadata))
+            ok = refuse(f, p, "must be \"true\" or \"false\"");
+        if (is_pin || !slice_starts(p->key, PREFIX))
             continue;
         const struct setting *s = find_setting(p->key);
         /* With any other policy one ack would settle messages that were never delivered or copied. */
-        const char *why = s == NULL
-                              ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
-                                "midge.look_ahead, midge.dead_letter, midge.stop_key and midge.expire_after"
+        const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
+                                      "midge.look_ahead, midge.dead_letter, midge.stop_key, "
+                                      "midge.expire_after and midge.pin"
                           : c->ack_policy != CONSUMER_ACK_EXPLICIT ? "requires the ack policy explicit"
                                                                    : s->read(p->value, out);
         if (why != NULL && ok)

@@ -100,3 +100,50 @@ slice js_metadata_get(const struct codec_json_map *map, const char *key)
     }
     return SLICE_EMPTY;
 }
+
+/* ---- pinned settings ---- */
+
+static int compare_key(const void *key, const void *pair)
+{
+    return slice_cmp(*(const slice *)key, ((const struct codec_json_pair *)pair)->key);
+}
+
+static bool has_key(const struct codec_json_map *map, slice key)
+{
+    return map->count > 0 && bsearch(&key, map->items, map->count, sizeof map->items[0], compare_key) != NULL;
+}
+
+bool js_metadata_pin_is_valid(const struct codec_json_map *map)
+{
+    slice value = js_metadata_get(map, JS_PIN_KEY);
+    return !has_key(map, SLICE_LIT(JS_PIN_KEY)) || slice_eq_str(value, "true") ||
+           slice_eq_str(value, "false");
+}
+
+const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_map *map,
+                                                       const struct codec_json_map *old, size_t *at)
+{
+    while (*at < old->count) {
+        const struct codec_json_pair *p = &old->items[(*at)++];
+        if (slice_starts(p->key, SLICE_LIT("midge.")) && !has_key(map, p->key))
+            return p;
+    }
+    return NULL;
+}
+
+bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
+                             struct codec_json_pair **merged)
+{
+    size_t at = 0, count = 0;
+    *merged = NULL;
+    if (!slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true") || has_key(map, SLICE_LIT(JS_PIN_KEY)))
+        return true;
+    struct codec_json_pair *kept = calloc(old->count + 1, sizeof *kept);
+    for (const struct codec_json_pair *p;
+         kept != NULL && (p = js_metadata_next_omitted(map, old, &at)) != NULL;)
+        kept[count++] = *p;
+    if (count > 0)
+        *merged = merge(map, kept, count);
+    free(kept);
+    return *merged != NULL;
+}

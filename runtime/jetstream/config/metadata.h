@@ -27,4 +27,18 @@ struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int 
  * js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice version);
 
+/* With the value "true", the keys that begin with "midge." outlast each update that does not name this key.
+ */
+#define JS_PIN_KEY "midge.pin"
+/* Returns false if the metadata gives that key another value than "true" or "false". */
+bool js_metadata_pin_is_valid(const struct codec_json_map *);
+/* Adds the pinned keys of `old` that the request's `map` omits. The map then points into `old` and *merged,
+ * which the caller frees and which is NULL if nothing is pinned. Returns false on allocation failure. */
+bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
+                             struct codec_json_pair **merged);
+/* Returns the first key of `old` from index *at on that begins with "midge." and that `map` lacks, or NULL.
+ * Advances *at. Both maps are sorted. */
+const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_map *map,
+                                                       const struct codec_json_map *old, size_t *at);
+
 #endif

@@ -74,7 +74,7 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
     } else {
         apply_settings(c);
     }
-    warn_of_update(c, &was);
+    warn_of_update(c, old);
 }
 
 /* A source whose filters change also takes the jobs of a work queue that its old filters passed over. */

@@ -402,7 +402,7 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 /* Logs the settings that cannot work. While the server is `starting`, other streams may still be missing. */
 void warn_of_settings(const struct consumer *, bool starting);
 /* Does the same after an update, and logs the features that it has turned off. */
-void warn_of_update(const struct consumer *, const struct consumer_settings *old);
+void warn_of_update(const struct consumer *, const struct consumer_config *old);
 /* Starts TIMER_UNREAD if messages may wait for a client; check_readers handles that timer. */
 void watch_readers(struct consumer *, int64_t now);
 void check_readers(struct consumer *, int64_t now);

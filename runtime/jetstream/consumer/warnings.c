@@ -2,6 +2,7 @@
  * no client reads. Both appear in the log and in the consumer's info. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/config/metadata.h"
 #include <strings.h>
 
 #define UNREAD_AFTER (60 * SEC)
@@ -86,16 +87,22 @@ void warn_of_settings(const struct consumer *c, bool starting)
     }
 }
 
-void warn_of_update(const struct consumer *c, const struct consumer_settings *old)
+void warn_of_update(const struct consumer *c, const struct consumer_config *old)
 {
-    if (old->order_by != ORDER_BY_NOTHING && c->settings.order_by == ORDER_BY_NOTHING)
-        consumer_log(c, 2, "no longer orders by key: an update has removed midge.order_by");
-    if (old->dead_letter.len > 0 && c->settings.dead_letter.len == 0)
-        consumer_log(c, 2, "no longer makes dead letters: an update has removed midge.dead_letter");
-    if (old->stop_key && !c->settings.stop_key)
-        consumer_log(c, 2, "no longer stops keys at dead letters: an update has removed midge.stop_key");
-    if (old->expire_after > 0 && c->settings.expire_after == 0)
-        consumer_log(c, 2, "no longer expires messages: an update has removed midge.expire_after");
+    static const char *const effects[][2] = {{"midge.order_by", "no longer orders by key"},
+                                             {"midge.dead_letter", "no longer makes dead letters"},
+                                             {"midge.stop_key", "no longer stops keys at dead letters"},
+                                             {"midge.expire_after", "no longer expires messages"}};
+    const struct codec_json_pair *p;
+    for (size_t at = 0; (p = js_metadata_next_omitted(&c->config.metadata, &old->metadata, &at)) != NULL;) {
+        const char *effect = "has lost a setting";
+        for (size_t i = 0; i < sizeof effects / sizeof effects[0]; i++)
+            effect = slice_eq_str(p->key, effects[i][0]) ? effects[i][1] : effect;
+        consumer_log(c, 2,
+                     "%s: an update has removed %.*s. The metadata " JS_PIN_KEY
+                     "=true keeps the settings that an update omits",
+                     effect, (int)slice_first(p->key, 64).len, (const char *)p->key.ptr);
+    }
     warn_of_settings(c, false);
 }
 

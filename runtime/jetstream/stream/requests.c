@@ -4,6 +4,7 @@
 #include "base/turn_work.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/save_config.h"
+#include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include "store/absence.h"
 #include "store/save_meta.h"
@@ -223,6 +224,21 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
     return rc != STORE_AGAIN;
 }
 
+static void warn_of_removed_settings(struct stream *s, const struct stream_config *next)
+{
+    enum { LINES_MAX = 16 };
+    const struct codec_json_pair *p;
+    for (size_t at = 0, n = 0;
+         n < LINES_MAX && (p = js_metadata_next_omitted(&next->metadata, &s->config.metadata, &at)) != NULL;
+         n++)
+        stream_log(s, 2,
+                   "JetStream stream '%.*s > %.*s': an update has removed %.*s. The metadata " JS_PIN_KEY
+                   "=true keeps the settings that an update omits",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
+                   (const char *)s->config.name.ptr, (int)slice_first(p->key, 64).len,
+                   (const char *)p->key.ptr);
+}
+
 void stream_update(struct stream *s, const struct stream_config *next, slice meta, stream_done_fn done,
                    void *ctx, int64_t now)
 {
@@ -245,6 +261,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     }
     if (config.duplicate_window > s->config.duplicate_window) /* The notes still have expired IDs. */
         history_log_invalidate(s);
+    warn_of_removed_settings(s, &config);
     bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;
