@@ -220,6 +220,10 @@ static void check_inactive(struct consumer *c, int64_t now)
     if (c->inactive_after == 0 || (is_push(c) && c->bound))
         return;
     int64_t from = dead_letters_count(c) > 0 ? now : c->last_use; /* its removal would lose them */
+    if (c->stream->config->retention == RETENTION_INTEREST && c->config.has_pause_until) {
+        int64_t end = consumer_paused(c, now) ? now : monotonic_of(c->stream, paused_until(c));
+        from = end > from ? end : from; /* Its removal would drop the backlog. */
+    }
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
         if (c->waiting.count > 0)
