@@ -95,6 +95,8 @@ static void rewind_source(struct consumer *c, int64_t now)
 static void return_to_stored_cursor(struct consumer *c, int64_t now)
 {
     c->next = stored_cursor(c);
+    if (state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
+        (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = c->next - 1}, now);
     if (c->next > state_of(c)->delivered.stream + 1) /* Retention goes by that sequence. */
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
 }

@@ -96,6 +96,7 @@ void catch_up(struct consumer *c, int64_t now)
 {
     if (c->stream->report_removals != NULL)
         c->stream->report_removals(c->stream->owner, now);
+    check_refiltered(c, now);
     if (c->revives != may_revive(c))
         apply_max_deliver(c, now);
 }

@@ -124,6 +124,7 @@ struct consumer {
     bool fetching; /* the store has returned STORE_AGAIN */
 
     struct seq_queue again;   /* due for another delivery, in this order */
+    uint64_t removals_seen;   /* the stream's count at the last check_refiltered */
     uint64_t last_queued;     /* the highest place in a REMARK_QUEUED */
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
@@ -525,6 +526,8 @@ void reset_pace(struct consumer *, int64_t now);
 /* ---- removal.c ---- */
 /* Drops the pending messages that the stream no longer has. */
 void check_floor(struct consumer *, int64_t now);
+/* Drops the removed messages that were delivered under earlier filters. */
+void check_refiltered(struct consumer *, int64_t now);
 
 /* ---- text.c: subjects and headers ---- */
 #define REPLY_MAX 800 /* an ack subject: names of 255 bytes, a domain, numbers */

@@ -149,6 +149,19 @@ void check_floor(struct consumer *c, int64_t now)
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
+/* The stream reports only the removals that match the present filters. */
+void check_refiltered(struct consumer *c, int64_t now)
+{
+    struct store_state st;
+    uint64_t through = remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a;
+    if (through == 0 || consumer_needs_none_through(c) >= through)
+        return;
+    store_state(c->stream->store, &st);
+    if (st.last - st.msgs != c->removals_seen)
+        forget_missing(c, 1, through, SLICE_EMPTY, now);
+    c->removals_seen = st.last - st.msgs;
+}
+
 /* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. */
 static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
 {
