@@ -162,9 +162,10 @@ midge_warnings_for(test_write_health.c)
 midge_test(test_write_health test_write_health.c)
 
 # /healthz under load, on a removed server and without an account; consumers through restarts and deletions.
-midge_warnings_for(test_health.c test_consumer_lifecycle.c)
+midge_warnings_for(test_health.c test_stream_copies.c test_consumer_lifecycle.c)
 midge_test(test_health test_health.c)
 midge_test(test_consumer_lifecycle test_consumer_lifecycle.c)
+midge_test(test_stream_copies test_stream_copies.c)
 
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)

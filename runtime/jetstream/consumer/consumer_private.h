@@ -516,6 +516,9 @@ void count_flow(struct consumer *, size_t size);
 void request_flow_control(struct consumer *);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
 void push_heartbeat(struct consumer *, int64_t now);
+/* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
+ * has given the stream interest retention. The consumer then keeps the messages for its successor. */
+bool push_dismiss_copier(struct consumer *);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);

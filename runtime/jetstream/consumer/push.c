@@ -188,3 +188,14 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_tokens = burst(c);
     c->rate_at = now;
 }
+
+/* Mirrors and sources, also the Go server's, request a new consumer when a heartbeat shows a missed delivery.
+ */
+bool push_dismiss_copier(struct consumer *c)
+{
+    if (!c->config.direct || !c->config.sourcing || !keeps_interest(c))
+        return false;
+    answer(c, c->config.deliver_subject, "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\n\r\n",
+           (unsigned long long)next_delivery(c));
+    return true;
+}

@@ -32,8 +32,9 @@ uint64_t consumer_needs_none_through(const struct consumer *c)
 /* Drops a pending or exhausted message that has left the stream. With a reason, a pending one gets an
  * advisory.
  *
- * With ack policy all the log has no entry for this, since an ack would settle other messages too. Followers
- * keep the record until a later ack passes it, or until they lead and call check_floor. */
+ * Unless the policy is explicit, an ack would settle other messages too. With flow control the log gets no
+ * entry, and followers keep the record until a later ack passes it, or until they lead and call check_floor.
+ */
 static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
@@ -43,7 +44,11 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
     if (!pending && again == 0)
         return;
     redriven_removed(c, seq, now);
-    if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
+    if (pending && c->config.ack_policy == CONSUMER_ACK_ALL) {
+        (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_DROPPED},
+                     now);
+        dequeue(c, seq);
+    } else if (pending && c->config.ack_policy != CONSUMER_ACK_EXPLICIT) {
         consumer_store_forget(c->store, seq);
         dequeue(c, seq);
         flush_soon(c, now);

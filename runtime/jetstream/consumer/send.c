@@ -137,7 +137,7 @@ enum sent send_next(struct consumer *c, int64_t now)
         return SENT_WAIT;
     if (!count_new(c))
         return SENT_WAIT;
-    if (!may_deliver(c, now))
+    if (!may_deliver(c, now) || push_dismiss_copier(c))
         return SENT_NONE;
     switch (find_next(c, &m, now)) {
     case FOUND:

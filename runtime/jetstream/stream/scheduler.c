@@ -113,6 +113,13 @@ enum verdict rule_schedule(struct incoming *d)
     if (expires_unfired(d, due))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED,
                            "schedule would be removed by max_age before it is due; set Nats-TTL: never");
+    if (expires_unfired(d, INT64_MAX) && d->now >= d->s->warn_of_age_at &&
+        !slice_starts(header_value(&d->headers, HEADER_SCHEDULE), SLICE_LIT("@at "))) {
+        d->s->warn_of_age_at = d->now + WARN_APART;
+        stream_log(d->s, 2, "JetStream schedule '%.*s' of stream '%.*s' ends at max_age; set Nats-TTL: never",
+                   (int)d->subject.len, (const char *)d->subject.ptr, (int)d->s->config.name.len,
+                   (const char *)d->s->config.name.ptr);
+    }
     /* One message a schedule: the next one on its subject replaces it. */
     return rollup.len > 0 || incoming_set_header(d, HEADER_ROLLUP, SLICE_LIT("sub")) ? VERDICT_PASS
                                                                                      : refuse_no_memory(d);

@@ -154,8 +154,9 @@ struct stream {
     uint64_t recover_from; /* during recovery: the next message to read; 0 until that is known */
 
     struct mappings mappings;
-    uint64_t mapped;    /* subjects transformed so far */
-    int64_t warn_again; /* no warning about republishing or schedules before this time */
+    uint64_t mapped;        /* subjects transformed so far */
+    int64_t warn_of_age_at; /* no warning about a schedule that max_age will end before this time */
+    int64_t warn_again;     /* no warning about republishing or schedules before this time */
 
     /* Scratch buffers for rewritten and republished messages. */
     struct codec_out copy_subject;

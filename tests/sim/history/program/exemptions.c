@@ -119,14 +119,10 @@ static const struct exemption exemptions[] = {
      {"^consumer <C> named"}},
 
     /* The script of each defect describes it. */
-    {"copy-misses-a-change-of-retention", DEFECT, "^[STMG] (state|lost): |^. reply: /0/(offset|consumers)", "", {"^update [STG] .*retention",
-     "^stream [MGH]"}},
     {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct", {"^(stream|update) M",
      "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
     {"restart-lists-last-messages-again", DEFECT, "^..C. state: /num_pending", EVENT,
      {"^consumer <C> .*last_per_subject"}},
-    {"ack-floor-after-a-removal", DEFECT, "^..C. state: /ack_floor/consumer_seq", "",
-     {"^consumer <C> .*'ack_policy':'all'|order_by|midge.tier", "PURGE|MSG.DEL|" EVICTS}},
     {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
      {"^update <S> .*max_msg_size"}},
     {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
