@@ -173,10 +173,9 @@ static void count_waits(void *ctx, enum sim_disk_op op, const char *path, uint64
     enum sync_exemption why = sync_exemption_current();
     (void)ctx;
     (void)bytes;
-    if ((op == SIM_SYNC || op == SIM_SYNC_DIR) && why != SYNC_NOT_EXEMPT && getenv("LOG") != NULL)
-        printf("fsync of %s, exemption %d\n", path, (int)why);
     waits += op == SIM_SYNC &&
-             (why == SYNC_FOR_BACKLOG || (why == SYNC_FOR_SNAPSHOT && strstr(path, "/streams/") != NULL));
+             (why == SYNC_FOR_BACKLOG ||
+              ((why == SYNC_FOR_SNAPSHOT || why == SYNC_FOR_REQUEST) && strstr(path, "/streams/") != NULL));
 }
 
 static void watch_disks(void)

@@ -197,8 +197,8 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     struct policy_state *p = &s->policy;
     const struct stream_policy configured = stream_policy_of(next);
     bool at_once = !p->ordered && !p->suspended;
-    bool is_logged =
-        p->ordered && next->num_replicas > 1; /* The Raft logs have the configuration and the limits. */
+    /* The Raft logs have the configuration and the limits. A replica that catches up enforces none yet. */
+    bool is_logged = next->num_replicas > 1 && (p->ordered || (p->suspended && s->config.num_replicas > 1));
     struct store_limits limits = configured.limits;
     limits.restored = next == &s->config; /* at the start */
     enum store_rc rc =
