@@ -150,7 +150,7 @@ function(midge_program name folder)
 endfunction()
 
 # The unit tests that `./build.sh check` leaves out: they take several seconds, or need the Go server.
-set(MIDGE_SLOW_UNIT_TESTS test_stalled_disk
+set(MIDGE_SLOW_UNIT_TESTS test_stalled_disk test_store_interop_round_trip
     test_store_upgrade test_raft_shard test_store_recovery test_server_sim test_store_windows test_codec_fabric
     test_store_interop test_raft_interop test_config_parity test_monitor_parity)
 
