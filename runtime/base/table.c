@@ -3,6 +3,7 @@
 #include "base/table.h"
 
 #include "base/prefetch.h"
+#include "base/table_bulk.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -200,6 +201,40 @@ void table_free_items(struct table *t)
     }
     t->count = 0;
     adjust(t);
+}
+
+void table_forget_all(struct table *t)
+{
+    t->count = 0;
+    adjust(t);
+}
+
+static void push_chain(struct table *t, struct table_link *chain)
+{
+    const struct table_link *ahead = chain;
+    for (size_t lead = 0; chain != NULL; lead--) {
+        struct table_link *next = chain->next;
+        for (; ahead != NULL && lead < MOVE_AHEAD; ahead = ahead->next, lead++)
+            prefetch(bucket_of(t, ahead->hash));
+        push(bucket_of(t, chain->hash), chain);
+        chain = next;
+    }
+}
+
+void table_add_all(struct table *t, struct table_link *chain, size_t count)
+{
+    size_t total = t->count + count;
+    struct table_buckets wide = {.bits = BITS_MIN};
+    while (size_of(&wide) < total)
+        wide.bits++;
+    if (total > CHAIN_MAX && wide.bits > t->now.bits &&
+        (wide.at = calloc(size_of(&wide), sizeof(struct table_link *))) != NULL) {
+        struct table_link *old = table_take_all(t);
+        t->now = wide;
+        push_chain(t, old);
+    }
+    push_chain(t, chain);
+    t->count = total;
 }
 
 size_t table_memory(const struct table *t)

@@ -1,7 +1,7 @@
 #include "store/subject_index.h"
 #include "base/heap.h"
 #include "base/prefetch.h"
-#include "base/table.h"
+#include "base/table_bulk.h"
 #include "store/subject_filter.h"
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
@@ -201,7 +201,12 @@ uint64_t subject_index_seed(const struct subject_index *x)
 void subject_index_clear(struct subject_index *x)
 {
     turn_spend(x->items.count);
-    table_free_items(&x->items);
+    for (struct subject_pos p = subject_tree_first(&x->tree); p.leaf != NULL; p = subject_tree_next(p))
+        free(subject_tree_at(p));
+    if (x->tree.root != NULL)
+        table_forget_all(&x->items);
+    else /* subject_index_free_some may have left some. */
+        table_free_items(&x->items);
     table_free_items(&x->lists);
     x->recent = NULL;
     x->item_memory = 0;
@@ -280,16 +285,10 @@ static struct subject_item *insert(struct subject_index *x, slice subject, const
     return it;
 }
 
-/* The cache misses of a batch's buckets overlap. */
 void subject_loader_end(struct subject_loader *l)
 {
-    for (size_t i = 0; i < l->unhashed_count; i++)
-        l->unhashed[i]->link.hash = table_hash(&l->index->items, subject_of(l->unhashed[i]));
-    for (size_t i = 0; i < l->unhashed_count; i++)
-        l->unhashed[i]->link.next = table_chain(&l->index->items, l->unhashed[i]->link.hash);
-    for (size_t i = 0; i < l->unhashed_count; i++)
-        table_add(&l->index->items, &l->unhashed[i]->link, l->unhashed[i]->link.hash);
-    l->unhashed_count = 0;
+    if (l->unhashed != NULL)
+        table_add_all(&l->index->items, l->unhashed, l->unhashed_count);
 }
 
 static void widen_entry(struct subject_item *it, const struct subject_entry *more)
@@ -311,12 +310,14 @@ bool subject_loader_add(struct subject_loader *l, slice subject, const struct su
 {
     const struct subject_gap gap = subject_tree_gap(&l->index->tree, subject, l->previous);
     l->previous = gap.equal != NULL ? gap.equal : insert_at(l->index, gap, subject, entry);
-    if (gap.equal != NULL)
+    if (gap.equal != NULL) {
         widen_entry(gap.equal, entry);
-    else if (l->previous != NULL)
-        l->unhashed[l->unhashed_count++] = l->previous;
-    if (l->unhashed_count == SUBJECT_PREFETCH_MAX)
-        subject_loader_end(l);
+    } else if (l->previous != NULL) {
+        struct table_link *link = &l->previous->link;
+        *link = (struct table_link){.hash = table_hash(&l->index->items, subject)};
+        *(l->unhashed_count++ == 0 ? &l->unhashed : &l->last_unhashed->next) = link;
+        l->last_unhashed = link;
+    }
     return l->previous != NULL;
 }
 

@@ -88,7 +88,7 @@ void subject_index_prefetch_many(const struct subject_index *, const slice *subj
 struct subject_loader {
     struct subject_index *index;
     struct subject_item *previous;
-    struct subject_item *unhashed[SUBJECT_PREFETCH_MAX]; /* in the tree, and not yet in the hash table */
+    struct table_link *unhashed, *last_unhashed; /* in the tree, and not yet in the hash table */
     size_t unhashed_count;
 };
 /* Adds the entry's messages to those that the subject has. Returns false on allocation failure. */

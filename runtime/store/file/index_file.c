@@ -228,6 +228,9 @@ static const char *fault_text(enum index_fault f)
 static struct block *block_by_number(const struct file_store *fs, uint64_t number)
 {
     size_t lo = 0, hi = fs->block_count;
+    uint64_t guess = number - fs->blocks[0]->index;
+    if (guess < hi && fs->blocks[guess]->index == number)
+        return fs->blocks[guess];
     while (lo < hi) {
         size_t mid = lo + (hi - lo) / 2;
         if (fs->blocks[mid]->index < number)

@@ -225,6 +225,18 @@ static enum store_rc run(struct search *s, struct store_msg *out)
     return rc;
 }
 
+/* A search for a subject's end that has to wait keeps its position in the index. Thousands of gets may wait
+ * at once, and each would have to look through the gaps of all others. */
+static bool tighten_bound(const struct search *s, uint64_t start)
+{
+    struct subject_entry *e =
+        s->is_vague ? subject_index_find(s->fs->subjects, s->sieve.matcher->literal) : NULL;
+    if (e == NULL || start != (s->up ? e->first : e->last) || s->at < e->first || s->at > e->last)
+        return false;
+    *(s->up ? &e->first : &e->last) = s->at;
+    return true;
+}
+
 static enum store_rc search(struct search *s, struct store_msg *out)
 {
     const struct matcher *m = s->sieve.matcher;
@@ -235,7 +247,7 @@ static enum store_rc search(struct search *s, struct store_msg *out)
         return run(s, out);
     s->gap = gap_ahead(s->fs, matcher_filter(m), start, s->up);
     enum store_rc rc = run(s, out);
-    if (s->at == start || (rc != STORE_AGAIN && s->passed == NULL))
+    if (s->at == start || (s->passed == NULL && (rc != STORE_AGAIN || tighten_bound(s, start))))
         return rc;
     uint64_t first = s->up ? start : s->at + 1, last = s->up ? s->at - 1 : start;
     bool noted = gap_note(s->fs, matcher_filter(m), s->passed, first, last, rc != STORE_AGAIN);

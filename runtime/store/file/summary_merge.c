@@ -5,10 +5,13 @@
 #include "store/file/summaries.h"
 
 #include "base/heap.h"
+#include "base/prefetch.h"
 
 enum {
     INPUTS_MAX = 1024, /* blocks that are merged at a time */
     READ_PAGES = 8,
+    KEY_WORDS = 3,
+    PREFETCH_AHEAD = 64, /* bytes; the processor does not follow so many inputs by itself */
 };
 
 struct input {
@@ -16,16 +19,37 @@ struct input {
     struct block *block;
     size_t page; /* the next to read */
     uint64_t records;
-    bool has_removals;
+    uint8_t *removed; /* a bit for each of the block's sequences; NULL: none of them is removed */
 };
 
-static bool input_before(struct input *const *a, struct input *const *b)
+/* An input in the heap, with the first bytes of its subject as numbers, which decide most comparisons. */
+struct ranked {
+    uint64_t key[KEY_WORDS];
+    struct input *input;
+};
+
+static struct ranked rank(struct input *in)
 {
-    return slice_cmp(buf_view(&(*a)->cursor.subject), buf_view(&(*b)->cursor.subject)) < 0;
+    const struct byte_buf *subject = &in->cursor.subject;
+    uint8_t bytes[8 * KEY_WORDS] = {0};
+    struct ranked r = {.input = in};
+    memcpy(bytes, subject->ptr, subject->len < sizeof bytes ? subject->len : sizeof bytes);
+    for (size_t i = 0; i < KEY_WORDS; i++)
+        r.key[i] = __builtin_bswap64(get_u64(bytes + 8 * i));
+    return r;
 }
 
-HEAP_STRUCT(inputs, struct input *);
-HEAP_FUNCTIONS(inputs, input_before, HEAP_UNPLACED)
+static inline bool ranks_before(const struct ranked *a, const struct ranked *b)
+{
+    for (size_t i = 0; i < KEY_WORDS; i++) {
+        if (a->key[i] != b->key[i])
+            return a->key[i] < b->key[i];
+    }
+    return slice_cmp(buf_view(&a->input->cursor.subject), buf_view(&b->input->cursor.subject)) < 0;
+}
+
+HEAP_STRUCT(inputs, struct ranked);
+HEAP_FUNCTIONS(inputs, ranks_before, HEAP_UNPLACED)
 
 struct merge {
     struct file_store *fs;
@@ -52,6 +76,8 @@ static bool advance(struct input *in)
         in->page = next.end;
     }
     in->records += in->cursor.count;
+    if (reader_left(&in->cursor.entries) > PREFETCH_AHEAD)
+        prefetch(in->cursor.entries.p + PREFETCH_AHEAD);
     return true;
 }
 
@@ -74,11 +100,12 @@ static bool add_entry(struct merge *m, struct input *in)
 {
     struct summary_cursor *c = &in->cursor;
     struct subject_entry e = {0};
-    if (!in->has_removals)
+    if (in->removed == NULL)
         e = (struct subject_entry){
             .msgs = c->count, .first = c->first, .last = c->last, .first_size = (uint32_t)c->size};
-    while (in->has_removals && c->rc == STORE_OK && summary_next_record(c)) {
-        if (c->seq != in->block->first && (c->seq <= m->floor || seqset_has(m->removed, c->seq)))
+    while (in->removed != NULL && c->rc == STORE_OK && summary_next_record(c)) {
+        uint64_t bit = c->seq - c->base;
+        if (bit > 0 && (in->removed[bit / 8] >> bit % 8 & 1) != 0)
             c->rc = uncount(in->block, c);
         else
             subject_entry_count(&e, c->seq, (uint32_t)c->size);
@@ -86,10 +113,27 @@ static bool add_entry(struct merge *m, struct input *in)
     return e.msgs == 0 || c->subject.len == 0 || subject_loader_add(&m->loader, buf_view(&c->subject), &e);
 }
 
-static bool has_removals(const struct merge *m, const struct block *b)
+static bool mark_removed(struct input *in, uint64_t first, uint64_t last)
 {
-    uint64_t first, last;
-    return m->floor >= b->first || (seqset_next_run(m->removed, b->first, &first, &last) && first <= b->last);
+    const struct block *b = in->block;
+    if (in->removed == NULL && (in->removed = calloc((size_t)(b->last - b->first) / 8 + 1, 1)) == NULL)
+        return false;
+    for (uint64_t seq = first > b->first ? first : b->first; seq <= last && seq <= b->last; seq++)
+        in->removed[(seq - b->first) / 8] |= (uint8_t)(1u << (seq - b->first) % 8);
+    return true;
+}
+
+static bool add_input(struct merge *m, struct input *in, struct block *b)
+{
+    in->block = b;
+    if (m->floor >= b->first && !mark_removed(in, b->first, m->floor))
+        return false;
+    for (uint64_t first, last = b->first - 1;
+         seqset_next_run(m->removed, last + 1, &first, &last) && first <= b->last;) {
+        if (!mark_removed(in, first, last))
+            return false;
+    }
+    return !advance(in) || inputs_push(&m->heap, rank(in));
 }
 
 /* Returns false on allocation failure. */
@@ -97,21 +141,22 @@ static bool merge_blocks(struct merge *m, struct block *const *blocks, size_t co
 {
     struct input *all = calloc(count, sizeof *all);
     bool ok = all != NULL && inputs_reserve(&m->heap, count);
-    for (size_t i = 0; ok && i < count; i++) {
-        all[i] = (struct input){.block = blocks[i], .has_removals = has_removals(m, blocks[i])};
-        if (blocks[i]->summary != NULL && advance(&all[i]))
-            ok = inputs_push(&m->heap, &all[i]);
-    }
+    for (size_t i = 0; ok && i < count; i++)
+        ok = blocks[i]->summary == NULL || add_input(m, &all[i], blocks[i]);
     while (ok && m->heap.count > 0) {
-        struct input *least = m->heap.items[0];
+        struct input *least = m->heap.items[0].input;
         ok = add_entry(m, least);
-        if (advance(least))
+        if (advance(least)) {
+            m->heap.items[0] = rank(least);
             inputs_fix(&m->heap, 0);
-        else
+        } else {
             inputs_pop(&m->heap);
+        }
     }
-    for (size_t i = 0; all != NULL && i < count; i++)
+    for (size_t i = 0; all != NULL && i < count; i++) {
         summary_cursor_free(&all[i].cursor);
+        free(all[i].removed);
+    }
     free(all);
     return ok;
 }

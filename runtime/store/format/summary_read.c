@@ -223,21 +223,31 @@ static bool fail(struct summary_cursor *c, enum store_rc rc)
     return false;
 }
 
+/* As take_uv, with a short path for the numbers of one and two bytes that fill the pages. */
+static inline uint64_t take_small(struct byte_reader *r)
+{
+    if (reader_left(r) < 2 || (r->p[0] & r->p[1] & 0x80) != 0)
+        return take_uv(r);
+    uint64_t low = *r->p++;
+    return low < 0x80 ? low : (low & 0x7f) | (uint64_t)*r->p++ << 7;
+}
+
 bool summary_next_entry(struct summary_cursor *c)
 {
-    struct byte_reader *r = &c->entries;
+    struct byte_reader entries = c->entries, *r = &entries;
     if (c->rc != STORE_OK || reader_left(r) == 0)
         return false;
-    uint64_t shared = take_uv(r);
-    slice rest = take_bytes(r, take_uv(r));
-    c->left = c->count = take_uv(r);
-    uint64_t first = take_uv(r);
-    c->size = take_uv(r);
-    uint64_t length = c->count > 1 ? take_uv(r) : 0;
-    c->records = byte_reader_of(c->count > 1 ? take_bytes(r, take_uv(r)) : SLICE_EMPTY);
+    uint64_t shared = take_small(r);
+    slice rest = take_bytes(r, take_small(r));
+    c->left = c->count = take_small(r);
+    uint64_t first = take_small(r);
+    c->size = take_small(r);
+    uint64_t length = c->count > 1 ? take_small(r) : 0;
+    c->records = byte_reader_of(c->count > 1 ? take_bytes(r, take_small(r)) : SLICE_EMPTY);
     if (r->bad || shared > c->subject.len || shared + rest.len > STORE_SUBJECT_MAX || first > c->span ||
         length > c->span - first || c->count - 1 > length)
         return fail(c, STORE_CORRUPT);
+    c->entries = entries;
     c->seq = c->first = c->base + first;
     c->last = c->first + length;
     c->subject.len = (size_t)shared;
@@ -250,8 +260,8 @@ bool summary_next_record(struct summary_cursor *c)
     if (c->left == 0)
         return false;
     if (c->left-- < c->count) {
-        uint64_t code = take_uv(&c->records), step = code >> 1;
-        c->size = (code & 1) != 0 ? take_uv(&c->records) : c->size;
+        uint64_t code = take_small(&c->records), step = code >> 1;
+        c->size = (code & 1) != 0 ? take_small(&c->records) : c->size;
         if (step == 0 || step > c->last - c->seq)
             return fail(c, STORE_CORRUPT);
         c->seq += step;
