@@ -27,8 +27,8 @@ static void sweep(unsigned servers, unsigned replicas, uint64_t usual_step)
         if (name[0] == 0 || strcmp(name, sweep_operations[i].name) == 0)
             sweep_run(&sweep_operations[i], &plan, &totals);
     }
-    printf("%u failed allocations: %u refused, %u without a reply, %u with a restart, %u violations\n",
-           totals.runs, totals.refused, totals.unanswered, totals.restarts, totals.violations);
+    printf("%u failed allocations: %u refused, %u without a reply, %u violations\n", totals.runs,
+           totals.refused, totals.unanswered, totals.violations);
     CU_ASSERT(totals.runs > 0);
     CU_ASSERT_EQUAL(totals.violations, 0);
 }

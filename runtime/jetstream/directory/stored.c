@@ -178,6 +178,8 @@ bool stored_read_config(struct stored_account a, const char *dir, const char *na
         log_wrn(a.log, "  Error unmarshalling stream metafile \"%s/meta.inf\": %s", dir, why.text);
         ok = false;
     }
+    if (a.no_memory != NULL && !ok)
+        *a.no_memory |= file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     meta_free(&file);
     if (!ok)
         return false;

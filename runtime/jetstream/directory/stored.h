@@ -16,7 +16,7 @@ struct stored_account {
     const struct store_root *root;
     struct log *log;
     slice name;
-    bool *no_memory; /* NULL, or set if a listing or a consumer cannot be read for lack of memory */
+    bool *no_memory; /* NULL, or set if a listing or a document cannot be read for lack of memory */
 };
 
 /* A list of consumers that were read from disk; NULL is the empty list. It has one owner at a time. */

@@ -348,6 +348,7 @@ void js_node_loop_stop(struct js_node *n, struct net_loop *l)
     if (l != n->api_loop)
         return;
     js_restores_stop(n);
+    js_retries_stop(n);
     net_disarm(l, &n->progress);
     js_set_aside_stop(n);
     for (struct js_account *a = n->accounts; a != NULL; a = a->next)

@@ -42,6 +42,13 @@ struct found_consumer;
 struct js_restore;
 struct js_saved_consumer;
 
+/* recovery/retry.c */
+struct js_retries {
+    struct js_retry *first;
+    struct net_timer timer;
+    int64_t delay, tried;
+};
+
 struct js_node {
     struct js_node_options options; /* its strings are copies in `arena` */
     struct arena *arena;
@@ -81,6 +88,7 @@ struct js_node {
     struct raft_log_keys log_keys;
     struct net_task start;
     struct js_restore *restores; /* the restores in progress; restore.c */
+    struct js_retries retries;
 
     /* The progress of the start; start.c. */
     js_ready_fn ready; /* NULL after it was called */

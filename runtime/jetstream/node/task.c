@@ -462,7 +462,7 @@ static void start_delete(struct js_account *a, struct js_task *t)
 static void start_restore(struct js_account *a, struct js_task *t)
 {
     struct codec_out subject = js_out();
-    if (js_restore_begin(a, t, &subject))
+    if (js_retry_free_name(a, t->stream, SLICE_EMPTY) && js_restore_begin(a, t, &subject))
         js_api_done(t, &(struct js_task_result){.object = codec_out_slice(&subject)}, js_node_wall(a->node));
     else
         js_task_end(a->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -474,6 +474,10 @@ static void start_restore(struct js_account *a, struct js_task *t)
 static bool post_goal(struct js_account *a, struct js_waiter *w)
 {
     const struct js_task *t = w->task;
+    if (creates(t) && w->with.restore == NULL && !js_retry_free_name(a, t->stream, t->consumer))
+        return js_fail_text(&w->failure,
+                            t->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_STORE_FAILED,
+                            "%s", "the files of its deleted predecessor cannot be removed");
     struct js_goal *g = js_goal_new(creates(t) ? JS_WANT_RUNNING : JS_WANT_UPDATED, t->stream, t->consumer);
     if (g == NULL)
         return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);

@@ -236,7 +236,7 @@ const struct sweep_operation sweep_operations[] = {
     {"source", .run = create_source},
     {"mirror", .run = create_mirror},
     {"backup", .run = back_up, .prepare = acknowledge_one},
-    {"restore", .run = restore, .prepare = back_up_and_delete, .cleanup = "$JS.API.STREAM.DELETE.S\n"},
+    {"restore", .run = restore, .prepare = back_up_and_delete},
     {"start", .run = stop_and_start, .prepare = acknowledge_one},
     {"start_after_kill", .run = kill_and_start, .prepare = acknowledge_one},
     {"subscribe", .run = connect_and_subscribe},

@@ -21,7 +21,6 @@ enum outcome { CONFIRMED, REFUSED = 2, UNANSWERED, VIOLATED };
 struct reference {
     uint64_t allocations;
     struct transcript before, replies, after, used, restarted;
-    bool restarts; /* Any child sets it if a server needs a restart. */
 };
 
 struct run {
@@ -113,20 +112,6 @@ static uint64_t operate(struct run *r, uint64_t n, struct transcript *replies)
     return s->ended_at - count;
 }
 
-/* Restarts a server whose health check names a failure that lasts until then. */
-static void restart_unhealthy(struct run *r)
-{
-    struct cluster_rig *rig = &r->sweep.rig;
-    for (unsigned i = 0; i < rig->count; i++) {
-        const char *health = rig_monitor(rig, i, "HEALTHZ");
-        if (strstr(health, "could not be recovered") == NULL)
-            continue;
-        rig_stop(rig, i);
-        rig_start(rig, i);
-        r->reference->restarts = true;
-    }
-}
-
 /* Waits for the state `wanted`, or for `other` unless that is NULL. Returns true for `other`. */
 static bool await_state(struct run *r, const char *rule, struct transcript *wanted,
                         const struct transcript *other)
@@ -140,10 +125,6 @@ static bool await_state(struct run *r, const char *rule, struct transcript *want
             return true;
         if (strcmp(state.text, wanted->text) == 0)
             return false;
-        if (round == 1 && !r->reference->restarts)
-            restart_unhealthy(r);
-        if (round == 2 && r->reference->restarts && other != NULL && r->operation->cleanup != NULL)
-            sweep_play(&r->sweep, r->operation->cleanup, &state);
         if (round == SETTLE_ROUNDS)
             violate(rule, state.text, wanted->text);
         rig_run(&r->sweep.rig, SETTLE);
@@ -257,9 +238,7 @@ void sweep_run(const struct sweep_operation *operation, const struct sweep_plan 
                r.reference->allocations, r.reference->replies.text, r.reference->after.text,
                r.reference->used.text);
     for (r.n = plan->first; has_reference && r.n <= r.reference->allocations; r.n += plan->step) {
-        r.reference->restarts = false;
         enum outcome outcome = play_in_child(&r);
-        totals->restarts += r.reference->restarts;
         totals->runs++;
         totals->refused += outcome == REFUSED;
         totals->unanswered += outcome == UNANSWERED;

@@ -5,7 +5,7 @@
  *
  *   1. Each reply is one of the reference or a clear error. A reply may be missing, because sending it needs
  *      memory, too.
- *   2. The servers become healthy, by themselves or by a restart for which their health check asks. They
+ *   2. The servers become healthy by themselves. They
  *      then have the state of the reference or, unless all replies came, the state before the operation. In
  *      that case a repetition succeeds.
  *   3. They serve like the reference, also after a restart, and nothing leaks.
@@ -34,8 +34,6 @@ struct sweep_operation {
     /* The messages to send, each as "SUBJECT[|HEADER...] BODY\n". In a body, # stands for the replicas. */
     const char *script;
     const char *preparation; /* a script that runs before any failure; or NULL */
-    /* A script for a client whose operation a restart has interrupted; or NULL. See docs/limits.md. */
-    const char *cleanup;
     /* These take the place of the two scripts. `run` must survive any reply and a closed connection. */
     void (*run)(struct sweep *, struct transcript *);
     void (*prepare)(struct sweep *);
@@ -51,7 +49,7 @@ struct sweep_plan {
 
 struct sweep_totals {
     unsigned runs;
-    unsigned refused, unanswered, restarts;
+    unsigned refused, unanswered;
     unsigned violations; /* each is printed */
 };
 

@@ -92,21 +92,12 @@ static void hold_backlog(struct js_goal *g, const struct hosted_consumer *c)
         stream_hold_retention(s, true);
 }
 
-static void release_backlog(const struct js_goal *g)
-{
-    struct hosted_stream *h = g->stream;
-    if (!g->holds_backlog || !hosted_stream_is_open(h))
-        return;
-    if (g->rc != STORE_OK && h->dir != NULL && hosted_consumer_find(h, g->consumer) == NULL &&
-        stored_has_consumer(&g->shard->node->root, h->dir, g->consumer))
-        stream_note_unopened(h->engine, g->consumer);
-    stream_hold_retention(h->engine, false);
-}
-
 static void end_removal(void *ctx)
 {
     struct js_goal *g = ctx;
-    release_backlog(g);
+    if (g->holds_backlog && g->rc == STORE_OK &&
+        hosted_stream_is_open(g->stream)) /* Else retry.c ends the hold. */
+        stream_hold_retention(g->stream->engine, false);
     free(g->removed_dir);
     g->removed_dir = NULL;
     if (g->rc != STORE_OK)

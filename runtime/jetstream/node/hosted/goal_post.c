@@ -129,6 +129,9 @@ void js_goal_finish(struct net_task *task, struct net_loop *l)
     bool releases = retire_stream(g);
     if (opens_stream(g) && g->result == JS_GOAL_OPENED)
         js_load_mark_recovered(a, g->name);
+    if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_FAILED && a->node->clustered == NULL &&
+        !a->node->api_shard->stopped)
+        js_retry_removal(g);
     if (g->finished != NULL)
         g->finished(g);
     if (g->client != NULL) {

@@ -1,4 +1,5 @@
 #include "jetstream/group_log/consumer_state_json.h"
+#include "jetstream/node/backup/backup.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
 #include "store/storage_edit.h"
@@ -17,7 +18,7 @@ struct js_loader {
     size_t next;
     bool incomplete;                   /* a consumer of the last stream could not be read */
     bool unreadable;                   /* and it is more than the remains of an interrupted creation */
-    bool no_memory;                    /* for one of its consumers; the stream then stays unrecovered */
+    bool no_memory;                    /* for the stream or one of its consumers; it is tried again */
     char unsupported[JS_NAME_MAX + 1]; /* a consumer that cannot run here: its name; empty: none */
 };
 
@@ -180,6 +181,8 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     (void)l;
     if (!t->failed)
         js_load_mark_recovered(t->account, slice_str(t->name));
+    else if (js_failure_is_memory(&t->start.goal.failure))
+        js_retry_load(t->account, slice_str(t->name));
     n->opening--;
     n->opening_large -= t->start.large;
     n->opened++;
@@ -329,8 +332,13 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     struct recovery *t = calloc(1, sizeof *t);
     bool ok = t != NULL && !l->no_memory && names_reserve(&l->account->streams) &&
               stream_config_copy(&t->start.config, &m->config);
-    struct hosted_stream *h = ok ? hosted_stream_new(js_node_next_shard(l->node), l->account, m->name) : NULL;
-    if (h == NULL) { /* The stream stays unrecovered. */
+    struct hosted_stream *closed = names_get(&l->account->streams, m->name); /* by an earlier try */
+    struct hosted_stream *h = !ok ? NULL
+                              : closed != NULL
+                                  ? closed
+                                  : hosted_stream_new(js_node_next_shard(l->node), l->account, m->name);
+    if (h == NULL) {
+        js_retry_load(l->account, m->name);
         log_err(l->node->options.log, "out of memory for stream '%.*s'", LOG_SLICE(m->name));
         if (ok)
             stream_config_free(&t->start.config);
@@ -338,7 +346,8 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
         stored_free_consumers(consumers);
         return;
     }
-    (void)names_put(&l->account->streams, slice_str(h->name), h); /* The room is reserved. */
+    if (h != closed)
+        (void)names_put(&l->account->streams, slice_str(h->name), h); /* The room is reserved. */
     t->start.open = run_open;
     t->node = l->node;
     t->account = l->account;
@@ -374,7 +383,12 @@ static void read_stream(struct js_loader *l, const char *name)
     int64_t created;
     if (!stream_dir(l->account, name, dir))
         return;
-    if (!stored_read_config(js_stored(l->account), dir, name, &created, &config, offline)) {
+    struct stored_account account = js_stored(l->account);
+    account.no_memory = &l->no_memory;
+    l->no_memory = false;
+    if (!stored_read_config(account, dir, name, &created, &config, offline)) {
+        if (l->no_memory)
+            js_retry_load(l->account, slice_str(name));
         remove_if_empty(l->account, name, dir);
         return;
     }
@@ -382,6 +396,7 @@ static void read_stream(struct js_loader *l, const char *name)
                                              created, offline[0] != 0 ? offline : NULL);
     if (m == NULL) {
         log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
+        js_retry_load(l->account, slice_str(name));
         stream_config_free(&config);
         return;
     }
@@ -399,6 +414,32 @@ static void read_stream(struct js_loader *l, const char *name)
         return;
     }
     recovery(l, m, consumers);
+}
+
+static bool is_unrecovered(const struct js_account *a, slice stream)
+{
+    const struct js_unrecovered *l = a->unrecovered;
+    while (l != NULL && !slice_eq_str(stream, l->name))
+        l = l->next;
+    return l != NULL;
+}
+
+bool js_load_again(struct js_account *a, slice stream)
+{
+    struct js_node *n = a->node;
+    const struct hosted_stream *h = names_get(&a->streams, stream);
+    char name[JS_NAME_MAX + 1];
+    if (a->state == JS_ACCOUNT_OFF || !is_unrecovered(a, stream))
+        return true;
+    if (a->state != JS_ACCOUNT_ON || (h != NULL && (h->latest != NULL || n->opening > 0)) ||
+        js_restore_is_running(n, a->account->name, stream))
+        return false; /* A reload or a client may be opening it, or another stream of its name. */
+    struct meta_stream *listed = js_node_listed(n, a->account->name, stream);
+    if (listed != NULL)
+        meta_stream_drop(listed);
+    snprintf(name, sizeof name, "%.*s", ROOT_TEXT(stream));
+    read_stream(&(struct js_loader){.node = n, .account = a}, name);
+    return true;
 }
 
 /* ---- one after the other ---- */
@@ -464,9 +505,13 @@ bool js_load_begin(struct js_account *a)
     a->loader = l;
     js_load_mark_recovered(a, SLICE_EMPTY);
     remove_leftovers(a);
+    struct stored_account account = js_stored(a);
+    account.no_memory = &l->no_memory;
     if (root_path(&n->root, dir, "%.*s/streams", LOG_SLICE(a->account->name)) &&
-        !stored_list_dir(js_stored(a), dir, &l->streams))
-        mark_unrecovered(a, "*");                 /* any number of streams, for the health check */
+        !stored_list_dir(account, dir, &l->streams))
+        mark_unrecovered(a, "*"); /* any number of streams, for the health check */
+    if (l->no_memory && !n->has_clients)
+        return false;                             /* The start ends. */
     for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             mark_unrecovered(a, l->streams.names[i]);

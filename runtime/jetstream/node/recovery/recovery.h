@@ -3,6 +3,7 @@
  *   store_dir.c  the directory and its owner       early.c      subscriptions ahead of the meta group
  *   start.c      when clients are admitted         slow_open.c  stores that a job opens
  *   load.c       stored streams and consumers      preload.c    Raft groups that a job opens
+ *   retry.c      failed loads and removals
  */
 #ifndef JETSTREAM_NODE_RECOVERY_H
 #define JETSTREAM_NODE_RECOVERY_H
@@ -170,5 +171,19 @@ void js_preload_end(struct js_preload **preload);
 
 /* For hosted_stream_defer: starts the preloads of the tasks that wait. */
 void js_preload_look_ahead(struct hosted_stream *);
+
+/* ==== retry.c: repeats what a standalone server could not do, after 1 to 30 seconds: to load a stream for
+ * which it had no memory, and to remove the files of an asset that its catalog has dropped.
+ *
+ * Owner thread: the API loop. The removals wait for the disk. */
+
+void js_retry_load(struct js_account *, slice stream);
+/* Takes over from a failed JS_WANT_REMOVED, with its hold on the backlog. */
+void js_retry_removal(const struct js_goal *);
+/* Call it before an asset is created. Returns false if the files of a deleted one are still in its place. */
+bool js_retry_free_name(struct js_account *, slice stream, slice consumer);
+void js_retries_stop(struct js_node *);
+/* In load.c: loads a stream again if it is still unrecovered. Returns false if that has to wait. */
+bool js_load_again(struct js_account *, slice stream);
 
 #endif

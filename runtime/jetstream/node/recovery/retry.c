@@ -1,0 +1,134 @@
+#include "jetstream/node/recovery/recovery.h"
+#include "jetstream/stream/policy.h"
+
+#define DELAY_FIRST NS_PER_SECOND
+#define DELAY_MOST  (30 * NS_PER_SECOND)
+
+struct js_retry {
+    struct js_retry *next;
+    struct js_account *account;
+    struct asset_name name;
+    bool removes;
+    bool holds_backlog; /* as in its goal */
+    uint64_t serial;    /* of a consumer's stream in the catalog */
+    uint8_t bytes[];
+};
+
+/* ---- removals ---- */
+
+/* [stream's loop] */
+static void release_backlog(struct hosted_stream *h, const struct js_args *none)
+{
+    (void)none;
+    if (hosted_stream_is_open(h))
+        stream_hold_retention(h->engine, false);
+}
+
+/* Returns true if nothing is left to do. A name that the catalog has again belongs to another asset, unless
+ * that is about to be created (`unopened`). */
+static bool remove_again(const struct js_retry *r, bool unopened)
+{
+    struct js_node *n = r->account->node;
+    const struct meta_stream *s = js_node_listed(n, r->name.account, r->name.stream);
+    bool of_consumer = r->name.consumer.len > 0;
+    if (r->account->state != JS_ACCOUNT_ON || (of_consumer && (s == NULL || s->serial != r->serial)))
+        return true;
+    if (unopened || (of_consumer ? meta_consumer(s, r->name.consumer) == NULL : s == NULL)) {
+        enum js_removal_reason why = of_consumer ? JS_REMOVAL_REQUESTED : JS_REMOVAL_DELETED;
+        enum store_rc rc = js_remove(n, &(struct js_removal){.why = why, .name = r->name});
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+            return false;
+    }
+    struct hosted_stream *h = r->holds_backlog ? names_get(&r->account->streams, r->name.stream) : NULL;
+    return h == NULL || js_call_stream(h->shard, h, release_backlog, (struct js_args){.in_order = true});
+}
+
+bool js_retry_free_name(struct js_account *a, slice stream, slice consumer)
+{
+    for (struct js_retry **at = &a->node->retries.first, *r; (r = *at) != NULL; at = &r->next) {
+        if (!r->removes || r->account != a || !slice_eq(r->name.stream, stream) ||
+            !slice_eq(r->name.consumer, consumer))
+            continue;
+        if (!remove_again(r, true))
+            return false;
+        *at = r->next;
+        free(r);
+        break;
+    }
+    return true;
+}
+
+/* ---- the schedule ---- */
+
+static void run_all(void *ctx);
+
+static void schedule(struct js_node *n, struct js_retry *r)
+{
+    struct js_retries *all = &n->retries;
+    r->next = all->first;
+    all->first = r;
+    if (all->timer.slot != 0)
+        return;
+    bool failed_again = all->delay > 0 && n->api_loop->now - all->tried < DELAY_MOST;
+    all->delay = !failed_again ? DELAY_FIRST : 2 * all->delay < DELAY_MOST ? 2 * all->delay : DELAY_MOST;
+    js_node_arm(n, &all->timer, all->delay, run_all, n);
+}
+
+static void run_all(void *ctx)
+{
+    struct js_node *n = ctx;
+    struct js_retry *next = n->retries.first;
+    n->retries.first = NULL;
+    n->retries.tried = n->api_loop->now;
+    for (struct js_retry *r; (r = next) != NULL;) {
+        next = r->next;
+        if (r->removes ? remove_again(r, false) : js_load_again(r->account, r->name.stream))
+            free(r);
+        else
+            schedule(n, r);
+    }
+}
+
+static struct js_retry *add(struct js_account *a, slice stream, slice consumer)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    if (a->node->api_shard->stopped)
+        return NULL;
+    struct js_retry *r = calloc(1, sizeof *r + a->account->name.len + stream.len + consumer.len);
+    if (r == NULL) {
+        log_err(a->node->options.log, "out of memory: stream %.*s is not tried again", LOG_SLICE(stream));
+        return NULL;
+    }
+    uint8_t *to = r->bytes;
+    r->account = a;
+    r->name = (struct asset_name){bytes_keep(&to, a->account->name), bytes_keep(&to, stream),
+                                  bytes_keep(&to, consumer)};
+    schedule(a->node, r);
+    return r;
+}
+
+void js_retry_load(struct js_account *a, slice stream)
+{
+    add(a, stream, SLICE_EMPTY);
+}
+
+void js_retry_removal(const struct js_goal *g)
+{
+    struct js_account *a = g->account;
+    const struct meta_stream *s = js_node_listed(a->node, a->account->name, g->name);
+    bool has_stream =
+        s != NULL && names_get(&a->streams, g->name) == g->stream && !js_goal_is_ending(g->stream);
+    struct js_retry *r = g->consumer.len == 0 || has_stream ? add(a, g->name, g->consumer) : NULL;
+    if (r == NULL)
+        return;
+    r->removes = true;
+    r->holds_backlog = g->holds_backlog;
+    r->serial = has_stream ? s->serial : 0;
+}
+
+void js_retries_stop(struct js_node *n)
+{
+    net_disarm(n->api_loop, &n->retries.timer);
+    for (struct js_retry *r; (r = n->retries.first) != NULL; free(r))
+        n->retries.first = r->next;
+}
