@@ -165,6 +165,37 @@ static void lame_duck_mode_expires_no_consumer(void)
     sim_server_free(s);
 }
 
+/* ---- dead letters ---- */
+
+/* Creates the dead-letter stream D with more configuration, and lets the one job of S expire. */
+static void expire_job(unsigned replicas, const char *more)
+{
+    char config[160];
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}");
+    snprintf(config, sizeof config, "{\"name\":\"D\",\"subjects\":[\"d\"],\"num_replicas\":%u,%s}", replicas,
+             more);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.D", config, "did_create"));
+    CU_ASSERT_FATAL(
+        rig_await(&rig, 0, CREATE,
+                  CONSUMER(",\"metadata\":{\"midge.dead_letter\":\"d\",\"midge.expire_after\":\"2s\"}"),
+                  "num_pending"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 1, 1, 20));
+    rig_run(&rig, 10 * RIG_SECOND);
+}
+
+static void an_interest_stream_without_a_consumer_refuses_a_dead_letter(void)
+{
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        expire_job(replicas, "\"retention\":\"interest\"");
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "no consumer for this dead letter"));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.D.R",
+                             "{\"stream_name\":\"D\",\"config\":{\"durable_name\":\"R\"}}", "num_pending"));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.D.R", "1", "message-1-"));
+        CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":0,"));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
     UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
@@ -173,5 +204,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),
+    UNIT_TEST(an_interest_stream_without_a_consumer_refuses_a_dead_letter),
 };
 UNIT_MAIN("the lifecycle of consumers", tests)

@@ -2,6 +2,8 @@
  * handles changes of leader. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/consumer/dead_copy.h"
+
 #include "account/reply_prefix.h"
 #include "jetstream/stream/republished.h"
 #include "store/room.h"
@@ -199,6 +201,25 @@ static bool begin_or_refuse(struct incoming *d)
     return false;
 }
 
+/* A PubAck would make the origin settle a message whose only copy this stream drops. After a refusal it keeps
+ * the message, and tries again. Returns true if it has replied. */
+static bool refuse_unread_dead_letter(const struct incoming *unbegun)
+{
+    const struct stream_message *m = &unbegun->entry->message;
+    if (unbegun->s->config.retention != RETENTION_INTEREST || m->reply.len == 0 ||
+        unbegun->entry->trace != NULL || dead_copy_hops(m->hdr) == 0)
+        return false;
+    struct incoming d = *unbegun;
+    if (!begin_or_refuse(&d))
+        return true;
+    if (registry_has_interest(&d.s->consumer_registry, d.subject))
+        return false;
+    js_fail_text(d.why, JS_ERR_STREAM_GENERAL, "%s",
+                 "the interest stream has no consumer for this dead letter");
+    reply_error(d.s, m->reply, d.why, 0);
+    return true;
+}
+
 static bool route_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (s->policy.change.running) /* the append would have to complete that work in one call */
@@ -221,6 +242,8 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     bool fast = !p->trace_only && e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
     bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0 &&
                  !(p->trace_only && s->config.allow_atomic); /* nothing is to be staged */
+    if (e.message.hdr.len > 0 && !fast && !batch && refuse_unread_dead_letter(&d))
+        return true;
     if (!fast && !batch && s->options.log.propose == NULL)
         return stream_apply(s, &e, now, NULL) != STREAM_LATER;
     stream_roll_back(s, now);
