@@ -196,6 +196,16 @@ static void an_interest_stream_without_a_consumer_refuses_a_dead_letter(void)
     }
 }
 
+static void a_stream_without_acks_confirms_a_dead_letter(void)
+{
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        expire_job(replicas, "\"no_ack\":true");
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":0,"));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.D", "", "\"messages\":1,"));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
     UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
@@ -205,5 +215,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),
     UNIT_TEST(an_interest_stream_without_a_consumer_refuses_a_dead_letter),
+    UNIT_TEST(a_stream_without_acks_confirms_a_dead_letter),
 };
 UNIT_MAIN("the lifecycle of consumers", tests)

@@ -57,8 +57,9 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
                                                                d->entry->count)));
     }
     codec_out_byte(out, '}');
-    if (codec_out_ok(out))
-        reply_to_publisher(s, d->entry->message.reply, codec_out_slice(out), reply_mark(s));
+    /* Without a PubAck, a consumer would send its dead letter for ever. */
+    if (codec_out_ok(out) && (!s->config.no_ack || dead_copy_hops(d->hdr) > 0))
+        reply_despite_no_ack(s, d->entry->message.reply, codec_out_slice(out), reply_mark(s));
 }
 
 /* ---- storing ---- */

@@ -115,7 +115,7 @@ static void send_ack(struct stream *s, slice reply, const struct fast_batch *b)
     char text[100];
     int n =
         snprintf(text, sizeof(text), "{\"type\":\"ack\",\"seq\":%" PRIu64 ",\"msgs\":%u}", b->acked, b->flow);
-    reply_fast_batch(s, reply, slice_make(text, (size_t)n), reply_mark(s));
+    reply_despite_no_ack(s, reply, slice_make(text, (size_t)n), reply_mark(s));
 }
 
 static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
@@ -123,7 +123,7 @@ static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
     char text[120];
     int n = snprintf(text, sizeof(text), "{\"type\":\"gap\",\"last_seq\":%" PRIu64 ",\"seq\":%" PRIu64 "}",
                      expected, seq);
-    reply_fast_batch(d->s, d->entry->message.reply, slice_make(text, (size_t)n), 0);
+    reply_despite_no_ack(d->s, d->entry->message.reply, slice_make(text, (size_t)n), 0);
 }
 
 static void send_error(const struct incoming *d, uint64_t seq)
@@ -137,8 +137,8 @@ static void send_error(const struct incoming *d, uint64_t seq)
     js_failure_write(&w, d->why);
     codec_json_object_end(&w);
     if (codec_out_ok(&out))
-        reply_fast_batch(d->s, d->entry->message.reply, codec_out_slice(&out),
-                         d->reveals_state ? reply_mark(d->s) : 0);
+        reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(&out),
+                             d->reveals_state ? reply_mark(d->s) : 0);
     free(out.ptr);
 }
 
@@ -156,7 +156,7 @@ static void send_batch_end(const struct incoming *d, const struct fast_batch *b,
     codec_out_put(out,
                   slice_make(text, (size_t)snprintf(text, sizeof(text), ",\"count\":%" PRIu64 "}", count)));
     if (codec_out_ok(out))
-        reply_fast_batch(d->s, d->entry->message.reply, codec_out_slice(out), reply_mark(d->s));
+        reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(out), reply_mark(d->s));
 }
 
 /* An ack when it is due; then the pace changes with the number of open batches. */

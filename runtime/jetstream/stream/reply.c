@@ -37,7 +37,7 @@ static void send_or_queue(struct stream *s, const struct reply_item *it)
                    (const char *)s->config.name.ptr);
 }
 
-void reply_fast_batch(struct stream *s, slice reply, slice payload, uint64_t mark)
+void reply_despite_no_ack(struct stream *s, slice reply, slice payload, uint64_t mark)
 {
     if (reply.len > 0 && s->leads)
         send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
@@ -48,7 +48,7 @@ void reply_fast_batch(struct stream *s, slice reply, slice payload, uint64_t mar
 void reply_to_publisher(struct stream *s, slice reply, slice payload, uint64_t mark)
 {
     if (!s->config.no_ack)
-        reply_fast_batch(s, reply, payload, mark);
+        reply_despite_no_ack(s, reply, payload, mark);
 }
 
 void reply_republish(struct stream *s, const struct stream_message *m, uint64_t mark)
