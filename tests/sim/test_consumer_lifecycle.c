@@ -206,6 +206,20 @@ static void a_stream_without_acks_confirms_a_dead_letter(void)
     }
 }
 
+static void the_info_names_a_long_blocked_key_whole(void)
+{
+    char subject[1000];
+    snprintf(subject, sizeof subject, "s.%0990d", 7);
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, CREATE, CONSUMER(",\"metadata\":{\"midge.order_by\":\"subject\"}"),
+                              "num_pending"));
+    CU_ASSERT(rig_expect(&rig, 0, subject, "first", "\"seq\":1") &&
+              rig_expect(&rig, 0, subject, "", "\"seq\":2"));
+    CU_ASSERT(rig_await(&rig, 0, NEXT, "1", "first"));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", subject));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_work_queue_keeps_jobs_that_its_consumer_has_passed),
     UNIT_TEST(a_kill_just_after_a_new_filter_deletes_no_job),
@@ -216,5 +230,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(lame_duck_mode_expires_no_consumer),
     UNIT_TEST(an_interest_stream_without_a_consumer_refuses_a_dead_letter),
     UNIT_TEST(a_stream_without_acks_confirms_a_dead_letter),
+    UNIT_TEST(the_info_names_a_long_blocked_key_whole),
 };
 UNIT_MAIN("the lifecycle of consumers", tests)

@@ -260,14 +260,15 @@ void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
 
 /* ---- info ---- */
 
-#define NAMED_KEYS 10   /* blocked keys that the info names */
-#define NAMED_FROM 4096 /* oldest pending messages among which it looks for their holders */
+#define NAMED_KEYS    10   /* blocked keys that the info names */
+#define NAMED_KEY_MAX 4096 /* bytes; a request for a redrive or a release has no more */
+#define NAMED_FROM    4096 /* oldest pending messages among which it looks for their holders */
 
 static void put_holder(struct codec_json_writer *w, struct consumer *c, const struct seqmap_entry *e,
                        uint64_t first_waiting)
 {
     struct store_msg m;
-    uint8_t text[KEY_TEXT_MAX];
+    uint8_t text[NAMED_KEY_MAX];
     codec_json_object(w);
     if (store_load(c->stream->store, e->key, &m) == STORE_OK && restore_headers(c, &m))
         codec_json_put_string(w, "key", key_text(c, m.subject, m.hdr, text, sizeof text));
