@@ -183,7 +183,7 @@ void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t ma
 void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
 /* Sends a PubAck with an error, like reply_to_publisher. */
 void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
-/* Sends a control message of a fast batch, like reply_to_publisher but even with no_ack. */
+/* Works like reply_to_publisher even with no_ack, for a fast batch or a dead letter. */
 void reply_despite_no_ack(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends the reply to a direct get once all changes so far are durable. */
 void reply_to_get(struct stream *, const struct stream_message *);
