@@ -72,6 +72,7 @@ struct js_clustered {
     bool settled;                 /* the table has all that was committed before this server started */
     bool failed;                  /* an entry could not be applied, or not be acted on */
     bool lost_goal;               /* see js_clustered_lost_goal */
+    bool entries_are_new;         /* this server cannot have applied them before its start */
     uint64_t refused_index;       /* the last one that Raft has to hand up again */
     size_t next_entry;            /* within the index that is being applied */
     bool staging;                 /* a catch-up is running, and the table's changes are not acted on yet */

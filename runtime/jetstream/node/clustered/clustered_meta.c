@@ -323,7 +323,8 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     if (c->ended)
         return;
     const struct raft *raft = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
-    meta_engine_old_entries(c->table, !raft_entry_is_new(raft, term, index));
+    c->entries_are_new |= raft_entry_is_new(raft, term, index); /* A member that reopens forgets that. */
+    meta_engine_old_entries(c->table, !c->entries_are_new);
     c->applied = index;
     if (index != c->refused_index)
         c->next_entry = 0;
