@@ -102,7 +102,10 @@ void sweep_prepare_mqtt(struct sweep *s)
         rig_start(&s->rig, i);
         rig_run(&s->rig, 15 * RIG_SECOND);
     }
-    converse(s, 10 * RIG_SECOND, &(struct transcript){""});
+    /* A login fails if its server looks up a stream that the other one is creating. The client then repeats
+     * it. */
+    for (int i = 0; i < 2; i++)
+        converse(s, 10 * RIG_SECOND, &(struct transcript){""});
 }
 
 /* The second connections show what the sessions have kept of the first. */
