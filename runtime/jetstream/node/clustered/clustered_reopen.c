@@ -41,7 +41,7 @@ static const struct asset_stream *assignment_of(const struct js_account *a, slic
                                                 const struct hosted_stream *h)
 {
     const struct js_clustered *c = a->node->clustered;
-    if (c->ended || h == NULL || names_get(&a->streams, name) != h || js_goal_is_ending(h))
+    if (c->ended || h == NULL || names_get(&a->streams, name) != h || h->ending)
         return NULL;
     const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
     return s != NULL && s->stopped == NULL && js_clustered_runs_here(c, &s->now->group) ? s : NULL;
@@ -143,7 +143,7 @@ static void on_time(void *ctx)
     js_node_arm(c->node, &r->timer, FORGET, on_time, r);
     if (postponed.identity != NULL)
         reset(r->account, name, &postponed);
-    else if (is_unreported(c) ||
+    else if (is_unreported(c) || (!closes && js_stored_defers_founding(c, s->now)) ||
              (closes && !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true})))
         schedule(r->account, name, closes, false);
     else if (!closes)

@@ -126,8 +126,6 @@ void js_goal_free(struct js_goal *);
  * missing. Returns false with the goal's failure, and keeps nothing, if there is no such stream or memory is
  * short. */
 bool js_goal_post(struct js_goal *, struct js_account *);
-/* [API loop] Returns whether the stream has got its final goal. */
-bool js_goal_is_ending(const struct hosted_stream *);
 
 /* The tasks in which a goal travels to its stream's loop, and back. Only these two files use them. */
 void js_goal_reconcile(struct net_task *, struct net_loop *);

@@ -39,11 +39,6 @@ static bool ends_stream(const struct js_goal *g)
     return g->consumer.len == 0 && (g->want == JS_WANT_CLOSED || g->want == JS_WANT_REMOVED);
 }
 
-bool js_goal_is_ending(const struct hosted_stream *h)
-{
-    return h->latest != NULL && ends_stream(h->latest);
-}
-
 /* Gives the name to a new stream. It takes the shard of one that is still ending, and waits for that. */
 static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a,
                                         struct hosted_stream *ending)
@@ -68,7 +63,7 @@ static bool find_stream(struct js_goal *g, struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     struct hosted_stream *h = names_get(&a->streams, g->name);
-    if (opens_stream(g) && (h == NULL || js_goal_is_ending(h)))
+    if (opens_stream(g) && (h == NULL || h->ending))
         h = add_stream(g, a, h);
     g->account = a;
     g->stream = h;
@@ -83,8 +78,10 @@ bool js_goal_post(struct js_goal *g, struct js_account *a)
 {
     if (!find_stream(g, a))
         return false;
-    if (opens_stream(g) || ends_stream(g))
+    if (opens_stream(g) || ends_stream(g)) {
         g->stream->latest = g;
+        g->stream->ending = ends_stream(g);
+    }
     if (g->assigned)
         g->mark = js_marks_next(a->node->clustered, g->shard);
     g->post.fn = js_goal_reconcile;
@@ -109,13 +106,15 @@ static void release_stream(struct net_task *task, struct net_loop *l)
 static bool retire_stream(const struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
-    if (g->consumer.len > 0 || g->result == JS_GOAL_INTERRUPTED || !(opens_stream(g) || ends_stream(g)) ||
-        h->latest != g)
+    bool has_name = names_get(&g->account->streams, g->name) == h;
+    /* Final goals return in order. Another one may return after them, when the stream is freed. */
+    bool exists = g->result != JS_GOAL_INTERRUPTED && (has_name || ends_stream(g));
+    if (!exists || h->latest != g)
         return false;
     h->latest = NULL;
     if (opens_stream(g) && (g->result != JS_GOAL_NOT_OPENED || g->assigned))
         return false;
-    if (names_get(&g->account->streams, g->name) == h)
+    if (has_name)
         names_take(&g->account->streams, g->name);
     return true;
 }

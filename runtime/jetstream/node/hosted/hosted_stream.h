@@ -121,8 +121,8 @@ struct hosted_stream {
     bool awaits_table; /* Its messages and prepared consumers wait, because a delete may be still to come. */
 
     /* goal.h */
-    const struct js_goal
-        *latest; /* [API loop] the last goal that opens or ends it, until that has returned */
+    const struct js_goal *latest; /* [API loop] its last goal that opens or ends it; NULL: that is back */
+    bool ending;                  /* [API loop] it has got a final goal */
     const struct js_goal *wanted; /* the newest goal that it has begun, until it has reached that */
     struct js_goal *updating;     /* those whose update is not durable yet */
     struct js_waiters clients;    /* of goals that are reached; see js_goals_reply */

@@ -82,7 +82,7 @@ static void end(struct js_account *a, slice name)
 {
     struct early_stream *e = names_take(&a->early, name);
     const struct hosted_stream *h = names_get(&a->streams, name);
-    if (e->taken && (h != e->start.goal.stream || js_goal_is_ending(h)))
+    if (e->taken && (h != e->start.goal.stream || h->ending))
         e->start.goal.stream = NULL; /* It was removed meanwhile. */
     e->end.fn = run_end;
     net_post(e->start.goal.shard->loop, &e->end);

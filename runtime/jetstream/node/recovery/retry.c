@@ -116,8 +116,7 @@ void js_retry_removal(const struct js_goal *g)
 {
     struct js_account *a = g->account;
     const struct meta_stream *s = js_node_listed(a->node, a->account->name, g->name);
-    bool has_stream =
-        s != NULL && names_get(&a->streams, g->name) == g->stream && !js_goal_is_ending(g->stream);
+    bool has_stream = s != NULL && names_get(&a->streams, g->name) == g->stream && !g->stream->ending;
     struct js_retry *r = g->consumer.len == 0 || has_stream ? add(a, g->name, g->consumer) : NULL;
     if (r == NULL)
         return;
