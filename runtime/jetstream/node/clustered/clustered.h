@@ -393,7 +393,7 @@ void js_clustered_delete_consumer(struct js_clustered *, slice account, slice st
  *     the goal fails for     the client gets                  afterwards
  *     a new R1 asset         the error from the meta leader   the meta leader deletes the assignment
  *     lack of memory         no reply from this server        this server tries again (clustered_reopen.c)
- *     a stream's replica     the reply of another replica     the same
+ *     a follower             the reply of another replica     the same
  *     anything else          the error                        the same */
 
 /* Posts the goal for a change: to run for META_RUN, and otherwise to be removed from this server. With

@@ -215,7 +215,7 @@ static void run_failed(struct js_clustered *c, struct js_goal *g)
                 g->failure.text);
     if (!g->shared && !passes && (g->revocable || g->client != NULL))
         report_failure(c, account, g);
-    if (!g->shared || passes || absent || (g->consumer.len == 0 && g->result == JS_GOAL_NOT_OPENED))
+    if (!g->shared || passes || absent || (g->replica != NULL && !g->led))
         drop_client(g);
     if (!g->revocable && !absent) /* Closing the only copy in memory would lose its messages. */
         js_reopen_schedule(g->account, g->name, g->stream, g->replica != NULL && !only_copy);

@@ -314,6 +314,7 @@ static void retry_regroup(struct net_task *, struct net_loop *);
 /* Returns false if the goal has to wait for a later turn of the stream. */
 static bool change_stream(struct js_goal *g)
 {
+    g->led = hosted_stream_leads(g->stream);
     if (regroup_stream(g)) {
         update_stream(g);
         return true;

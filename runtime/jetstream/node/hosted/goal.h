@@ -102,7 +102,7 @@ struct js_goal {
     enum js_goal_result result;
     struct js_failure failure;
     enum store_rc rc; /* of closing a stream, or of the disk */
-    bool led;         /* This server led what it has removed, or nobody did, so it replies to the client. */
+    bool led;         /* It led what it has updated or removed, or nobody led the latter; so it replies. */
 
     struct net_task post; /* private, like the rest */
     /* Ends the steps with OPENED, NOT_OPENED or INTERRUPTED. A start, which takes them itself, sets it. */
