@@ -3,6 +3,8 @@
 #include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <errno.h>
+
 #define ACKED "\"seq\":"
 
 static struct cluster_rig rig;
@@ -150,6 +152,58 @@ static void a_removed_minority_is_not_awaited(void)
     rig_close(&rig);
 }
 
+/* ---- the disk ---- */
+
+static const char one_replica[] = "{\"name\":\"S\",\"subjects\":[\"s.>\"]}";
+
+static void create_with_one_replica(uint64_t messages)
+{
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", one_replica, "did_create"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, messages, 1, 20));
+    rig_replicas(&rig, 0, order);
+}
+
+static void fail_disk(unsigned server, unsigned ops, const char *path, uint64_t times)
+{
+    sim_disk_fail(sim_server_disk(rig.servers[server]),
+                  (struct sim_disk_rule){.ops = ops, .path = path, .times = times, .error = -EIO});
+}
+
+static void a_new_stream_gets_nothing_of_one_that_was_not_removed(void)
+{
+    for (int pipelined = 0; pipelined < 2; pipelined++) {
+        rig_open(&rig, 1, 1, "");
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", one_replica, "did_create"));
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 1, 20));
+        fail_disk(0, SIM_OP(SIM_UNLINK), RIG_STREAM_DIR "/meta.inf", 1);
+        if (pipelined)
+            sim_client_send(rig.clients[0][0], "PUB $JS.API.STREAM.DELETE.S none 0\r\n\r\n");
+        else
+            CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "input/output error"));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", one_replica, "\"messages\":0,"));
+        CU_ASSERT(rig_expect(&rig, 0, "s.0", "new", ACKED "1}"));
+        rig_run(&rig, 5 * RIG_SECOND);
+        rig_kill(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":1,"));
+        rig_close(&rig);
+    }
+}
+
+static void an_only_replica_opens_when_its_disk_works_again(void)
+{
+    rig_open(&rig, 1, 3, "");
+    create_with_one_replica(5);
+    rig_stop(&rig, order[0]);
+    fail_disk(order[0], SIM_ALL_OPS, RIG_STREAM_DIR "/msgs*", 0);
+    rig_start(&rig, order[0]);
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, order[1], "$JS.API.STREAM.INFO.S", "", "offline"));
+    sim_disk_heal(sim_server_disk(rig.servers[order[0]]));
+    CU_ASSERT(rig_await_copy(&rig, order[0], 5));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_replica_without_the_configuration_lets_another_lead),
     UNIT_TEST(a_lost_configuration_is_awaited_until_a_rescue),
@@ -158,5 +212,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_removal_of_their_servers_ends_the_wait),
     UNIT_TEST(removed_servers_without_a_replica_end_the_wait),
     UNIT_TEST(a_removed_minority_is_not_awaited),
+    UNIT_TEST(a_new_stream_gets_nothing_of_one_that_was_not_removed),
+    UNIT_TEST(an_only_replica_opens_when_its_disk_works_again),
 };
 UNIT_MAIN("what replicas wait for", tests)

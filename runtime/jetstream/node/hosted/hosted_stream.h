@@ -129,6 +129,7 @@ struct hosted_stream {
     uint64_t mark;                /* of its last assigned goal, or of one of its consumers */
 
     struct hosted_stream *predecessor; /* see hosted_stream_start_after */
+    bool has_remains;                  /* a failed removal may have left the files of that one */
     struct net_task last;              /* frees it; before that, it waits for the predecessor */
     unsigned pins;                     /* see hosted_stream_pin */
     bool awaits_unpin;                 /* `last` has run, and has found it pinned */

@@ -11,6 +11,21 @@ static void end(struct js_goal *g, enum js_goal_result result)
     g->opened(g, result);
 }
 
+/* Sets aside what the stream's predecessor has left in their directory. Returns false with the failure. */
+static bool clear_remains(struct js_goal *g)
+{
+    const struct js_removal remains = {JS_REMOVAL_NAME_TAKEN,
+                                       .name = {g->stream->account->name, g->name, SLICE_EMPTY}};
+    struct js_node *n = g->shard->node;
+    char dir[DISK_PATH_MAX];
+    bool found =
+        g->restored == NULL && root_asset_path(&n->root, &remains.name, dir) && root_has(&n->root, dir);
+    enum store_rc rc = found ? js_remove(n, &remains) : STORE_OK;
+    g->stream->has_remains = rc != STORE_OK && rc != STORE_NOT_FOUND;
+    return !g->stream->has_remains ||
+           js_fail_text(&g->failure, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
+}
+
 static bool subscribe(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
@@ -21,7 +36,8 @@ static bool subscribe(struct js_goal *g)
             return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     h->restored = g->restored;
-    if (!hosted_stream_prepare(h, g->config, g->created, &g->failure))
+    if (!hosted_stream_prepare(h, g->config, g->created, &g->failure) ||
+        (h->has_remains && !clear_remains(g)))
         return false;
     for (const struct found_consumer *c = g->consumers; c != NULL; c = c->next)
         hosted_consumer_prepare(h, c->name, &c->config);

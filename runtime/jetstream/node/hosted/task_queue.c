@@ -58,6 +58,7 @@ static void start_successor(struct net_task *task, struct net_loop *l)
         return;
     assert(h->shard->stopped || h->predecessor->engine == NULL);
     h->predecessor = NULL;
+    h->has_remains = true;
     hosted_stream_resume(h);
     if (h->shard->stopped)
         hosted_stream_release(h); /* The shard never had it in its list. */
