@@ -9,6 +9,9 @@
 
 /* Returns true if a file store without peers was rebuilt from its blocks, as after a crash. */
 bool store_was_rebuilt(struct store *);
+/* Returns false while a file store cannot read its files after a failed write. Its state is meaningless then.
+ */
+bool store_is_loaded(struct store *);
 /* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
 enum store_rc store_load_now(struct store *, uint64_t seq, struct store_msg *);

@@ -137,6 +137,22 @@ static void test_a_refused_message_leaves_no_id(void)
     sim_server_free(w.server);
 }
 
+static void test_a_store_that_cannot_be_reloaded_keeps_its_ids(void)
+{
+    struct world w;
+    begin(&w, 1, CONFIG, 3600);
+    publish_range(&w, 1, 3);
+    sim_disk_fail(sim_server_disk(w.server),
+                  (struct sim_disk_rule){.ops = ~0u, .path = "*/S/*", .error = -EIO});
+    CU_ASSERT(says(&w, "S", "x", "10077"));
+    sim_server_run(w.server, 2 * SECOND);
+    sim_disk_heal(sim_server_disk(w.server));
+    CU_ASSERT(says(&w, "S", "x", "\"seq\":4"));
+    sim_client_sync(w.client);
+    CU_ASSERT(is_duplicate(&w, 1));
+    sim_server_free(w.server);
+}
+
 static void test_a_large_window_spans_two_files_and_frees_them(void)
 {
     enum { STEP = 5000, STEPS = 9 };
@@ -196,6 +212,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_crash_at_each_call_keeps_ids_and_messages_together),
     UNIT_TEST(test_a_new_key_keeps_the_ids),
     UNIT_TEST(test_a_refused_message_leaves_no_id),
+    UNIT_TEST(test_a_store_that_cannot_be_reloaded_keeps_its_ids),
     UNIT_TEST(test_a_large_window_spans_two_files_and_frees_them),
 };
 UNIT_MAIN("JetStream message ids", tests)

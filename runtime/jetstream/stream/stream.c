@@ -5,6 +5,7 @@
 #include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "store/prepend.h"
+#include "store/tail.h"
 #include "tier/tier.h"
 
 #include <assert.h>
@@ -374,6 +375,8 @@ bool stream_roll_back(struct stream *s, int64_t now)
     struct store_state st;
     if (!s->rewound)
         return true;
+    if (!store_is_loaded(store_local(s->store))) /* Maintenance tries again. */
+        return false;
     if ((s->tier != NULL && tier_roll_back(s->tier) != STORE_OK) || recover_tail(s, now) != STORE_OK)
         return false;
     store_state(s->store, &st);
@@ -479,7 +482,8 @@ static void maintain(struct stream *s, int64_t now)
         return;
     store_commit(s->store);
     store_maintain(s->store, stream_wall(s, now)); /* what fails is tried again, and has been logged */
-    retention_retry(s);
+    if (stream_roll_back(s, now))
+        retention_retry(s);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
     s->maintain_at = now + s->maintain_every;
 }

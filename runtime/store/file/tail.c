@@ -8,6 +8,11 @@ bool store_was_rebuilt(struct store *s)
     return s->kind == STORE_FILE && fs_of(s)->repair.unverified;
 }
 
+bool store_is_loaded(struct store *s)
+{
+    return s->kind != STORE_FILE || fs_of(s)->failed == STORE_OK || fs_of(s)->loaded;
+}
+
 enum store_rc store_load_now(struct store *s, uint64_t seq, struct store_msg *m)
 {
     return s->kind == STORE_FILE ? fs_load(s, seq, m) : store_load(s, seq, m);
