@@ -155,7 +155,9 @@ static enum store_rc take_state(struct restore *r, const struct entry *e)
 {
     struct byte_buf sources = {0};
     bool good = r->store == NULL && backup_get_state(e->data, &r->state, &sources);
-    enum store_rc rc = good ? begin_stream(r, buf_view(&sources)) : invalid(r);
+    enum store_rc rc = good             ? begin_stream(r, buf_view(&sources))
+                       : sources.failed ? STORE_NO_MEMORY
+                                        : invalid(r);
     buf_free(&sources);
     return rc;
 }

@@ -45,5 +45,7 @@ void store_notes_retract(struct store *, uint64_t bytes);
 void store_notes_flush(struct store *);
 /* Makes an open log stale. A failed write does that too. */
 void store_notes_invalidate(struct store *);
+/* Removes the files of a stale log in the background, unless a commit may still write them. */
+void store_notes_remove(struct store *);
 
 #endif

@@ -154,6 +154,21 @@ static void locate(const struct sourcing *s, struct predecessor *p)
     p->latest = at.times.latest;
 }
 
+/* The facts may come from a client's backup, which must not make the server send other requests. */
+static bool deletes_a_source_consumer(slice subject)
+{
+    slice last[4] = {{0}};
+    bool valid = codec_subject_is_valid(subject) && !codec_subject_has_wildcard(subject);
+    for (size_t i = 0; valid && i < subject.len; i++)
+        valid = subject.ptr[i] > ' ';
+    while (valid && subject.len > 0) {
+        memmove(last, last + 1, 3 * sizeof last[0]);
+        last[3] = take_until(&subject, '.');
+    }
+    return slice_eq_str(last[0], "CONSUMER") && slice_eq_str(last[1], "DELETE") &&
+           slice_starts(last[3], SLICE_LIT("JS_SRC_"));
+}
+
 bool handovers_recover(struct sourcing *s)
 {
     for (const struct fact *f = NULL; (f = facts_next(stream_facts(s->options.stream), f)) != NULL;) {
@@ -164,7 +179,8 @@ bool handovers_recover(struct sourcing *s)
             return false;
         *p = (struct predecessor){.name = js_out(), .identity = js_out(), .deletes = {js_out(), js_out()}};
         codec_out_put(&p->name, f->name);
-        codec_out_put(&p->deletes[0], attachment_of(f).delete_subject);
+        if (deletes_a_source_consumer(attachment_of(f).delete_subject))
+            codec_out_put(&p->deletes[0], attachment_of(f).delete_subject);
         locate(s, p);
         bool ok = p->has_position && codec_out_ok(&p->deletes[0]);
         if (!add_predecessor(s, p, ok) && !ok)

@@ -178,6 +178,8 @@ enum store_rc stream_facts_read(struct stream *s, slice bytes, uint64_t last)
     struct byte_reader r = byte_reader_of(bytes);
     bool has_facts = take_u8(&r) == FACTS_VERSION;
     history_log_invalidate(s);
+    if (has_facts && s->ready)
+        history_log_retire(s);
     facts_settle(&s->facts, UINT64_MAX);
     facts_prune(&s->facts, is_replaced, &has_facts);
     while (has_facts && reader_left(&r) > 0) {

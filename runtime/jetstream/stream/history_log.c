@@ -43,6 +43,12 @@ void history_log_invalidate(struct stream *s)
         store_notes_invalidate(s->history.store);
 }
 
+void history_log_retire(struct stream *s)
+{
+    if (s->history.store != NULL && !history_log_is_used(s) && s->ids.count <= STREAM_HISTORY_IDS_MAX / 2)
+        store_notes_remove(s->history.store);
+}
+
 /* ---- writing ---- */
 
 static bool write_checkpoint(struct stream *s, bool with_ids)

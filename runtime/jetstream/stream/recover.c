@@ -2,6 +2,7 @@
  * messages that its history does not cover. It reads nothing from a tier. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/turn_work.h"
 #include "store/msg_ttl.h"
 #include "store/tail.h"
 
@@ -145,6 +146,7 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
 /* Repeats the removals of the last write, whose records a crash may have cut off. */
 static enum store_rc repeat_rollups(struct stream *s)
 {
+    TURN_EXEMPT(); /* A rollup is atomic with its message. */
     const struct batch_range batch = history_last_batch(s);
     uint64_t purged, first = batch.last == stream_last(s) ? batch.first : stream_last(s);
     enum store_rc rc = STORE_OK;

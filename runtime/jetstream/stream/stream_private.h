@@ -530,6 +530,8 @@ void history_log_retract(const struct incoming *);
 void history_log_flush(struct stream *);
 /* Reports a change of the history that no note describes, so that a checkpoint follows. */
 void history_log_invalidate(struct stream *);
+/* Removes the notes of a replica whose snapshot has its history. */
+void history_log_retire(struct stream *);
 /* Writes a checkpoint if one is due. */
 void history_log_turn(struct stream *);
 void history_log_close(struct stream *);

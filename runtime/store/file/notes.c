@@ -97,6 +97,16 @@ static void frame_waiting(struct file_store *fs)
     buf_free(&n->waiting);
 }
 
+static void remove_obsolete(struct file_store *fs)
+{
+    struct notes *n = fs->notes;
+    char path[DISK_PATH_MAX];
+    for (; n->oldest < n->needed; n->oldest++) {
+        name_file(fs, n->oldest, path);
+        storage_edits_add(&n->edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
+    }
+}
+
 /* The edits of a job are atomic, so the obsolete files go together with the checkpoint's arrival. */
 static void frames_to_edits(struct file_store *fs)
 {
@@ -109,10 +119,7 @@ static void frames_to_edits(struct file_store *fs)
     if (at == FIRST_FRAME)
         storage_edits_add(&n->edits, JOURNAL_WRITE, path, NULL, 0, SLICE_EMPTY);
     storage_edits_add(&n->edits, JOURNAL_WRITE, path, NULL, at, buf_view(&n->frames));
-    for (; n->oldest < n->needed; n->oldest++) {
-        name_file(fs, n->oldest, path);
-        storage_edits_add(&n->edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
-    }
+    remove_obsolete(fs);
     buf_free(&n->frames);
     n->written = 0;
 }
@@ -285,8 +292,24 @@ void store_notes_flush(struct store *s)
 void store_notes_invalidate(struct store *s)
 {
     struct notes *n = fs_of(s)->notes;
-    if (n != NULL)
+    if (n != NULL && n->state == NOTES_OPEN)
         n->state = NOTES_STALE;
+}
+
+void store_notes_remove(struct store *s)
+{
+    struct file_store *fs = fs_of(s);
+    struct notes *n = fs->notes;
+    if (n == NULL || n->state != NOTES_STALE || fs->commit.job.ahead.count > 0)
+        return;
+    drop_unwritten(n);
+    n->oldest = n->safe_oldest;
+    n->safe_number = n->number;
+    n->needed = n->number + 1;
+    remove_obsolete(fs);
+    if (n->edits.count == 0 || storage_edit_later(fs->host.port, fs->dir, &n->edits) == 0)
+        n->state = NOTES_NONE;
+    storage_edits_free(&n->edits);
 }
 
 /* ---- reading ---- */
@@ -450,6 +473,8 @@ enum store_rc store_notes_read(struct store *s, store_notes_fn fn, void *ctx)
         n->key = newest.key;
         n->previous_size = previous.at;
     }
+    if (rc == STORE_EOF || (rc == STORE_OK && newest.at != newest.file_size))
+        fs_log(fs, 2, "The notes are torn or damaged; the IDs of removed messages may be lost");
     close_reader(&newest);
     close_reader(&previous);
     return rc == STORE_EOF ? STORE_OK : rc;
