@@ -185,7 +185,9 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
     count_restart(c);
     make_ready(c);
-    if (written && c->stream->config->retention == RETENTION_INTEREST && *at > unneeded + 1)
+    /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */
+    if (written && c->stream->config->retention == RETENTION_INTEREST &&
+        (*at > unneeded + 1 || c->config.sourcing))
         c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */
     return written || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
 }

@@ -492,18 +492,6 @@ static uint64_t start_of(const struct answer *a)
     return takes_acks(a) && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
 }
 
-/* After the origin's retention has changed, the earlier consumer has another name and would keep messages. */
-static void replace_consumer(struct upstream *in, const struct answer *a)
-{
-    if (in->acknowledges && !takes_acks(a))
-        remove_consumer(in, in->all->config, in->shares_origin);
-    if (takes_acks(a) && in->delete_direct.len > 0)
-        source_send_delete(in->all, text_of(&in->delete_direct));
-    clear(&in->delete_direct);
-    if (!takes_acks(a) && !name_request(in, API_DELETE, a->name, SLICE_EMPTY, &in->delete_direct))
-        clear(&in->delete_direct); /* Its inactivity ends it. */
-}
-
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = start_of(a);
@@ -526,7 +514,8 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
     if (in->renamed) /* until now it has made an interest stream keep the messages */
         remove_consumer(in, in->all->config, !in->shares_origin);
     in->renamed = false;
-    replace_consumer(in, a);
+    if (in->acknowledges && !takes_acks(a)) /* The origin has limits retention now. */
+        remove_consumer(in, in->all->config, in->shares_origin);
     in->acknowledges = takes_acks(a);
     in->start = start < in->start ? start : in->start;
     in->unrecorded = true;

@@ -98,7 +98,6 @@ static void free_upstream(struct upstream *in)
     free(in->name.ptr);
     free(in->consumer.ptr);
     free(in->deliver.ptr);
-    free(in->delete_direct.ptr);
     free(in->identity.ptr);
     free(in->offered.ptr);
     free(in->flow_reply.ptr);
@@ -133,7 +132,6 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .at = STORE_TIME_NONE,
                             .consumer = js_out(),
                             .deliver = js_out(),
-                            .delete_direct = js_out(),
                             .requested_at = STORE_TIME_NONE,
                             .last_received = STORE_TIME_NONE,
                             .began = STORE_TIME_NONE,

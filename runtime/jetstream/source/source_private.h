@@ -86,12 +86,11 @@ struct upstream {
     void *answers, *deliveries; /* subscriptions, or NULL */
     uint32_t answer_tag, delivery_tag;
     enum request_level level;
-    struct codec_out consumer;      /* the consumer's name */
-    struct codec_out delete_direct; /* the request that deletes its last consumer, if that takes no acks */
-    struct codec_out deliver;       /* its deliver subject */
-    int64_t requested_at;           /* time of the last request, or STORE_TIME_NONE */
-    unsigned fails;                 /* consecutive failures */
-    unsigned unanswered;            /* consecutive requests that timed out */
+    struct codec_out consumer; /* the consumer's name */
+    struct codec_out deliver;  /* its deliver subject */
+    int64_t requested_at;      /* time of the last request, or STORE_TIME_NONE */
+    unsigned fails;            /* consecutive failures */
+    unsigned unanswered;       /* consecutive requests that timed out */
 
     /* Progress. */
     uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */

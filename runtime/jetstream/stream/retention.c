@@ -6,6 +6,7 @@
 #define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */
 
 struct need {
+    const struct stream *stream;
     struct stream_holder *holder; /* NULL: none */
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
@@ -22,10 +23,21 @@ static bool position_counts(const struct stream_consumer *m, uint64_t seq)
     return s == NULL || (seq > s->skipped_through && (s->filters == 0 || s->filters == m->filter_digest));
 }
 
+/* Under limits retention, a mirror or source gets direct consumers named NAME-RANDOM. After a change of
+ * retention they keep its messages until it has attached again, as the durable NAME. */
+static bool is_superseded(const struct stream *s, const struct consumer_config *c)
+{
+    const uint8_t *dash = c->direct && c->sourcing ? memchr(slice_ptr(c->name), '-', c->name.len) : NULL;
+    return dash != NULL &&
+           stream_consumer_find(s, slice_first(c->name, (size_t)(dash - c->name.ptr))) != NULL;
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
     const struct stream_consumer *m = who;
+    if (is_superseded(n->stream, m->config))
+        return true;
     n->matched = true;
     n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
@@ -49,7 +61,7 @@ static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
     struct stream_holder *holder = s->consumer_registry.holder;
-    struct need n = {.holder = holder, .seq = seq, .consumed = consumed};
+    struct need n = {.stream = s, .holder = holder, .seq = seq, .consumed = consumed};
     bool failed = false;
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
