@@ -130,6 +130,24 @@ static void what_another_server_removes_raises_no_alarm(void)
     stop(&r);
 }
 
+/* The Go server leaves index.db in place while it deletes blocks. */
+static void the_index_of_a_crashed_server_raises_no_alarm(void)
+{
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    up(&r);
+    down(&r);
+    sched_run_until(r.sched, sched_now(r.sched) + 1000000000, 1);
+    up(&r);
+    put(&r, "a");
+    sync_all(&r);
+    remove_file(&r, MSGS INVENTORY_WITNESS);
+    remove_file(&r, MSGS "2.blk");
+    die(&r, false);
+    CU_ASSERT_EQUAL(store_repair_missing(r.s), 0);
+    stop(&r);
+}
+
 static void a_damaged_list_raises_no_alarm(void)
 {
     struct rig r;
@@ -191,6 +209,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_sequences_of_lost_full_blocks_are_not_used_again),
     UNIT_TEST(a_replay_does_not_hide_a_lost_last_block),
     UNIT_TEST(what_another_server_removes_raises_no_alarm),
+    UNIT_TEST(the_index_of_a_crashed_server_raises_no_alarm),
     UNIT_TEST(a_damaged_list_raises_no_alarm),
     UNIT_TEST(a_replica_knows_its_gaps_after_a_crash),
     UNIT_TEST(the_list_stays_small_while_blocks_come_and_go),

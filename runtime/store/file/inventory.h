@@ -57,7 +57,7 @@ enum store_rc inventory_load(struct file_store *, struct listed_losses *losses);
 /* Reports the messages of listed blocks that are missing or too short, and raises prior->last to theirs. Call
  * it after reading index.db, which had that last sequence. With `fits`, the blocks are as index.db has them.
  */
-enum store_rc inventory_check(struct file_store *, bool fits, struct store_state *prior);
+enum store_rc inventory_check(struct file_store *, bool fits, bool starting, struct store_state *prior);
 /* Completes those reports after the blocks were loaded. */
 enum store_rc inventory_check_loaded(struct file_store *);
 

@@ -265,7 +265,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         *prior = told;
     fs->from_index = fits = fits && !blocks_alone;
     if (rc == STORE_OK)
-        rc = inventory_check(fs, fits, prior);
+        rc = inventory_check(fs, fits, starting, prior);
     if (rc == STORE_OK && starting && !fits)
         rc = doubt_renew_last(fs, &n);
     if (rc == STORE_OK && !fits) {
