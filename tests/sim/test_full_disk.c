@@ -304,6 +304,30 @@ static void leader_without_room_steps_down(void)
     rig_close(&rig);
 }
 
+/* With `uneven` disks the first follower is full, and has dropped out, before the second runs short. */
+static void fill_followers(bool uneven)
+{
+    char body[4000] = {0};
+    unsigned stored = 0;
+    memset(body, 'x', sizeof body - 1);
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":3") && rig_lead(&rig, 0) && rig_lead_meta(&rig, 0));
+    sim_disk_limit(disk(1), uneven ? CAPACITY / 2 : CAPACITY, 0);
+    sim_disk_limit(disk(2), CAPACITY, 0);
+    while (strstr(rig_request(&rig, 0, false, "s.a", body, RIG_SECOND), "{\"stream\":\"S\"") != NULL)
+        stored++;
+    CU_ASSERT(stored > 100 && strstr(rig.reply, "no space left") != NULL);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.S", "", "\"success\":true"));
+    CU_ASSERT(rig_await(&rig, 0, "s.a", body, "{\"stream\":\"S\""));
+    rig_close(&rig);
+}
+
+static void leader_leaves_its_followers_room_to_purge(void)
+{
+    fill_followers(false);
+    fill_followers(true);
+}
+
 /* ---- rollbacks ---- */
 
 static void fail_block_writes(uint64_t times)
@@ -397,6 +421,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(publish_refused_for_descriptors_is_not_stored),
     UNIT_TEST(committed_publish_is_not_refused),
     UNIT_TEST(leader_without_room_steps_down),
+    UNIT_TEST(leader_leaves_its_followers_room_to_purge),
     UNIT_TEST(removal_of_an_acknowledged_job_is_repeated),
     UNIT_TEST(purge_that_was_rolled_back_reports_it),
 };

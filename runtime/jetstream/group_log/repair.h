@@ -79,6 +79,10 @@ void repair_free(struct repair *);
 int64_t repair_turn(struct repair *, const struct repair_view *);
 /* Takes a message that came on one of the engine's subscriptions. Call repair_turn afterwards. */
 void repair_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);
+/* Sends this replica's id and a flag to the other members as a *notice*, which the engine itself ignores. */
+void repair_send_notice(struct repair *, const struct repair_view *, bool flag);
+/* Returns the sender if the message is a notice, and otherwise 0. */
+raft_id repair_notice_from(const struct repair *, slice subject, slice body, bool *flag);
 /* Schedules a round that blocks nothing, as after a catch-up from a peer that may have had holes. */
 void repair_recheck(struct repair *);
 

@@ -3,7 +3,8 @@
 
 #include <stdlib.h>
 
-#define REPLY_HEAD 10u
+#define REPLY_HEAD  10u
+#define NOTICE_SIZE (1 + sizeof(raft_id))
 
 struct request {
     uint8_t flags;
@@ -153,4 +154,24 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
         (void)r->sink.send(r->sink.ctx, reply, SLICE_EMPTY, buf_view(&out));
     }
     buf_free(&out);
+}
+
+void repair_send_notice(struct repair *r, const struct repair_view *v, bool flag)
+{
+    char subject[CATCHUP_SUBJECT_MAX];
+    uint8_t body[NOTICE_SIZE] = {flag};
+    memcpy(body + 1, &r->self, sizeof r->self);
+    for (size_t i = 0; i < v->member_count; i++) {
+        repair_subject(r, v->members[i], subject);
+        if (v->members[i] != r->self)
+            (void)r->sink.send(r->sink.ctx, slice_str(subject), SLICE_EMPTY, slice_make(body, sizeof body));
+    }
+}
+
+raft_id repair_notice_from(const struct repair *r, slice subject, slice body, bool *flag)
+{
+    if (body.len != NOTICE_SIZE || !slice_eq_str(subject, r->requests))
+        return 0;
+    *flag = body.ptr[0] != 0;
+    return raft_id_of((const char *)body.ptr + 1);
 }

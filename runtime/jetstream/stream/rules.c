@@ -5,6 +5,7 @@
 #include "store/msg_ttl.h"
 #include "store/room.h"
 #include "tier/tier.h"
+#include "jetstream/stream/backpressure.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -207,7 +208,8 @@ static enum verdict check_disk_room(struct incoming *d)
     struct stream *s = d->s;
     uint64_t bytes = message_size(s->config.storage, d->subject, d->hdr, d->data) + s->inflight.bytes;
     if (store_has_room(s->store, is_replicated(s) ? COPIES * bytes : bytes))
-        return VERDICT_PASS;
+        return s->replicas_full ? refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_SPACE))
+                                : VERDICT_PASS;
     if (s->options.log.step_down != NULL && d->now >= s->may_step_down_at) {
         s->may_step_down_at = d->now + STEP_DOWN_APART_S * NS_PER_S;
         s->steps_down = true;
@@ -237,4 +239,14 @@ enum verdict rule_ttl(struct incoming *d)
     d->ttl = least;
     return incoming_set_header(d, HEADER_TTL, slice_make(text, (size_t)n)) ? VERDICT_PASS
                                                                            : refuse_no_memory(d);
+}
+
+uint64_t stream_bytes_in_flight(const struct stream *s)
+{
+    return s->inflight.bytes;
+}
+
+void stream_set_replicas_full(struct stream *s, bool on)
+{
+    s->replicas_full = on;
 }

@@ -146,6 +146,7 @@ struct stream {
     struct byte_buf expired;  /* expired messages that may need delete markers */
     int64_t forget_at;        /* when message ids expire next */
     int64_t may_step_down_at; /* for lack of disk space */
+    bool replicas_full;       /* backpressure.h */
     bool steps_down; /* in the next turn, because that drops the batches of the publish in progress */
     int64_t maintain_at;
     int64_t maintain_every;

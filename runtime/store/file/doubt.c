@@ -52,6 +52,11 @@ int doubt_sync_file(struct file_store *fs, uint32_t block, struct disk_file *f)
 static enum store_rc renew(struct file_store *fs, uint32_t block)
 {
     enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);
+    if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS)
+        fs_log(fs, 2,
+               "Block %u cannot be copied on the full disk: if its last fsync failed, a power cut can lose "
+               "messages",
+               block);
     return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
 }
 

@@ -129,7 +129,18 @@ void reads_close(struct replica_reads *, bool answer);
 enum { REPAIR_TAG = 16 }; /* the tag of its internal subscriptions */
 
 /* Part of a replica; zeroed at first. */
+struct replica_room {
+    struct {
+        raft_id member;
+        int64_t until; /* its disk counts as full until then */
+    } notices[REPAIR_PEERS_MAX];
+    int64_t until;       /* the latest of those times */
+    int64_t next_notice; /* of this replica; 0 while it has room */
+    struct net_timer timer;
+};
+
 struct replica_repair {
+    struct replica_room room;
     struct replica_reads *reads; /* leads to the stream, its group and the replica's message queue */
     char sync[CATCHUP_SUBJECT_MAX];
     struct repair *engine; /* NULL before the first turn */
@@ -148,6 +159,11 @@ struct replica_repair {
 void replica_repair_init(struct replica_repair *, struct replica_reads *, slice sync);
 /* Stops the scrub and frees the engine. The stream must still have its store. */
 void replica_repair_close(struct replica_repair *);
+/* replica_room.c, which uses the repair engine's subjects: runs a turn, takes a member's notice, and stops.
+ */
+void replica_room_turn(struct replica_repair *, const struct repair_view *);
+void replica_room_notified(struct replica_repair *, raft_id member, bool full, int64_t now);
+void replica_room_close(struct replica_repair *);
 /* Call it before the stream's turn. Returns whether the log must not be applied in that turn. */
 bool replica_repair_before(struct replica_repair *);
 /* Runs the engine. Call it after the stream's turn. */

@@ -232,6 +232,7 @@ void replica_repair_after(struct replica_repair *r)
         return;
     bool held = repair_holds_log(r->engine);
     const struct repair_view v = look(r);
+    replica_room_turn(r, &v);
     end_stuck_catchup(r, &v);
     bool awaited = repair_awaited(r->engine) != 0;
     int64_t at = repair_turn(r->engine, &v);
@@ -261,7 +262,12 @@ void replica_repair_receive(struct replica_repair *r, const struct internal_msg 
     if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
         return;
     const struct repair_view v = look(r);
-    repair_message(r->engine, &v, l->subject, l->reply, l->data);
+    bool full = false;
+    raft_id notifier = repair_notice_from(r->engine, l->subject, l->data, &full);
+    if (notifier != 0)
+        replica_room_notified(r, notifier, full, v.now);
+    else
+        repair_message(r->engine, &v, l->subject, l->reply, l->data);
     hosted_stream_wake(stream_of(r));
 }
 
@@ -333,6 +339,7 @@ void replica_repair_close(struct replica_repair *r)
         return;
     net_disarm(loop_of(r), &r->timer);
     net_disarm(loop_of(r), &r->scrub);
+    replica_room_close(r);
     atomic_store(&stream_of(r)->whole_below, 0);
     store_repair_guard(store_of(r),
                        hosted_stream_is_open(stream_of(r)) ? STORE_GUARD_OFF : STORE_GUARD_WATCH);
