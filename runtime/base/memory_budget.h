@@ -75,6 +75,13 @@ static inline enum memory_pressure memory_budget_pressure_on(const struct memory
     enum memory_pressure p = memory_budget_pressure(b);
     return p == MEMORY_AMPLE || atomic_load(&b->parts[part]) < b->limit / 32 ? MEMORY_AMPLE : p;
 }
+/* Returns the bytes that one stream may have in flight to its disk or its replicas, which is `usual` or less.
+ */
+static inline int64_t memory_budget_window(const struct memory_budget *b, int64_t usual)
+{
+    int64_t most = b == NULL ? usual : b->limit >> (memory_budget_pressure(b) == MEMORY_AMPLE ? 5 : 8);
+    return most < usual ? most : usual;
+}
 /* Returns true if the server may keep so many more bytes that it cannot give back. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
 /* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */

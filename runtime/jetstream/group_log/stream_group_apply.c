@@ -4,6 +4,7 @@
 #include "jetstream/stream/history.h"
 
 #include "base/turn_work.h"
+#include "base/memory_budget.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -389,7 +390,8 @@ static bool awaits_disk(struct stream_group *g, const struct committed *c)
 {
     enum { QUEUED_MAX = 128 << 20 };
     struct raft_entry e;
-    return !c->is_state && committed_entry(c, &e) && g->log.bytes <= QUEUED_MAX &&
+    return !c->is_state && committed_entry(c, &e) &&
+           (int64_t)g->log.bytes <= memory_budget_window(g->memory, QUEUED_MAX) &&
            !stream_keeps_up(g->stream, e.data.len);
 }
 

@@ -7,8 +7,9 @@
 
 #define CACHE_PER_SHARD  ((size_t)8 << 20)
 #define CACHE_SHARDS_MIN 8
-#define CACHE_PART       8  /* of a memory limit, at most */
-#define MAINTAINED_MAX   64 /* streams looked after in one tick */
+#define CACHE_PART       8                  /* of a memory limit, at most */
+#define SMALL_LIMIT      (INT64_C(1) << 30) /* of memory, below which the journal has smaller segments */
+#define MAINTAINED_MAX   64                 /* streams looked after in one tick */
 
 /* ---- the storage threads ---- */
 
@@ -65,6 +66,11 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, const 
     struct net_loops_config config = {.count = alone ? 1 : 2, .epochs = o->loops->config.epochs};
     struct storage_options so = {.disk = o->env->disk,
                                  .dir = dir,
+                                 /* A start after a crash reads the segments into memory. */
+                                 .journal_bytes =
+                                     o->env->memory != NULL && o->env->memory->limit < SMALL_LIMIT
+                                         ? (uint64_t)o->env->memory->limit / 16
+                                         : 0,
                                  .ahead = !alone,
                                  .keeps_room = true,
                                  .witness = OWNER_FILE,

@@ -5,6 +5,7 @@
 
 #include "account/accounts.h"
 #include "base/container_of.h"
+#include "base/memory_budget.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -15,6 +16,15 @@
 #define BACKLOG_MIN 64 /* letters */
 
 #define NONE UINT32_MAX
+
+/* The loops share a quarter of a memory limit, but each has room for the largest append. */
+static size_t queue_bytes(const struct net_loop *l)
+{
+    const struct memory_budget *b = l->env->memory;
+    uint64_t share = b != NULL ? (uint64_t)b->limit / 4 / l->group->count : LETTERS_BYTES;
+    size_t least = RAFT_APPEND_MAX + RAFT_CATCHUP_WINDOW;
+    return share < least ? least : share < LETTERS_BYTES ? (size_t)share : LETTERS_BYTES;
+}
 
 struct group_sub {
     struct sub *sub;         /* NULL: unused */
@@ -211,7 +221,7 @@ bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
     if (system == NULL)
         return false;
     w->account = account_ref(system);
-    internal_sub_init(&w->box, w->delivery, LETTERS_MAX, LETTERS_BYTES, on_internal_msg);
+    internal_sub_init(&w->box, w->delivery, LETTERS_MAX, queue_bytes(w->delivery->loop), on_internal_msg);
     w->open = true;
     return true;
 }

@@ -8,6 +8,7 @@
 #include "store/file/unreadable.h"
 #include "store/room.h"
 #include "store/sync_mode.h"
+#include "base/memory_budget.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -698,8 +699,9 @@ bool store_keeps_up(struct store *s, uint64_t bytes)
     struct file_store *fs = fs_of(store_local(s));
     if (s->kind != STORE_FILE || !fs_is_async(fs) || fs->closed || fs->failed != STORE_OK)
         return true;
-    if (fs->writer == AWAITS_WATERMARK || fs->backlog + bytes >= BACKLOG_HIGH ||
-        fs->dropped_count >= DROPPED_HIGH) {
+    const struct store_cache_pool *pool = fs->host.cache->pool;
+    uint64_t most = (uint64_t)memory_budget_window(pool != NULL ? pool->memory : NULL, BACKLOG_HIGH);
+    if (fs->writer == AWAITS_WATERMARK || fs->backlog + bytes >= most || fs->dropped_count >= DROPPED_HIGH) {
         bool waits = fs_commit(&fs->base) == STORE_OK && fs->backlog > 0 && fs_is_busy(fs);
         fs->writer = waits ? AWAITS_WATERMARK : AWAITS_NOTHING;
         return !waits;

@@ -93,6 +93,9 @@ bool js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
 void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);
+/* Returns true if the memory limit allows the leader no more proposals in flight. Publishes then stay queued.
+ */
+bool js_ingest_awaits_commits(const struct hosted_stream *);
 
 /* ==== ingest.c: adds a stream's event to a message trace (docs/spec/jetstream-semantics.md, section 20).
  *

@@ -250,6 +250,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     } else if (l->tag == TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
+    } else if (js_ingest_awaits_commits(h)) {
+        return false;
     } else {
         struct stream_publish p = {.message = m};
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)

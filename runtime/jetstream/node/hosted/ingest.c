@@ -3,6 +3,7 @@
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "base/memory_budget.h"
+#include "jetstream/stream/backpressure.h"
 
 #define STALL_NS                                                                               \
     (2 * NS_PER_MS) /* before the next message of who publishes into a queue that is half full \
@@ -129,6 +130,12 @@ bool js_ingest_init(struct hosted_stream *h)
         .take = take, .takes_runs = takes_runs, .take_run = take_run, .traces = true};
     h->enqueue_sub = js_enqueue_sub_new(&h->box);
     return h->enqueue_sub != NULL;
+}
+
+bool js_ingest_awaits_commits(const struct hosted_stream *h)
+{
+    const struct memory_budget *b = budget_of(h);
+    return b != NULL && (int64_t)stream_bytes_in_flight(h->engine) > memory_budget_window(b, INT64_MAX);
 }
 
 void js_ingest_dequeued(struct hosted_stream *h, const struct internal_msg *l)
