@@ -8,22 +8,25 @@
 #include <stdalign.h>
 #include <stdio.h>
 
-#define MAGIC       "MIDGEJNL"
-#define VERSION     2
-#define HEADER      48
-#define ENTRY_HEAD  32
-#define CONTINUED   1u /* a flag of an entry */
-#define OPENS_GROUP 2u /* another: all earlier entries were durable when this one was written */
-#define SEGMENT_MAX (4ULL << 30)
-#define SALT_SIZE   16
-#define SPARE       "midge.journal.spare"
-#define PIECE       64 /* pages by which a file grows ahead of its entries */
+#define MAGIC         "MIDGEJNL"
+#define VERSION       2
+#define HEADER        48
+#define ENTRY_HEAD    32
+#define CONTINUED     1u /* a flag of an entry */
+#define OPENS_GROUP   2u /* another: all earlier entries were durable when this one was written */
+#define SEGMENT_MAX   (4ULL << 30)
+#define SALT_SIZE     16
+#define CORRECTED_MAX 8192 /* bytes of an entry in which a wrong bit is searched; the cost is quadratic */
+#define SEARCHES_MAX  16   /* in one segment */
+#define SPARE         "midge.journal.spare"
+#define PIECE         64 /* pages by which a file grows ahead of its entries */
 
 /* A segment that a crash has left, and what of it is still claimed. */
 struct leftover {
     uint64_t generation;
     bool old_name; /* of version 1 */
     bool has_edits;
+    unsigned searches; /* for a wrong bit */
     struct byte_buf bytes;
     size_t live; /* claims that point into it */
 };
@@ -173,6 +176,33 @@ static size_t read_entry(slice s, const struct hash_key *key, uint64_t generatio
     return size;
 }
 
+/* Corrects one wrong bit in the invalid entry at `at`, as a store does in a record, and returns its size; or
+ * 0. The search is worthwhile only where the generation, or the rest of the entry, is right. */
+static size_t correct_entry(struct leftover *l, size_t at, const struct hash_key *key,
+                            struct journal_entry *e)
+{
+    uint8_t *p = l->bytes.ptr + at;
+    slice s = slice_make(p, l->bytes.len - at);
+    if (s.len < ENTRY_HEAD + STORE_SUM_SIZE)
+        return 0;
+    size_t size = get_u32(p), n = 0;
+    bool plausible =
+        get_u64(p + 8) == l->generation && size > ENTRY_HEAD && size <= s.len && size <= CORRECTED_MAX;
+    for (size_t bit = 0; n == 0 && bit < 8 * (plausible ? size : 16); bit++) {
+        p[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        if ((n = read_entry(s, key, l->generation, e)) == 0)
+            p[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+    return n;
+}
+
+/* Returns the size of the entry at the front of `s`, which is the rest of the segment; or 0. */
+static size_t next_entry(struct leftover *l, slice s, const struct hash_key *key, struct journal_entry *e)
+{
+    size_t n = read_entry(s, key, l->generation, e);
+    return n > 0 || l->searches++ >= SEARCHES_MAX ? n : correct_entry(l, l->bytes.len - s.len, key, e);
+}
+
 static int add_edit(struct journal *j, const struct journal_entry *e)
 {
     if (j->edit_count == j->edit_cap) {
@@ -215,7 +245,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
     struct journal_entry e;
     size_t n, before = j->edit_count, whole = before;
     int rc = 0;
-    for (; rc == 0 && (n = read_entry(s, key, generation, &e)) > 0; s = slice_from(s, n)) {
+    for (; rc == 0 && (n = next_entry(&j->left[index], s, key, &e)) > 0; s = slice_from(s, n)) {
         if (e.kind == JOURNAL_VOID || e.kind == JOURNAL_REMOVE || e.kind == JOURNAL_MKDIR)
             drop_claims(j, e.path, e.block);
         if (e.kind != JOURNAL_VOID)
@@ -228,15 +258,32 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
     return rc == 0 ? read_past_damage(j, s, generation) : rc;
 }
 
+static bool header_is_valid(const uint8_t *h, uint64_t generation)
+{
+    const struct hash_key key = key_of(h + 24);
+    return memcmp(h, MAGIC, 8) == 0 && get_u64(h + 16) == generation &&
+           hash64(&key, h, HEADER - STORE_SUM_SIZE) == get_u64(h + HEADER - STORE_SUM_SIZE);
+}
+
+/* Returns true if the header is valid, after correcting one wrong bit if need be. */
+static bool check_header(uint8_t *h, uint64_t generation)
+{
+    bool valid = header_is_valid(h, generation);
+    for (unsigned bit = 0; !valid && bit < 8 * HEADER; bit++) {
+        h[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        valid = header_is_valid(h, generation);
+        h[bit / 8] ^= valid ? 0 : (uint8_t)(1u << bit % 8);
+    }
+    return valid;
+}
+
 static int read_segment(struct journal *j, size_t index)
 {
     struct leftover *l = &j->left[index];
     slice s = buf_view(&l->bytes);
-    if (s.len < HEADER || memcmp(s.ptr, MAGIC, 8) != 0 || get_u64(s.ptr + 16) != l->generation)
+    if (s.len < HEADER || !check_header(l->bytes.ptr, l->generation))
         return read_past_damage(j, s, l->generation); /* An unfinished segment has no entries. */
     struct hash_key key = key_of(s.ptr + 24);
-    if (hash64(&key, s.ptr, HEADER - STORE_SUM_SIZE) != get_u64(s.ptr + HEADER - STORE_SUM_SIZE))
-        return read_past_damage(j, s, l->generation);
     if (get_u32(s.ptr + 8) > VERSION)
         return -EPROTONOSUPPORT;
     /* The header names the first generation of its process, which had repeated all earlier edits. */

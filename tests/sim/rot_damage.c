@@ -121,7 +121,8 @@ static bool hit(struct rot_world *m, const char *path, uint64_t at, bool from_fi
         t->o_dat_hit |= strstr(path, "/o.dat") != NULL;
         rot_layout_free(&now);
     }
-    m->journal_hit |= strstr(path, "/midge.journal.") != NULL;
+    m->journal_flips += strstr(path, "/midge.journal.") != NULL;
+    m->journal_hit |= m->journal_flips > 1;
     return !spared;
 }
 
@@ -159,8 +160,9 @@ void rot_damage(struct rot_world *m)
         if (!sim_disk_pick(m->disk, pattern, path, &at) || !hit(m, path, at, false))
             continue;
         m->counts->flips++;
-        sim_disk_flip(m->disk, path, at,
-                      (uint8_t)(rot_one_in(m, 2) ? 1u << rot_below(m, 8) : 1 + rot_below(m, 255)));
+        uint8_t bits = (uint8_t)(rot_one_in(m, 2) ? 1u << rot_below(m, 8) : 1 + rot_below(m, 255));
+        m->journal_hit |= (bits & (bits - 1)) != 0 && strstr(path, "/midge.journal.") != NULL;
+        sim_disk_flip(m->disk, path, at, bits);
     }
     for (size_t i = 0; i < m->streams; i++) {
         hit_behind(&m->stream[i]);

@@ -186,6 +186,7 @@ static void round_of(struct rot_world *m)
         return;
     rot_down(m);
     m->journal_hit = false;
+    m->journal_flips = 0;
     rot_damage(m);
     if (m->report[0] != 0 || !rot_up(m))
         return;

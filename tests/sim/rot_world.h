@@ -63,7 +63,9 @@ struct rot_world {
     struct rot_stream stream[STREAMS_MAX];
     size_t streams;
     enum way way;
+    /* Several bits of the journal are wrong. They may lie in one entry, which cannot be corrected. */
     bool journal_hit;
+    unsigned journal_flips;
     bool read_rot; /* reads return flipped bits, or have in this life */
     int64_t now;
     uint64_t id, round;
