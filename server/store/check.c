@@ -181,6 +181,8 @@ static void check_consumers(struct check *c, uint64_t last)
             check_members(c, f.file, buf_view(&list[i].config), &consumer_config_table);
         }
         snprintf(f.file, sizeof f.file, "obs/%s/o.dat", list[i].name);
+        if (list[i].bad_file != NULL)
+            check_add(c, f, "%s", list[i].bad_file);
         if (list[i].good)
             check_state(c, f.file, &list[i].state, last);
     }

@@ -311,6 +311,7 @@ static void read_state(struct opened *o, const char *dir, const struct meta_file
     enum store_rc rc = state_log_load(o->tree->disk, dir, m->encrypted ? &m->key : NULL, &c->state, &found);
     c->has_state = rc == STORE_OK && found.exists && (found.bad == NULL || found.has_news);
     c->good = rc == STORE_OK && (found.exists || found.bad == NULL);
+    c->bad_file = c->good ? found.bad : NULL;
     if (!c->good)
         snprintf(c->why, sizeof c->why, "o.dat: %s",
                  rc == STORE_OK          ? (m->encrypted ? "it does not decrypt" : found.bad)

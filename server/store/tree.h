@@ -73,8 +73,9 @@ const char *tree_tier_problem(struct tree *, const struct tree_stream *);
 /* A consumer of a stream. */
 struct tree_consumer {
     char *name;
-    bool good;      /* `state` and `config` are what its files say */
-    bool has_state; /* there is an o.dat with something in it; else it starts by its deliver policy */
+    bool good;            /* `state` and `config` are what its files say */
+    bool has_state;       /* there is an o.dat with something in it; else it starts by its deliver policy */
+    const char *bad_file; /* what is wrong with an o.dat for which o.log stands in; or NULL */
     char why[1200];
     struct consumer_state state;
     struct byte_buf config; /* its meta.inf document */

@@ -405,6 +405,7 @@ static const struct damage_case {
     {"rm ONE/obs/dur/meta.sum", "DAMAGE  obs/dur: meta.sum is missing", 90, false},
     {"printf '\\026\\011junk' > ONE/obs/dur/o.dat", "DAMAGE  obs/dur: o.dat: unsupported version: 9", 90,
      false},
+    {"truncate -s 0 ONE/obs/dur/o.dat", "DAMAGE  obs/dur/o.dat: empty state file", 90, false},
     {"cp MULTI/msgs/3.blk MULTI/msgs/9.blk", "DAMAGE  msgs/9.blk: offset 0:", 90, false},
     {"cp MULTI/msgs/3.blk MULTI/msgs/3.new", "note    msgs/3.new: left over", 90, true},
     {"mkdir ONE/__new_msgs__; touch ONE/__new_msgs__/2.blk", "note    __new_msgs__: a purge was cut off", 80,
