@@ -352,7 +352,7 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     if (!set_aside_root(c->root, item, dir, &inner) || !root_asset_path(&inner, &name, from) ||
         !root_asset_path(c->root, &name, to))
         return refuse(c, "the item's note is damaged");
-    if (!root_has(c->root, from)) /* An earlier run has moved it, or it was never moved here. */
+    if (root_lacks(c->root, from)) /* An earlier run has moved it, or it was never moved here. */
         return root_has(c->root, to) ? check(c, set_aside_discard(c->root, item))
                                      : refuse(c, "the item has no content any more");
     if (!can_restore(c, &name, to) || (name.consumer.len == 0 && !read_replicas(c, &inner, &name, &replicas)))

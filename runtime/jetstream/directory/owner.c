@@ -472,7 +472,7 @@ enum store_rc owner_move_groups(const struct store_root *r, slice from, slice to
     if (!root_path(r, old_dir, "%.*s/_js_", ROOT_TEXT(from)) ||
         !root_path(r, new_dir, "%.*s/_js_", ROOT_TEXT(to)))
         return STORE_INVALID;
-    if (slice_eq(from, to) || !root_has(r, old_dir))
+    if (slice_eq(from, to) || root_lacks(r, old_dir))
         return STORE_OK;
     enum store_rc rc = root_replay_groups(r, from);
     if (rc == STORE_OK && root_has(r, new_dir))

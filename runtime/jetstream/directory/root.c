@@ -50,6 +50,13 @@ bool root_has(const struct store_root *r, const char *path)
     return disk_stat(r->disk, path, &st) == 0;
 }
 
+bool root_lacks(const struct store_root *r, const char *path)
+{
+    struct disk_stat st;
+    int rc = disk_stat(r->disk, path, &st);
+    return rc == -ENOENT || rc == -ENOTDIR;
+}
+
 void root_clean_staging(const struct store_root *r)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
@@ -116,7 +123,7 @@ static enum meta_fault read_document(const struct store_root *r, const struct as
     const struct store_keys keys = keys_of(r, a);
     bool stream = a->consumer.len == 0;
     d->file = (struct meta_file){.fault_rc = STORE_NOT_FOUND};
-    if (!root_asset_path(r, a, d->dir) || !root_has(r, d->dir))
+    if (!root_asset_path(r, a, d->dir) || root_lacks(r, d->dir))
         return META_MISSING;
     d->sum_key = stream ? hash_key_of(a->stream) : hash_key_consumer(a->stream, a->consumer);
     snprintf(context, sizeof context, "%.*s%s%.*s", ROOT_TEXT(a->stream), stream ? "" : ".",
@@ -352,7 +359,7 @@ enum store_rc root_delete(const struct store_root *r, const char *path)
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
     enum store_rc rc = settle_edits(r, path);
-    if (rc != STORE_OK || !root_has(r, path))
+    if (rc != STORE_OK || root_lacks(r, path))
         return rc != STORE_OK ? rc : STORE_NOT_FOUND;
     snprintf(name, sizeof name, ".%s", split(path, parent)); /* The longest name loses its last byte. */
     if (!files_path(hidden, parent, name))

@@ -42,8 +42,10 @@ __attribute__((format(printf, 3, 4))) bool root_path(const struct store_root *, 
                                                      const char *fmt, ...);
 /* Writes the path of an asset's directory. Returns false if it is too long or a part is no name. */
 bool root_asset_path(const struct store_root *, const struct asset_name *, char out[DISK_PATH_MAX]);
-/* Returns whether the path exists. */
+/* Return whether the path is known to exist, or known to be absent. Both are false if the disk cannot tell.
+ */
 bool root_has(const struct store_root *, const char *path);
+bool root_lacks(const struct store_root *, const char *path);
 
 /* Deletes all in ROOT_STAGING but midge's records. */
 void root_clean_staging(const struct store_root *);

@@ -95,7 +95,7 @@ static bool choose_id(const struct store_root *r, struct set_aside_item *item, c
         item->id = slice_str(id);
         if (!set_aside_path(r, item, path))
             return false;
-        if (!root_has(r, path))
+        if (root_lacks(r, path))
             return true;
     }
     return false;
@@ -174,7 +174,7 @@ static enum store_rc make_item(const struct store_root *r, const struct asset_na
                                   .time = js_time_at(now),
                                   .last_seq = last_seq != NULL ? *last_seq : 0};
     bool is_stream = a->stream.len > 0 && a->consumer.len == 0;
-    if (!content_path(r, a, from) || !root_has(r, from))
+    if (!content_path(r, a, from) || root_lacks(r, from))
         return STORE_NOT_FOUND;
     if (!choose_id(r, &item, from, now, id, dir) || !set_aside_root(r, &item, inner_dir, &inner) ||
         !content_path(&inner, a, to))
@@ -281,7 +281,7 @@ enum store_rc set_aside_discard(const struct store_root *r, const struct set_asi
     if (!set_aside_path(r, i, dir) || !files_path(content, dir, "jetstream") ||
         !files_path(doomed, dir, "discarded"))
         return STORE_INVALID;
-    enum store_rc rc = root_has(r, content) ? root_move(r, content, doomed) : STORE_OK;
+    enum store_rc rc = root_lacks(r, content) ? STORE_OK : root_move(r, content, doomed);
     if (rc == STORE_OK)
         rc = files_remove_tree(r->disk, doomed);
     if (rc == STORE_OK)
