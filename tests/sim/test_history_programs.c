@@ -13,35 +13,14 @@
 
 enum { SEEDS_TO_FIND = 300, SCHEDULES = 3, ALLOCATIONS = 96, ATTEMPTS_TO_SHOW = 400 };
 
-static const char *play(uint64_t seed, bool clustered)
-{
-    static struct program_result result;
-    char *program = program_generate(seed, clustered);
-    result = program_play(program, true, NULL);
-    free(program);
-    return result.failure[0] != '\0' ? result.failure : NULL;
-}
-
-static const char *play_single(uint64_t seed, FILE *log)
-{
-    (void)log;
-    return play(seed, false);
-}
-
-static const char *play_cluster(uint64_t seed, FILE *log)
-{
-    (void)log;
-    return play(seed, true);
-}
-
 static void programs_pass_on_one_server(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(4 * PROGRAM_SEEDS, play_single), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(4 * PROGRAM_SEEDS, program_run_single), 0);
 }
 
 static void programs_pass_on_clusters(void)
 {
-    CU_ASSERT_EQUAL(sim_seeds_run(PROGRAM_SEEDS, play_cluster), 0);
+    CU_ASSERT_EQUAL(sim_seeds_run(PROGRAM_SEEDS, program_run_cluster), 0);
 }
 
 /* ---- scripts ---- */
@@ -146,7 +125,7 @@ struct store_limits __wrap_stream_limits(const struct stream_config *c)
 static void what_only_an_event_changes_is_found_and_shrunk(void)
 {
     fault = START_FORGETS_REDELIVERIES;
-    char *program = program_generate(sim_seeds_find(SEEDS_TO_FIND, play_single), false);
+    char *program = program_generate(sim_seeds_find(SEEDS_TO_FIND, program_run_single), false);
     char *script = program_shrink(program, true);
     const struct program_result r = program_play(script, true, NULL);
     fault = NO_FAULT;
@@ -159,7 +138,7 @@ static void what_only_an_event_changes_is_found_and_shrunk(void)
 static void a_loss_in_both_worlds_is_found(void)
 {
     fault = LIMIT_TOO_LOW;
-    const char *failure = play(sim_seeds_find(SEEDS_TO_FIND, play_single), false);
+    const char *failure = program_run_single(sim_seeds_find(SEEDS_TO_FIND, program_run_single), NULL);
     fault = NO_FAULT;
     CU_ASSERT(failure != NULL && strstr(failure, " lost: ") != NULL);
 }

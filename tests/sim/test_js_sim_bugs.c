@@ -1,13 +1,12 @@
-/* The game of JetStream has teeth: with a mistake in the server it is lost. The linker puts the functions
- * below in the place of those that they call (--wrap in CMakeLists.txt); nothing of it is in the server
- * itself. */
+/* The generated programs find planted faults of durability and of duplicate detection. The linker puts the
+ * __wrap_ functions in the place of the server's own. */
 #include "jetstream/stream/msg_ids.h"
-#include "sim/js_sim.h"
+#include "sim/history/program/program.h"
 #include "sim/sim_seeds.h"
 #include "store/file_store.h"
 #include "unit.h"
 
-enum { SEEDS = 200 }; /* each is found in far fewer */
+enum { SEEDS = 1500 }; /* each is found in far fewer */
 
 static enum {
     NO_BUG,
@@ -68,22 +67,22 @@ bool __wrap_msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
 
 static void test_told_at_once(void)
 {
-    CU_ASSERT(sim_seeds_find_bug(&bug, TOLD_AT_ONCE, SEEDS, js_sim_run));
+    CU_ASSERT(sim_seeds_find_bug(&bug, TOLD_AT_ONCE, SEEDS, program_run_single));
 }
 
 static void test_failures_hidden(void)
 {
-    CU_ASSERT(sim_seeds_find_bug(&bug, FAILURES_HIDDEN, SEEDS, js_sim_run));
+    CU_ASSERT(sim_seeds_find_bug(&bug, FAILURES_HIDDEN, SEEDS, program_run_single));
 }
 
 static void test_ids_of_the_lost_kept(void)
 {
-    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_OF_THE_LOST_KEPT, SEEDS, js_sim_run));
+    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_OF_THE_LOST_KEPT, SEEDS, program_run_single));
 }
 
 static void test_ids_forgotten(void)
 {
-    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_FORGOTTEN, SEEDS, js_sim_run));
+    CU_ASSERT(sim_seeds_find_bug(&bug, IDS_FORGOTTEN, SEEDS, program_run_single));
 }
 
 static const struct unit_test tests[] = {
@@ -92,4 +91,4 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_ids_of_the_lost_kept),
     UNIT_TEST(test_ids_forgotten),
 };
-UNIT_MAIN("mistakes that the game of JetStream finds", tests)
+UNIT_MAIN("faults that the generated programs find", tests)

@@ -133,7 +133,8 @@ const struct production program_grammar[] = {
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
     {"step", 3, "", "~trouble;~change"},
-    {"step", 6, "failing_disks", "event S failing_disk {~where};~change"},
+    {"step", 6, "failing_disks", "event S failing_disk {~where};(~change|~change|publish ~inlet pipelined [~messages])"},
+    {"step", 3, "ids !counter", "publish ~inlet (each|pipelined) [{'subject':'~subject','data':'r%','Nats-Msg-Id':'id%','times':2}]"},
     {"step", 6, "allocations", "event S failed_allocation {~where};(~change|~change|~query)"},
 
     /* A change is one request, which takes effect whole or not at all. */

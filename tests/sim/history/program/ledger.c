@@ -8,7 +8,7 @@
 
 #include <midge/subject.h>
 
-/* The shortest TTL that the grammar draws is longer. */
+/* The shortest TTL and the shortest duplicate window that the grammar draws are longer. */
 #define TTL_MIN (30 * SECOND)
 
 enum { SPAN_MAX = 100000, MESSAGE_OVERHEAD_MAX = 21000 };
@@ -168,9 +168,28 @@ static void append(struct stream_view *s, struct stored m)
     s->messages[s->count++] = m;
 }
 
+/* A stream that is or was a copy may have had no duplicate window, so only the origins are checked. */
+static bool repeats_a_recent_id(const struct world *w, const struct stream_view *s, const struct json *shown)
+{
+    const char *id = json_text_at(shown, "Nats-Msg-Id");
+    if (id[0] == '\0' || strchr("ST", s->name[0]) == NULL)
+        return false;
+    for (unsigned i = 0; i < s->count; i++) {
+        const struct stored *m = &s->messages[i];
+        if (world_now(w) - m->step_began < TTL_MIN && json_is_at(m->shown, "Nats-Msg-Id", id))
+            return true;
+    }
+    return false;
+}
+
 void ledger_acknowledged(struct world *w, struct stream_view *s, uint64_t seq, struct json *shown)
 {
-    const struct stored m = {.seq = seq, .time = SIM_EPOCH_NS + w->run->step_began, .shown = shown};
+    const struct stored m = {.seq = seq,
+                             .time = SIM_EPOCH_NS + w->run->step_began,
+                             .step_began = w->run->step_began,
+                             .shown = shown};
+    if (repeats_a_recent_id(w, s, shown))
+        report(w, s, "doubled", &m);
     if (seq <= s->seen_through || (s->count > 0 && seq <= s->messages[s->count - 1].seq))
         report(w, s, "reused", &m);
     append(s, m);

@@ -355,3 +355,22 @@ struct program_result program_play(const char *program, bool exemptions, FILE *l
     free(copy);
     return run.result;
 }
+
+static const char *play_seed(uint64_t seed, bool clustered, FILE *log)
+{
+    static struct program_result result;
+    char *program = program_generate(seed, clustered);
+    result = program_play(program, true, log);
+    free(program);
+    return result.failure[0] != '\0' ? result.failure : NULL;
+}
+
+const char *program_run_single(uint64_t seed, FILE *log)
+{
+    return play_seed(seed, false, log);
+}
+
+const char *program_run_cluster(uint64_t seed, FILE *log)
+{
+    return play_seed(seed, true, log);
+}

@@ -25,6 +25,10 @@ struct program_result {
  * in the environment. Without `exemptions`, every finding is a failure. Aborts on a malformed line. */
 struct program_result program_play(const char *program, bool exemptions, FILE *log);
 
+/* These play the program of a seed, as a sim_run_fn (sim_seeds.h). */
+const char *program_run_single(uint64_t seed, FILE *log);
+const char *program_run_cluster(uint64_t seed, FILE *log);
+
 /* Drops steps and JSON members from a failing program while it fails in the same way. The caller frees the
  * result. */
 char *program_shrink(const char *program, bool exemptions);
