@@ -323,9 +323,14 @@ static enum store_rc op_commit(struct store *s)
     return store_commit(local_of(s));
 }
 
+/* A removal that cannot be saved holds back the watermark, and with it every later PubAck. */
 static void op_status(struct store *s, struct store_status *st)
 {
-    store_status(local_of(s), st);
+    const struct tier *t = tier_of(s);
+    store_status(t->local, st);
+    if (st->failure == STORE_OK && t->troubles[TIER_SAVING].backoff.failures > 0 &&
+        t->saving.made.removals > t->saving.saved.removals)
+        st->failure = STORE_WRITE_FAILED;
 }
 
 static enum store_rc op_maintain(struct store *s, int64_t now)
