@@ -127,6 +127,10 @@ foreach(function consumer_state_decode stream_limits)
     target_link_options(test_history_programs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
+midge_warnings_for(test_consumer_resumes.c test_move_between_clusters.c)
+midge_test(test_consumer_resumes test_consumer_resumes.c)
+midge_test(test_move_between_clusters test_move_between_clusters.c)
+
 # Copies of the messages of an atomic batch.
 midge_warnings_for(test_batch_headers.c)
 midge_test(test_batch_headers test_batch_headers.c)

@@ -173,7 +173,19 @@ static void a_flat_limit_counts_every_replica_at_once(void)
     rig_close(&rig);
 }
 
+static void api_errors_are_summed_over_the_servers(void)
+{
+    rig_open(&rig, 1, SERVERS, "");
+    for (unsigned i = 0; i < SERVERS; i++) {
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, i));
+        CU_ASSERT(rig_expect(&rig, i, "$JS.API.STREAM.DELETE.S", "", "stream not found"));
+    }
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.INFO", "", "\"errors\":3"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(api_errors_are_summed_over_the_servers),
     UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
     UNIT_TEST(a_flat_limit_counts_every_replica_at_once),
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),

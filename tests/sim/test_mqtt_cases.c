@@ -222,7 +222,44 @@ static void a_member_asks_again_for_the_consumer_of_its_group(void)
     end();
 }
 
+/* Messages that were sent to a reader do not count against the limit, so the queue must know that it has
+ * left. */
+static void the_limit_of_a_queue_applies_from_the_disconnect(void)
+{
+    add_server("max_queued_messages: 2", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\2"), SLICE_LIT("\x90\3\0\1\2")));
+    for (int i = 0; i < 5; i++)
+        NEED(exchange(publisher, PUBLISH, PUBREC) && exchange(publisher, PUBREL, PUBCOMP));
+    sim_client_close(c);
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_msgs", "", "\"dropped\":3"));
+    end();
+}
+
+static void a_publisher_that_is_far_ahead_of_the_disk_is_not_read(void)
+{
+    enum { BURST = 4000 };
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\1"), SLICE_LIT("\x90\3\0\1\1")));
+    sim_client_close(c);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    for (unsigned id = 1; id <= BURST; id++) {
+        const uint8_t packet[102] = {0x32, 100, 0, 1, 't', (uint8_t)(id >> 8), (uint8_t)id};
+        sim_client_put(publisher, slice_make(packet, sizeof packet));
+    }
+    sim_client_put(publisher, SLICE_LIT("\xc0\0")); /* PINGREQ */
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(publisher).len, 0);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(publisher).len, 4 * BURST + 2);
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_publisher_that_is_far_ahead_of_the_disk_is_not_read),
+    UNIT_TEST(the_limit_of_a_queue_applies_from_the_disconnect),
     UNIT_TEST(three_servers_survive_each_one),
     UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
     UNIT_TEST(a_cluster_that_has_grown_warns),

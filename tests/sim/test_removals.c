@@ -5,6 +5,7 @@
 #include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define CREATE        "$JS.API.STREAM.CREATE.S"
@@ -317,7 +318,24 @@ static void an_update_of_first_seq_removes_nothing(void)
     }
 }
 
+static void a_start_completes_a_delete_that_was_cut_short(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        struct disk_stat st;
+        open_with_stream(servers, STREAM(""));
+        publish("s.a", "kept");
+        rig_stop(&rig, 0);
+        struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+        sim_disk_mkdirs(disk, "/data/jetstream/A/streams/.OLD/msgs");
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_await(&rig, 0, INFO, "", "\"messages\":1,"));
+        CU_ASSERT_EQUAL(disk_stat(sim_disk_base(disk), "/data/jetstream/A/streams/.OLD", &st), -ENOENT);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_start_completes_a_delete_that_was_cut_short),
     UNIT_TEST(an_update_of_first_seq_removes_nothing),
     UNIT_TEST(a_stream_is_created_while_its_predecessor_is_deleted),
     UNIT_TEST(an_account_purge_sends_each_advisory_once),

@@ -843,6 +843,7 @@ static void a_rollup_of_recalled_messages_waits_for_the_manifest(void)
     sim_client_send(c, "HPUB s.0 _A.1 30 30\r\nNATS/1.0\r\nNats-Rollup: sub\r\n\r\n\r\n");
     rig_run(r, RIG_SECOND);
     NEED(strstr(sim_client_text(c), "\"seq\":6") == NULL);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 0, "HEALTHZ"), "\"status\":\"ok\""));
     sim_disk_heal(sim_server_disk(r->servers[0]));
     sim_client_expect(c, "\"seq\":6");
     restart(0, SIM_END_POWER);
@@ -865,7 +866,26 @@ static void a_crash_does_not_undo_a_limit(void)
     rig_close(r);
 }
 
+static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3,\"allow_rollup_hdrs\":true");
+    NEED(rig_lead(r, 0));
+    evict(1, 5, 2);
+    bucket->faults.down = true;
+    sim_disk_fail(sim_server_disk(r->servers[1]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    NEED(publish_with("Nats-Rollup: sub", "\"seq\":6}") && rig_publish(r, 0, 7, 8, 1, 10));
+    rig_run(r, 3 * RIG_SECOND);
+    rig_kill(r, 1);
+    sim_disk_heal(sim_server_disk(r->servers[1]));
+    rig_start(r, 1);
+    NEED(rig_await_monitor(r, 1, "HEALTHZ", "\"status\":\"ok\""));
+    CU_ASSERT_TRUE(rig_await_copy(r, 1, 6));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_replica_repeats_a_rollup_that_its_manifest_lacks),
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
     UNIT_TEST(an_outage_shows_and_fails_only_requests),

@@ -556,11 +556,36 @@ static void test_envelope_pieces(void)
     }
 }
 
+/* The format also has an envelope without compression, which midge reads and never writes. */
+static void test_plain_envelope(void)
+{
+    const slice file = SLICE_LIT("cmp\0\x0c"
+                                 "twelve bytes");
+    struct byte_buf out = {0};
+    CU_ASSERT_EQUAL(envelope_open(file, 11, &out), STORE_CORRUPT);
+    CU_ASSERT_EQUAL(envelope_open(SLICE_LIT("cmp\7\x0c"
+                                            "twelve bytes"),
+                                  12, &out),
+                    STORE_CORRUPT);
+    CU_ASSERT_EQUAL(envelope_open(file, 12, &out), STORE_OK);
+    CU_ASSERT(slice_eq_str(buf_view(&out), "twelve bytes"));
+    buf_free(&out);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_envelope_pieces),  UNIT_TEST(test_highway_hash),  UNIT_TEST(test_keys_and_names),
-    UNIT_TEST(test_varints),          UNIT_TEST(test_golden_blocks), UNIT_TEST(test_bad_records),
-    UNIT_TEST(test_golden_indexes),   UNIT_TEST(test_old_indexes),   UNIT_TEST(test_side_files),
-    UNIT_TEST(test_golden_consumers), UNIT_TEST(test_key_files),     UNIT_TEST(test_block_cipher_positions),
+    UNIT_TEST(test_plain_envelope),
+    UNIT_TEST(test_envelope_pieces),
+    UNIT_TEST(test_highway_hash),
+    UNIT_TEST(test_keys_and_names),
+    UNIT_TEST(test_varints),
+    UNIT_TEST(test_golden_blocks),
+    UNIT_TEST(test_bad_records),
+    UNIT_TEST(test_golden_indexes),
+    UNIT_TEST(test_old_indexes),
+    UNIT_TEST(test_side_files),
+    UNIT_TEST(test_golden_consumers),
+    UNIT_TEST(test_key_files),
+    UNIT_TEST(test_block_cipher_positions),
 };
 
 UNIT_MAIN("store format", tests)
