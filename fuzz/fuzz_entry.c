@@ -62,16 +62,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct entry_scratch room = {0}, other = {0};
     struct byte_buf once = {0}, twice = {0};
     slice bytes = slice_make(data, size);
-    struct entry_batch batch;
-    bool ends;
     if (entry_read(bytes, &room, &e) == ENTRY_OK) {
         entry_again(&e, &once);
         fuzz_check(!once.failed && entry_read(buf_view(&once), &other, &again) == ENTRY_OK);
         fuzz_check(again.op == e.op);
         entry_again(&again, &twice);
         fuzz_check(slice_eq(buf_view(&once), buf_view(&twice)));
-        if (e.op == ENTRY_BATCH || e.op == ENTRY_BATCH_END)
-            fuzz_check(entry_read_batch(bytes, &batch, &ends) && batch.seq == e.batch.seq);
     }
     read_state(bytes);
     check_stable(bytes, queue_spec_again);

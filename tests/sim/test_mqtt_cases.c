@@ -257,7 +257,88 @@ static void a_publisher_that_is_far_ahead_of_the_disk_is_not_read(void)
     end();
 }
 
+static void writes_above_the_admission_limit_wait_and_are_stored(void)
+{
+    enum { PUBLISHERS = 10, EACH = 1000 };
+    struct sim_client *publishers[PUBLISHERS];
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\1"), SLICE_LIT("\x90\3\0\1\1")));
+    sim_client_close(c);
+    for (unsigned i = 0; i < PUBLISHERS; i++)
+        publishers[i] = log_in(0, (char)('0' + i), false);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    for (unsigned n = 0; n < PUBLISHERS * EACH; n++) {
+        const uint8_t packet[] = {0x32, 5, 0, 1, 't', (uint8_t)(1 + (n >> 8)), (uint8_t)n};
+        sim_client_put(publishers[n / EACH], slice_make(packet, sizeof packet));
+    }
+    sim_server_run(servers[0], SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    for (unsigned n = 0; n < PUBLISHERS * EACH; n++) {
+        const uint8_t puback[] = {0x40, 2, (uint8_t)(1 + (n >> 8)), (uint8_t)n};
+        NEED(exchange(publishers[n / EACH], SLICE_EMPTY, slice_make(puback, sizeof puback)));
+    }
+    CU_ASSERT_TRUE(
+        api_says("$JS.API.STREAM.INFO.$MQTT_msgs", "{\"subjects_filter\":\">\"}", "\"$MQTT.msgs.t\":10000"));
+    end();
+}
+
+static void a_session_with_many_filters_keeps_only_its_messages_over_a_restart(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *other = log_in(0, 'o', false),
+                      *publisher = log_in(0, 'p', false);
+    for (unsigned topic = 'a'; topic <= 'u'; topic++) {
+        const uint8_t subscribe[] = {0x82, 6, 0, 1, 0, 1, (uint8_t)topic, 2};
+        NEED(exchange(topic == 'u' ? other : c, slice_make(subscribe, sizeof subscribe),
+                      SLICE_LIT("\x90\3\0\1\2")));
+    }
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    NEED(exchange(publisher, SLICE_LIT("\x32\6\0\1u\0\1m"), SLICE_LIT("\x40\2\0\1")));
+    NEED(exchange(publisher, PUBLISH, PUBREC) && exchange(publisher, PUBREL, PUBCOMP));
+    sim_server_end(servers[0], SIM_END_STOP);
+    sim_server_again(servers[0], config);
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', true), SLICE_EMPTY, PUBLISH));
+    end();
+}
+
+static void expired_retained_messages_leave_the_stream_unread(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+    NEED(exchange(c, SLICE_LIT("\x10\x0e\0\4MQTT\5\2\0\0\0\0\1p"), SLICE_LIT("\x20")));
+    sim_client_put(c, SLICE_LIT("\x31\x0a\0\1t\5\2\0\0\0\x0am")); /* expires after 10 s */
+    sim_client_put(c, SLICE_LIT("\x31\x0a\0\1u\5\2\0\0\0\xc8m")); /* after 200 s */
+    sim_client_put(c, SLICE_LIT("\x31\5\0\1v\0m"));
+    static const char *const left[] = {"\"messages\":3,", "\"messages\":2,", "\"messages\":1,"};
+    for (size_t i = 0; i < 3; i++) {
+        CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", left[i]));
+        sim_server_run(servers[0], 150 * SECOND);
+    }
+    end();
+}
+
+/* The stream's deliveries of earlier values arrive while later ones are being stored. */
+static void the_last_of_many_retained_values_stays(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *publisher = log_in(0, 'p', false);
+    for (unsigned n = 0; n <= 200; n++) {
+        sim_client_put(publisher, slice_make((const uint8_t[]){0x31, 4, 0, 1, 't', (uint8_t)n}, 6));
+        sim_server_run(servers[0], SECOND / 20000);
+    }
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\6\0\1\0\1t\0"),
+                            SLICE_LIT("\x90\3\0\1\0\x31\4\0\1t\xc8")));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(the_last_of_many_retained_values_stays),
+    UNIT_TEST(expired_retained_messages_leave_the_stream_unread),
+    UNIT_TEST(a_session_with_many_filters_keeps_only_its_messages_over_a_restart),
+    UNIT_TEST(writes_above_the_admission_limit_wait_and_are_stored),
     UNIT_TEST(a_publisher_that_is_far_ahead_of_the_disk_is_not_read),
     UNIT_TEST(the_limit_of_a_queue_applies_from_the_disconnect),
     UNIT_TEST(three_servers_survive_each_one),

@@ -176,14 +176,6 @@ static bool take_batch(struct byte_reader *r, struct entry_batch *batch)
     return !r->bad && reader_left(r) > 0;
 }
 
-bool entry_read_batch(slice bytes, struct entry_batch *batch, bool *ends)
-{
-    struct byte_reader r = byte_reader_of(bytes);
-    uint8_t op = take_u8(&r);
-    *ends = op == ENTRY_BATCH_END;
-    return (op == ENTRY_BATCH || op == ENTRY_BATCH_END) && take_batch(&r, batch);
-}
-
 static slice clipped(slice s, size_t max)
 {
     return slice_make(s.ptr, s.len < max ? s.len : max);

@@ -138,8 +138,6 @@ enum entry_rc {
 };
 /* Decodes one entry. The struct is valid only if the result is ENTRY_OK. */
 enum entry_rc entry_read(slice bytes, struct entry_scratch *, struct entry *);
-/* Decodes only the entry's position in its batch. Returns false if it is not a well-formed batch entry. */
-bool entry_read_batch(slice bytes, struct entry_batch *, bool *ends);
 /* Returns the Go server's error text, a static string, for bytes that entry_read has refused. */
 const char *entry_fault(slice bytes);
 

@@ -268,13 +268,6 @@ size_t stream_consumer_count(const struct stream *s)
     return s->consumer_registry.count - s->consumer_registry.internal;
 }
 
-void stream_consumer_each(struct stream *s, bool (*fn)(void *ctx, void *consumer), void *ctx)
-{
-    const struct consumer_registry *m = &s->consumer_registry;
-    for (size_t i = 0; i < m->count && fn(ctx, m->list[i]->consumer); i++) {
-    }
-}
-
 void registry_fetched(const struct consumer_registry *m)
 {
     for (size_t i = 0; i < m->count; i++) {

@@ -168,9 +168,6 @@ void stream_report_removals(struct stream *, int64_t now);
 void *stream_consumer_find(const struct stream *, slice name);
 /* Returns the number of consumers, without the direct consumers of mirrors and sources. */
 size_t stream_consumer_count(const struct stream *);
-/* Calls `fn` for each consumer in the order of their names, until it returns false. No consumer may join
- * or leave meanwhile. */
-void stream_consumer_each(struct stream *, bool (*fn)(void *ctx, void *consumer), void *ctx);
 
 /* Records that a consumer is done with a message, which was acknowledged, terminated or delivered without
  * acks. If retention allows, a later turn removes the message. Sequence 0 makes the stream check all
