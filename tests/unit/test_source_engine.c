@@ -12,6 +12,7 @@ struct world {
     int64_t wake_at;
     uint32_t tag;       /* of the last subscription */
     unsigned listening; /* subscriptions */
+    unsigned deletes;
     unsigned requests;
     char request[STREAM_TEXT]; /* the last one: subject|headers|data */
     char sent[STREAM_TEXT];    /* the last answer to flow control */
@@ -21,6 +22,7 @@ struct world {
 static bool take_sent(void *ctx, const struct stream_message *m)
 {
     struct world *w = ctx;
+    w->deletes += memmem(slice_ptr(m->subject), m->subject.len, ".DELETE.", 8) != NULL;
     bool request = slice_starts(m->subject, SLICE_LIT("$JS.API."));
     char *to = request ? w->request : w->sent;
     w->requests += request;
@@ -352,6 +354,41 @@ static void start_again(struct world *w, const char *members)
     CU_ASSERT(asks_for(w, "\"by_start_time\""));
 }
 
+/* The origin has another identity, and its first message is far after the mirror's last. */
+static void test_mirror_trusts_a_backup_with_all_its_copies(void)
+{
+    for (unsigned last = 1; last <= 2; last++) {
+        struct world w;
+        char json[256];
+        snprintf(json, sizeof json,
+                 "{\"name\":\"c\",\"config\":{\"deliver_subject\":\"to\"},\"delivered\":{\"stream_seq\":9},"
+                 "\"midge_restored_from\":\"older 9 id %u\"}",
+                 last);
+        start_again(&w, MIRROR);
+        for (int reply = 0; reply < 2; reply++)
+            receive(&w, "answer", "", "Nats-Stream-Identity: new\n", json);
+        CU_ASSERT_EQUAL(strstr(w.log, "is another stream") != NULL, last < 2);
+        stop(&w);
+    }
+}
+
+static void test_a_restored_fact_deletes_only_a_source_consumer(void)
+{
+    static const char *const values[] = {"\1\1$JS.API.STREAM.DELETE.JS_SRC_x",
+                                         "\1\1$JS.API.CONSUMER.DELETE.P.JS_SRC_x"};
+    for (unsigned valid = 0; valid < 2; valid++) {
+        struct world w;
+        start(&w, MIRROR, "memory");
+        sourcing_free(w.sourcing);
+        CU_ASSERT(stream_record(w.rig.stream, FACT_ATTACHMENT, SLICE_LIT("P > >"), slice_str(values[valid])));
+        w.deletes = 0;
+        begin_sourcing(&w);
+        CU_ASSERT_EQUAL(w.deletes, valid);
+        CU_ASSERT_PTR_NULL(facts_get(stream_facts(w.rig.stream), FACT_ATTACHMENT, SLICE_LIT("P > >")));
+        stop(&w);
+    }
+}
+
 static void test_mirror_verifies_its_origin(void)
 {
     struct world w;
@@ -441,6 +478,8 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source_logs_a_gap_when_it_attaches),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
+        UNIT_TEST(test_mirror_trusts_a_backup_with_all_its_copies),
+        UNIT_TEST(test_a_restored_fact_deletes_only_a_source_consumer),
         UNIT_TEST(test_mirror_verifies_its_origin),
         UNIT_TEST(test_source_begins_again_and_acknowledges_nothing_unverified),
         UNIT_TEST(test_mirror_obeys_its_stream),
