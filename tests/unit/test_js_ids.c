@@ -1,6 +1,8 @@
 /* A whole server whose stream keeps one message, so that after a restart only its history knows the IDs. */
 #include "sim/sim_disk.h"
 #include "sim/sim_server.h"
+#include "store/files.h"
+#include "store/format/side_files.h"
 #include "unit.h"
 
 #include <errno.h>
@@ -153,6 +155,20 @@ static void test_a_store_that_cannot_be_reloaded_keeps_its_ids(void)
     sim_server_free(w.server);
 }
 
+static void test_a_checkpoint_ahead_of_the_store_is_removed(void)
+{
+    struct world w;
+    struct byte_buf file = {0};
+    begin(&w, 1, CONFIG, 60);
+    side_put_head(&file, 0, 5);
+    CU_ASSERT_EQUAL(
+        files_replace(sim_disk_base(sim_server_disk(w.server)), DIR "sources.db", buf_view(&file)), STORE_OK);
+    restart(&w, SIM_END_KILL);
+    CU_ASSERT_EQUAL(size_of(&w, DIR "sources.db"), 0);
+    buf_free(&file);
+    sim_server_free(w.server);
+}
+
 static void test_a_large_window_spans_two_files_and_frees_them(void)
 {
     enum { STEP = 5000, STEPS = 9 };
@@ -213,6 +229,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_new_key_keeps_the_ids),
     UNIT_TEST(test_a_refused_message_leaves_no_id),
     UNIT_TEST(test_a_store_that_cannot_be_reloaded_keeps_its_ids),
+    UNIT_TEST(test_a_checkpoint_ahead_of_the_store_is_removed),
     UNIT_TEST(test_a_large_window_spans_two_files_and_frees_them),
 };
 UNIT_MAIN("JetStream message ids", tests)

@@ -144,7 +144,9 @@ bool positions_open(struct stream *s, slice file, uint64_t last)
     uint8_t room[UV_MAX_BYTES];
     if (s->config.sources.count == 0)
         return true;
-    buf_slice(&s->saved_sources, file);
+    struct side_reader r;
+    if (side_open(&r, file) == SIDE_GOOD && r.stamp <= last + 1) /* The stream may grow before the search. */
+        buf_slice(&s->saved_sources, file);
     const struct fact f = {.kind = FACT_UNSEARCHED,
                            .value = slice_make(room, put_uv(room, s->history.through + 1))};
     return !s->saved_sources.failed &&

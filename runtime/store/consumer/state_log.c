@@ -192,8 +192,12 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
     uint64_t *const head[] = {&s->floor.consumer,   &s->floor.stream,  &s->delivered.consumer,
                               &s->delivered.stream, &s->lasts_through, &s->skipped_through,
                               &s->filters};
+    uint64_t delivered = s->delivered.stream;
     for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
         *head[i] = take_uv(&r);
+    if (s->delivered.stream <
+        delivered) /* A reset repeats the remarks that still hold, unless 0.3.0 wrote it. */
+        remarks_free(&s->remarks);
     seqmap_remove_upto(&s->pending, take_uv(&r) - 1);
     seqmap_remove_upto(&s->redelivered, take_uv(&r) - 1);
     struct byte_buf remarks = {0};

@@ -32,12 +32,26 @@ enum store_rc hosted_file_read(const struct hosted_stream *h, const char *name, 
     return store_error_is_transient(rc) ? rc : STORE_OK;
 }
 
-/* An ids.db that is ahead of the store must go, because other messages will get its sequences. */
-static void remove_ids(const struct hosted_stream *h)
+/* The Go server's files are edits of the journal, and ids.db is not. */
+static void remove_file(const struct hosted_stream *h, enum checkpoint_file file)
 {
     char path[DISK_PATH_MAX];
-    if (h->dir != NULL && files_path(path, h->dir, file_names[CHECKPOINT_IDS]))
-        warn(h, "remove", path, files_rc(disk_unlink(h->shard->host.disk, path)));
+    struct storage_edits edits = {0};
+    if (h->dir == NULL || !files_path(path, h->dir, file_names[file]))
+        return;
+    warn(h, "remove", path, files_rc(disk_unlink(h->shard->host.disk, path)));
+    if (file == CHECKPOINT_IDS)
+        return;
+    storage_edits_add(&edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
+    warn(h, "remove", path, files_rc(storage_edit_later(h->shard->host.port, h->dir, &edits)));
+}
+
+/* A file that is ahead of the store must go, because other messages will get its sequences. */
+static bool is_ahead(enum checkpoint_file file, slice bytes, uint64_t last)
+{
+    struct side_reader r;
+    return file == CHECKPOINT_IDS ? msg_ids_file_through(bytes) > last
+                                  : side_open(&r, bytes) == SIDE_GOOD && r.stamp > last + 1;
 }
 
 enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *store)
@@ -53,10 +67,11 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
     if (rc == STORE_OK)
         rc = stream_history_open(h->engine, store, files, js_shard_now(h->shard));
     store_state(store, &st);
-    if (rc == STORE_OK && msg_ids_file_through(files[CHECKPOINT_IDS]) > st.last)
-        remove_ids(h);
-    for (size_t i = 0; i < CHECKPOINT_FILES; i++)
-        buf_free(&bytes[i]);
+    for (enum checkpoint_file file = 0; file < CHECKPOINT_FILES; file++) {
+        if (rc == STORE_OK && is_ahead(file, files[file], st.last))
+            remove_file(h, file);
+        buf_free(&bytes[file]);
+    }
     if (rc != STORE_OK)
         (void)store_close(store, js_shard_wall(h->shard));
     h->checkpoint_due = js_shard_now(h->shard) + SAVE_INTERVAL;
@@ -79,7 +94,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     else if (bytes.len > 0)
         warn(h, "write", path, files_rc(storage_put_later(h->shard->host.port, path, buf_view(&bytes))));
     else if (file == CHECKPOINT_IDS)
-        remove_ids(h);
+        remove_file(h, file);
     h->checkpoint_due += (int64_t)(bytes.len / BYTES_A_SECOND) * NS_PER_SECOND;
     buf_free(&bytes);
     return true;
