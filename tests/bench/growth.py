@@ -26,10 +26,12 @@ VALUE = b"v" * 100
 class Server:
     """A server with JetStream, and one connection to it."""
 
-    def __init__(self, program, loops, directory):
+    inbox = b"reply"
+
+    def __init__(self, program, loops, directory, disk="2GB"):
         with open(f"{directory}/conf", "w") as file:
             file.write(f'listen: "127.0.0.1:-1"\nports_file_dir: "{directory}"\n'
-                       f'jetstream {{ store_dir: "{directory}", max_memory_store: 2GB, max_file_store: 2GB }}\n')
+                       f'jetstream {{ store_dir: "{directory}", max_memory_store: 2GB, max_file_store: {disk} }}\n')
         self.directory, self.measured, self.figures = directory, 0.0, {}
         self.process = subprocess.Popen([program, "-c", f"{directory}/conf"], stderr=subprocess.DEVNULL,
                                         env={**os.environ, **({"GOMAXPROCS": str(loops)} if loops else {})})
@@ -45,7 +47,7 @@ class Server:
         self.socket = socket.create_connection(("127.0.0.1", wait_for(self.port)), timeout=120)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.reader = self.socket.makefile("rb")
-        self.socket.sendall(b'CONNECT {"verbose":false,"headers":true}\r\nSUB reply 1\r\n')
+        self.socket.sendall(b'CONNECT {"verbose":false,"headers":true}\r\nSUB %s 1\r\n' % self.inbox)
 
     def receive(self):
         """Returns the reply subject and the payload of the next message."""
@@ -59,7 +61,7 @@ class Server:
                 return line[3], self.reader.read(int(line[-1]) + 2)[:-2]
 
     def send(self, subject, body):
-        self.socket.sendall(b"PUB %s reply %d\r\n%s\r\n" % (subject, len(body), body))
+        self.socket.sendall(b"PUB %s %s %d\r\n%s\r\n" % (subject, self.inbox, len(body), body))
 
     def api(self, what, **body):
         self.send(b"$JS.API." + what.encode(), json.dumps(body).encode() if body else b"")
