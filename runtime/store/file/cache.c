@@ -37,7 +37,7 @@ static size_t budget_now(struct store_cache *c)
 {
     if (c->pool == NULL)
         return c->budget;
-    size_t used = c->rings[0].used + c->rings[1].used;
+    size_t used = c->rings[0].used + c->rings[1].used + c->draft_bytes;
     size_t rounded = used - used % POOL_STEP;
     if (rounded != c->pooled)
         atomic_fetch_add_explicit(&c->pool->used, rounded - c->pooled, memory_order_relaxed);

@@ -203,7 +203,7 @@ static enum store_rc save(struct summary_job *s, struct block *b)
     return rc;
 }
 
-/* The store works without the summary. Damage is left to the read or the scrub that meets it. */
+/* The store works without the summary. */
 static void note_failure(struct block *b, enum store_rc rc)
 {
     fs_log(b->fs, 0, "Block %u: its summary could not be saved: %s", b->index, store_rc_text(rc));
@@ -219,8 +219,12 @@ static enum store_rc apply(struct block_job *j)
     if (b->damaged || block_awaits_erase(b))
         return STORE_OK;
     enum store_rc rc = j->rc == STORE_OK ? save(summary_job_of(j), b) : j->rc;
+    struct image *m;
     if (rc != STORE_OK)
         note_failure(b, rc);
+    if (j->rc ==
+        STORE_CORRUPT) /* This read repairs or reports the damage. The next try repeats one that fails. */
+        (void)block_load(b, &m);
     return STORE_OK;
 }
 
@@ -267,7 +271,8 @@ static void start(struct block *b)
                                              .apply = apply,
                                              .free = free_result};
     block_close_file(b); /* That changes the file's mtime. */
-    enum store_rc rc = block_job_start(b, &ops);
+    enum store_rc rc =
+        storage_is_scarce(storage_of(b->fs->host.port)) ? STORE_NO_SPACE : block_job_start(b, &ops);
     if (rc != STORE_OK)
         note_failure(b, rc);
 }
