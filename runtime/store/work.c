@@ -1,5 +1,7 @@
 #include "store/work.h"
 
+#include "base/turn_work.h"
+
 #include <stdlib.h>
 
 enum { VISITS_MAX = 4096 }; /* subjects that a step may visit whatever its budget */
@@ -29,6 +31,7 @@ struct store_work *work_begin(struct store_work **list, struct store_filter f)
 
 void work_end(struct store_work **list, struct store_cursor *c)
 {
+    TURN_EXEMPT(); /* A purge that is abandoned frees the rest of its index at once. */
     if (c->work == NULL)
         return;
     while (*list != c->work)

@@ -113,7 +113,12 @@ static void change_in_every_way(void)
 {
     put_keys(KEYS, 2 * FIELDS, KEYS + KEYS / (2 * FIELDS));
     request("STREAM.PURGE.S", "{\"filter\":\"s.*.f9\",\"keep\":144}", "\"purged\":6000");
-    request("STREAM.PURGE.S", "{\"filter\":\"s.*.f10\"}", "\"purged\":6144");
+    create_watcher("\"name\":\"W\",\"filter_subject\":\"s.*.f10\"", "\"all\"");
+    expect_short_turns("\"num_pending\":6144,");
+    request("STREAM.PURGE.S", "{\"filter\":\"s.*.f10\",\"seq\":1601}", "\"purged\":100");
+    request("CONSUMER.INFO.S.W", "", "\"num_pending\":6044,");
+    request("STREAM.PURGE.S", "{\"filter\":\"s.*.f10\"}", "\"purged\":6044");
+    request("CONSUMER.INFO.S.W", "", "\"num_pending\":0,");
     request("STREAM.PURGE.S", "{\"seq\":40000}", "\"purged\":");
     request("STREAM.DELETE.S", "", "\"success\":true");
 }

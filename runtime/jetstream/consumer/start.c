@@ -1,6 +1,7 @@
 /* Chooses the first sequence of a new consumer (semantics 13.4). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "store/match_ends.h"
 #include "store/repair.h"
 #include "tier/tier.h"
 
@@ -29,13 +30,14 @@ static enum store_rc match_at(struct consumer *c, const struct store_state *st, 
     const struct store_filter f = filter_of(c);
     uint64_t found = last ? st->first : st->last;
     for (size_t i = 0; i < f.count; i++) {
-        struct store_subject_state match;
-        enum store_rc rc = store_filtered_state(c->stream->store, f.subjects[i], st->first, &match);
+        struct store_subject_state match = {0};
+        enum store_rc rc =
+            store_match_ends(c->stream->store, f.subjects[i], last ? NULL : &match.first, &match.last);
         if (rc != STORE_OK)
             return rc;
-        if (match.msgs > 0 && last && match.last > found)
+        if (last && match.last > found)
             found = match.last;
-        if (match.msgs > 0 && !last && match.last >= *start && match.first < found)
+        if (match.last > 0 && !last && match.last >= *start && match.first < found)
             found = match.first;
     }
     if (last || (found > *start && found < st->last))

@@ -1,6 +1,7 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "store/match_ends.h"
 #include "base/turn_work.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -22,8 +23,9 @@ uint64_t message_size(enum store_kind kind, slice subject, slice hdr, slice data
 enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
 {
     struct store_subject_state st = {0};
-    enum store_rc rc = codec_subject_has_wildcard(subject) ? store_filtered_state(s->store, subject, 0, &st)
-                                                           : store_subject_state(s->store, subject, &st);
+    if (codec_subject_has_wildcard(subject))
+        return store_match_ends(s->store, subject, NULL, last);
+    enum store_rc rc = store_subject_state(s->store, subject, &st);
     *last = rc == STORE_OK && st.msgs > 0 ? st.last : 0;
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }

@@ -1,6 +1,7 @@
 /* The API's requests to a stream: purge, delete, get and update. */
 #include "jetstream/stream/stream_private.h"
 
+#include "store/listing.h"
 #include "base/turn_work.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/save_config.h"
@@ -19,6 +20,7 @@ struct purge {
     struct store_cursor cursor;
     uint64_t below;
     uint64_t keep;
+    uint64_t through;       /* the stream's last sequence at the first step */
     struct purge_list list; /* what the present step has removed */
     bool unlisted;          /* the store has changed in a way that the list does not show */
     stream_done_fn done;
@@ -46,6 +48,18 @@ static struct stream_purged purge_result(struct stream *s, slice filter)
     return (struct stream_purged){.first = 1, .last = st.last, .some = true};
 }
 
+/* The same from the request, where the store would have to walk a large subject index for it. */
+static struct stream_purged result_of(struct stream *s, const struct purge *p, enum store_rc rc)
+{
+    const slice filter = slice_make(p->filter, p->filter_len);
+    const struct store_filter f = {.subjects = &filter, .count = 1};
+    if (rc != STORE_OK || p->keep > 0 || filter.len == 0 || s->tier != NULL ||
+        store_list_cost(s->store, f) <= TURN_SHARE)
+        return purge_result(s, filter);
+    uint64_t last = p->below > 0 && p->below <= p->through ? p->below - 1 : p->through;
+    return (struct stream_purged){.filter = filter, .first = 1, .last = last};
+}
+
 void purge_note_change(struct stream *s, int64_t msgs, uint64_t seq, slice subject)
 {
     struct purge *p = s->purges;
@@ -62,7 +76,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
 {
     struct js_failure why = {0};
     if (s->consumer_registry.count > 0 || s->consumer_registry.holder != NULL) {
-        const struct stream_purged gone = purge_result(s, slice_make(p->filter, p->filter_len));
+        const struct stream_purged gone = result_of(s, p, rc);
         bool listed = rc == STORE_OK && !p->unlisted && p->list.count == p->cursor.count;
         registry_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);
     }
@@ -81,6 +95,11 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
     if (p == NULL)
         return false;
     stream_report_removals(s, now); /* queued removals would make the list useless */
+    if (p->cursor.work == NULL) {
+        struct store_state st;
+        store_state(s->store, &st);
+        p->through = st.last;
+    }
     s->purging = true;
     enum store_rc rc = store_purge_piece(s->store, slice_make(p->filter, p->filter_len), p->below, p->keep,
                                          budget, &p->cursor);

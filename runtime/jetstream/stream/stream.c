@@ -415,6 +415,7 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
 
 enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
+    TURN_EXEMPT();
     enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
     s->rewound = s->schedules_void = true;
     if (rc != STORE_OK || !stream_roll_back(s, now))

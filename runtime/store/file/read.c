@@ -1,6 +1,8 @@
 /* Messages out. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
+
 enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
 {
     struct file_store *fs = fs_of(s);
@@ -192,6 +194,7 @@ static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
 /* Sets *seq to the block's first message at or after `ts`. Returns STORE_EOF if it has none. */
 static enum store_rc find_time(struct block *b, int64_t ts, uint64_t *seq)
 {
+    TURN_EXEMPT(); /* The size of a block bounds it. */
     static const struct matcher all = {.kind = MATCH_ALL};
     struct image *m;
     struct store_msg msg;

@@ -9,6 +9,7 @@
 #ifndef STORE_MEM_PRIVATE_H
 #define STORE_MEM_PRIVATE_H
 
+#include "base/turn_work.h"
 #include "store/consumer/seqmap.h"
 #include "base/due_heap.h"
 #include "store/mem/mem_pages.h"
@@ -100,8 +101,10 @@ bool mem_apply_limits(struct mem_store *, size_t budget);
 /* Must precede every change whose result depends on which messages the store holds. */
 static inline void mem_finish_limits(struct mem_store *ms)
 {
-    if (ms->totals_due || ms->subjects_due != 0)
+    if (ms->totals_due || ms->subjects_due != 0) {
+        TURN_EXEMPT();
         mem_apply_limits(ms, STORE_AT_ONCE);
+    }
 }
 void mem_enforce_subject(struct mem_store *, slice subject);
 enum store_rc mem_update(struct store *, const struct store_limits *, slice meta, int64_t now, size_t budget,

@@ -107,6 +107,7 @@ static void drop_range(struct tally *t, uint64_t first, uint64_t last)
 /* All messages go; `last` is the last sequence from now on. */
 static uint64_t drop_all(struct mem_store *ms, uint64_t last)
 {
+    TURN_EXEMPT();
     uint64_t msgs = ms->msgs, bytes = ms->bytes;
     bool moved = last != ms->last;
     pages_free(&ms->pages);

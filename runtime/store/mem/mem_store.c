@@ -1,6 +1,7 @@
 /* The memory store as a whole, and what is added to it. */
 #include "store/mem/mem_private.h"
 
+#include "base/turn_work.h"
 #include "store/msg_ttl.h"
 
 #include <stdlib.h>
@@ -168,6 +169,7 @@ static void mem_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 static enum store_rc mem_close(struct store *s, int64_t now)
 {
+    TURN_EXEMPT();
     (void)now;
     struct mem_store *ms = mem_of(s);
     work_end_all(&ms->works);
