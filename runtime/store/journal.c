@@ -402,13 +402,37 @@ const struct journal_entry *journal_edits(const struct journal *j, size_t *count
     return j->edits;
 }
 
+/* Returns true if a second read of the file gives the same bytes, so that none of them was misread. */
+static bool reads_alike(struct disk *d, const char *path, slice bytes)
+{
+    uint8_t piece[8 * DISK_PAGE];
+    struct disk_file *f;
+    bool alike = true;
+    if (disk_open(d, path, DISK_READ, &f) < 0)
+        return false;
+    for (size_t at = 0; alike && at < bytes.len; at += sizeof piece) {
+        size_t len = bytes.len - at < sizeof piece ? bytes.len - at : sizeof piece;
+        alike = disk_pread(f, piece, len, at) == (ssize_t)len && memcmp(piece, bytes.ptr + at, len) == 0;
+    }
+    disk_close(f);
+    return alike;
+}
+
+/* Writes the copy from memory if it can, without the zeros that were written ahead. */
+static enum store_rc renew_leftover(struct journal *j, const char *path, slice bytes)
+{
+    bool alike = reads_alike(j->disk, path, bytes);
+    enum store_rc rc = alike ? files_write(j->disk, path, bytes, j->dir) : STORE_OK;
+    return !alike || files_full(rc) ? files_renew_or_sync(j->disk, path, j->dir) : rc;
+}
+
 int journal_secure_edits(struct journal *j)
 {
     char path[DISK_PATH_MAX];
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < j->left_count; i++) {
         if (j->left[i].has_edits && segment_path(j, j->left[i].generation, path))
-            rc = files_errno(files_renew_or_sync(j->disk, path, j->dir));
+            rc = files_errno(renew_leftover(j, path, buf_view(&j->left[i].bytes)));
     }
     return rc;
 }
