@@ -202,6 +202,13 @@ static enum store_rc step(struct search *s, struct block *b, struct store_msg *o
     return s->up ? step_up(s, b, out) : step_down(s, b, out);
 }
 
+/* A search without a filter keeps no position, and ends in the first block with a message. */
+static bool should_yield(const struct search *s)
+{
+    return s->work >= TURN_BUDGET_MIN && s->fs->may_ask && s->sieve.matcher->kind != MATCH_ALL &&
+           s->work >= turn_allows(PIECE_WORK);
+}
+
 static enum store_rc run(struct search *s, struct store_msg *out)
 {
     enum store_rc rc = STORE_MORE;
@@ -215,8 +222,7 @@ static enum store_rc run(struct search *s, struct store_msg *out)
             use_index(s);
             continue;
         }
-        if (s->work >= TURN_BUDGET_MIN && s->fs->may_ask && s->work >= turn_allows(PIECE_WORK) &&
-            fetch_yield(s->fs))
+        if (should_yield(s) && fetch_yield(s->fs))
             return STORE_AGAIN;
         rc = step(s, b, out);
         s->work += 1 + s->sieve.skipped / PLACES_A_UNIT;
