@@ -176,6 +176,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    buf_free(&c->undo);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

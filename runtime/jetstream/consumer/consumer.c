@@ -166,6 +166,7 @@ void apply_settings(struct consumer *c)
 static void flush(struct consumer *c, int64_t now)
 {
     int64_t due = STORE_TIME_NONE;
+    undo_trim(c);
     enum store_rc rc = consumer_store_flush(c->store, wall_of(c, now), &due);
     if (rc != STORE_OK)
         consumer_log(c, 3, "could not write its state: %s", store_rc_text(rc));
@@ -412,6 +413,7 @@ void consumer_free(struct consumer *c)
     redrive_free(c);
     redriven_free(c);
     free(c->original.ptr);
+    buf_free(&c->undo);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

@@ -130,6 +130,7 @@ struct consumer {
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
     int64_t stamp_offset;    /* the delivery times in the state minus their monotonic times */
+    struct byte_buf undo;    /* undo.c */
     uint64_t unchecked_from; /* pending messages from here on may have left the stream; UINT64_MAX: none */
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
@@ -559,5 +560,14 @@ void advise_acked(struct consumer *, uint64_t dseq, uint64_t seq, uint64_t count
 void advise_pause(struct consumer *, int64_t now);
 /* Publishes UNPINNED with the reason, or PINNED if `reason` is NULL. */
 void advise_pin(struct consumer *, slice group, const char *reason, int64_t now);
+
+/* ---- undo.c ---- */
+
+/* Records the state of a message before the consumer drops it because it has left the stream. */
+void undo_note(struct consumer *, uint64_t seq);
+/* Frees the records of removals that are durable. */
+void undo_trim(struct consumer *);
+/* After a rollback, tracks the messages again that are back in the stream. */
+void undo_removals(struct consumer *, int64_t now);
 
 #endif

@@ -43,6 +43,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
                                           consumer_mark(e->b) != CONSUMER_EXPIRED;
     if (!pending && again == 0)
         return;
+    undo_note(c, seq);
     redriven_removed(c, seq, now);
     if (pending && c->config.ack_policy == CONSUMER_ACK_ALL) {
         (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_DROPPED},
@@ -248,6 +249,7 @@ void consumer_removed_unknown(struct consumer *c, int64_t now)
 void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
+    undo_removals(c, now);
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)
@@ -255,6 +257,8 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
     if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
         consumer_log(c, 2, "delivered sequence %llu past last stream sequence of %llu",
                      (unsigned long long)delivered, (unsigned long long)last);
+    if (c->next > stored_cursor(c)) /* It may have passed a message that is back. */
+        c->next = stored_cursor(c);
     if (c->next > last + 1)
         c->next = last + 1;
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */

@@ -186,6 +186,34 @@ void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
         consumer_state_raise_floor(s);
 }
 
+struct consumer_tracked consumer_state_tracked(const struct consumer_state *s, uint64_t sseq)
+{
+    const struct seqmap_entry *e = seqmap_get(&s->pending, sseq), *again = seqmap_get(&s->redelivered, sseq);
+    return (struct consumer_tracked){sseq, e != NULL ? *e : (struct seqmap_entry){0},
+                                     again != NULL ? again->a : 0};
+}
+
+bool consumer_state_track_again(struct consumer_state *s, const struct consumer_tracked *m)
+{
+    struct seqmap_entry *e;
+    if (m->pending.key != 0) {
+        if ((e = seqmap_put(&s->pending, m->sseq)) == NULL)
+            return false;
+        e->a = m->pending.a;
+        set_time(s, e, m->pending.b);
+        if (s->floor.stream >= m->sseq)
+            s->floor.stream = m->sseq - 1;
+        if (e->a > 0 && s->floor.consumer >= e->a)
+            s->floor.consumer = e->a - 1;
+    }
+    if (m->redeliveries > 0) {
+        if ((e = seqmap_put(&s->redelivered, m->sseq)) == NULL)
+            return false;
+        e->a = m->redeliveries;
+    }
+    return true;
+}
+
 /* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all the floor's consumer
  * sequence may be that of a redelivery, and so lie above those of messages that are still pending. */
 enum store_rc consumer_state_acked(struct consumer_state *s, const struct consumer_policy *p, uint64_t dseq,

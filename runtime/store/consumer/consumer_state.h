@@ -117,6 +117,17 @@ void consumer_state_raise_floor(struct consumer_state *);
 /* Drops a message that has left the stream, without settling any other. */
 void consumer_state_forget(struct consumer_state *, uint64_t sseq);
 
+/* What a state holds about one message. */
+struct consumer_tracked {
+    uint64_t sseq;
+    struct seqmap_entry pending; /* its key is 0 if the message is not pending */
+    uint64_t redeliveries;
+};
+
+struct consumer_tracked consumer_state_tracked(const struct consumer_state *, uint64_t sseq);
+/* Undoes the drop of a message, and lowers the floor below it. Returns false without memory. */
+bool consumer_state_track_again(struct consumer_state *, const struct consumer_tracked *);
+
 /* Why an update was refused, in the Go server's words; NULL when it is in order. With `age` an older state is
  * refused, too. `text` is room for a message with a number. */
 const char *consumer_state_check(const struct consumer_state *now, const struct consumer_state *update,

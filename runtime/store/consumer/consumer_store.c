@@ -623,6 +623,12 @@ void consumer_store_forget(struct consumer_store *c, uint64_t sseq)
     note_entry(c, sseq);
 }
 
+bool consumer_store_track_again(struct consumer_store *c, const struct consumer_tracked *m)
+{
+    note_all(c);
+    return consumer_state_track_again(&c->state, m);
+}
+
 void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)
 {
     c->state.lasts_through = sseq;

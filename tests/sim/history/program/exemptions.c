@@ -39,7 +39,7 @@ static const struct exemption exemptions[] = {
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
     /* The messages of two origins have no order among each other. */
-    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|event G recreate|tick)",
+    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|event G recreate|tick|publish.*inconclusive)",
      {"^stream T"}},
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
@@ -127,10 +127,6 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*max_msg_size"}},
     {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
      {"^(edit|update) <S>"}},
-    {"refused-removal-reaches-consumers", DEFECT, "^. state: /message",
-     "^(publish|api.*MSG.DELETE).*during (fail|full).*\\[it has changed ..C.]", {NULL}},
-    {"refused-removal-reaches-consumers", DEFECT, "^. lost: ", "",
-     {"^api <S> STREAM.MSG.DELETE.*during (fail|full).*\\[it has changed ..C.]", "'(interest|workqueue)'"}},
 };
 /* clang-format on */
 

@@ -217,6 +217,8 @@ static void play_with_trouble(struct run *run)
     disturb_end(run, of_stream ? run->step.target : "");
     if (!await_agreement(run, &f)) {
         run_remark(run, text_of("it has changed %s", f.target));
+        if (run->log != NULL)
+            fprintf(run->log, "            %s\n", f.details);
         json_free(perform(&run->reference));
     } else if (run->comparing) {
         begin_attempt(run);
