@@ -190,6 +190,19 @@ static void a_new_stream_gets_nothing_of_one_that_was_not_removed(void)
     }
 }
 
+/* The follower gets the new assignment while the old stream is still ending. */
+static void a_new_replica_gets_nothing_of_one_that_was_not_removed(void)
+{
+    open_with_stream(3, "\"num_replicas\":3");
+    unsigned follower = order[1], meta_leader = order[2];
+    fail_disk(follower, SIM_OP(SIM_UNLINK), RIG_STREAM_DIR "/meta.inf", 1);
+    sim_client_send(rig_client(&rig, meta_leader, false), "PUB $JS.API.STREAM.DELETE.S none 0\r\n\r\n");
+    CU_ASSERT(rig_create(&rig, meta_leader, "\"num_replicas\":3"));
+    CU_ASSERT(rig_publish(&rig, meta_leader, 1, 1, 1, 20));
+    CU_ASSERT(rig_await_copy(&rig, follower, 1));
+    rig_close(&rig);
+}
+
 static void an_only_replica_opens_when_its_disk_works_again(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -213,6 +226,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(removed_servers_without_a_replica_end_the_wait),
     UNIT_TEST(a_removed_minority_is_not_awaited),
     UNIT_TEST(a_new_stream_gets_nothing_of_one_that_was_not_removed),
+    UNIT_TEST(a_new_replica_gets_nothing_of_one_that_was_not_removed),
     UNIT_TEST(an_only_replica_opens_when_its_disk_works_again),
 };
 UNIT_MAIN("what replicas wait for", tests)

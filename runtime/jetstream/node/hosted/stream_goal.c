@@ -19,7 +19,7 @@ static bool clear_remains(struct js_goal *g)
     struct js_node *n = g->shard->node;
     char dir[DISK_PATH_MAX];
     bool found =
-        g->restored == NULL && root_asset_path(&n->root, &remains.name, dir) && root_has(&n->root, dir);
+        g->restored == NULL && root_asset_path(&n->root, &remains.name, dir) && !root_lacks(&n->root, dir);
     enum store_rc rc = found ? js_remove(n, &remains) : STORE_OK;
     g->stream->has_remains = rc != STORE_OK && rc != STORE_NOT_FOUND;
     return !g->stream->has_remains ||
