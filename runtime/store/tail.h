@@ -12,6 +12,10 @@ bool store_was_rebuilt(struct store *);
 /* Returns false while a file store cannot read its files after a failed write. Its state is meaningless then.
  */
 bool store_is_loaded(struct store *);
+/* While `is_unfinished` returns true for its last sequence, a file store's reloads and maintenance evict
+ * nothing by count or size. The owner is about to truncate that write, which must not displace older
+ * messages. The function must not call the store. */
+void store_watch_tail(struct store *, bool (*is_unfinished)(void *ctx, uint64_t last), void *ctx);
 /* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
 enum store_rc store_load_now(struct store *, uint64_t seq, struct store_msg *);

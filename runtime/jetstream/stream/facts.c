@@ -49,6 +49,14 @@ const struct fact *facts_get_settled(const struct facts *t, enum fact_kind kind,
     return settled_fact_of(find(t, kind, name));
 }
 
+const struct fact *facts_get_as_of(const struct facts *t, enum fact_kind kind, slice name, uint64_t last)
+{
+    const struct fact_version *v = find(t, kind, name);
+    while (v != NULL && (v->settled ? v->fact.as_of : v->seq) > last)
+        v = v->replaced;
+    return fact_of(v);
+}
+
 const struct fact *facts_next(const struct facts *t, const struct fact *after)
 {
     const struct table_link *l = after != NULL ? &CONTAINER_OF(after, struct fact_version, fact)->link : NULL;

@@ -57,6 +57,8 @@ bool facts_set(struct facts *, const struct fact *);
 /* Return the current fact, or the one that no undo can take back. NULL: there is none. */
 const struct fact *facts_get(const struct facts *, enum fact_kind, slice name);
 const struct fact *facts_get_settled(const struct facts *, enum fact_kind, slice name);
+/* Returns the fact that facts_undo with `last` would leave, or NULL. */
+const struct fact *facts_get_as_of(const struct facts *, enum fact_kind, slice name, uint64_t last);
 /* Returns the current fact that follows `after`, the first one for NULL, and NULL at the end. */
 const struct fact *facts_next(const struct facts *, const struct fact *after);
 

@@ -191,10 +191,19 @@ static void restore_limits(struct stream *s, int64_t now)
                    (const char *)s->config.name.ptr, store_rc_text(rc));
 }
 
+static bool is_inside_batch(void *ctx, uint64_t last)
+{
+    const struct stream *s = ctx;
+    const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
+    return f != NULL && f->as_of > 0 && !is_replicated(s) && !s->config.has_mirror &&
+           last - f->as_of + 1 < fact_number(f);
+}
+
 void stream_open(struct stream *s, struct store *store, int64_t now)
 {
     s->store = store;
     s->view.store = store;
+    store_watch_tail(store_local(store), is_inside_batch, s);
     s->expire_at = s->config.max_age > 0 || s->config.allow_msg_ttl ? stream_wall(s, now) : STORE_TIME_NONE;
     restore_limits(s, now);
     stream_turn(s, now);

@@ -434,7 +434,9 @@ struct file_store {
                             */
     bool quiet;            /* recovery: no hooks */
     bool recount;          /* ... and it is to begin again, from the blocks alone */
-    bool over_limits;      /* there may be too much, because a removal has failed */
+    bool over_limits;      /* there may be too much, because a removal has failed or has to wait */
+    bool (*is_unfinished)(void *ctx, uint64_t last); /* see store_watch_tail; may be NULL */
+    void *unfinished_ctx;
     int64_t index_due;
     int64_t sync_due;
     size_t maintain_at;              /* block to look at next */
@@ -732,6 +734,9 @@ void fs_learn_histories(struct file_store *, slice subject);
  * oldest. */
 enum store_rc fs_enforce_appended(struct file_store *, slice subject, uint64_t seq, uint32_t size);
 enum store_rc fs_enforce_all_subjects(struct file_store *);
+/* Enforces the limit per subject and then the totals. Sets `over_limits` if that fails, or waits for an
+ * unfinished write (store_watch_tail). */
+enum store_rc fs_enforce_all(struct file_store *);
 /* After opening: index.db may know of evictions that no floor records. */
 void fs_suspect_front(struct file_store *);
 /* Removes up to `budget` of the messages that exceed new limits. Returns true if more remain. A failure is

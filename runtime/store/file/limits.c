@@ -223,6 +223,18 @@ enum store_rc fs_enforce_all_subjects(struct file_store *fs)
     return remove_excess(fs, &w, STORE_AT_ONCE);
 }
 
+enum store_rc fs_enforce_all(struct file_store *fs)
+{
+    fs->over_limits = true;
+    if (fs->is_unfinished != NULL && fs->is_unfinished(fs->unfinished_ctx, fs->last))
+        return STORE_OK;
+    enum store_rc rc = fs_enforce_all_subjects(fs);
+    if (rc == STORE_OK)
+        rc = fs_enforce(fs);
+    fs->over_limits = rc != STORE_OK;
+    return rc;
+}
+
 bool fs_apply_limits(struct file_store *fs, size_t budget)
 {
     struct limit_work *w = &fs->limit_work;

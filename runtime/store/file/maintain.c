@@ -243,11 +243,7 @@ static enum store_rc enforce_again(struct file_store *fs)
     TURN_EXEMPT();
     if (fs_apply_limits(fs, LIMITS_A_CALL) || !fs->over_limits)
         return STORE_OK;
-    enum store_rc rc = fs_enforce_all_subjects(fs);
-    if (rc == STORE_OK)
-        rc = fs_enforce(fs);
-    fs->over_limits = rc != STORE_OK;
-    return rc;
+    return fs_enforce_all(fs);
 }
 
 enum store_rc fs_maintain(struct store *s, int64_t now)

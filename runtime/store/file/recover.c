@@ -210,9 +210,7 @@ static enum store_rc enforce_limits(struct file_store *fs, int64_t now)
     if (fs->limits.max_age_ns > 0 && fs->limits.marker_ttl_ns <= 0)
         rc = fs_expire_old(fs, now);
     if (rc == STORE_OK)
-        rc = fs_enforce_all_subjects(fs);
-    if (rc == STORE_OK)
-        rc = fs_enforce(fs);
+        rc = fs_enforce_all(fs);
     fs_suspect_front(fs);
     return rc;
 }

@@ -13,6 +13,14 @@ bool store_is_loaded(struct store *s)
     return s->kind != STORE_FILE || fs_of(s)->failed == STORE_OK || fs_of(s)->loaded;
 }
 
+void store_watch_tail(struct store *s, bool (*is_unfinished)(void *ctx, uint64_t last), void *ctx)
+{
+    if (s->kind != STORE_FILE)
+        return;
+    fs_of(s)->is_unfinished = is_unfinished;
+    fs_of(s)->unfinished_ctx = ctx;
+}
+
 enum store_rc store_load_now(struct store *s, uint64_t seq, struct store_msg *m)
 {
     return s->kind == STORE_FILE ? fs_load(s, seq, m) : store_load(s, seq, m);

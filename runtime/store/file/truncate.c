@@ -249,12 +249,15 @@ static enum store_rc drop_risen(struct file_store *fs, const struct live_runs *l
 static enum store_rc reload_cut(struct file_store *fs, const struct live_runs *l)
 {
     struct store_limits limits = fs->limits;
+    bool was_over = fs->over_limits;
     fs->limits = (struct store_limits){.allow_ttl = limits.allow_ttl, .marker_ttl_ns = limits.marker_ttl_ns};
     enum store_rc rc = fs_reload(fs);
     fs->limits = limits;
     if (rc == STORE_OK)
         rc = drop_risen(fs, l);
     fs->over_limits |= rc != STORE_OK;
+    if (rc == STORE_OK && was_over)
+        (void)fs_enforce_all(fs); /* Maintenance repeats it after a failure. */
     return rc;
 }
 

@@ -57,14 +57,24 @@ _Noreturn static void violate(const char *rule, const char *got, const char *wan
     _exit(VIOLATED);
 }
 
-/* These say that the server had no room for the request, so a client tries again. */
+/* These say that the server had no room for the request, so a client tries again. A restore stalls when its
+ * first reply is dropped. */
 static bool is_clear_error(const char *line)
 {
-    static const char *const errors[] = {
-        "insufficient resources", "out of memory",       "batch is incomplete", "temporarily unavailable",
-        "\"missing\":",           "NATS/1.0 500",        "NATS/1.0 429",        "Cannot allocate memory",
+    static const char *const errors[] = {"insufficient resources",
+                                         "out of memory",
+                                         "batch is incomplete",
+                                         "temporarily unavailable",
+                                         "\"missing\":",
+                                         "NATS/1.0 500",
+                                         "NATS/1.0 429",
+                                         "Cannot allocate memory",
 
-        "NATS/1.0 503",           "Exceeded MaxWaiting", "too many inflight",   "refused"};
+                                         "NATS/1.0 503",
+                                         "Exceeded MaxWaiting",
+                                         "too many inflight",
+                                         "refused",
+                                         "is stalled"};
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
         if (memmem(line, strcspn(line, "\n"), errors[i], strlen(errors[i])) != NULL)
             return true;
