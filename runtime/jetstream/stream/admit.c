@@ -155,9 +155,11 @@ static enum verdict check(struct incoming *d, int path, const struct inflight *b
     int skipped = (d->entry->sourced ? CLIENTS : 0) | (d->hdr.len == 0 ? HEADERS : 0);
     enum verdict v = VERDICT_PASS;
     d->batch = batch;
-    for (size_t i = 0; v == VERDICT_PASS && i < sizeof rules / sizeof rules[0]; i++) {
-        if ((rules[i].when & (path | skipped)) == path)
-            v = rules[i].check(d);
+    /* Unrolled, the rows are constants. The loop took a twelfth of the instructions of a small publish. */
+#pragma GCC unroll 32
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        if ((rules[i].when & (path | skipped)) == path && (v = rules[i].check(d)) != VERDICT_PASS)
+            break;
     }
     d->batch = NULL;
     return v;
