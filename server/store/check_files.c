@@ -237,7 +237,7 @@ struct sums {
     uint64_t last_block;
 };
 
-static bool read_blocks(struct check *c, struct index_reader *r, struct sums *sums)
+static bool read_blocks(struct index_reader *r, struct sums *sums)
 {
     uint64_t count;
     bool ok = index_get_block_count(r, &count) == INDEX_GOOD;
@@ -250,10 +250,28 @@ static bool read_blocks(struct check *c, struct index_reader *r, struct sums *su
         sums->bytes += b.bytes;
         sums->last = b.last > sums->last ? b.last : sums->last;
         sums->last_block = b.index;
-        compare_block(c, &b);
         seqset_free(&b.deleted);
     }
     return ok;
+}
+
+/* The Go server keeps index.db while it deletes and compacts blocks. So once it is outdated, only the last
+ * block is compared, whose truncation looks the same. */
+static void compare_blocks(struct check *c, struct index_reader *r, const struct index_tail *tail)
+{
+    const struct block_seen *last = c->block_count > 0 ? &c->blocks[c->block_count - 1] : NULL;
+    bool outdated = last != NULL && last->readable &&
+                    (last->index > tail->last_block ||
+                     (last->index == tail->last_block && memcmp(last->last_sum, tail->last_sum, 8) != 0));
+    struct index_block b;
+    uint64_t count;
+    if (index_get_block_count(r, &count) != INDEX_GOOD)
+        return;
+    for (uint64_t i = 0; i < count && index_get_block(r, &b) == INDEX_GOOD; i++) {
+        if (!outdated || b.index == last->index)
+            compare_block(c, &b);
+        seqset_free(&b.deleted);
+    }
 }
 
 static void compare_tail(struct check *c, const struct index_tail *tail)
@@ -279,10 +297,12 @@ static void decode_index(struct check *c, slice plain)
         f = index_get_subject(&r, &s);
         by_subject += f == INDEX_GOOD ? s.msgs : 0;
     }
-    if (f != INDEX_GOOD || !read_blocks(c, &r, &sums) || index_get_tail(&r, &tail) != INDEX_GOOD) {
+    struct index_reader blocks = r;
+    if (f != INDEX_GOOD || !read_blocks(&r, &sums) || index_get_tail(&r, &tail) != INDEX_GOOD) {
         check_add(c, in_file(FINDING_DAMAGE, "index.db"), "it does not decode, though its checksum matches");
         return;
     }
+    compare_blocks(c, &blocks, &tail);
     if (sums.msgs != h.msgs || sums.bytes != h.bytes || sums.last != h.last ||
         (h.subjects > 0 && by_subject != h.msgs))
         check_add(c, in_file(FINDING_DAMAGE, "index.db"),

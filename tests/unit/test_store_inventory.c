@@ -137,7 +137,6 @@ static void the_index_of_a_crashed_server_raises_no_alarm(void)
     fill(&r, STORE_SYNC_ALWAYS);
     up(&r);
     down(&r);
-    sched_run_until(r.sched, sched_now(r.sched) + 1000000000, 1);
     up(&r);
     put(&r, "a");
     sync_all(&r);

@@ -384,28 +384,25 @@ static const char *unwrap(struct file_store *fs, struct byte_buf *file, bool *ke
     return NULL;
 }
 
-/* Sizes of the files; a block without one has lost its messages. */
-static bool find_files(struct file_store *fs)
+/* Reads the size of the block's file. Returns false if there is none. */
+static bool find_file(struct block *b)
 {
-    bool all = true;
-    for (size_t i = 0; i < fs->block_count; i++) {
-        struct block *b = fs->blocks[i];
-        char path[DISK_PATH_MAX];
-        struct disk_stat st;
-        block_path(b, ".blk", path);
-        if (disk_stat(fs->host.disk, path, &st) < 0) {
-            fs_log(fs, 2, "Stream state detected prior state, could not locate msg block %u", b->index);
-            uint64_t first, last, bytes = b->bytes;
-            for (uint64_t from = b->first; block_live_run(b, from, &first, &last); from = last + 1) {
-                fs_add_lost(fs, first, last, bytes);
-                bytes = 0;
-            }
-            all = false;
-            continue;
-        }
-        b->raw = b->handed = b->durable = b->disk = fs_sound_size(b, st.size);
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    block_path(b, ".blk", path);
+    if (disk_stat(b->fs->host.disk, path, &st) < 0)
+        return false;
+    b->raw = b->handed = b->durable = b->disk = fs_sound_size(b, st.size);
+    return true;
+}
+
+static void report_lost(const struct block *b)
+{
+    uint64_t first, last, bytes = b->bytes;
+    for (uint64_t from = b->first; block_live_run(b, from, &first, &last); from = last + 1) {
+        fs_add_lost(b->fs, first, last, bytes);
+        bytes = 0;
     }
-    return all;
 }
 
 /* The last record of the last block is the one that the file names. Zeros name none: a crash may have left a
@@ -430,6 +427,30 @@ static bool last_record_fits(struct file_store *fs, const struct index_tail *t)
     if (fs->encrypted && !b->plain_file && !crypt_block(&b->key, at, sum, sum, sizeof sum))
         return false;
     return memcmp(sum, t->last_sum, sizeof sum) == 0;
+}
+
+/* The Go server keeps index.db while it deletes blocks, so after its crash the file proves no loss. */
+static bool may_name_deleted_blocks(struct file_store *fs, const struct index_tail *t, uint32_t highest)
+{
+    if (fs->inventory.complete || fs->generation > 0)
+        return false;
+    return highest > t->last_block || (find_file(last_block(fs)) && !last_record_fits(fs, t));
+}
+
+static bool find_files(struct file_store *fs, const struct index_tail *t, uint32_t highest)
+{
+    bool all = true;
+    for (size_t i = 0; i < fs->block_count; i++) {
+        struct block *b = fs->blocks[i];
+        if (find_file(b))
+            continue;
+        fs_log(fs, 2, "Stream state detected prior state, could not locate msg block %u", b->index);
+        if (all && may_name_deleted_blocks(fs, t, highest))
+            return false;
+        report_lost(b);
+        all = false;
+    }
+    return all;
 }
 
 /* The totals are the sums over the blocks, and the ends theirs. */
@@ -464,7 +485,7 @@ static const char *compare(struct file_store *fs, const struct index_tail *t,
     if (fs->block_count == 0 || last_block(fs)->index != t->last_block)
         return "Stream state block does not exist or index mismatch";
     *keep = true;
-    if (!find_files(fs))
+    if (!find_files(fs, t, highest))
         return "";
     if (!last_record_fits(fs, t))
         return "Stream state outdated, last block has additional entries, will rebuild";

@@ -100,38 +100,13 @@ static void drop_damaged(struct block_list *l)
     l->count = kept;
 }
 
-/* Returns true if a block was written after index.db. */
-static bool index_is_outdated(struct file_store *fs)
-{
-    char path[DISK_PATH_MAX];
-    struct disk_stat index, block;
-    struct block_numbers n;
-    bool outdated = fs_list_blocks(fs, &n) == STORE_OK && n.count > 0 &&
-                    files_path(path, fs->msgs, "index.db") && disk_stat(fs->host.disk, path, &index) == 0 &&
-                    stat_block(fs, n.numbers[n.count - 1], &block) == 0 && block.mtime_ns > index.mtime_ns;
-    free(n.numbers);
-    return outdated;
-}
-
-/* Without a list, only index.db has reported missing blocks. After a crash of the Go server it also names
- * those that this server has deleted. */
-static void weigh_index_reports(struct file_store *fs)
-{
-    if (!fs->repair.damaged || !index_is_outdated(fs)) {
-        fs_doubt_losses(fs);
-        return;
-    }
-    fs_forget_losses(fs);
-    fs->repair.damaged = false;
-}
-
 enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, struct store_state *prior)
 {
     struct block_list *l = &fs->inventory.listed;
     uint64_t indexed = prior->last;
     enum store_rc rc = STORE_OK;
     if (!fs->inventory.complete && starting)
-        weigh_index_reports(fs);
+        fs_doubt_losses(fs); /* Only index.db has reported them. */
     for (size_t i = 0, at = 0; rc == STORE_OK && i < l->count; i++) {
         struct listed_block *e = &l->items[i];
         struct disk_stat st;
