@@ -70,6 +70,23 @@ static void a_missing_file_is_reported_until_the_loss_is_accepted(void)
     }
 }
 
+static void a_purge_ends_the_losses_that_it_passes(void)
+{
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    remove_file(&r, MSGS "2.blk");
+    up(&r);
+    for (uint64_t below = 6; below <= 7; below++) {
+        struct store_cursor c = {0};
+        CU_ASSERT(lacks_files(&r, 4, 6));
+        for (enum store_rc rc = STORE_MORE; rc == STORE_MORE || rc == STORE_AGAIN; sync_all(&r))
+            rc = store_purge_piece(r.s, SLICE_EMPTY, below, 0, 100, &c);
+    }
+    die(&r, true);
+    CU_ASSERT(is_whole(&r));
+    stop(&r);
+}
+
 static void a_file_that_is_cut_between_records_is_damage(void)
 {
     for (uint64_t kept = 0; kept < 3; kept++) {
@@ -204,6 +221,7 @@ static void the_list_stays_small_while_blocks_come_and_go(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
+    UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
     UNIT_TEST(a_file_that_is_cut_between_records_is_damage),
     UNIT_TEST(the_sequences_of_lost_full_blocks_are_not_used_again),
     UNIT_TEST(a_replay_does_not_hide_a_lost_last_block),

@@ -4,6 +4,7 @@
  * front, without tombstones, then the file goes. So a purge that was cut off by a crash may find some of them
  * back. */
 #include "store/file/summaries.h"
+#include "store/loss.h"
 
 #include "base/turn_work.h"
 
@@ -268,8 +269,25 @@ enum store_rc fs_compact(struct store *s, uint64_t first, uint64_t *purged)
     return rc;
 }
 
-enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
-                       struct store_cursor *c)
+/* A lost message that a request purges is no longer missed. `below` 0: all. */
+static void purge_losses(struct file_store *fs, uint64_t below)
+{
+    if (fs_repair_is_pending(fs))
+        return;
+    const struct store_range lost = store_loss_of(&fs->base).span;
+    if (below == 0 || (lost.first != 0 && lost.last < below))
+        fs_forget_losses(fs);
+    else
+        fs_not_lost(fs, 1, below - 1);
+}
+
+static bool is_unfiltered(slice filter)
+{
+    return filter.len == 0 || slice_eq_str(filter, ">");
+}
+
+static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
+                                 struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
     if (fs->closed)
@@ -278,7 +296,7 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         return fs->failed;
     fs_finish_limits(fs);
     if (work_is_unplanned(c)) {
-        bool any = filter.len == 0 || slice_eq_str(filter, ">"), all = any && (keep == 0 || below > 0);
+        bool any = is_unfiltered(filter), all = any && (keep == 0 || below > 0);
         slice subject = any ? SLICE_LIT(">") : filter;
         if (below == 1)
             return STORE_OK;
@@ -302,5 +320,18 @@ enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t k
         rc = fs_rollback_cause(fs);
     if (rc != STORE_MORE && rc != STORE_AGAIN)
         work_end(&fs->works, c);
+    return rc;
+}
+
+enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
+                       struct store_cursor *c)
+{
+    enum store_rc rc = purge_piece(s, filter, below, keep, budget, c);
+    if (rc != STORE_OK || budget == STORE_AT_ONCE || !is_unfiltered(filter))
+        return rc;
+    if (below > 0 || keep == 0)
+        purge_losses(fs_of(s), below);
+    else if (c->count > 0)
+        purge_losses(fs_of(s), fs_of(s)->first);
     return rc;
 }

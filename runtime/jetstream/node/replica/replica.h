@@ -10,7 +10,7 @@
  *   consumer_replica.c  a consumer's replica      replica_repair.c  repair and scrub
  *   leader_check.c      is this still the leader  term_probe.c      the terms of the members
  *   group_advise.c      advisories                config_watch.c    the meta group's configuration
- *   group_member.c      what both replicas share
+ *   group_member.c      what both replicas share  replica_room.c    notices of a full disk
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_REPLICA_H
