@@ -2,6 +2,7 @@
  * stream must still get all of them, and its consumers must skip none. All times are virtual. */
 #include "jetstream/group_log/repair_private.h"
 #include "jetstream/config/stream_config.h"
+#include "jetstream/directory/set_aside.h"
 #include "sim/cluster_rig.h"
 #include "store/file_store.h"
 #include "unit.h"
@@ -256,6 +257,18 @@ static void a_consumer_outlasts_the_fetch(void)
     fetch_again_under_consumer(false, true);
 }
 
+static void only_a_copy_of_the_same_messages_replaces_an_item(void)
+{
+    const struct set_aside_item item = {.messages_only = true, .last_seq = 5, .last_ts = 100};
+    const struct set_aside_item with_consumers = {0};
+    const struct whole_copy same = {6, 50}, behind = {5, 50}, begun_again = {900, 101}, empty = {900, 0};
+    CU_ASSERT(set_aside_is_replaced(&item, same));
+    CU_ASSERT_FALSE(set_aside_is_replaced(&item, behind));
+    CU_ASSERT_FALSE(set_aside_is_replaced(&item, begun_again));
+    CU_ASSERT_FALSE(set_aside_is_replaced(&item, empty));
+    CU_ASSERT_FALSE(set_aside_is_replaced(&with_consumers, same));
+}
+
 static void a_go_leader_is_not_asked_below_first_seq(void)
 {
     peers_are_old = true;
@@ -290,6 +303,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_first_new_leader_finds_a_purged_follower),
     UNIT_TEST(a_go_leader_is_not_asked_below_first_seq),
     UNIT_TEST(a_consumer_outlasts_the_fetch),
+    UNIT_TEST(only_a_copy_of_the_same_messages_replaces_an_item),
     UNIT_TEST(out_of_range),
 };
 

@@ -19,11 +19,12 @@
 
 #define I struct set_aside_item
 static const struct codec_json_field rows[] = {
-    FIELD(I, id, CODEC_JSON_T_STRING, KEEP),     FIELD(I, account, CODEC_JSON_T_STRING, KEEP),
-    FIELD(I, stream, CODEC_JSON_T_STRING, OMIT), FIELD(I, consumer, CODEC_JSON_T_STRING, OMIT),
-    FIELD(I, reason, CODEC_JSON_T_STRING, KEEP), FIELD_TIME_FIXED(I, time, "time"),
-    FIELD(I, created, CODEC_JSON_T_INT, OMIT),   FIELD(I, bytes, CODEC_JSON_T_UINT, KEEP),
-    FIELD(I, last_seq, CODEC_JSON_T_UINT, OMIT),
+    FIELD(I, id, CODEC_JSON_T_STRING, KEEP),          FIELD(I, account, CODEC_JSON_T_STRING, KEEP),
+    FIELD(I, stream, CODEC_JSON_T_STRING, OMIT),      FIELD(I, consumer, CODEC_JSON_T_STRING, OMIT),
+    FIELD(I, reason, CODEC_JSON_T_STRING, KEEP),      FIELD_TIME_FIXED(I, time, "time"),
+    FIELD(I, created, CODEC_JSON_T_INT, OMIT),        FIELD(I, bytes, CODEC_JSON_T_UINT, KEEP),
+    FIELD(I, last_seq, CODEC_JSON_T_UINT, OMIT),      FIELD(I, last_ts, CODEC_JSON_T_INT, OMIT),
+    FIELD(I, messages_only, CODEC_JSON_T_BOOL, OMIT),
 };
 #undef I
 static const struct codec_json_table table = CODEC_JSON_TABLE("midge.setAside", struct set_aside_item, rows);
@@ -159,9 +160,9 @@ static enum store_rc move_messages(const struct store_root *r, const char *from_
     return rc;
 }
 
-/* With `last_seq`, only the messages move. */
+/* With `held`, only the messages move. */
 static enum store_rc make_item(const struct store_root *r, const struct asset_name *a, const char *reason,
-                               const uint64_t *last_seq, int64_t now, char id[SET_ASIDE_ID_MAX])
+                               const struct store_state *held, int64_t now, char id[SET_ASIDE_ID_MAX])
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], dir[DISK_PATH_MAX], inner_dir[DISK_PATH_MAX];
@@ -172,7 +173,11 @@ static enum store_rc make_item(const struct store_root *r, const struct asset_na
                                   .consumer = a->consumer,
                                   .reason = slice_str(reason),
                                   .time = js_time_at(now),
-                                  .last_seq = last_seq != NULL ? *last_seq : 0};
+                                  .messages_only = held != NULL};
+    if (held != NULL && held->msgs > 0) {
+        item.last_seq = held->last;
+        item.last_ts = held->last_ts;
+    }
     bool is_stream = a->stream.len > 0 && a->consumer.len == 0;
     if (!content_path(r, a, from) || root_lacks(r, from))
         return STORE_NOT_FOUND;
@@ -189,9 +194,9 @@ static enum store_rc make_item(const struct store_root *r, const struct asset_na
     item.bytes = tree_bytes(r->disk, from, 0);
     rc = write_note(r, &item, dir);
     if (rc == STORE_OK)
-        rc = (last_seq != NULL ? move_messages : root_move)(r, from, to);
+        rc = (held != NULL ? move_messages : root_move)(r, from, to);
     if (rc != STORE_OK &&
-        (last_seq != NULL ? files_path(to, from, "msgs") && root_has(r, to) : root_has(r, from)))
+        (held != NULL ? files_path(to, from, "msgs") && root_has(r, to) : root_has(r, from)))
         (void)files_remove_tree(r->disk, dir); /* What stays is listed as an item without content. */
     return rc;
 }
@@ -203,9 +208,15 @@ enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, 
 }
 
 enum store_rc set_aside_messages(const struct store_root *r, const struct asset_name *a, const char *reason,
-                                 uint64_t last_seq, int64_t now, char id[SET_ASIDE_ID_MAX])
+                                 const struct store_state *held, int64_t now, char id[SET_ASIDE_ID_MAX])
 {
-    return make_item(r, a, reason, &last_seq, now, id);
+    return make_item(r, a, reason, held, now, id);
+}
+
+bool set_aside_is_replaced(const struct set_aside_item *item, struct whole_copy copy)
+{
+    return item->messages_only && copy.next_seq > item->last_seq &&
+           (item->last_seq == 0 || (copy.first_ts != 0 && copy.first_ts <= item->last_ts));
 }
 
 /* ---- the items ---- */

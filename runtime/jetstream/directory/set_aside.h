@@ -14,6 +14,7 @@
 #include "jetstream/config/js_time.h"
 #include "jetstream/directory/root.h"
 
+struct store_state;
 struct tier_service;
 
 enum { SET_ASIDE_ID_MAX = 32 };
@@ -26,7 +27,15 @@ struct set_aside_item {
     struct js_time time;
     int64_t created; /* of a stream, in ns; 0: unknown */
     uint64_t bytes;
-    uint64_t last_seq; /* from set_aside_messages */
+    bool messages_only; /* It comes from set_aside_messages. */
+    uint64_t last_seq;  /* with `messages_only`; 0: it has no message */
+    int64_t last_ts;
+};
+
+/* What a current replica without damage holds. */
+struct whole_copy {
+    uint64_t next_seq; /* 0: there is no such replica */
+    int64_t first_ts;  /* 0: it has no message */
 };
 
 /* Sorted by ID, and so by time. A zeroed list is empty. */
@@ -40,9 +49,12 @@ struct set_aside_list {
 enum store_rc set_aside(const struct store_root *, const struct asset_name *, const char *reason, int64_t now,
                         char id[SET_ASIDE_ID_MAX]);
 /* The same for a closed stream, but its directory stays with the metadata and the consumers. The blocks move
- * first, so that a crash leaves the stream with all its messages or none. `last_seq` goes into the note. */
+ * first, so that a crash leaves the stream with all its messages or none. The note records its end. */
 enum store_rc set_aside_messages(const struct store_root *, const struct asset_name *, const char *reason,
-                                 uint64_t last_seq, int64_t now, char id[SET_ASIDE_ID_MAX]);
+                                 const struct store_state *, int64_t now, char id[SET_ASIDE_ID_MAX]);
+/* Returns true if the copy makes the item unnecessary: it overlaps the item's messages in time, and has
+ * reached their end. A stream that began again after them is no replacement, whatever its sequences. */
+bool set_aside_is_replaced(const struct set_aside_item *, struct whole_copy);
 
 /* Lists all items. The caller frees the list in any case. */
 enum store_rc set_aside_list(const struct store_root *, struct set_aside_list *);

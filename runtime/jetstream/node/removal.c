@@ -135,8 +135,7 @@ static enum store_rc empty_diverged(struct js_node *n, const struct js_removal *
     const struct store_state st = hosted_store_state(r->hosted);
     restart_doubtful_consumers(r->hosted, &st);
     (void)hosted_stream_close(r->hosted, false); /* The files move even if the store has failed. */
-    enum store_rc rc = set_aside_messages(&n->root, &r->name, reasons[r->why].word, st.msgs > 0 ? st.last : 0,
-                                          js_node_wall(n), id);
+    enum store_rc rc = set_aside_messages(&n->root, &r->name, reasons[r->why].word, &st, js_node_wall(n), id);
     js_set_aside_changed(n);
     if (rc != STORE_OK)
         return keep(n, r, path);

@@ -55,13 +55,15 @@ static bool has_lost_item(const struct js_set_aside *w)
     return false;
 }
 
-/* A group whose replicas have all diverged begins again without messages, which is no replacement. */
 static bool is_replaced(const struct js_node *n, const struct set_aside_item *item)
 {
     if (!slice_eq_str(item->reason, js_removal_word(JS_REMOVAL_DIVERGED)))
         return false;
     const struct hosted_stream *h = js_node_hosted(n, item->account, item->stream);
-    return h != NULL && atomic_load(&h->whole_below) > item->last_seq;
+    if (h == NULL)
+        return false;
+    uint64_t next_seq = atomic_load(&h->whole_below);
+    return set_aside_is_replaced(item, (struct whole_copy){next_seq, atomic_load(&h->whole_since)});
 }
 
 static void discard_replaced(struct js_set_aside *w)

@@ -63,6 +63,7 @@ struct hosted_stream {
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
     /* Its next sequence while it is a current replica without damage or loss; otherwise 0. */
     _Atomic uint64_t whole_below;
+    _Atomic int64_t whole_since; /* the time of its first message, or 0; written before `whole_below` */
 
     struct replica *replica;      /* NULL for an R1 stream */
     struct held_budget conflicts; /* the refusals that wait; leader_check.c */

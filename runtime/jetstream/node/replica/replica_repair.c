@@ -225,6 +225,13 @@ static void on_time(void *ctx)
     hosted_stream_wake(stream_of(r));
 }
 
+static void publish_copy(struct hosted_stream *h, bool whole)
+{
+    const struct store_state st = hosted_store_state(h);
+    atomic_store_explicit(&h->whole_since, st.msgs > 0 ? st.first_ts : 0, memory_order_relaxed);
+    atomic_store_explicit(&h->whole_below, whole ? st.last + 1 : 0, memory_order_release);
+}
+
 void replica_repair_after(struct replica_repair *r)
 {
     struct store_damage d;
@@ -244,9 +251,8 @@ void replica_repair_after(struct replica_repair *r)
     set_guard(r);
     store_repair_status(store_of(r), &d);
     r->reads->damaged = d.damaged;
-    bool whole = v.current && !d.damaged && !d.unverified && store_loss_of(store_of(r)).span.first == 0;
-    atomic_store_explicit(&stream_of(r)->whole_below, whole ? hosted_store_state(stream_of(r)).last + 1 : 0,
-                          memory_order_relaxed);
+    publish_copy(stream_of(r),
+                 v.current && !d.damaged && !d.unverified && store_loss_of(store_of(r)).span.first == 0);
     if (held && !repair_holds_log(r->engine))
         hosted_stream_wake(stream_of(r));
     if (at == r->timer_at)
