@@ -194,10 +194,17 @@ static void a_new_stream_gets_nothing_of_one_that_was_not_removed(void)
 static void a_new_replica_gets_nothing_of_one_that_was_not_removed(void)
 {
     open_with_stream(3, "\"num_replicas\":3");
+    static const char config[] = "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}";
     unsigned follower = order[1], meta_leader = order[2];
     fail_disk(follower, SIM_OP(SIM_UNLINK), RIG_STREAM_DIR "/meta.inf", 1);
-    sim_client_send(rig_client(&rig, meta_leader, false), "PUB $JS.API.STREAM.DELETE.S none 0\r\n\r\n");
-    CU_ASSERT(rig_create(&rig, meta_leader, "\"num_replicas\":3"));
+    rig_stall(&rig, meta_leader, follower, true);
+    CU_ASSERT(rig_expect(&rig, meta_leader, "$JS.API.STREAM.DELETE.S", "", "success"));
+    sim_client_send(rig_client(&rig, meta_leader, false), "PUB $JS.API.STREAM.CREATE.S none %zu\r\n%s\r\n",
+                    strlen(config), config);
+    rig_run(&rig, 300 * RIG_MS);
+    rig_stall(&rig, meta_leader, follower, false);
+    rig_run(&rig, 500 * RIG_MS);
+    CU_ASSERT(strstr(rig_monitor(&rig, follower, "JSZ"), "\"messages\":0,") != NULL);
     CU_ASSERT(rig_publish(&rig, meta_leader, 1, 1, 1, 20));
     CU_ASSERT(rig_await_copy(&rig, follower, 1));
     rig_close(&rig);
