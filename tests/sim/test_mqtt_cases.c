@@ -319,14 +319,16 @@ static void expired_retained_messages_leave_the_stream_unread(void)
     end();
 }
 
-/* The stream's deliveries of earlier values arrive while later ones are being stored. */
+/* Another server's values arrive while this server's are being stored. */
 static void the_last_of_many_retained_values_stays(void)
 {
-    add_server("", JETSTREAM);
-    struct sim_client *publisher = log_in(0, 'p', false);
+    grow_to(3);
+    struct sim_client *publisher = log_in(0, 'p', false), *other = log_in(1, 'o', false);
     for (unsigned n = 0; n <= 200; n++) {
+        if (n < 100)
+            sim_client_put(other, SLICE_LIT("\x31\4\0\1to"));
         sim_client_put(publisher, slice_make((const uint8_t[]){0x31, 4, 0, 1, 't', (uint8_t)n}, 6));
-        sim_server_run(servers[0], SECOND / 20000);
+        sim_server_run(servers[0], SECOND / 5000);
     }
     sim_server_run(servers[0], SECOND);
     CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\6\0\1\0\1t\0"),

@@ -220,6 +220,10 @@ static void a_start_time_with_two_filters_skips_nothing(void)
              (int)strcspn(time, "\""), time);
     expect(CONSUMER_PUT, config, "\"num_pending\":3");
     expect(NEXT, "1", "first");
+    expect("$JS.API.CONSUMER.DELETE.S.C", "", "success");
+    strstr(config, "s.a")[2] =
+        'c'; /* Now the first match follows the start time, and the consumer begins there. */
+    expect(CONSUMER_PUT, config, "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":2}");
     rig_close(&rig);
 }
 
