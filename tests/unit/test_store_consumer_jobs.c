@@ -1,6 +1,7 @@
 /* A consumer's files through the journal: what a write costs, and what a kill, a power cut, a failing disk or
  * damage leaves. */
 #include "store_rig.h"
+#include "jetstream/directory/stored.h"
 #include "store/consumer_store.h"
 #include "store/files.h"
 #include "store/meta_file.h"
@@ -617,7 +618,32 @@ static void test_beside_a_thread(void)
     CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
 }
 
+/* A member tells the incarnations of a consumer apart by this time. */
+static void test_the_creation_time_is_read_after_queued_edits(void)
+{
+    struct rig r;
+    struct consumer_store *c = NULL;
+    begin(&r, 1, false);
+    const struct store_root root = {.disk = r.host.disk, .dir = "/js", .storage = r.storage};
+    const struct stored_account account = {.root = &root, .name = SLICE_LIT("A")};
+    const struct consumer_store_options o = {
+        .host = &r.host,
+        .dir = "/js/A/streams/S/obs/C",
+        .stream = SLICE_LIT("S"),
+        .name = SLICE_LIT("C"),
+        .meta = SLICE_LIT("{\"Created\":\"1970-01-01T00:00:01Z\",\"Name\":\"C\"}")};
+    sim_disk_mkdirs(r.sim, "/js/A/streams/S/obs");
+    CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &c, fault), STORE_OK);
+    CU_ASSERT_EQUAL(confirm(&r, c), STORE_OK);
+    CU_ASSERT_EQUAL(stored_created(account, o.stream, o.name), 1000000000);
+    CU_ASSERT_EQUAL(consumer_store_destroy(c), STORE_OK);
+    CU_ASSERT_EQUAL(stored_created(account, o.stream, o.name), STORE_TIME_NONE);
+    let_run(&r);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_the_creation_time_is_read_after_queued_edits),
     UNIT_TEST(test_many_consumers_and_a_message_share_one_fsync),
     UNIT_TEST(test_an_ack_costs_the_same_among_any_number_of_pending_messages),
     UNIT_TEST(test_an_ack_does_not_pay_for_the_changes_before_it),
