@@ -89,13 +89,12 @@ foreach(function file_store_open consumer_store_open files_write fs_tombstone ha
     target_link_options(test_store_crash_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
-# JetStream on one server.
-midge_warnings_for(test_js_sim.c test_js_sim_bugs.c)
-midge_test(test_js_sim test_js_sim.c)
-midge_test(test_js_sim_bugs test_js_sim_bugs.c)
-target_link_libraries(test_js_sim_bugs PRIVATE midge-history midge-sim-alloc)
+# Faults of one server that the generated programs must find.
+midge_warnings_for(test_history_bugs.c)
+midge_test(test_history_bugs test_history_bugs.c)
+target_link_libraries(test_history_bugs PRIVATE midge-history midge-sim-alloc)
 foreach(function file_store_open msg_ids_undo msg_ids_add)
-    target_link_options(test_js_sim_bugs PRIVATE -Wl,--wrap=${function})
+    target_link_options(test_history_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
 # Histories of streams and consumers against the reference model.
