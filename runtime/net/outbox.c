@@ -9,8 +9,9 @@
 #define CHUNK_MIN   1024
 #define CHUNK_MAX   65536
 #define CHARGE_STEP ((size_t)16 << 10)
-#define BACKLOG_MIN ((size_t)256 << 10) /* bytes that stall while memory is short; fewer do when it is full \
-                                         */
+#define BACKLOG_MIN                                                                         \
+    ((size_t)256 << 10) /* bytes that stall while memory is short; fewer do when it is full \
+                         */
 
 struct body *body_new(size_t len)
 {

@@ -14,6 +14,8 @@ static const char *const uncompared[] = {
     "*/Nats-Pending-Bytes", "*/Nats-Schedule-Next",
     /* Random identifiers. */
     "*/Nats-Pin-Id", "*/_nats.*",
+    /* Tells a source that its origin was restored, which is its purpose. */
+    "*/midge_restored_from",
     /* The account's usage counts replicas, and the requests of events. */
     "/*/memory", "/[0-9]/storage", "/*/reserved_*", "/[0-9]/api", "/[0-9]/consumers", "/[0-9]/total",
     /* The progress of background work, and counters that begin again with each leader. */
