@@ -492,9 +492,19 @@ static uint64_t start_of(const struct answer *a)
     return takes_acks(a) && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
 }
 
+/* A filtered mirror that has copied nothing can follow a recreated origin. It stays at sequence 0 when it
+ * attaches again, as it would have without the interruption. */
+static bool awaits_first_match(const struct upstream *in)
+{
+    const struct stream_source *o = in->config;
+    return upstream_is_mirror(in) && in->seq == 0 &&
+           (o->filter_subject.len > 0 || o->subject_transforms.count > 0) &&
+           facts_get(stream_facts(in->all->options.stream), FACT_ORIGIN, SLICE_EMPTY) != NULL;
+}
+
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
-    uint64_t start = start_of(a);
+    uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
     const struct sourcing_sink *sink = &in->all->options.sink;
     if (!in->config->has_consumer) {
         clear(&in->deliver);

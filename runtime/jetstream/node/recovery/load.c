@@ -242,6 +242,14 @@ static void fit_replicas(struct consumer_config *c, const struct stream_config *
         c->num_replicas = stream->num_replicas;
 }
 
+/* A mirror or source may still listen on the old subject. It has to attach again, because only then does it
+ * verify the restored stream and learn its identity. */
+static void detach_copier(struct consumer_config *c)
+{
+    if (c->sourcing && c->deliver_subject.len > 0)
+        c->deliver_subject = SLICE_LIT("$JS.S.restored");
+}
+
 /* A backup is untrusted, so its consumer is validated like a new one. */
 static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
@@ -251,6 +259,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
     fit_replicas(&c->config, &m->config);
+    detach_copier(&c->config);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (ok &&
