@@ -79,9 +79,10 @@ struct waiting {
  * while the consumer has not passed that sequence. */
 struct last_list {
     struct store_lasts list;
-    uint64_t left; /* the number of its sequences */
-    bool loading;  /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
-    bool stale;    /* the list must be read from the store again before it is used */
+    uint64_t left;   /* the number of its sequences */
+    bool loading;    /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
+    bool stale;      /* the list must be read from the store again before it is used */
+    bool sets_start; /* a new consumer starts at the first entry, once the list is loaded */
 };
 
 /* The flow control state of a push consumer. */
@@ -280,6 +281,8 @@ enum store_rc choose_start(struct consumer *, int64_t now);
 bool start_may_be_early(const struct consumer *);
 /* Moves such a consumer to its start time. Returns false if it has to wait. */
 bool seek_start(struct consumer *, int64_t now);
+/* Moves a new consumer from its provisional start to the real one. */
+void raise_start(struct consumer *, uint64_t start, int64_t now);
 
 /* ---- lasts.c: the initial list of a last_per_subject consumer ---- */
 /* Reads the list from the store, without the entries below c->next. After a failure the list is stale. */

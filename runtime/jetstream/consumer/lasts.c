@@ -61,7 +61,12 @@ bool lasts_continue(struct consumer *c, int64_t now)
     enum store_rc rc = c->lasts.loading ? load_step(c) : STORE_OK;
     if (rc != STORE_OK)
         wait_for_store(c, rc, now);
-    return rc == STORE_OK && !c->lasts.loading;
+    if (rc != STORE_OK || c->lasts.loading)
+        return false;
+    if (c->lasts.sets_start && c->lasts.left > 0)
+        raise_start(c, lasts_next(c), now);
+    c->lasts.sets_start = false;
+    return true;
 }
 
 uint64_t lasts_next(struct consumer *c)

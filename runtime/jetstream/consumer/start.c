@@ -19,6 +19,7 @@ static enum store_rc last_of_each(struct consumer *c, const struct store_state *
         return STORE_OK;
     }
     enum store_rc rc = lasts_load(c, st->last);
+    c->lasts.sets_start = c->lasts.loading;
     *start = c->lasts.loading ? st->first : c->lasts.left > 0 ? lasts_next(c) : st->last;
     return rc;
 }
@@ -61,6 +62,15 @@ bool start_may_be_early(const struct consumer *c)
            store_local(c->stream->store) != c->stream->store;
 }
 
+void raise_start(struct consumer *c, uint64_t start, int64_t now)
+{
+    if (start <= c->next)
+        return;
+    c->next = start;
+    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = start}, now);
+    c->begun = state_of(c)->delivered;
+}
+
 bool seek_start(struct consumer *c, int64_t now)
 {
     uint64_t start;
@@ -70,11 +80,7 @@ bool seek_start(struct consumer *c, int64_t now)
         return false;
     }
     c->seeking = false;
-    if (start > c->next) {
-        c->next = start;
-        (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = start}, now);
-        c->begun = state_of(c)->delivered;
-    }
+    raise_start(c, start, now);
     return true;
 }
 
