@@ -174,7 +174,9 @@ static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
     uint64_t first = store_trusted_first(c->stream->store);
     next = next > first ? next : first;
     c->next = c->next > next ? c->next : next;
-    next = stored_cursor(c) > next ? stored_cursor(c) : next;
+    /* After a skip past a pending job, a sweep could not repeat its removal (skipped_through). */
+    bool has_jobs = c->stream->config->retention == RETENTION_WORKQUEUE && state_of(c)->pending.count > 0;
+    next = !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
     if (state_of(c)->delivered.stream < next - 1)
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = next}, now);
     consumer_store_raise_floor(c->store);

@@ -4,6 +4,7 @@
 
 #define SWEEP_STEP  256  /* messages that one turn looks at */
 #define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */
+#define SECOND      INT64_C(1000000000)
 
 struct need {
     const struct stream *stream;
@@ -32,11 +33,19 @@ static bool is_superseded(const struct stream *s, const struct consumer_config *
            stream_consumer_find(s, slice_first(c->name, (size_t)(dash - c->name.ptr))) != NULL;
 }
 
+/* The probe of a mirror or source (source/verify.c) reads nothing, and is the only direct consumer that ends
+ * within a second. */
+static bool is_probe_of_queue(const struct stream *s, const struct consumer_config *c)
+{
+    return c->direct && !c->sourcing && c->has_opt_start_time && c->inactive_threshold < SECOND &&
+           s->config.retention == RETENTION_WORKQUEUE;
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
     const struct stream_consumer *m = who;
-    if (is_superseded(n->stream, m->config))
+    if (is_superseded(n->stream, m->config) || is_probe_of_queue(n->stream, m->config))
         return true;
     n->matched = true;
     n->matched_worker |= !consumer_is_copier(m->config);
@@ -73,6 +82,12 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
            (!consumed && absent_consumer_may_need(s, seq, subject));
 }
 
+static void note_release(struct consumer_registry *m, uint64_t seq, enum store_rc rc)
+{
+    m->released_from = m->released_from == 0 || seq < m->released_from ? seq : m->released_from;
+    m->owes_sweep |= store_rc_is_io(rc);
+}
+
 /* The leader of a replicated stream proposes the removal. A Go leader does not when a message loses its last
  * consumer, so its followers remove the message themselves. */
 static enum store_rc let_go(struct stream *s, uint64_t seq)
@@ -83,10 +98,8 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
         return STORE_OK;
     if (is_replicated(s) && s->leads)
         return s->options.log.propose(s->options.log.ctx, &e) ? STORE_OK : STORE_WRITE_FAILED;
-    struct consumer_registry *m = &s->consumer_registry;
-    m->released_from = m->released_from == 0 || seq < m->released_from ? seq : m->released_from;
     enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
-    m->owes_sweep |= store_rc_is_io(rc);
+    note_release(&s->consumer_registry, seq, rc);
     return rc;
 }
 
@@ -197,6 +210,8 @@ static bool sweep(struct stream *s)
     }
     for (size_t i = 0; i < gone; i++)
         (void)let_go(s, go[i]); /* what can not go now is found by the next sweep */
+    if (store_rc_is_io(rc))
+        note_release(m, m->sweep_from, rc);
     bool over = (rc != STORE_OK && rc != STORE_AGAIN) || next > m->sweep_to;
     m->sweep_from = over ? 0 : next;
     return !over && rc != STORE_AGAIN; /* it goes on when that has been fetched */
