@@ -334,7 +334,7 @@ const struct production program_grammar[] = {
     {"pusher", 40, "", "'idle_heartbeat':20" SECONDS ",(|'flow_control':true)"},
     {"pusher", 20, "", "'rate_limit_bps':800000000"},
 
-    {"setting", 70, "keys", "~order,(||'midge.max_pending_per_key':'2'),(||'midge.look_ahead':'(1|4)')"},
+    {"setting", 70, "keys", "~order,(||'midge.max_pending_per_key':'2'),(|'midge.pin':'true'|'midge.look_ahead':'(1|4)')"},
     {"setting", 80, "dead", "'midge.dead_letter':'d.(x|x|{{key}})',&dead_setting"},
     {"dead_setting", 35, "keys", "~order,'midge.stop_key':'true'"},
     {"dead_setting", 35, "timers", "'midge.expire_after':'(30s|90s)'"},
