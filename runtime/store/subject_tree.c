@@ -403,8 +403,7 @@ bool subject_tree_insert(struct subject_tree *t, struct subject_gap gap, struct 
         t->root->min_dots = UINT16_MAX;
     }
     struct subject_node *leaf = gap.leaf != NULL ? gap.leaf : t->root;
-    struct spares spares;
-    spares.count = spares.used = 0;
+    struct spares spares = {0};
     if (!get_spares(leaf, &spares))
         return false;
     uint32_t i = gap.i;

@@ -260,7 +260,7 @@ static bool read_blocks(struct index_reader *r, struct sums *sums)
 static void compare_blocks(struct check *c, struct index_reader *r, const struct index_tail *tail)
 {
     const struct block_seen *last = c->block_count > 0 ? &c->blocks[c->block_count - 1] : NULL;
-    bool outdated = last != NULL && last->readable &&
+    bool outdated = c->block_count > 0 && last->readable &&
                     (last->index > tail->last_block ||
                      (last->index == tail->last_block && memcmp(last->last_sum, tail->last_sum, 8) != 0));
     struct index_block b;

@@ -79,7 +79,7 @@ void absent_find_lost(struct stream *s)
         struct byte_buf value = {0};
         if (fact_number(f) == 0) {
             buf_u8(&value, 1);
-            buf_slice(&value, slice_from(f->value, 1));
+            buf_bytes(&value, f->value.ptr + 1, f->value.len - 1);
         }
         if (fact_number(f) == 0 || f->as_of < st.first)
             set_volatile(s, name, &value);

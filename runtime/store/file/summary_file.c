@@ -3,6 +3,8 @@
 
 #include "base/turn_work.h"
 
+#include <stdio.h>
+
 enum { ENTRY_BYTES = 32 }; /* Decoding so many bytes costs about as much as a look at a record. */
 
 bool block_has_summary(const struct block *b)
@@ -64,8 +66,7 @@ enum store_rc summary_file_origin(const struct summary_file *f, struct summary_o
     struct disk_file *block;
     struct disk_stat st;
     size_t stem = strlen(f->path) - strlen(SUMMARY_SUFFIX);
-    memcpy(path, f->path, stem);
-    memcpy(path + stem, ".blk", sizeof ".blk");
+    snprintf(path, sizeof path, "%.*s.blk", (int)stem, f->path);
     enum store_rc rc = files_rc(disk_open(f->disk, path, DISK_READ, &block));
     if (rc != STORE_OK)
         return rc;

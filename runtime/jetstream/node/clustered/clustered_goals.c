@@ -71,7 +71,7 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
                                                const struct asset_group *g, bool fresh, bool predates_start,
                                                bool restores)
 {
-    slice self = slice_str(c->self);
+    slice self = slice_make(c->self, strlen(c->self));
     struct codec_json_strings me = {.count = 1, .items = &self};
     bool sole = group_founder(g, self);
     const struct codec_json_strings *peers = sole ? &me : &g->peers;
