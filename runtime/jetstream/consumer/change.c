@@ -161,6 +161,18 @@ static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failu
     return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
 }
 
+/* The removal of skipped messages must not outlast a crash that the reset does not. While the reset is being
+ * written, `b` of its remark therefore leaves the sweep to the flush (consumer.c). */
+static void release_skipped(struct consumer *c, bool skips, int64_t now)
+{
+    uint64_t beyond = remark_on(c, REMARK_RESET, REMARK_ONLY).a; /* 0 would remove it; 1 has no effect */
+    const struct remark owed = {REMARK_RESET, REMARK_ONLY, .a = beyond > 0 ? beyond : 1, .b = 1};
+    if (skips && !consumer_store_is_saved(c->store) && remark(c, owed, now))
+        set_timer(c, TIMER_FLUSH, now);
+    else
+        c->sink->settled(c->ctx, 0);
+}
+
 bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
 {
     if (seq > 0 && !may_start_at(c, seq, f))
@@ -169,6 +181,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
     uint64_t unneeded = consumer_needs_none_through(c);
     *at = seq > 0 ? seq : consumer_floor(c) + 1;
+    bool skips = *at > unneeded + 1 || remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     c->next = *at;
@@ -187,8 +200,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     count_restart(c);
     make_ready(c);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */
-    if (written && c->stream->config->retention == RETENTION_INTEREST &&
-        (*at > unneeded + 1 || c->config.sourcing))
-        c->sink->settled(c->ctx, 0); /* the skipped messages; a work queue keeps its jobs */
+    if (written && c->stream->config->retention == RETENTION_INTEREST && (skips || c->config.sourcing))
+        release_skipped(c, skips, now); /* A work queue keeps its jobs. */
     return written || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
 }

@@ -163,6 +163,20 @@ void apply_settings(struct consumer *c)
     dead_letters_restart(c);
 }
 
+/* Starts the sweep that a reset owes, once the state is written (release_skipped). */
+static void finish_reset(struct consumer *c, int64_t now)
+{
+    const struct remark r = remark_on(c, REMARK_RESET, REMARK_ONLY);
+    if (r.b == 0)
+        return;
+    if (!consumer_store_is_saved(c->store)) {
+        set_timer(c, TIMER_FLUSH, now + MS);
+        return;
+    }
+    (void)remark(c, (struct remark){REMARK_RESET, REMARK_ONLY, .a = r.a}, now); /* or the sweep is repeated */
+    c->sink->settled(c->ctx, 0);
+}
+
 static void flush(struct consumer *c, int64_t now)
 {
     int64_t due = STORE_TIME_NONE;
@@ -171,6 +185,8 @@ static void flush(struct consumer *c, int64_t now)
     if (rc != STORE_OK)
         consumer_log(c, 3, "could not write its state: %s", store_rc_text(rc));
     set_timer(c, TIMER_FLUSH, due == STORE_TIME_NONE ? CONSUMER_IDLE : monotonic_of(c->stream, due));
+    if (rc == STORE_OK)
+        finish_reset(c, now);
 }
 
 /* ---- inactivity (semantics 13.15) ---- */
