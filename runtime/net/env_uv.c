@@ -41,6 +41,7 @@ struct job_queue {
 
 struct real_env {
     struct env base;
+    struct disk *descriptors; /* owned here, because the owner of the env may replace base.disk */
     atomic_int waits, yields;
     struct job_queue compute, disk;
 };
@@ -895,7 +896,7 @@ struct env *env_uv_new(void)
         return NULL;
     e->compute.pool = job_pool_new(COMPUTE_THREADS);
     e->disk.pool = job_pool_new(DISK_THREADS);
-    e->base.disk = descriptors_new(disk_posix(), descriptors_for_files());
+    e->base.disk = e->descriptors = descriptors_new(disk_posix(), descriptors_for_files());
     if (e->compute.pool == NULL || e->disk.pool == NULL || e->base.disk == NULL) {
         env_uv_free(&e->base);
         return NULL;
@@ -910,6 +911,6 @@ void env_uv_free(struct env *e)
         return;
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->compute.pool);
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->disk.pool);
-    descriptors_free(e->disk);
+    descriptors_free(CONTAINER_OF(e, struct real_env, base)->descriptors);
     free(e);
 }
