@@ -431,6 +431,8 @@ void registry_purged(struct stream *s, const struct stream_purged *p, int64_t no
 
 void stream_report_removals(struct stream *s, int64_t now)
 {
+    if (s->rewound) /* The store may lack messages only because its reload has failed. */
+        return;
     if (s->consumer_registry.gone.len > 0 || s->consumer_registry.many_gone)
         report_removed(s, now);
 }
