@@ -12,6 +12,7 @@ struct need {
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
+    bool reread; /* a mirror or source starts at the message to verify its copy, and so repeats an ack */
 };
 
 /* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
@@ -48,6 +49,7 @@ static bool does_not_need(void *ctx, void *who)
     if (is_superseded(n->stream, m->config) || is_probe_of_queue(n->stream, m->config))
         return true;
     n->matched = true;
+    n->reread |= m->config->sourcing && m->config->opt_start_seq == n->seq;
     n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
@@ -77,7 +79,8 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
     if (s->config.retention == RETENTION_WORKQUEUE)
-        return !consumed && (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
+        return (!consumed || n.reread) &&
+               (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
     return awaits_dead_letter(&s->consumer_registry, seq) ||
            (!consumed && absent_consumer_may_need(s, seq, subject));
 }

@@ -246,7 +246,9 @@ static void fit_replicas(struct consumer_config *c, const struct stream_config *
  * verify the restored stream and learn its identity. */
 static void detach_copier(struct consumer_config *c)
 {
-    if (c->sourcing && c->deliver_subject.len > 0)
+    bool is_generated =
+        slice_starts(c->name, SLICE_LIT("JS_MIRROR_")) || slice_starts(c->name, SLICE_LIT("JS_SRC_"));
+    if (c->sourcing && is_generated && c->deliver_subject.len > 0)
         c->deliver_subject = SLICE_LIT("$JS.S.restored");
 }
 
