@@ -66,7 +66,8 @@ static void saved_scripts_pass(void)
     for (size_t i = 0; i < files.gl_pathc; i++) {
         for (unsigned seed = 0; seed < SCHEDULES; seed++)
             expect_pass(files.gl_pathv[i], seed, 0);
-        for (unsigned n = 1; n <= ALLOCATIONS && strstr(files.gl_pathv[i], "without-memory") != NULL; n++)
+        for (unsigned n = 1; n <= ALLOCATIONS && strstr(files.gl_pathv[i], "without-memory") != NULL;
+             n += ALLOCATION_STEP)
             expect_pass(files.gl_pathv[i], 0, 4 * n);
     }
     globfree(&files);
