@@ -12,6 +12,8 @@ bool store_was_rebuilt(struct store *);
 /* Returns false while a file store cannot read its files after a failed write. Its state is meaningless then.
  */
 bool store_is_loaded(struct store *);
+/* Tries to load such a store now. store_is_loaded has the result, and the log has the cause of a failure. */
+void store_load_again(struct store *);
 /* While `is_unfinished` returns true for its last sequence, a file store's reloads and maintenance evict
  * nothing by count or size. The owner is about to truncate that write, which must not displace older
  * messages. The function must not call the store. */

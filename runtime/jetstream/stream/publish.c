@@ -8,6 +8,7 @@
 #include "jetstream/stream/republished.h"
 #include "store/room.h"
 #include "tier/tier.h"
+#include "store/tail.h"
 #include <midge/headers.h>
 #include <stdlib.h>
 
@@ -244,6 +245,8 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
                  !(p->trace_only && s->config.allow_atomic); /* nothing is to be staged */
     if (e.message.hdr.len > 0 && !fast && !batch && refuse_unread_dead_letter(&d))
         return true;
+    if (s->rewound) /* The disk may work again. */
+        store_load_again(store_local(s->store));
     if (!fast && !batch && s->options.log.propose == NULL)
         return stream_apply(s, &e, now, NULL) != STREAM_LATER;
     stream_roll_back(s, now);
@@ -281,6 +284,8 @@ bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t no
     struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
     if (s->policy.change.running || !disk_takes(s, m))
         return false;
+    if (s->rewound)
+        store_load_again(store_local(s->store));
     stream_roll_back(s, now);
     if (!begin_or_refuse(&d))
         return true;

@@ -13,6 +13,12 @@ bool store_is_loaded(struct store *s)
     return s->kind != STORE_FILE || fs_of(s)->failed == STORE_OK || fs_of(s)->loaded;
 }
 
+void store_load_again(struct store *s)
+{
+    if (!store_is_loaded(s) && !fs_of(s)->closed)
+        (void)fs_reload(fs_of(s));
+}
+
 void store_watch_tail(struct store *s, bool (*is_unfinished)(void *ctx, uint64_t last), void *ctx)
 {
     if (s->kind != STORE_FILE)
