@@ -26,8 +26,8 @@
  *   upkeep.c         fsyncs that run beside the appends
  *   save_meta.c      a new meta.inf beside the appends   span.c  the sequences that blocks span
  *   match_ends.c     the ends of a filter's matches   notes.c       state that is written with the messages
- *   inventory.c, inventory_check.c, loss_record.c     the durable list of blocks and losses (inventory.h)
- *   summary_build.c, summary_file.c, summary_merge.c, summary_query.c   what sealed blocks hold (summaries.h)
+ *   inventory.c  inventory_check.c  loss_record.c     the durable list of blocks and losses (inventory.h)
+ *   summary_build.c  summary_file.c  summary_merge.c  summary_query.c   what sealed blocks hold (summaries.h)
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
  * through one job at a time, so that a file holds a prefix of them plus at most one torn record. (2) A new
