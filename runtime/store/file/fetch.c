@@ -101,6 +101,8 @@ static enum store_rc take_block(struct fetch *f, struct block *b)
         }
     }
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);
+    /* Only block_load joins the file with a tail in memory. Another fetch would end here again. */
+    b->read_self |= f->image && tail != NULL && tail->base > 0;
     return wanted && tail == NULL && !is_last(b) ? block_take_plain(b, &f->bytes) : STORE_OK;
 }
 
