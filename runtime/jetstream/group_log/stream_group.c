@@ -451,7 +451,8 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     bool more = false;
     if (g->stream == NULL)
         return;
-    if (stream_losses(g->stream) != g->losses && g->lead.role != GROUP_ALONE)
+    bool rolling_back = !stream_is_durable(g->stream, 0); /* The loss is counted only after the rollback. */
+    if ((rolling_back || stream_losses(g->stream) != g->losses) && g->lead.role != GROUP_ALONE)
         group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
     if (stream_ready(g->stream)) {
         group_subscribe_sync(g, true);

@@ -401,7 +401,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
 
 uint64_t stream_losses(const struct stream *s)
 {
-    return s->losses + s->rewound; /* A rollback that cannot finish yet has lost its messages too. */
+    return s->losses;
 }
 
 /* ---- one of several replicas ---- */
