@@ -158,7 +158,8 @@ void manifest_raise_split(struct manifest *, uint64_t split);
 
 /* Removes the matches below a sequence. An empty filter matches all. Returns whether anything has changed. */
 bool manifest_cut(struct manifest *, slice filter, uint64_t below);
-/* Makes room for one dead range, so that the next manifest_remove cannot fail. Returns false without memory.
+/* Makes room for one dead range, so that the next manifest_remove cannot fail. Returns false on allocation
+ * failure.
  */
 bool segment_reserve_dead(struct tier_segment *);
 /* Adds a dead range and changes no count. Returns false on allocation failure. */

@@ -4,7 +4,7 @@
 #include "jetstream/config/js_time.h"
 
 #define LOST_LISTED_MAX 100000 /* sequences */
-#define LOST_MAX        256    /* ranges that are told */
+#define LOST_MAX        256    /* ranges that a reply lists */
 
 static void write_list(struct codec_json_writer *w, const char *key, slice json)
 {
