@@ -46,8 +46,7 @@ struct restore_options {
     struct file_store_options store; /* of the new stream; `dir` is where it goes in the end */
     const char *staging;             /* folder to build it in, on the same disk; what lies there is removed */
     slice account;                   /* for error texts */
-    int64_t max_payload;             /* of the server, and of the stream; <= 0: no bound */
-    int64_t max_msg_size;
+    int64_t max_payload;             /* of the server; <= 0: no bound */
     /* The totals, false refuses them: those that the archive states, before anything is stored, and again
      * whenever what it holds turns out to be more. Of an old backup (`msgs` is 0) the bytes of its files so
      * far, before each is written. May be NULL. */

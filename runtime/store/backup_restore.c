@@ -276,8 +276,6 @@ static enum store_rc take_message(struct restore *r, const struct entry *e)
     if (above(r->opt.max_payload,
               e->data.len)) /* a server may have added headers to a message of that size */
         return fail(r, STORE_TOO_LARGE, "message sequence %llu exceeds maximum payload size", seq);
-    if (above(r->opt.max_msg_size, size))
-        return fail(r, STORE_TOO_LARGE, "message sequence %llu exceeds maximum message size", seq);
     enum store_rc rc = skip_to(r, e->seq, e->ts);
     bool expired = ttl > 0 && r->opt.store.limits.allow_ttl &&
                    !__builtin_mul_overflow(ttl, 1000000000, &due) &&

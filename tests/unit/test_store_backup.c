@@ -104,11 +104,8 @@ static enum store_rc restore(struct fixture *f, const struct file_store_options 
     char staging[128];
     struct restore *r;
     snprintf(staging, sizeof staging, "%s/jetstream/$G/__snapshots__/snap-1", f->dir);
-    struct restore_options ro = {.store = *o,
-                                 .staging = staging,
-                                 .account = SLICE_LIT("$G"),
-                                 .max_payload = 1 << 20,
-                                 .max_msg_size = 1000};
+    struct restore_options ro = {
+        .store = *o, .staging = staging, .account = SLICE_LIT("$G"), .max_payload = 1000};
     enum store_rc rc = restore_new(&ro, &r);
     CU_ASSERT_EQUAL_FATAL(rc, STORE_OK);
     while (rc == STORE_OK && bytes.len > 0) {
@@ -449,7 +446,7 @@ static void test_messages_of_a_backup(void)
     head(&b, 1, 1, 1);
     entry(&b, "a", 1, 1, "", large);
     CU_ASSERT_EQUAL(restore_plain(&f, &b, why), STORE_TOO_LARGE);
-    CU_ASSERT_STRING_EQUAL(why, "message sequence 1 exceeds maximum message size");
+    CU_ASSERT_STRING_EQUAL(why, "message sequence 1 exceeds maximum payload size");
     buf_free(&b);
 
     head(&b, 1, 1, 1);

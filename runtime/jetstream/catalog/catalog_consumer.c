@@ -1,6 +1,7 @@
 /* Decides on creating and updating consumers (docs/spec/jetstream-api.md 9.1). */
 #include "jetstream/config/metadata.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/restored_consumer.h"
 #include <stdlib.h>
 
 struct meta_consumer *meta_consumer(const struct meta_stream *s, slice name)
@@ -71,19 +72,17 @@ void meta_consumer_follow(struct meta_consumer *c, struct consumer_config *confi
 
 /* --------------------------------------------------------------------------------------- decisions */
 
-static bool check(const struct meta_stream *s, struct consumer_config *config, bool pedantic,
-                  struct js_failure *f)
+static bool check(const struct meta_account *a, const struct stream_config *stream,
+                  struct consumer_config *config, bool pedantic, struct js_failure *f)
 {
-    const struct meta_account *a = s->account;
-    const struct js_account_limits *limits =
-        meta_account_limits(a, consumer_config_replicas(config, &s->config));
+    const struct js_account_limits *limits = meta_account_limits(a, consumer_config_replicas(config, stream));
     if (config->num_replicas > 1 && !a->meta->options.clustered)
         return js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
     if (limits == NULL)
         return js_fail(f, JS_ERR_NO_LIMITS);
     const struct consumer_rules rules = {
-        .server = a->meta->options.limits, .account = *limits, .pedantic = pedantic, .stream = &s->config};
-    return consumer_config_check(config, &rules, f) && meta_check_dead_letter(s, config, f);
+        .server = a->meta->options.limits, .account = *limits, .pedantic = pedantic, .stream = stream};
+    return consumer_config_check(config, &rules, f);
 }
 
 static enum meta_verdict change(struct meta_consumer *c, struct consumer_config *config,
@@ -119,6 +118,18 @@ static bool check_name(slice name, bool durable, struct js_failure *f)
            js_fail_text(f, JS_ERR_CONSUMER_CREATE, "%s", "error creating store for consumer");
 }
 
+static struct meta_consumer *create(struct meta_stream *s, slice name, struct consumer_config *config,
+                                    int64_t now, struct js_failure *f)
+{
+    if (!check_name(name, config->durable_name.len > 0, f))
+        return NULL;
+    consumer_config_default_threshold(config);
+    struct meta_consumer *c = meta_consumer_load(s, name, config, now, NULL);
+    if (c == NULL)
+        js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    return c;
+}
+
 enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct consumer_config *config,
                                     enum consumer_action action, bool pedantic, int64_t now,
                                     struct meta_consumer **consumer, struct js_failure *f)
@@ -126,7 +137,7 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
     *consumer = meta_consumer(s, name);
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
-    if (!check(s, config, pedantic, f))
+    if (!check(s->account, &s->config, config, pedantic, f) || !meta_check_dead_letter(s, config, f))
         return META_REFUSED;
     if (*consumer != NULL)
         return change(*consumer, config, action, f);
@@ -134,14 +145,19 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
         js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
         return META_REFUSED;
     }
-    if (!meta_check_join(s, name, config, f) || !check_name(name, config->durable_name.len > 0, f))
-        return META_REFUSED;
-    consumer_config_default_threshold(config);
-    *consumer = meta_consumer_load(s, name, config, now, NULL);
-    if (*consumer != NULL)
-        return META_CREATED;
-    js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    return META_REFUSED;
+    if (meta_check_join(s, name, config, f))
+        *consumer = create(s, name, config, now, f);
+    return *consumer != NULL ? META_CREATED : META_REFUSED;
+}
+
+struct meta_consumer *meta_consumer_restore(struct meta_stream *s, slice name, struct consumer_config *config,
+                                            int64_t created, struct js_failure *f)
+{
+    struct stream_config stream = s->config;
+    stream.consumer_limits = (struct stream_consumer_limits){0};
+    stream.subjects.count = 0;
+    bool ok = check(s->account, &stream, config, false, f) && meta_check_rejoin(s, config, f);
+    return ok ? create(s, name, config, created, f) : NULL;
 }
 
 bool meta_consumer_pause(struct meta_consumer *c, int64_t until, struct consumer_config *old)

@@ -16,10 +16,10 @@ static uint64_t count_public(const struct meta_stream *s, bool claimed)
 }
 
 /* 0 or less: no limit. The stricter one of stream and account counts, the server's only without them. */
-static int64_t consumer_limit(const struct meta_stream *s)
+static int64_t consumer_limit(const struct meta_stream *s, int64_t of_stream)
 {
     const struct js_account_limits *l = meta_account_limits(s->account, s->config.num_replicas);
-    int64_t most = s->config.max_consumers, account = l == NULL ? 0 : l->max_consumers;
+    int64_t most = of_stream, account = l == NULL ? 0 : l->max_consumers;
     if (most <= 0 || (account > 0 && account < most))
         most = account;
     return most > 0 ? most : s->account->meta->options.limits.default_max_consumers;
@@ -68,11 +68,30 @@ bool meta_consumer_charge_client(struct meta_consumer *c, struct js_failure *f)
 {
     if (meta_consumer_is_public(c))
         return true;
-    int64_t most = consumer_limit(c->stream);
+    int64_t most = consumer_limit(c->stream, c->stream->config.max_consumers);
     c->of_client = true;
     /* All count here: after a restart, and on other servers, it is not known who created them. */
     return most <= 0 || c->stream->consumers.count <= (uint64_t)most ||
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+}
+
+static bool check_count_and_policies(const struct meta_stream *s, const struct consumer_config *c,
+                                     int64_t max_consumers, struct js_failure *f)
+{
+    int64_t most = consumer_limit(s, max_consumers);
+    if (most > 0 && count_public(s, true) >= (uint64_t)most)
+        return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+    if (s->config.retention != RETENTION_WORKQUEUE)
+        return true;
+    if (c->ack_policy != CONSUMER_ACK_EXPLICIT && c->ack_policy != CONSUMER_ACK_FLOW_CONTROL)
+        return js_fail(f, JS_ERR_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK);
+    return c->deliver_policy == DELIVER_ALL || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
+}
+
+bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config *c, struct js_failure *f)
+{
+    return c->direct || c->sourcing ||
+           check_count_and_policies(s, c, s->config.max_consumers > 0 ? INT64_MAX : 0, f);
 }
 
 bool meta_check_join(const struct meta_stream *s, slice name, const struct consumer_config *c,
@@ -80,16 +99,9 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
 {
     if (c->direct || c->sourcing)
         return true;
-    int64_t most = consumer_limit(s);
-    if (most > 0 && count_public(s, true) >= (uint64_t)most)
-        return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
-    if (s->config.retention != RETENTION_WORKQUEUE)
-        return true;
-    if (c->ack_policy != CONSUMER_ACK_EXPLICIT && c->ack_policy != CONSUMER_ACK_FLOW_CONTROL)
-        return js_fail(f, JS_ERR_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK);
-    if (c->deliver_policy != DELIVER_ALL)
-        return js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
-    if (filters_of(c).count == 0 && count_public(s, false) > 0)
+    if (!check_count_and_policies(s, c, s->config.max_consumers, f))
+        return false;
+    if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)
         return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
     return meta_check_filters(s, name, c, f);
 }

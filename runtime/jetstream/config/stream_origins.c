@@ -125,7 +125,7 @@ bool check_mirror(struct stream_check *k)
     if (!js_name_is_valid(c->mirror.name))
         return js_fail(k->failure, JS_ERR_MIRROR_INVALID_STREAM_NAME);
     const struct stream_config *origin = find(k, c->mirror.name);
-    if (!has_room(k, origin))
+    if (!k->rules->restored && !has_room(k, origin))
         return js_fail(k->failure, JS_ERR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
     /* Clients ask the origin directly by its name: the mirror helps to answer if the origin does. */
     if (origin != NULL && k->rules->pedantic && c->mirror_direct != origin->allow_direct)
@@ -253,7 +253,7 @@ bool check_sources(struct stream_check *k)
             return js_fail(k->failure, JS_ERR_SOURCE_DURABLE_CONSUMER_CFG_INVALID);
         if (s == same_consumer)
             return js_fail(k->failure, JS_ERR_SOURCE_DURABLE_CONSUMER_DUPLICATE_DETECTED);
-        if (!s->has_external && !has_room(k, find(k, s->name)))
+        if (!s->has_external && !k->rules->restored && !has_room(k, find(k, s->name)))
             return js_fail(k->failure, JS_ERR_SOURCE_MAX_MESSAGE_SIZE_TOO_BIG);
     }
     return true;

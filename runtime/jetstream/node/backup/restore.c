@@ -522,7 +522,6 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                           .staging = s->staging,
                                           .account = r->account->account->name,
                                           .max_payload = o->max_payload,
-                                          .max_msg_size = r->config.max_msg_size,
                                           .admit = admit,
                                           .ctx = r};
     s->options.store.keys.info = r->account->account->name;

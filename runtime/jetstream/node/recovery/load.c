@@ -1,3 +1,4 @@
+#include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -235,10 +236,12 @@ static bool take_known(struct meta_stream *m, const struct found_consumer *c)
     return false;
 }
 
-/* A restore may lower the stream's replicas, and no consumer can have more. */
+/* A restore may change the stream's replicas. No consumer can have more, or fewer where acks remove messages.
+ */
 static void fit_replicas(struct consumer_config *c, const struct stream_config *stream)
 {
-    if (c->num_replicas > stream->num_replicas)
+    if (c->num_replicas > stream->num_replicas ||
+        (c->num_replicas > 0 && stream->retention != RETENTION_LIMITS))
         c->num_replicas = stream->num_replicas;
 }
 
@@ -252,7 +255,7 @@ static void detach_copier(struct consumer_config *c)
         c->deliver_subject = SLICE_LIT("$JS.S.restored");
 }
 
-/* A backup is untrusted, so its consumer is validated like a new one. */
+/* A backup is untrusted, so its consumer is validated. */
 static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
     struct consumer_config known;
@@ -264,8 +267,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     detach_copier(&c->config);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (ok &&
-        meta_consumer_put(m, c->name, &known, ACTION_CREATE, false, c->created, &made, &f) != META_CREATED) {
+    if (ok && (made = meta_consumer_restore(m, c->name, &known, c->created, &f)) == NULL) {
         consumer_config_free(&known);
         ok = false;
     }

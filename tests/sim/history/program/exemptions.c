@@ -127,10 +127,6 @@ static const struct exemption exemptions[] = {
      {"order_by", "^publish <S> .*Rollup"}},
     {"full-copy-acknowledges-late", DEFECT, "^S state: /message", "\\[subject has more]",
      {"^(stream|update) S .*'(interest|workqueue)'", "^(stream|update) G .*'discard':'new'", "^event G restore"}},
-    {"restore-checks-the-message-size", DEFECT, "^. event: .*exceeds maximum message size", "",
-     {"^update <S> .*max_msg_size"}},
-    {"restore-checks-consumers-as-new", DEFECT, "^. event: .*error restoring consumer.*(workqueue|limit)", "",
-     {"^(edit|update) <S>"}},
 };
 /* clang-format on */
 
