@@ -445,7 +445,7 @@ static enum verdict find_or_open(struct incoming *d, const struct fast_position 
         if ((*at = open_batch(d->s, p, d->now)) == NULL)
             return refuse(d, JS_ERR_BATCH_PUBLISH_TOO_MANY_INFLIGHT);
     }
-    if (!header_number(&d->headers, HEADER_API_LEVEL, &level))
+    if ((**at)->ends || !header_number(&d->headers, HEADER_API_LEVEL, &level)) /* Its last reply is owed. */
         return VERDICT_PASS;
     if (level <= JS_API_LEVEL && incoming_remove_header(d, HEADER_API_LEVEL))
         return VERDICT_PASS;
