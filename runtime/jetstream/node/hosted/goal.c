@@ -212,7 +212,8 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
     struct hosted_stream *h = g->stream;
     (void)count;
     SLIST_UNLINK(&h->updating, g, next_updating);
-    if (failure != NULL) {
+    /* A stream gets a configuration only after saving it, and repeats the removals that fail afterwards. */
+    if (failure != NULL && !stream_config_equal(stream_config(h->engine), g->config)) {
         g->failure = *failure;
         reach(g, JS_GOAL_FAILED);
         return;

@@ -448,13 +448,18 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
 
 /* ---- push: who subscribes to its deliver subject ---- */
 
+static void note_listener(struct hosted_consumer *c)
+{
+    if (c->watch != NULL)
+        consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
+}
+
 static void heard(struct net_task *task, struct net_loop *l)
 {
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, heard);
     (void)l;
     atomic_store(&c->heard_posted, false);
-    if (c->watch != NULL)
-        consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
+    note_listener(c);
     if (c->early.queue.first != NULL)
         early_pulls_release(c);
 }
@@ -475,21 +480,18 @@ static void on_interest(void *ctx, bool there)
     hosted_consumer_notify(c, there);
 }
 
-static bool watch(struct hosted_consumer *c)
+/* Returns false on allocation failure. `note_listener` follows when the engine has this configuration. */
+static bool watch(struct hosted_consumer *c, const struct consumer_config *config)
 {
-    const struct consumer_config *config = consumer_config(c->engine);
     bool there = false;
     if (config->deliver_subject.len == 0)
         return true;
+    atomic_store(&c->bound, false);
     c->watch = sublist_watch_new(c->stream->account->sublist, config->deliver_subject, config->deliver_group,
                                  on_interest, c, &there);
-    if (c->watch == NULL)
-        return false;
-    if (there) {
+    if (there)
         atomic_store(&c->bound, true);
-        consumer_bound(c->engine, true, now_of(c));
-    }
-    return true;
+    return c->watch != NULL;
 }
 
 static void unwatch(struct hosted_consumer *c)
@@ -537,8 +539,10 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
                    : js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     }
     set_state(c, is_new && await_stream(c) ? HOSTED_CONSUMER_AWAITING_STREAM : HOSTED_CONSUMER_RUNNING);
-    return join(c, config, why) &&
-           ((subscribe_all(c, name, config) && watch(c)) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+    bool ok = join(c, config, why) && ((subscribe_all(c, name, config) && watch(c, config)) ||
+                                       js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+    note_listener(c);
+    return ok;
 }
 
 /* Returns a STARTING consumer without subscriptions, or NULL on allocation failure. */
@@ -656,29 +660,42 @@ bool hosted_consumer_save_config(struct hosted_consumer *c, const struct consume
                                          consumer_created(c->engine), why);
 }
 
+static void undo_update(struct hosted_consumer *c)
+{
+    const struct consumer_config *old = consumer_config(c->engine);
+    struct js_failure why = {0};
+    unwatch(c);
+    bool saved = c->replica != NULL || hosted_consumer_save_config(c, old, &why);
+    if (!watch(c, old) || !saved)
+        log_err(c->stream->shard->node->options.log,
+                "JetStream could not undo a failed update of consumer '%s > %.*s': repeat the update",
+                c->stream->name, LOG_SLICE(consumer_name(c->engine)));
+}
+
 bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_config *config,
                             struct js_failure *why)
 {
     JS_ASSERT_OWNER(c->stream->shard);
-    struct consumer_config next;
+    struct consumer_config next = {0};
     int64_t now = now_of(c);
     bool alone = c->replica == NULL;
     if (consumer_config_equal(consumer_config(c->engine), config))
         return true;
-    if (!consumer_config_copy(&next, config))
-        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (alone && !hosted_consumer_save_config(c, config, why)) {
-        consumer_config_free(&next);
-        return false;
-    }
     unwatch(c);
     stream_report_removals(c->stream->engine, now);
-    consumer_update(c->engine, &next, now);
+    /* Every step that can fail precedes the change. A spare subscription does no harm. */
+    bool ok = (consumer_config_copy(&next, config) && subscribe_all(c, consumer_name(c->engine), config) &&
+               watch(c, config)) ||
+              js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    ok = ok && (!alone || (hosted_consumer_save_config(c, config, why) &&
+                           consumer_instance_update(&c->instance, c->stream, config, why)));
+    if (ok)
+        consumer_update(c->engine, &next, now);
+    else
+        undo_update(c);
     consumer_config_free(&next);
-    bool known = !alone || consumer_instance_update(&c->instance, c->stream, config, why);
-    return ((subscribe_all(c, consumer_name(c->engine), config) && watch(c)) ||
-            js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)) &&
-           known;
+    note_listener(c);
+    return ok;
 }
 
 enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
