@@ -135,7 +135,10 @@ static void refused(struct upstream *in, const struct js_failure *why, int64_t n
                    (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                    (int)stream.len, (const char *)stream.ptr, why->text);
     }
-    upstream_retry(in, false, now);
+    if (in->acknowledges) /* The origin keeps the messages that were stored until a flow control reply. */
+        upstream_pause(in, now);
+    else
+        upstream_retry(in, false, now);
 }
 
 /* What the origin has no more, or does not send, has no place in the mirror either. */
@@ -292,7 +295,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     int n = snprintf(last, sizeof last, "%" PRIu64, in->delivery);
     if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq(value, slice_make(last, (size_t)n)))
-        upstream_retry(in, false, now); /* a delivery is missing, or the consumer began again */
+        upstream_renew(in, now); /* a delivery is missing, or the consumer began again */
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         stalled(in, value);
     else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* it has nothing to send */
@@ -310,11 +313,11 @@ bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t
     if (l->data.len == 0 && slice_starts(l->hdr, SLICE_LIT("NATS/1.0 100 "))) {
         if (l->reply.len > 0)
             on_flow_request(in, l->reply);
-        else
+        else if (in->state == UPSTREAM_RUNNING)
             take_heartbeat(in, l->hdr, now);
         return true;
     }
     if (!codec_ack_reply_read(l->reply, &r) || !slice_eq(r.consumer, codec_out_slice(&in->consumer)))
         return true; /* of an earlier consumer */
-    return take_message(in, &r, l, now);
+    return in->state != UPSTREAM_RUNNING || take_message(in, &r, l, now);
 }

@@ -77,14 +77,31 @@ static void stop(struct upstream *in)
     in->near = false;
 }
 
+static void request_at(struct upstream *in, int64_t at)
+{
+    in->near = false;
+    in->state = UPSTREAM_WAITING;
+    in->at = at;
+    wake(in->all, at);
+}
+
+void upstream_pause(struct upstream *in, int64_t now)
+{
+    request_at(in, now + delay(in, now));
+}
+
 void upstream_retry(struct upstream *in, bool failed, int64_t now)
 {
     stop(in);
     if (failed)
         in->fails++;
-    in->state = UPSTREAM_WAITING;
-    in->at = now + delay(in, now);
-    wake(in->all, in->at);
+    upstream_pause(in, now);
+}
+
+void upstream_renew(struct upstream *in, int64_t now)
+{
+    stop(in);
+    request_at(in, now - in->requested_at < (int64_t)JITTER_NS ? now + jitter(in->all) : now);
 }
 
 static void free_upstream(struct upstream *in)
@@ -467,22 +484,28 @@ static void look_after(struct upstream *in, int64_t now)
     if (in->at > now)
         return;
     report_problem(in, now);
-    if (in->state == UPSTREAM_WAITING)
+    if (in->state == UPSTREAM_WAITING) {
+        stop(in);
         upstream_request_consumer(in, now);
-    else if (in->state == UPSTREAM_REQUESTING)
+    } else if (in->state == UPSTREAM_REQUESTING) {
         upstream_on_timeout(in, now);
-    else if (now - in->last_received >= silence)
+    } else if (now - in->last_received >= silence) {
         upstream_retry(in, false, now);
-    else
+    } else {
         in->at = in->last_received + silence;
+    }
 }
 
-/* Sends the last flow control reply if it is due, and then stops listening to the origin. */
+/* Sends the last flow control reply if it is due, and deletes the consumer, for which an origin would keep
+ * its messages. */
 static void seal(struct upstream *in)
 {
+    if (in->state == UPSTREAM_SEALED)
+        return;
     upstream_confirm(in);
     stop(in);
-    in->state = UPSTREAM_WAITING;
+    upstream_remove_consumer(in, in->all->config);
+    in->state = UPSTREAM_SEALED;
 }
 
 void sourcing_run(struct sourcing *s, int64_t now)
@@ -525,7 +548,7 @@ bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t 
         return true;
     if (in->state == UPSTREAM_REQUESTING && l->tag == in->answer_tag)
         upstream_on_reply(in, l, now);
-    else if (in->state == UPSTREAM_RUNNING && l->tag == in->delivery_tag)
+    else if (in->deliveries != NULL && l->tag == in->delivery_tag)
         return upstream_receive(in, l, now);
     return true;
 }

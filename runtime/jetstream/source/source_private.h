@@ -31,6 +31,7 @@ enum upstream_state {
     UPSTREAM_WAITING,    /* requests a consumer at `at` */
     UPSTREAM_REQUESTING, /* awaits the reply to that request, which times out at `at` */
     UPSTREAM_RUNNING,    /* receives messages; checks for missed heartbeats at `at` */
+    UPSTREAM_SEALED,     /* the stream takes no more messages, and the consumer has been deleted */
 };
 
 /* What an upstream knows about the origin's message at its position. */
@@ -273,6 +274,10 @@ const char *upstream_problem(const struct upstream *, int64_t now);
 
 /* Unsubscribes and schedules a new consumer request. `failed` increases the exponential backoff. */
 void upstream_retry(struct upstream *, bool failed, int64_t now);
+/* Schedules a new consumer request, and until then only replies to flow control requests. */
+void upstream_pause(struct upstream *, int64_t now);
+/* Like upstream_retry without the usual delay, after the origin has asked for a new consumer. */
+void upstream_renew(struct upstream *, int64_t now);
 /* Returns a fresh tag for a subscription. */
 uint32_t upstream_tag(struct upstream *);
 /* Ends the subscription, if there is one, and sets it to NULL. */

@@ -230,7 +230,8 @@ void verify_begin(struct upstream *in, int64_t now)
                                               : in->config->has_consumer ? CHECK_REREAD
                                                                          : CHECK_PROBE};
     in->offered.len = 0;
-    if (!known && !upstream_takes_any_origin(in))
+    /* A refusal would stop a mirror with a position, and only a consumer's info shows a restored origin. */
+    if (!known && !upstream_takes_any_origin(in) && !(upstream_is_mirror(in) && in->seq > 0))
         codec_out_put(&in->offered, codec_out_slice(&in->identity));
 }
 

@@ -80,6 +80,7 @@ bool facts_set(struct facts *t, const struct fact *f)
         table_remove(&t->index, &v->replaced->link);
     *(t->newest != NULL ? &t->newest->newer : &t->oldest) = v;
     t->newest = v;
+    t->had_attachment |= f->kind == FACT_ATTACHMENT;
     return true;
 }
 

@@ -38,6 +38,7 @@ struct facts {
     struct table index;
     struct fact_version *oldest, *newest; /* the changes that can be undone */
     uint64_t settled_through;             /* no other fact has a higher `as_of` */
+    bool had_attachment;                  /* a FACT_ATTACHMENT was set, so the stream has or had a source */
 };
 
 static inline bool fact_is_shared(enum fact_kind kind)

@@ -1,5 +1,6 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/source/source.h"
+#include "jetstream/stream/history.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
@@ -212,7 +213,9 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
     struct hosted_source *s = h->source;
     if (!stream_ready(h->engine))
         return;
-    if (s == NULL && (h->lacks_memory || (!c->has_mirror && c->sources.count == 0)))
+    /* The last source may have been removed just before a crash, and still have its consumer. */
+    bool copies = c->has_mirror || c->sources.count > 0 || stream_facts(h->engine)->had_attachment;
+    if (s == NULL && (h->lacks_memory || !copies))
         return;
     if (s == NULL)
         s = h->source = make(h, now);
