@@ -181,7 +181,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
     uint64_t unneeded = consumer_needs_none_through(c);
     *at = seq > 0 ? seq : consumer_floor(c) + 1;
-    bool skips = *at > unneeded + 1 || remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
+    bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
+                 remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     c->next = *at;
@@ -190,6 +191,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     buf_free(&c->undo);
+    buf_free(&c->undo_positions);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

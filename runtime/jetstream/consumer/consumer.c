@@ -430,6 +430,7 @@ void consumer_free(struct consumer *c)
     redriven_free(c);
     free(c->original.ptr);
     buf_free(&c->undo);
+    buf_free(&c->undo_positions);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     due_heap_free(&c->due);

@@ -54,6 +54,7 @@ struct consumer_stream {
      * or delivers. NULL: the owner reports each removal at once. */
     void (*report_removals)(void *owner, int64_t now);
     void *owner;
+    slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
 };
 
 /* Returns the monotonic time at which the wall clock shows `wall`. The result is positive, so a time in the

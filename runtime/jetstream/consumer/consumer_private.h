@@ -130,8 +130,8 @@ struct consumer {
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* the stream's retention allowed that when `revived` was filled */
     struct due_heap due;
-    int64_t stamp_offset;    /* the delivery times in the state minus their monotonic times */
-    struct byte_buf undo;    /* undo.c */
+    int64_t stamp_offset;                 /* the delivery times in the state minus their monotonic times */
+    struct byte_buf undo, undo_positions; /* undo.c */
     uint64_t unchecked_from; /* pending messages from here on may have left the stream; UINT64_MAX: none */
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
@@ -296,6 +296,8 @@ bool in_lasts(const struct consumer *);
 uint64_t lasts_next(struct consumer *);
 /* Takes a delivered or removed message off the list, if it is there. */
 void lasts_remove(struct consumer *, uint64_t seq);
+/* Does the same for a removed message, and keeps its predecessor off later lists. */
+void lasts_note_removal(struct consumer *, uint64_t seq, int64_t now);
 /* Removes from the list all messages that the store no longer has. */
 void lasts_check(struct consumer *);
 
@@ -568,6 +570,8 @@ void advise_pin(struct consumer *, slice group, const char *reason, int64_t now)
 
 /* Records the state of a message before the consumer drops it because it has left the stream. */
 void undo_note(struct consumer *, uint64_t seq);
+/* Records the consumer's position before it can pass undelivered messages that have left the stream. */
+void undo_note_position(struct consumer *);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);
 /* After a rollback, tracks the messages again that are back in the stream. */

@@ -35,12 +35,32 @@ static void put_cluster(struct codec_json_writer *w, slice cluster)
     codec_json_raw(w, cluster);
 }
 
+/* A message that waits for its key borrows a consumer sequence, which holds the stored floor by an amount
+ * that depends on timing. The info of such a consumer shows the floor below the oldest delivery that awaits
+ * an ack. */
+static struct consumer_position shown_floor(const struct consumer_state *s, enum consumer_order_by order_by)
+{
+    if (order_by == ORDER_BY_NOTHING)
+        return s->floor;
+    uint64_t oldest = s->delivered.consumer + 1, left = consumer_state_unacked(s);
+    for (const struct seqmap_entry *e = seqmap_after(&s->pending, 0); e != NULL && left > 0 && e->a < oldest;
+         e = seqmap_after(&s->pending, e->key)) {
+        if (consumer_is_mark(e->b))
+            continue;
+        uint64_t waited = remarks_get(&s->remarks, REMARK_WAITED, e->key).a,
+                 first = waited > 0 ? waited : e->a;
+        oldest = first < oldest ? first : oldest;
+        left--;
+    }
+    return oldest > s->floor.consumer ? (struct consumer_position){oldest - 1, s->floor.stream} : s->floor;
+}
+
 /* Where it is, and what is left to do. */
 static void put_progress(struct codec_json_writer *w, const struct consumer *c)
 {
     const struct consumer_state *s = state_of(c);
     put_position(w, "delivered", s->delivered, c->last_delivery);
-    put_position(w, "ack_floor", s->floor, c->last_ack);
+    put_position(w, "ack_floor", shown_floor(s, c->settings.order_by), c->last_ack);
     codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", c->waiting.count);
@@ -118,7 +138,7 @@ void consumer_follower_info_write(struct codec_json_writer *w, slice stream, sli
         consumer_config_write(w, c);
     }
     put_position(w, "delivered", s->delivered, STORE_TIME_NONE);
-    put_position(w, "ack_floor", s->floor, STORE_TIME_NONE);
+    put_position(w, "ack_floor", shown_floor(s, consumer_settings_of(c).order_by), STORE_TIME_NONE);
     codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", 0);

@@ -2,7 +2,8 @@
  *
  * Only its bound, consumer_state.lasts_through, is stored. The list is read from the store when the consumer
  * is created, and again after a restart, a change of leader, a reset or a change of filters. A long
- * list is read in steps, before the consumer counts or delivers anything. */
+ * list is read in steps, before the consumer counts or delivers anything. REMARK_NOT_LAST keeps a message off
+ * the list that has become the last of its subject by a removal. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/turn_work.h"
@@ -26,6 +27,9 @@ static enum store_rc load_step(struct consumer *c)
 {
     struct last_list *l = &c->lasts;
     enum store_rc rc = store_list_lasts(c->stream->store, filter_of(c), &l->list, turn_budget(STEP));
+    for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_NOT_LAST), 0);
+         rc == STORE_OK && e != NULL; e = seqmap_after(remarked(c, REMARK_NOT_LAST), e->key))
+        (void)seqset_remove(&l->list.seqs, e->key);
     l->left = l->list.seqs.count;
     l->loading = rc == STORE_MORE || rc == STORE_AGAIN;
     c->fetching |= rc == STORE_AGAIN;
@@ -77,6 +81,28 @@ uint64_t lasts_next(struct consumer *c)
 void lasts_remove(struct consumer *c, uint64_t seq)
 {
     c->lasts.left -= seqset_remove(&c->lasts.list.seqs, seq);
+}
+
+/* Limits and purges take a subject's oldest message first, so few removals leave a predecessor. If it cannot
+ * be read at once, a later list has it, which costs only a delivery. */
+void lasts_note_removal(struct consumer *c, uint64_t seq, int64_t now)
+{
+    const struct store_filter same = {.subjects = &c->stream->removed_subject, .count = 1};
+    struct store_subject_state left;
+    struct store_msg before;
+    uint64_t listed = c->lasts.left;
+    lasts_remove(c, seq);
+    bool was_last = c->lasts.left < listed || remark_on(c, REMARK_NOT_LAST, seq).a != 0;
+    (void)remark(c, (struct remark){.kind = REMARK_NOT_LAST, .key = seq}, now);
+    if (!was_last || same.subjects->len == 0 ||
+        store_subject_state(c->stream->store, *same.subjects, &left) != STORE_OK || left.msgs == 0 ||
+        left.first >= seq)
+        return;
+    before.seq = left.last;
+    if (left.last >= seq && store_prev(c->stream->store, same, seq - 1, &before, NULL) != STORE_OK)
+        return;
+    if (remark(c, (struct remark){REMARK_NOT_LAST, before.seq, .a = 1}, now))
+        set_timer(c, TIMER_FLUSH, now);
 }
 
 /* Returns false when no sequence of the list lies above the range. */

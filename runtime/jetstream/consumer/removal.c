@@ -137,8 +137,10 @@ static bool is_counted(const struct consumer *c, uint64_t seq)
 
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
+    if (seq >= c->next)
+        undo_note_position(c);
     if (seq <= state_of(c)->lasts_through)
-        lasts_remove(c, seq);
+        lasts_note_removal(c, seq, now);
     else if (is_counted(c, seq))
         c->ahead--;
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
@@ -172,6 +174,7 @@ void check_refiltered(struct consumer *c, int64_t now)
 static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
 {
     uint64_t first = store_trusted_first(c->stream->store);
+    undo_note_position(c);
     next = next > first ? next : first;
     c->next = c->next > next ? c->next : next;
     /* After a skip past a pending job, a sweep could not repeat its removal (skipped_through). */

@@ -1,4 +1,4 @@
-/* Gives a consumer its pending messages back if their removal from the stream is rolled back.
+/* Gives a consumer its pending messages and its position back if a removal from the stream is rolled back.
  *
  * A consumer drops a removed message at once, so that its replies agree with the stream. With one replica, a
  * failed write can still undo that removal, and the message would then count as acknowledged. So the consumer
@@ -26,6 +26,77 @@ static bool is_gone(const struct consumer *c, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF;
 }
 
+static bool may_roll_back(const struct consumer *c)
+{
+    return c->stream->config->num_replicas <= 1 && c->stream->config->storage == STORE_FILE;
+}
+
+/* ---- the position ---- */
+
+/* An element of `undo_positions`: the consumer was at `next` when undelivered messages were removed. */
+struct undo_position {
+    uint64_t mark, next;
+    uint64_t removed; /* the stream's sequences without a message, whose number only a rollback lowers */
+};
+
+static uint64_t removed_count(const struct consumer *c)
+{
+    struct store_state st;
+    store_state(c->stream->store, &st);
+    return st.last - st.msgs;
+}
+
+/* Drops the records of removals that are in effect and have a mark up to `durable`. Returns the position of
+ * the first other one, or 0. */
+static uint64_t trim_positions(struct consumer *c, uint64_t durable)
+{
+    struct byte_buf *b = &c->undo_positions;
+    struct undo_position r;
+    for (size_t at = 0; at < b->len; at += sizeof r) {
+        memcpy(&r, b->ptr + at, sizeof r);
+        if (r.mark > durable || r.removed > removed_count(c)) {
+            b->len -= at;
+            memmove(b->ptr, b->ptr + at, b->len);
+            return r.next;
+        }
+    }
+    b->len = 0;
+    return 0;
+}
+
+void undo_note_position(struct consumer *c)
+{
+    struct byte_buf *b = &c->undo_positions;
+    struct undo_position last = {0};
+    struct store_progress p;
+    if (!may_roll_back(c))
+        return;
+    store_progress(c->stream->store, &p);
+    if (trim_positions(c, p.durable) != 0)
+        memcpy(&last, b->ptr + b->len - sizeof last, sizeof last);
+    if (last.next == c->next)
+        b->len -= sizeof last;
+    buf_bytes(b, &(struct undo_position){p.written, c->next, removed_count(c)}, sizeof last);
+}
+
+/* What the consumer has delivered while the write was under way is delivered again. */
+static void undo_position(struct consumer *c)
+{
+    uint64_t next = trim_positions(c, UINT64_MAX), lasts_through = state_of(c)->lasts_through;
+    buf_free(&c->undo_positions);
+    if (next == 0 || next >= stored_cursor(c))
+        return;
+    bool delivered = state_of(c)->delivered.stream >= next;
+    (void)consumer_store_reconcile(c->store, next - 1);
+    consumer_store_set_lasts_through(c->store, lasts_through);
+    if (delivered && state_of(c)->delivered.stream < next - 1) /* Acks above the last pending message hold. */
+        consumer_store_raise(c->store, next - 1);
+    seqmap_remove_above(&c->again.places, next - 1);
+    seqmap_remove_above(&c->revived.places, next - 1);
+}
+
+/* ---- pending messages ---- */
+
 /* A rollback also moves the watermark, so the store has to confirm each removal. */
 void undo_trim(struct consumer *c)
 {
@@ -45,7 +116,7 @@ void undo_trim(struct consumer *c)
 void undo_note(struct consumer *c, uint64_t seq)
 {
     struct store_progress p;
-    if (c->stream->config->num_replicas > 1 || c->stream->config->storage != STORE_FILE)
+    if (!may_roll_back(c))
         return;
     store_progress(c->stream->store, &p);
     const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq)};
@@ -54,7 +125,7 @@ void undo_note(struct consumer *c, uint64_t seq)
 
 void undo_removals(struct consumer *c, int64_t now)
 {
-    bool complete = !c->undo.failed, any = false;
+    bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
     for (size_t at = 0; at < c->undo.len; at += sizeof(struct undo_record)) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
@@ -63,6 +134,7 @@ void undo_removals(struct consumer *c, int64_t now)
         any = true;
     }
     buf_free(&c->undo);
+    undo_position(c);
     if (!complete)
         consumer_log(c, 3, "out of memory: messages whose removal has failed may not be redelivered");
     if (!any)

@@ -401,9 +401,10 @@ static void report_removed(struct stream *s, int64_t now)
     m->many_gone = false;
     while (!many && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
-        slice subject = take_bytes(&r, take_u32(&r));
-        filter_index_each(m->filters, subject, notify_removed, &one, &many);
+        s->view.removed_subject = take_bytes(&r, take_u32(&r));
+        filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one, &many);
     }
+    s->view.removed_subject = SLICE_EMPTY;
     buf_free(&gone);
     store_state(s->store, &st);
     if (many)

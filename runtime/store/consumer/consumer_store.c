@@ -588,10 +588,14 @@ static void remove_remark(struct consumer_store *c, enum remark_kind kind, uint6
 /* A new time ends a NAK's delay, and a redelivery or a mark ends the NAK. */
 enum store_rc consumer_store_delivered(struct consumer_store *c, const struct consumer_delivery *d)
 {
+    const struct seqmap_entry *e = c->state.waiting > 0 ? seqmap_get(&c->state.pending, d->sseq) : NULL;
+    bool waited = e != NULL && e->b == CONSUMER_WAITING && !consumer_is_mark(d->ts) && e->a != d->dseq;
     enum store_rc rc = consumer_state_delivered(&c->state, &c->policy, d);
     if (rc != STORE_OK)
         return rc;
     note_entry(c, d->sseq);
+    if (waited) /* After an allocation failure, the info only shows a lower ack floor. */
+        (void)consumer_store_remark(c, &(struct remark){REMARK_WAITED, d->sseq, .a = d->dseq});
     remove_remark(c, REMARK_DELAYED, d->sseq);
     if (d->count > 1 || consumer_is_mark(d->ts))
         remove_remark(c, REMARK_QUEUED, d->sseq);
@@ -611,9 +615,16 @@ void consumer_store_note_activity(struct consumer_store *c, bool ack, int64_t no
     *(ack ? &c->state.acked_at : &c->state.delivered_at) = now;
 }
 
+/* No log has this change, so it passes only sequences without a delivery, and leaves the consumer sequence.
+ */
 void consumer_store_raise_floor(struct consumer_store *c)
 {
-    consumer_state_raise_floor(&c->state);
+    struct consumer_state *s = &c->state;
+    const struct seqmap_entry *pending = seqmap_after(&s->pending, s->floor.stream),
+                              *exhausted = seqmap_after(&s->redelivered, s->floor.stream);
+    s->floor.stream = pending != NULL ? pending->key - 1 : s->delivered.stream;
+    if (exhausted != NULL && exhausted->key <= s->floor.stream)
+        s->floor.stream = exhausted->key - 1;
     c->written++;
 }
 

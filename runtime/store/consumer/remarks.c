@@ -66,7 +66,10 @@ enum store_rc remarks_set(struct remarks *t, const struct remark *r)
 void remarks_end(struct remarks *t, uint64_t first, uint64_t last, const struct seqmap *pending)
 {
     const struct seqmap_entry *e;
-    for (enum remark_kind kind = REMARK_QUEUED; t->by_kind != NULL && kind <= REMARK_REDRIVEN; kind++) {
+    static const enum remark_kind kinds[] = {REMARK_QUEUED, REMARK_DELAYED, REMARK_REASON, REMARK_REDRIVEN,
+                                             REMARK_WAITED};
+    for (size_t i = 0; t->by_kind != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
+        enum remark_kind kind = kinds[i];
         for (uint64_t seq = first - 1;
              (e = seqmap_after(&t->by_kind[kind], seq)) != NULL && e->key <= last;) {
             seq = e->key;

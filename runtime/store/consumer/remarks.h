@@ -26,10 +26,14 @@ enum remark_kind {
     REMARK_KEPT,  /* by redriven message; a: its dead letter, which stays for now, b: the hash of the letter's
                      ID */
     REMARK_SPENT, /* by dead letter that is to be deleted; b: the hash of its ID */
-    REMARK_LETTERS,    /* text: the stream (key 1) and the domain (key 2) of those dead letters */
-    REMARK_PASSED,     /* a: no message before this sequence is left to deliver, even with other filters */
-    REMARK_RESET,      /* a: a reset has moved the consumer to this sequence, beyond the stream's end */
+    REMARK_LETTERS, /* text: the stream (key 1) and the domain (key 2) of those dead letters */
+    REMARK_PASSED,  /* a: no message before this sequence is left to deliver, even with other filters */
+    REMARK_RESET, /* a: a reset has moved the consumer to this sequence, beyond the stream's end, b: it owes a
+                     sweep */
     REMARK_REFILTERED, /* a: pending messages up to this sequence may not match the filters */
+    REMARK_WAITED,     /* by pending message, with which it ends; a: the consumer sequence of its first
+                          delivery, if that is not the one that it borrowed while it waited */
+    REMARK_NOT_LAST,   /* by message that is the last of its subject only since a removal (lasts.c) */
     REMARK_KINDS
 };
 
