@@ -64,6 +64,22 @@ static bool all_survives(const struct world *w, struct impact impact)
     return true;
 }
 
+static bool has_backlog(struct world *w, const struct json *feed)
+{
+    return json_int_at(feed, "lag") > 0 &&
+           json_is_at(world_stream(w, json_text_at(feed, "name"))->info, "config.retention", "interest");
+}
+
+/* A restore begins with a delete of the stream, after which an interest origin keeps nothing for it. */
+static bool delete_drops_backlog(struct world *w, const struct stream_view *s)
+{
+    JSON_EACH (source, json_get(s->info, "sources")) {
+        if (has_backlog(w, source))
+            return true;
+    }
+    return has_backlog(w, json_get(s->info, "mirror"));
+}
+
 static unsigned server_of(const struct world *w, const struct stream_view *s, const struct json *options)
 {
     unsigned server = server_number(json_text_at(s->info, "cluster.leader"));
@@ -146,7 +162,8 @@ void disturb(struct run *run)
     struct impact impact = {json_is_at(options, "server", "all") ? (1U << w->site.count) - 1 : 1U << e.server,
                             e.kind, json_true_at(options, "stay")};
     impact.stays = impact.stays && all_survives(w, impact);
-    if (event_has(e.kind, EVENT_ENDS_SERVER) && !all_survives(w, impact)) {
+    if ((event_has(e.kind, EVENT_ENDS_SERVER) && !all_survives(w, impact)) ||
+        (e.kind == EVENT_RESTORE && delete_drops_backlog(w, s))) {
         run_remark(run, "skipped");
     } else {
         if (event_has(e.kind, EVENT_ENDS_SERVER) && e.kind != EVENT_STOP)

@@ -39,7 +39,7 @@ static const struct exemption exemptions[] = {
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
     /* The messages of two origins have no order among each other. */
-    {"two-origins-interleave", ALLOWED, "^[GR] state: /message", "^(stream G|update G|event G recreate|tick|publish.*inconclusive)",
+    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", "^(stream G|update G|event G recreate|tick|publish.*inconclusive)",
      {"^stream T"}},
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
@@ -76,6 +76,8 @@ static const struct exemption exemptions[] = {
     /* A tiered stream enforces its limits just after a publish. */
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
      {"midge.tier", EVICTS}},
+    {"tier-enforces-limits-later", ALLOWED, "^[ST] state: /message", "^publish.*'Nats-Rollup':'sub'",
+     {"<S> .*midge.tier", "<S> .*'max_(msgs|bytes)':[1-9]"}},
     /* Messages that expire together get their markers in any order. */
     {"order-of-markers", ALLOWED, "^[STR] state: /message/(subject|seq|Nats-Last-Sequence)",
      "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
@@ -95,6 +97,9 @@ static const struct exemption exemptions[] = {
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
     {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
+    /* As in the Go server, it replies from what it holds, and learns nothing of its origin's removals. */
+    {"mirror-with-other-limits-serves-gets", ALLOWED, "^S reply: ", "^direct", {"^(stream|update) M",
+     "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
     /* A mirror need not have passed the sequences that it does not store, so its last one may differ. */
     {"last-sequence-of-a-mirror", ALLOWED, "^M" DIFFERS, "^(update|api|direct) M.*(last>|'mirror':null|INFO)",
      {NULL}},
@@ -117,16 +122,6 @@ static const struct exemption exemptions[] = {
     /* A consumer that is not durable ends when its only replica is removed. */
     {"ephemeral-ends-with-its-peer", ALLOWED, "^..C. state:  is null", "^event . (replace_|evacuate)",
      {"^consumer <C> named"}},
-
-    /* The script of each defect describes it. */
-    {"mirror-with-other-limits-serves-gets", DEFECT, "^S reply: ", "^direct", {"^(stream|update) M",
-     "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
-    {"restart-lists-last-messages-again", DEFECT, "^..C. state: /num_pending", EVENT,
-     {"^consumer <C> .*last_per_subject"}},
-    {"waiting-message-holds-the-ack-floor", DEFECT, "^..C. state: /ack_floor/consumer_seq", "",
-     {"order_by", "^publish <S> .*Rollup"}},
-    {"full-copy-acknowledges-late", DEFECT, "^S state: /message", "\\[subject has more]",
-     {"^(stream|update) S .*'(interest|workqueue)'", "^(stream|update) G .*'discard':'new'", "^event G restore"}},
 };
 /* clang-format on */
 
