@@ -8,10 +8,13 @@
 #include "unit.h"
 #include "sim/sim_disk.h"
 
+#include <errno.h>
+
 #define NEXT "$JS.API.CONSUMER.MSG.NEXT.S.C"
 
 static struct cluster_rig rig;
 static uint64_t seed = 1;
+static struct store *last_opened;
 static bool purges_next_open, peers_are_old;
 static uint64_t lowest_requested; /* in any catch-up request */
 
@@ -38,6 +41,7 @@ enum store_rc __wrap_file_store_open(const struct file_store_options *o, struct 
 {
     uint64_t purged;
     enum store_rc rc = __real_file_store_open(o, out);
+    last_opened = rc == STORE_OK ? *out : NULL;
     if (rc != STORE_OK || !purges_next_open || !slice_eq_str(o->name, "S"))
         return rc;
     purges_next_open = false;
@@ -212,23 +216,35 @@ static void interrupt_the_fetch(unsigned server)
     rig_isolate(&rig, server, false);
 }
 
-/* The only replica of consumer C is on the purged server. It has delivered two of five messages. */
-static void fetch_again_under_consumer(bool follows_purge, bool interrupted)
+/* Returns the follower that has the only replica of consumer C. That has delivered two of five messages, and
+ * its stream has the store `last_opened`. */
+static unsigned open_with_lone_consumer(bool in_memory)
 {
+    char config[160];
     unsigned at = 0;
     rig_open(&rig, seed, 3, "");
     configure("$JS.API.STREAM.CREATE.S", "file", 0, 3);
     CU_ASSERT(rig_publish(&rig, 0, 1, 5, 1, 32));
-    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
-                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"none\","
-                         "\"num_replicas\":1}}",
-                         "\"num_pending\""));
+    snprintf(config, sizeof config,
+             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"none\","
+             "\"num_replicas\":1,\"mem_storage\":%s}}",
+             in_memory ? "true" : "false");
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C", config, "\"num_pending\""));
     while (at < 3 && strstr(rig_monitor(&rig, at, "JSZ"), "\"consumers\":1") == NULL)
         at++;
     CU_ASSERT_FATAL(at < 3);
+    rig_stop(&rig, at);
+    rig_start(&rig, at);
+    CU_ASSERT(rig_await_copy(&rig, at, 5));
     CU_ASSERT(rig_expect(&rig, at, NEXT, "1", "message-1-"));
     CU_ASSERT(rig_expect(&rig, at, NEXT, "1", "message-2-"));
     CU_ASSERT(rig_lead(&rig, (at + 1) % 3));
+    return at;
+}
+
+static void fetch_again_under_consumer(bool follows_purge, bool interrupted)
+{
+    unsigned at = open_with_lone_consumer(false);
     rig_stop(&rig, at);
     purges_next_open = true;
     peers_are_old = follows_purge;
@@ -295,6 +311,26 @@ static void out_of_range(void)
     rig_close(&rig);
 }
 
+static void a_consumer_in_memory_outlasts_its_replica(void)
+{
+    for (int diverges = 0; diverges < 2; diverges++) {
+        unsigned at = open_with_lone_consumer(true);
+        struct sim_disk *disk = sim_server_disk(rig.servers[at]);
+        CU_ASSERT(!diverges || store_truncate(last_opened, 4, SIM_EPOCH_NS) == STORE_OK);
+        if (!diverges)
+            sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE),
+                                                       .path = "*/streams/S/msgs/*.blk",
+                                                       .error = -EIO,
+                                                       .times = 1});
+        last_opened = NULL;
+        CU_ASSERT(rig_publish(&rig, (at + 1) % 3, 6, 6, 1, 32));
+        rig_run(&rig, 10 * RIG_SECOND);
+        CU_ASSERT(rig_await_copy(&rig, at, 6) && last_opened != NULL);
+        CU_ASSERT(rig_expect(&rig, at, NEXT, "1", "message-3-"));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(above_the_last_message),
     UNIT_TEST(among_the_messages),
@@ -305,6 +341,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_consumer_outlasts_the_fetch),
     UNIT_TEST(only_a_copy_of_the_same_messages_replaces_an_item),
     UNIT_TEST(out_of_range),
+    UNIT_TEST(a_consumer_in_memory_outlasts_its_replica),
 };
 
 UNIT_MAIN("raised first_seq", tests)

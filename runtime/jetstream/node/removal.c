@@ -113,12 +113,13 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
 
 /* A consumer at the end of an emptied replica may have followed a purge that the other replicas did not make.
  */
-static void restart_doubtful_consumers(struct hosted_stream *h, const struct store_state *st)
+static void restart_doubtful_consumers(struct hosted_stream *h)
 {
-    for (size_t i = h->consumers.count; st->msgs == 0 && st->last > 0 && i-- > 0;) {
+    const struct store_state st = hosted_store_state(h);
+    for (size_t i = h->consumers.count; st.msgs == 0 && st.last > 0 && i-- > 0;) {
         struct hosted_consumer *c = h->consumers.items[i].value;
         if (c->replica != NULL ||
-            consumer_store_state(consumer_state_store(c->engine))->delivered.stream != st->last)
+            consumer_store_state(consumer_state_store(c->engine))->delivered.stream != st.last)
             continue;
         log_wrn(h->shard->node->options.log,
                 "JetStream consumer '%.*s > %s > %.*s' starts over: its position is the end of a diverged "
@@ -133,7 +134,6 @@ static enum store_rc empty_diverged(struct js_node *n, const struct js_removal *
 {
     char id[SET_ASIDE_ID_MAX];
     const struct store_state st = hosted_store_state(r->hosted);
-    restart_doubtful_consumers(r->hosted, &st);
     (void)hosted_stream_close(r->hosted, false); /* The files move even if the store has failed. */
     enum store_rc rc = set_aside_messages(&n->root, &r->name, reasons[r->why].word, &st, js_node_wall(n), id);
     js_set_aside_changed(n);
@@ -161,6 +161,10 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
         bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;
         if (r->why == JS_REMOVAL_DIVERGED)
             replica_condemn_log(r->hosted->replica);
+        if (r->why == JS_REMOVAL_DIVERGED && has_store) {
+            restart_doubtful_consumers(r->hosted);
+            hosted_states_keep(r->hosted);
+        }
         if (r->why == JS_REMOVAL_DIVERGED && has_store && !in_memory && path_of(n, r, path))
             return empty_diverged(n, r, path);
         if (has_store && !deletes && !in_memory)

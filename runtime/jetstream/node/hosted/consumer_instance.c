@@ -77,6 +77,8 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
     if (rc == STORE_BAD_STATE && c->logged && o.host != NULL && files_path(path, dir, STATE_FILE) &&
         disk_unlink(o.host->disk, path) == 0) /* The Raft log has the state. */
         rc = open_store(&o, config, created, &c->state, reason);
+    if (rc == STORE_OK)
+        rc = hosted_states_restore(s, name, created, c->state);
     if (rc == STORE_OK && reason[0] != '\0')
         rc = fall_back(c, s, name, reason);
     if (rc == STORE_OK && c->logged) /* No engine flushes this store, and a new one needs its directory. */

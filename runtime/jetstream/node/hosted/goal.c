@@ -303,6 +303,8 @@ static void end_stream(struct js_goal *g)
     g->led = hosted_stream_leads(h) || group == NULL || !js_group_has_live_leader(group);
     if (g->advises)
         hosted_consumers_advise_deleted(h);
+    if (g->want == JS_WANT_SUSPENDED)
+        hosted_states_keep(h);
     g->rc = removes ? remove_asset(g, g->why) : hosted_stream_close(h, false);
     if (removes)
         confirm_removal(g);
@@ -466,6 +468,7 @@ static void open_alone(struct js_goal *g)
         reach(g, JS_GOAL_NOT_OPENED);
         return;
     }
+    hosted_states_forget(h, g->consumer);
     hosted_group_set(&c->group, g->group);
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
@@ -481,6 +484,8 @@ static void reconcile_consumer(struct js_goal *g)
     const struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
     const struct consumer_replica *r = consumer_replica_find(h, g->consumer);
     assert(g->want == JS_WANT_RUNNING || g->want == JS_WANT_UPDATED || g->want == JS_WANT_REMOVED);
+    if (g->want == JS_WANT_REMOVED || g->replica != NULL)
+        hosted_states_forget(h, g->consumer);
     if (!hosted_stream_is_open(h)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING) {

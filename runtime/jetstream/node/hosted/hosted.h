@@ -1,7 +1,7 @@
 /* hosted.h: the streams and consumers that run on this server, and the parts that serve them.
  *
  *   hosted_stream.c      a stream (hosted_stream.h)       goal.c         the reconciler (goal.h)
- *   goal_post.c          goals on the API loop
+ *   goal_post.c          goals on the API loop            kept_states.c  consumers of a reopened replica
  *   hosted_consumer.c    a consumer (hosted_consumer.h)   stream_goal.c  the steps of opening a stream
  *   consumer_instance.c  a consumer's store               task_queue.c   the order of tasks
  *   early_pulls.c        pulls ahead of their interest    open_job.c     jobs that open files (shard.h)
@@ -16,6 +16,17 @@
 
 #include "jetstream/node/hosted/goal.h"
 #include "jetstream/node/hosted/hosted_consumer.h"
+
+/* ==== kept_states.c: no peer has the state of a consumer with one replica, and its files may not exist or
+ * may be set aside. So a copy stays in memory while the stream's replica is reopened or fetched again. */
+
+/* Copies the states of those consumers. Logs an allocation failure. */
+void hosted_states_keep(struct hosted_stream *);
+/* Gives the copy, if there is one, to a store that was opened without a state. */
+enum store_rc hosted_states_restore(const struct hosted_stream *, slice consumer, int64_t created,
+                                    struct consumer_store *);
+void hosted_states_forget(struct hosted_stream *, slice consumer);
+void hosted_states_free(struct hosted_stream *);
 
 /* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
  * stream the functions do nothing and succeed. */

@@ -658,6 +658,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     free(h->consumers.items);
     free(h->prepared_consumers.items);
     free(h->consumer_replica_names.items);
+    hosted_states_free(h);
     memory_budget_follow(l->env->memory, MEMORY_QUEUES, (int64_t)h->waiting_bytes, 0);
     free(h->dir);
     epoch_retire(&l->reader, &h->dead, free_hosted);

@@ -69,6 +69,7 @@ struct hosted_stream {
     struct held_budget conflicts; /* the refusals that wait; leader_check.c */
     struct consumer_replica *consumer_replicas;
     struct names consumer_replica_names;   /* the same by name */
+    struct names kept_states;              /* kept_states.c */
     _Atomic size_t waiting, waiting_bytes; /* [any loop] the publishes in `box` */
     struct js_shard *shard;
     struct hosted_stream *next, **link;     /* in the shard's list */

@@ -1,0 +1,69 @@
+/* Carries the states of consumers with one replica over a restart of their stream's replica (hosted.h). */
+#include "jetstream/node/hosted/hosted.h"
+
+struct kept_state {
+    struct consumer_state state;
+    int64_t created;
+    char name[];
+};
+
+static void free_state(struct kept_state *k)
+{
+    if (k != NULL)
+        consumer_state_free(&k->state);
+    free(k);
+}
+
+static bool keep(struct hosted_stream *h, struct consumer *c)
+{
+    slice name = consumer_name(c);
+    struct kept_state *k = calloc(1, sizeof *k + name.len);
+    if (k == NULL)
+        return false;
+    k->created = consumer_created(c);
+    memcpy(k->name, name.ptr, name.len);
+    hosted_states_forget(h, name);
+    if (consumer_state_copy(&k->state, consumer_store_state(consumer_state_store(c))) &&
+        names_put(&h->kept_states, slice_make(k->name, name.len), k))
+        return true;
+    free_state(k);
+    return false;
+}
+
+void hosted_states_keep(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    for (size_t i = 0; i < h->consumers.count; i++) {
+        const struct hosted_consumer *c = h->consumers.items[i].value;
+        if (c->replica == NULL && consumer_store_has_state(c->instance.state) && !keep(h, c->engine))
+            log_wrn(h->shard->node->options.log, "out of memory: consumer '%.*s > %s > %.*s' may start over",
+                    LOG_SLICE(h->account->name), h->name, LOG_SLICE(consumer_name(c->engine)));
+    }
+}
+
+enum store_rc hosted_states_restore(const struct hosted_stream *h, slice consumer, int64_t created,
+                                    struct consumer_store *to)
+{
+    char why[64];
+    struct consumer_state copy = {0};
+    const struct kept_state *k = names_get(&h->kept_states, consumer);
+    if (k == NULL || k->created != created || consumer_store_has_state(to))
+        return STORE_OK;
+    enum store_rc rc = consumer_state_copy(&copy, &k->state)
+                           ? consumer_store_update(to, &copy, true, js_shard_wall(h->shard), why)
+                           : STORE_NO_MEMORY;
+    consumer_state_free(&copy);
+    return rc;
+}
+
+void hosted_states_forget(struct hosted_stream *h, slice consumer)
+{
+    free_state(names_take(&h->kept_states, consumer));
+}
+
+void hosted_states_free(struct hosted_stream *h)
+{
+    for (size_t i = 0; i < h->kept_states.count; i++)
+        free_state(h->kept_states.items[i].value);
+    free(h->kept_states.items);
+}
