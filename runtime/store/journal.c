@@ -475,6 +475,11 @@ bool journal_was_damaged(const struct journal *j)
     return j->damaged;
 }
 
+bool journal_follows_crash(const struct journal *j)
+{
+    return j->left_count > 0;
+}
+
 bool journal_may_repeat(const struct journal *j)
 {
     return j->may_repeat;

@@ -8,8 +8,8 @@
 #include "store/repair.h"
 
 struct store_loss {
-    /* From the first to the last lost sequence; `first` is 0 without a loss. If the last block is missing,
-     * only its beginning may be known. */
+    /* From the first to the last lost sequence; `first` is 0 without a loss. If a store without peers has
+     * lost its last block, `last` is the highest sequence that the block can have had. */
     struct store_range span;
     bool of_files; /* a block file is missing or truncated, and no repair has dealt with that */
 };

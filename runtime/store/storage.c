@@ -827,6 +827,11 @@ bool storage_lost_claims(const struct storage_port *p)
     return journal_was_damaged(p->storage->journal);
 }
 
+bool storage_follows_crash(const struct storage_port *p)
+{
+    return journal_follows_crash(p->storage->journal);
+}
+
 bool storage_has_claims(struct storage_port *p, const char *dir)
 {
     struct storage *st = p->storage;

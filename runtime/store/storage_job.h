@@ -120,5 +120,7 @@ int storage_claimed(struct storage_port *, const char *dir);
 bool storage_has_claims(struct storage_port *, const char *dir);
 /* Returns true if that journal was damaged, so that a hole in a block may precede acknowledged records. */
 bool storage_lost_claims(const struct storage_port *);
+/* Returns true unless the last process has stopped cleanly. */
+bool storage_follows_crash(const struct storage_port *);
 
 #endif

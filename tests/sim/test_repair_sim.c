@@ -502,6 +502,40 @@ static void a_gap_waits_for_the_peer_that_is_reading_it(void)
     rig_close(&rig);
 }
 
+static uint64_t publish_one(void)
+{
+    const char *seq = strstr(rig_request(&rig, 0, false, "s.0", "newest", 5 * RIG_SECOND), "\"seq\":");
+    return seq != NULL ? strtoull(seq + strlen("\"seq\":"), NULL, 10) : 0;
+}
+
+static void a_single_server_does_not_reuse_the_sequences_of_its_last_block(void)
+{
+    for (int crashes = 0; crashes < 2; crashes++) {
+        rig_open(&rig, 1, 1, "");
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                                   "{\"name\":\"S\",\"subjects\":[\"s.>\"]}", "did_create") &&
+                        rig_publish(&rig, 0, 1, MESSAGES, 1, SIZE));
+        rig_stop(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT_EQUAL(publish_one(), MESSAGES + 1);
+        CU_ASSERT(rig_expect(
+            &rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"deliver_policy\":\"new\"}}",
+            "num_pending"));
+        (crashes ? rig_kill : rig_stop)(&rig, 0);
+        CU_ASSERT(repair_damage(&rig, 0, DAMAGE_FILE, MESSAGES / 37, 0));
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_await_monitor(&rig, 0, "HEALTHZ", "midge.accept_loss="));
+        uint64_t seq = publish_one();
+        CU_ASSERT(crashes ? seq > MESSAGES + 1 : seq == MESSAGES + 2);
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "newest"));
+        rig_kill(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT_EQUAL(publish_one(), seq + 1);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(damage_heals),
     UNIT_TEST(a_seed_that_found_a_fault),
@@ -526,5 +560,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(all_files_of_a_large_stream_come_back),
     UNIT_TEST(holes_that_a_recount_finds_are_repaired_too),
     UNIT_TEST(a_gap_waits_for_the_peer_that_is_reading_it),
+    UNIT_TEST(a_single_server_does_not_reuse_the_sequences_of_its_last_block),
 };
 UNIT_MAIN("repair of damaged replicas", tests)

@@ -5,7 +5,8 @@
 #include "store/files.h"
 #include "store/loss.h"
 
-#define MSGS "/js/S/msgs/"
+#define MSGS        "/js/S/msgs/"
+#define RECORDS_MAX 279620 /* in a block */
 
 static void sync_all(struct rig *r)
 {
@@ -52,7 +53,7 @@ static void a_missing_file_is_reported_until_the_loss_is_accepted(void)
     static const char *const files[] = {MSGS "1.blk", MSGS "2.blk", MSGS "3.blk", MSGS "4.blk"};
     for (uint64_t i = 0; i < 8; i++) {
         struct rig r;
-        uint64_t first = 1 + 3 * (i % 4), last = i % 4 == 3 ? first : first + 2;
+        uint64_t first = 1 + 3 * (i % 4), last = i % 4 == 3 ? first + RECORDS_MAX : first + 2;
         fill(&r, i < 4 ? STORE_SYNC_ALWAYS : STORE_SYNC_INTERVAL);
         remove_file(&r, files[i % 4]);
         up(&r);
@@ -106,7 +107,7 @@ static void the_sequences_of_lost_full_blocks_are_not_used_again(void)
     fill(&r, STORE_SYNC_ALWAYS);
     CU_ASSERT_EQUAL(files_remove_tree(r.disk, "/js/S/msgs"), STORE_OK);
     up(&r);
-    CU_ASSERT(lacks_files(&r, 1, 10));
+    CU_ASSERT(lacks_files(&r, 1, 10 + RECORDS_MAX));
     check_next(&r, 10);
     stop(&r);
 }

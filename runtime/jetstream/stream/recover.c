@@ -3,6 +3,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "base/turn_work.h"
+#include "store/loss.h"
 #include "store/msg_ttl.h"
 #include "store/tail.h"
 
@@ -171,6 +172,19 @@ void recover_from_partial_write(struct stream *s, uint64_t last, enum store_rc r
         (void)stream_truncate(s, last, now); /* After a failure stream_roll_back cuts off the batch. */
 }
 
+/* A replica and a mirror get the same messages under those sequences again. */
+enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
+{
+    const struct store_loss loss = store_loss_of(s->store);
+    uint64_t last = stream_last(s);
+    if (!loss.of_files || loss.span.last <= last || is_replicated(s) || s->config.has_mirror)
+        return STORE_OK;
+    stream_log(s, 2, "Stream '%.*s' has lost its last block, and continues after sequence %" PRIu64,
+               (int)s->config.name.len, (const char *)s->config.name.ptr, loss.span.last);
+    return history_log_prepare(s) ? store_skip(s->store, 0, loss.span.last - last, stream_wall(s, now))
+                                  : STORE_NO_MEMORY;
+}
+
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
  * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
  * Any removal or update in that state would leave room for those messages, and so bring them back.
@@ -252,6 +266,7 @@ bool recover_step(struct stream *s, int64_t now)
             return rc == STORE_MORE;
         if (rc != STORE_OK)
             stream_log(s, 3, "Schedules could not be read: %s", store_rc_text(rc));
+        s->rewound |= !s->rewound && recover_lost_sequences(s, now) != STORE_OK; /* The rollback retries. */
         s->ready = true;
         return false;
     }

@@ -387,7 +387,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         stream_wake(s, STREAM_NOW);
     if (rc == STORE_MORE || rc == STORE_AGAIN) /* schedules_fire continues the scan; writes need not wait */
         rc = STORE_OK;
-    if (rc != STORE_OK || positions_begin(s) != STORE_OK)
+    if (rc != STORE_OK || positions_begin(s) != STORE_OK || recover_lost_sequences(s, now) != STORE_OK)
         return false;
     s->rewound = false;
     s->losses++;

@@ -570,6 +570,8 @@ bool recover_step(struct stream *, int64_t now);
 /* Truncates an atomic batch that lacks its commit at the end of the store. May block on the disk. Does
  * nothing on a replicated stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);
+/* Skips the sequences that a lost last block may have had, so that none names two messages. */
+enum store_rc recover_lost_sequences(struct stream *, int64_t now);
 /* Takes back the messages after sequence `last` of a stream without replicas, whose batch or rollup has
  * failed with `rc`. A file store also refuses its other changes that are not durable, and keeps a complete
  * write that is. */

@@ -325,7 +325,8 @@ enum store_rc fs_skip(struct store *s, uint64_t first, uint64_t count, bool came
     uint64_t last = fs->last + count;
     int64_t ts = fs->last_ts_set && !came ? fs->last_ts : now;
     struct block *b = last_block(fs);
-    if (count > 1 && b->msgs > 0 && b->deleted.count + count > SKIP_DELETES_MAX) {
+    /* An empty block ends too, because the inventory bounds a block's sequences by its size. */
+    if (count > 1 && b->raw > 0 && b->deleted.count + count > SKIP_DELETES_MAX) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;

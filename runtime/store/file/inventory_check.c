@@ -90,6 +90,18 @@ static void note_damage(struct file_store *fs, struct listed_block *e)
     *e = (struct listed_block){.number = 0};
 }
 
+/* Returns the highest sequence that the last block can have had. `indexed` is the last one in index.db. */
+static uint64_t end_of_last(const struct file_store *fs, const struct listed_block *e, uint64_t indexed)
+{
+    const uint64_t most = STORE_BLOCK_MAX / RECORD_MIN;
+    if (fs->generation > 0)
+        return fs->durable_seq;
+    if (indexed + 1 >= e->first && indexed > 0 && !storage_follows_crash(fs->host.port))
+        return indexed;
+    uint64_t known = indexed > e->first ? indexed : e->first;
+    return known < STORE_SEQUENCE_MAX - most ? known + most : known;
+}
+
 static void drop_damaged(struct block_list *l)
 {
     size_t kept = 0;
@@ -128,6 +140,8 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
                         indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
                                                                                            : e->first);
         prior->last = e->last > prior->last ? e->last : prior->last;
+        if (!e->sealed && i + 1 == l->count && !fits && !fs->repair.has_peers)
+            e->last = end_of_last(fs, e, indexed);
         note_damage(fs, e);
     }
     drop_damaged(l);
