@@ -29,8 +29,28 @@ bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_
     return n > 0 && n < DISK_PATH_MAX;
 }
 
+/* The kernel reports a failed fsync only once, so its record is allocated before the call. */
+static struct suspect *new_suspect(const char *dir, uint32_t block)
+{
+    size_t len = strlen(dir) + 1;
+    struct suspect *s = malloc(sizeof *s + len);
+    if (s != NULL) {
+        s->block = block;
+        memcpy(s->dir, dir, len);
+    }
+    return s;
+}
+
+static bool reserve_suspect(struct storage_file *f)
+{
+    if (f->spare == NULL)
+        f->spare = new_suspect(f->dir, f->block);
+    return f->spare != NULL;
+}
+
 static void free_file(struct storage_file *f)
 {
+    free(f->spare);
     pthread_mutex_destroy(&f->syncing);
     buf_free(&f->edited.bytes);
     free(f->dir);
@@ -53,7 +73,9 @@ int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, b
     pthread_mutex_init(&f->syncing, NULL);
     f->dir = strdup(storage_relative(p->storage, dir));
     f->path = strdup(path);
-    int rc = f->dir == NULL || f->path == NULL ? -ENOMEM : n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
+    int rc = f->dir == NULL || f->path == NULL || !reserve_suspect(f) ? -ENOMEM
+             : n < 0 || n >= DISK_PATH_MAX                            ? -ENAMETOOLONG
+                                                                      : 0;
     if (rc == 0)
         rc = disk_open_lasting(p->storage->opt.disk, path, DISK_WRITE | (create ? DISK_CREATE : 0), &f->file);
     if (rc < 0) {
@@ -177,17 +199,12 @@ static int suspect_rc(struct storage *st, const struct storage_file *f)
     return rc;
 }
 
-/* Without memory for the note nothing could be said of the file any more: the process ends as in a crash, and
- * the next start knows that its files are in doubt. */
-static void note_suspect(struct storage *st, const char *dir, uint32_t block, int rc)
+/* Takes the record over, and clears *spare. */
+static void note_suspect(struct storage *st, struct suspect **spare, int rc)
 {
-    size_t len = strlen(dir) + 1;
-    struct suspect *s = malloc(sizeof *s + len);
-    if (s == NULL)
-        abort();
-    s->block = block;
+    struct suspect *s = *spare;
+    *spare = NULL;
     s->rc = rc;
-    memcpy(s->dir, dir, len);
     pthread_mutex_lock(&st->lock);
     s->next = st->suspects;
     st->suspects = s;
@@ -223,9 +240,13 @@ void storage_renewed(struct storage_port *p, const char *dir, uint32_t block)
 
 int storage_sync_own(const struct storage_port *p, const char *dir, uint32_t block, struct disk_file *f)
 {
+    struct suspect *spare = new_suspect(storage_relative(p->storage, dir), block);
+    if (spare == NULL)
+        return -ENOMEM;
     int rc = disk_sync(f);
     if (rc < 0)
-        note_suspect(p->storage, storage_relative(p->storage, dir), block, rc);
+        note_suspect(p->storage, &spare, rc);
+    free(spare);
     return rc;
 }
 
@@ -255,14 +276,14 @@ static int sync_file(struct storage_file *f)
             return rc;
         forget_suspect(st, f->dir, f->block); /* nobody needs its bytes any more */
     }
-    rc = storage_catch_up_names(f);
+    rc = reserve_suspect(f) ? storage_catch_up_names(f) : -ENOMEM;
     if (rc < 0)
         return rc;
     rc = disk_sync(f->file);
     if (rc == 0 && atomic_exchange(&f->vote_unsynced, false))
         rc = sync_vote(f);
     if (rc < 0)
-        note_suspect(st, f->dir, f->block, rc);
+        note_suspect(st, &f->spare, rc);
     return rc;
 }
 
@@ -289,9 +310,9 @@ void storage_sync_bytes(struct storage_file *f)
 {
     if (pthread_mutex_trylock(&f->syncing) != 0)
         return;
-    int rc = disk_sync(f->file);
+    int rc = reserve_suspect(f) ? disk_sync(f->file) : 0;
     if (rc < 0)
-        note_suspect(f->storage, f->dir, f->block, rc);
+        note_suspect(f->storage, &f->spare, rc);
     pthread_mutex_unlock(&f->syncing);
 }
 

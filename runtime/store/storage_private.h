@@ -42,6 +42,7 @@ struct storage_file {
     unsigned refs;   /* under the lock: one for the owners or `released`, one for each dirty list it is in */
     bool removed;    /* under the lock: storage_file_removed */
     pthread_mutex_t syncing;         /* one at a time: the system tells of a failure once */
+    struct suspect *spare;           /* under `syncing`: the record for a failure of the next fsync */
     atomic_bool unsynced;            /* bytes that only the journal holds for sure */
     atomic_bool vote_unsynced;       /* storage_file_add_vote */
     uint64_t listed;                 /* storage_run's: generation of the dirty list that it joined last */

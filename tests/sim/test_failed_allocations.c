@@ -1,8 +1,10 @@
 /* Scripted cases of one failed allocation, and the injector itself. */
 #include "sim/cluster_rig.h"
 #include "sim/sim_alloc.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 static void test_only_the_chosen_server_fails(void)
@@ -99,10 +101,42 @@ static void test_a_duplicate_is_never_stored(void)
     }
 }
 
+/* With `ops` that include the listing of a directory, the reload fails too. */
+static bool roll_back_with_failure(unsigned ops, uint64_t n)
+{
+    rig_open(&rig, 1, 1, "");
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "did_create"));
+    CU_ASSERT(replies("S", "\"seq\":1}"));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = ops, .error = -EIO});
+    sim_alloc_fail(NULL, n);
+    sim_client_send(c, "PUB S _A.1 0\r\n\r\n");
+    rig_run(&rig, 100 * RIG_MS);
+    bool failed = sim_alloc_has_failed();
+    sim_alloc_fail(NULL, 0);
+    sim_disk_heal(disk);
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT(replies("S", "\"seq\":2}"));
+    rig_close(&rig);
+    return failed;
+}
+
+static void test_a_rollback_survives_an_allocation_failure(void)
+{
+    for (unsigned reload = 0; reload <= SIM_OP(SIM_LIST); reload += SIM_OP(SIM_LIST)) {
+        uint64_t n = 1;
+        while (roll_back_with_failure(SIM_OP(SIM_SYNC) | reload, n))
+            n++;
+        CU_ASSERT(n > 5);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_only_the_chosen_server_fails),
     UNIT_TEST(test_a_stream_is_deleted_or_stays_whole),
     UNIT_TEST(test_what_exists_is_never_reported_missing),
     UNIT_TEST(test_a_duplicate_is_never_stored),
+    UNIT_TEST(test_a_rollback_survives_an_allocation_failure),
 };
 UNIT_MAIN("failed_allocations", tests)

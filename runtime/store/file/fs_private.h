@@ -449,6 +449,10 @@ struct file_store {
     uint32_t next_number;  /* of a new block, at least */
     struct cut_file *cuts; /* cut before anything is read again */
     size_t cut_count;
+    /* A rollback needs no allocation: `cuts` has room for each block that exists, and a reload that finds no
+     * block lists `placeholder`. */
+    size_t cut_cap, blocks_allocated;
+    struct block placeholder;
 };
 
 static inline struct file_store *fs_of(struct store *s)
@@ -476,6 +480,8 @@ static inline bool fs_is_async(const struct file_store *fs)
 
 /* block.c */
 struct block *block_new(struct file_store *, uint32_t index);
+/* Gives a store whose list has become empty a last block. */
+void block_list_placeholder(struct file_store *);
 void block_free(struct block *); /* with its image and file */
 bool block_append_to_list(struct file_store *, struct block *);
 void block_unlist(struct file_store *, struct block *);
@@ -954,8 +960,7 @@ uint64_t fs_sound_size(const struct block *, uint64_t size);
 /* The block's file ends at `size` for good. Where that is seen and may not be on disk, the next reload sees
  * to it. */
 enum store_rc fs_cut_file(const struct block *, uint64_t size);
-/* The file is to be cut before it is read again. Without memory for the note nothing can be said of the file:
- * the process ends here as in a crash, and the next start reads it. */
+/* Notes that the file of an existing block is to be cut before it is read again. */
 void fs_note_cut(struct file_store *, struct cut_file);
 struct block_numbers {
     uint32_t *numbers; /* rising; malloc'ed */

@@ -5,6 +5,7 @@
 #include "store/file/salvage.h"
 #include "store/file/unreadable.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -341,10 +342,14 @@ void fs_forget_all(struct file_store *fs)
 
 void fs_note_cut(struct file_store *fs, struct cut_file c)
 {
-    struct cut_file *grown = realloc(fs->cuts, (fs->cut_count + 1) * sizeof *grown);
-    if (grown == NULL)
-        abort();
-    fs->cuts = grown;
+    for (struct cut_file *old = fs->cuts; old < fs->cuts + fs->cut_count; old++) {
+        if (old->block == c.block) {
+            old->size = c.size < old->size ? c.size : old->size;
+            old->again |= c.again;
+            return;
+        }
+    }
+    assert(fs->cut_count < fs->cut_cap);
     fs->cuts[fs->cut_count++] = c;
 }
 
@@ -427,13 +432,8 @@ static enum store_rc load_from_files(struct file_store *fs)
     fs->loaded = rc == STORE_OK;
     if (rc != STORE_OK) {
         fs_log(fs, 3, "Could not be reloaded: %s", store_rc_text(rc));
-        /* There must be a last block for everything else to stand on. */
-        if (fs->block_count == 0) {
-            struct block *b = block_new(fs, 1);
-            if (b == NULL || !block_append_to_list(fs, b))
-                abort();
-            b->first = 1;
-        }
+        if (fs->block_count == 0)
+            block_list_placeholder(fs);
     }
     return rc == STORE_OK ? cut : rc;
 }
