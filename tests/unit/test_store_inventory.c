@@ -3,7 +3,9 @@
 #include "store_rig.h"
 #include "store/file/inventory.h"
 #include "store/files.h"
+#include "store/format/record.h"
 #include "store/loss.h"
+#include "store/storage_edit.h"
 
 #define MSGS        "/js/S/msgs/"
 #define RECORDS_MAX 279620 /* in a block */
@@ -220,6 +222,28 @@ static void the_list_stays_small_while_blocks_come_and_go(void)
     stop(&r);
 }
 
+static void a_sequence_far_ahead_takes_no_memory(void)
+{
+    const uint64_t far = UINT64_C(1) << 31;
+    const struct hash_key key = hash_key_block(SLICE_LIT("S"), 4);
+    for (int is_tombstone = 0; is_tombstone < 2; is_tombstone++) {
+        struct rig r;
+        uint8_t record[RECORD_MIN], *state;
+        size_t len;
+        fill(&r, STORE_SYNC_ALWAYS);
+        record_encode_mark(record, &key, is_tombstone ? RECORD_TOMBSTONE : RECORD_ERASED, far, NOW);
+        CU_ASSERT_EQUAL(storage_write_at(r.disk, MSGS "4.blk", 0, 200, slice_make(record, sizeof record)), 0);
+        r.o.block_size = STORE_BLOCK_MAX;
+        up(&r);
+        put(&r, "a");
+        CU_ASSERT(has(&r, 11) && has(&r, is_tombstone ? far + 1 : 12));
+        CU_ASSERT_EQUAL_FATAL(store_encode_state(r.s, 0, &state, &len), STORE_OK);
+        CU_ASSERT(len < 1000);
+        free(state);
+        stop(&r);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -231,5 +255,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_damaged_list_raises_no_alarm),
     UNIT_TEST(a_replica_knows_its_gaps_after_a_crash),
     UNIT_TEST(the_list_stays_small_while_blocks_come_and_go),
+    UNIT_TEST(a_sequence_far_ahead_takes_no_memory),
 };
 UNIT_MAIN("the inventory of a store", tests)

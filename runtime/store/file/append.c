@@ -8,7 +8,6 @@
 #define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
-#define SKIP_DELETES_MAX 65536u
 #define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
 
 /* Space on the disk for the block up to `need` bytes, taken ahead in growing steps, so that a full disk
@@ -326,7 +325,7 @@ enum store_rc fs_skip(struct store *s, uint64_t first, uint64_t count, bool came
     int64_t ts = fs->last_ts_set && !came ? fs->last_ts : now;
     struct block *b = last_block(fs);
     /* An empty block ends too, because the inventory bounds a block's sequences by its size. */
-    if (count > 1 && b->raw > 0 && b->deleted.count + count > SKIP_DELETES_MAX) {
+    if (count > 1 && b->raw > 0 && b->deleted.count + count > BLOCK_GAPS_MAX) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;

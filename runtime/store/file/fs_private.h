@@ -204,6 +204,8 @@ struct places {
     size_t piece_count;
 };
 
+#define BLOCK_GAPS_MAX 65536u /* deleted sequences above which a skip starts a new block */
+
 struct block {
     struct file_store *fs;
     uint32_t index;

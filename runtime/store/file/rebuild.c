@@ -18,6 +18,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+/* A block has a bit for each sequence that it spans. Servers start a new block at a thousandth of this. */
+#define SPAN_MAX (UINT64_C(1) << 28)
+
 struct rebuild {
     struct file_store *fs;
     const struct block_numbers *numbers;
@@ -145,6 +148,17 @@ static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const st
     return STORE_OK;
 }
 
+/* As salvage_next, but a record whose sequence the block cannot have is damage despite its checksum. */
+static enum salvage_rc next_record(struct salvage *s, const struct block *b, struct record *r, size_t *at,
+                                   struct damage *d)
+{
+    enum salvage_rc rc = salvage_next(s, r, at, d);
+    if (rc != SALVAGE_RECORD || r->kind == RECORD_TOMBSTONE || b->msgs == 0 || r->seq <= b->first + SPAN_MAX)
+        return rc;
+    *d = (struct damage){.at = *at, .len = r->size};
+    return SALVAGE_DAMAGE;
+}
+
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */
 static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *plain)
 {
@@ -154,7 +168,7 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
     size_t at;
     enum salvage_rc rc;
     bool corrected = false, follows_hole = false;
-    while ((rc = salvage_next(&s, &r, &at, &d)) != SALVAGE_END) {
+    while ((rc = next_record(&s, b, &r, &at, &d)) != SALVAGE_END) {
         corrected |= s.corrected;
         if (open.len > 0) {
             report_damage(rb, b, &open, rc == SALVAGE_RECORD && r.kind != RECORD_TOMBSTONE ? r.seq : 0);

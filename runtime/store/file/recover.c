@@ -226,6 +226,8 @@ static enum store_rc check_last_block(struct file_store *fs)
     uint8_t head[5];
     char path[DISK_PATH_MAX];
     struct disk_file *f;
+    if (b->msgs > 0 && fs->last > b->last + BLOCK_GAPS_MAX) /* A tombstone is far ahead of the messages. */
+        return fs_new_block(fs);
     if (block_remove_summary(b) != STORE_OK) /* It was sealed, and its successors are gone. */
         return fs_new_block(fs);
     block_path(b, ".blk", path);
