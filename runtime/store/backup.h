@@ -27,16 +27,27 @@ struct backup_consumer {
 
 struct backup;
 
-/* The state is that of now; messages that come later are not in it, such that go meanwhile are missing.
- * `consumers` is lent until backup_free. */
+/* Begins a backup of the store's present state. If one of its messages is removed before it has been read,
+ * the backup *follows* the store to its newest message instead, and is the state of that moment. *Amendments*
+ * then list what was removed after it had been written. `consumers` is lent until backup_free. */
 enum store_rc backup_new(struct store *, const struct backup_consumer *consumers, size_t count, int64_t now,
                          struct backup **out);
-/* Adds the positions of the stream's sources, as the bytes of sources.db, and the time of its last message.
- * Call it before backup_next. */
-void backup_add_sources(struct backup *, slice sources, int64_t last_ts);
+/* Sets a function that appends the stream's present sources.db, and returns the time of its last message. It
+ * is called now, and for each amendment. Call this before backup_next. */
+typedef int64_t backup_history_fn(void *ctx, struct byte_buf *sources);
+void backup_set_history(struct backup *, backup_history_fn *, void *ctx);
+bool backup_follows(const struct backup *);
+/* Returns the number of messages in the state that the backup describes so far. */
+uint64_t backup_messages(const struct backup *);
+/* Returns the bytes of messages between two amendments. */
+static inline uint64_t backup_amend_every(const struct store_state *announced)
+{
+    return announced->bytes / 8 + UINT64_C(8) * BACKUP_PIECE;
+}
 /* Continues on the store that holds the same messages now, because the stream may get a tier meanwhile. */
 void backup_set_store(struct backup *, struct store *);
-/* Append the next piece to `out`; *end: it was the last one. */
+/* Appends the next piece to `out`, and sets *end after the last one. Returns STORE_TOO_MANY if the store
+ * changes faster than the backup follows. */
 enum store_rc backup_next(struct backup *, struct byte_buf *out, bool *end);
 void backup_free(struct backup *);
 

@@ -1,85 +1,35 @@
 /* Restoring a backup: unpacked, stored aside, moved into place. */
 #include "store/backup_json.h"
+#include "store/backup_read.h"
 #include "store/backup_tar.h"
 
-#include "base/s2.h"
 #include "store/consumer_store.h"
 #include "store/file/span.h"
 #include "store/files.h"
 #include "store/meta_file.h"
 #include "store/msg_ttl.h"
+#include "store/repair.h"
 #include "store/source_table.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
-
-#define MAGIC     "NATSARC1"
-#define MAGIC_LEN 8
-
-/* S2 padding unpacks to nothing. No backup has more of it before its first byte than the largest chunk. */
-#define UNKNOWN_MAX (UINT64_C(17) << 20)
-
-enum form { FORM_UNKNOWN, FORM_ARCHIVE, FORM_TAR };
 
 struct restore {
     struct restore_options opt;
     struct disk *disk;
-    struct s2_reader s2;
-    struct byte_buf packed; /* bytes not yet unpacked */
-    struct byte_buf plain;  /* of an entry that is not whole yet */
-    enum form form;
-    uint64_t fed; /* packed bytes so far */
+    struct backup_reader reader;
     struct tar_reader tar;
     struct store *store; /* version 2: once the state is known */
-    struct store_state state;
+    uint64_t admitted_msgs, admitted_bytes;
     uint64_t next;  /* sequence */
     uint64_t since; /* bytes stored since the last commit */
-    bool ended;     /* the end mark was there */
     bool has_sources;
     bool in_place;
-    char why[256];
 };
-
-static enum store_rc fail(struct restore *r, enum store_rc rc, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-static enum store_rc fail(struct restore *r, enum store_rc rc, const char *fmt, ...)
-{
-    va_list args;
-    va_start(args, fmt);
-    vsnprintf(r->why, sizeof r->why, fmt, args);
-    va_end(args);
-    return rc;
-}
-
-static enum store_rc invalid(struct restore *r)
-{
-    return fail(r, STORE_CORRUPT, "archive: invalid archive stream");
-}
 
 static enum store_rc not_admitted(struct restore *r)
 {
-    return fail(r, STORE_MAX_BYTES, "insufficient storage resources available");
-}
-
-enum store_rc restore_new(const struct restore_options *o, struct restore **out)
-{
-    struct restore *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return STORE_NO_MEMORY;
-    r->opt = *o;
-    r->disk = o->store.host->disk;
-    r->tar = (struct tar_reader){.disk = r->disk, .opt = &r->opt};
-    enum store_rc rc = files_remove_tree(r->disk, o->staging);
-    if (rc == STORE_OK)
-        rc = files_make_dirs(r->disk, o->staging, false);
-    if (rc == STORE_OK) {
-        *out = r;
-        return rc;
-    }
-    files_remove_tree(r->disk, o->staging);
-    free(r);
-    return rc;
+    return backup_reader_fail(&r->reader, STORE_MAX_BYTES, "insufficient storage resources available");
 }
 
 bool restore_has_sources(const struct restore *r)
@@ -89,7 +39,7 @@ bool restore_has_sources(const struct restore *r)
 
 const char *restore_why(const struct restore *r)
 {
-    return r->why;
+    return r->reader.why;
 }
 
 void restore_free(struct restore *r)
@@ -101,28 +51,23 @@ void restore_free(struct restore *r)
         store_destroy(r->store);
     if (!r->in_place)
         files_remove_tree(r->disk, r->opt.staging);
-    s2_reader_free(&r->s2);
-    buf_free(&r->packed);
-    buf_free(&r->plain);
+    backup_reader_free(&r->reader);
     free(r);
 }
 
 /* ---- version 2: entries ---- */
 
-struct entry {
-    slice name;
-    int64_t ts;
-    uint64_t seq;
-    slice hdr;
-    slice data;
-};
+/* In an empty stream, skip_tail needs the last sequence to record its time. */
+static uint64_t first_to_keep(const struct store_state *s)
+{
+    return s->last_ts > 0 && s->first > s->last ? s->last : s->first;
+}
 
 static enum store_rc open_staging(struct restore *r)
 {
     struct file_store_options o = r->opt.store;
     o.dir = r->opt.staging;
-    /* In an empty stream, skip_tail needs the last sequence to record its time. */
-    o.first_seq = r->state.last_ts > 0 && r->state.first > r->state.last ? r->state.last : r->state.first;
+    o.first_seq = first_to_keep(&r->reader.state);
     o.sync = STORE_SYNC_NEVER; /* synced as a whole at the end */
     /* The backup is what it is: its limits are enforced when the stream is opened in its place. */
     o.limits = (struct store_limits){.allow_ttl = o.limits.allow_ttl};
@@ -141,24 +86,68 @@ static enum store_rc write_sources(struct restore *r, slice sources)
                                                                : STORE_INVALID;
 }
 
-static enum store_rc begin_stream(struct restore *r, slice sources)
+static enum store_rc admit(struct restore *r, uint64_t msgs, uint64_t bytes)
 {
-    if (r->opt.admit != NULL && !r->opt.admit(r->opt.ctx, r->state.msgs, r->state.bytes))
-        return not_admitted(r);
-    enum store_rc rc = open_staging(r);
-    if (rc == STORE_OK)
-        rc = write_sources(r, sources);
-    return rc == STORE_OK ? rc : fail(r, rc, "%s", store_rc_text(rc));
+    r->admitted_msgs = msgs > r->admitted_msgs ? msgs : r->admitted_msgs;
+    r->admitted_bytes = bytes > r->admitted_bytes ? bytes : r->admitted_bytes;
+    bool admitted = r->opt.admit == NULL || r->opt.admit(r->opt.ctx, r->admitted_msgs, r->admitted_bytes);
+    return admitted ? STORE_OK : not_admitted(r);
 }
 
-static enum store_rc take_state(struct restore *r, const struct entry *e)
+/* The backup may hold more than it has announced. Until the next amendment, the store also has messages that
+ * newer ones have replaced. */
+static enum store_rc admit_more(struct restore *r)
 {
-    struct byte_buf sources = {0};
-    bool good = r->store == NULL && backup_get_state(e->data, &r->state, &sources);
-    enum store_rc rc = good             ? begin_stream(r, buf_view(&sources))
-                       : sources.failed ? STORE_NO_MEMORY
-                                        : invalid(r);
-    buf_free(&sources);
+    struct store_state st;
+    store_state(r->store, &st);
+    uint64_t replaced = r->reader.awaits_amendment ? 2 * backup_amend_every(&r->reader.announced) : 0;
+    st.bytes -= replaced < st.bytes ? replaced : st.bytes;
+    return st.msgs <= r->admitted_msgs && st.bytes <= r->admitted_bytes ? STORE_OK
+                                                                        : admit(r, st.msgs, st.bytes);
+}
+
+static enum store_rc raise_first(struct restore *r)
+{
+    uint64_t first = first_to_keep(&r->reader.state), purged;
+    if (r->next >= r->reader.state.first)
+        first = r->reader.state.first;
+    r->next = first > r->next ? first : r->next;
+    return first > 1 ? store_compact(r->store, first, &purged) : STORE_OK;
+}
+
+static enum store_rc take_state(void *ctx, const struct store_state *state, slice sources)
+{
+    struct restore *r = ctx;
+    enum store_rc rc = r->store != NULL ? raise_first(r) : admit(r, state->msgs, state->bytes);
+    if (rc == STORE_OK && r->store == NULL)
+        rc = open_staging(r);
+    return rc == STORE_OK ? write_sources(r, sources) : rc;
+}
+
+static bool take_first_range(void *ctx, uint64_t first, uint64_t last)
+{
+    *(struct store_range *)ctx = (struct store_range){first, last};
+    return false;
+}
+
+/* Passes over the store's own gaps, so that the work is bounded by its messages. */
+static enum store_rc take_removed(void *ctx, uint64_t first, uint64_t last)
+{
+    const struct restore *r = ctx;
+    struct store_state st;
+    enum store_rc rc = STORE_OK;
+    bool removed;
+    store_state(r->store, &st);
+    last = last < st.last ? last : st.last;
+    while (rc == STORE_OK && first <= last && st.first <= last) {
+        struct store_range gap = {last + 1, last + 1};
+        first = first > st.first ? first : st.first;
+        rc = store_deleted_from(r->store, first, take_first_range, &gap);
+        for (; rc == STORE_OK && first < gap.first && first <= last; first++)
+            rc = store_remove(r->store, first, STORE_REMOVE, &removed);
+        first = gap.last + 1;
+        store_state(r->store, &st);
+    }
     return rc;
 }
 
@@ -205,18 +194,19 @@ static enum store_rc write_consumer(struct restore *r, slice name, slice config,
     return rc;
 }
 
-static enum store_rc take_consumer(struct restore *r, const struct entry *e)
+static enum store_rc take_consumer(void *ctx, slice name, slice json)
 {
-    slice name = slice_from(e->name, 10), config;
+    struct restore *r = ctx;
+    slice config;
     struct consumer_state state = {0};
     enum store_rc rc = STORE_CORRUPT;
-    if (r->store != NULL && is_name(name) && backup_get_consumer(e->data, &config, &state))
+    if (is_name(name) && backup_get_consumer(json, &config, &state))
         rc = write_consumer(r, name, config, &state);
     consumer_state_free(&state);
     return rc == STORE_OK ? rc
-                          : fail(r, rc, "error restoring consumer [\"%.*s\"]: %s",
-                                 (int)(name.len < 128 ? name.len : 128), (const char *)slice_ptr(name),
-                                 store_rc_text(rc));
+                          : backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%.*s\"]: %s",
+                                               (int)(name.len < 128 ? name.len : 128),
+                                               (const char *)slice_ptr(name), store_rc_text(rc));
 }
 
 static enum store_rc skip_to(struct restore *r, uint64_t seq, int64_t ts)
@@ -229,21 +219,10 @@ static enum store_rc skip_to(struct restore *r, uint64_t seq, int64_t ts)
 /* Skips the removed messages at the end. A source verifies its origin by the time of the last one. */
 static enum store_rc skip_tail(struct restore *r)
 {
-    if (r->state.last_ts <= 0)
-        return skip_to(r, r->state.last + 1, r->opt.store.now);
-    enum store_rc rc = skip_to(r, r->state.last, r->state.last_ts);
-    return rc == STORE_OK ? store_pass_over(r->store, r->state.last_ts) : rc;
-}
-
-/* A message can have got this subject from a client: it is not empty and ends no field of a protocol line.
- * With any other it would be a line of its own to those to whom it is delivered. */
-static bool is_subject(slice s)
-{
-    for (size_t i = 0; i < s.len; i++) {
-        if (s.ptr[i] == ' ' || (s.ptr[i] >= '\t' && s.ptr[i] <= '\r'))
-            return false;
-    }
-    return s.len > 0;
+    if (r->reader.state.last_ts <= 0)
+        return skip_to(r, r->reader.state.last + 1, r->opt.store.now);
+    enum store_rc rc = skip_to(r, r->reader.state.last, r->reader.state.last_ts);
+    return rc == STORE_OK ? store_pass_over(r->store, r->reader.state.last_ts) : rc;
 }
 
 static bool above(int64_t bound, uint64_t size)
@@ -251,37 +230,22 @@ static bool above(int64_t bound, uint64_t size)
     return bound > 0 && size > (uint64_t)bound;
 }
 
-/* What is there may turn out to be more than the state has said. */
-static enum store_rc admit_more(struct restore *r)
+static enum store_rc take_message(void *ctx, const struct store_msg *e)
 {
-    struct store_state st;
-    store_state(r->store, &st);
-    if (st.msgs <= r->state.msgs && st.bytes <= r->state.bytes)
-        return STORE_OK;
-    r->state.msgs = st.msgs > r->state.msgs ? st.msgs : r->state.msgs;
-    r->state.bytes = st.bytes > r->state.bytes ? st.bytes : r->state.bytes;
-    bool admitted = r->opt.admit == NULL || r->opt.admit(r->opt.ctx, r->state.msgs, r->state.bytes);
-    return admitted ? STORE_OK : not_admitted(r);
-}
-
-static enum store_rc take_message(struct restore *r, const struct entry *e)
-{
+    struct restore *r = ctx;
     unsigned long long seq = e->seq;
     uint64_t size = e->hdr.len + e->data.len, got;
     int64_t ttl = msg_ttl(e->hdr), due;
-    if (r->store == NULL || !is_subject(e->name))
-        return invalid(r);
-    if (e->seq < r->next || e->seq > r->state.last)
-        return fail(r, STORE_CORRUPT, "message sequence %llu out of order", seq);
     if (above(r->opt.max_payload,
               e->data.len)) /* a server may have added headers to a message of that size */
-        return fail(r, STORE_TOO_LARGE, "message sequence %llu exceeds maximum payload size", seq);
+        return backup_reader_fail(&r->reader, STORE_TOO_LARGE,
+                                  "message sequence %llu exceeds maximum payload size", seq);
     enum store_rc rc = skip_to(r, e->seq, e->ts);
     bool expired = ttl > 0 && r->opt.store.limits.allow_ttl &&
                    !__builtin_mul_overflow(ttl, 1000000000, &due) &&
                    !__builtin_add_overflow(due, e->ts, &due) && due <= r->opt.store.now;
     struct store_append a = {
-        .seq = e->seq, .ts = e->ts, .ttl_s = ttl, .subject = e->name, .hdr = e->hdr, .data = e->data};
+        .seq = e->seq, .ts = e->ts, .ttl_s = ttl, .subject = e->subject, .hdr = e->hdr, .data = e->data};
     if (rc == STORE_OK && !expired) {
         rc = store_append(r->store, &a, e->ts, &got);
         r->next = e->seq + 1;
@@ -291,141 +255,47 @@ static enum store_rc take_message(struct restore *r, const struct entry *e)
         r->since = 0;
         rc = store_commit(r->store);
     }
+    return rc == STORE_OK ? admit_more(r) : rc;
+}
+
+/* ---- both versions ---- */
+
+static enum store_rc take_tar(void *ctx, slice bytes)
+{
+    struct restore *r = ctx;
+    enum store_rc rc = tar_feed(&r->tar, bytes);
+    if (rc == STORE_MAX_BYTES)
+        return not_admitted(r);
+    if (rc == STORE_CORRUPT && r->tar.outside)
+        return backup_reader_fail(&r->reader, rc, "unexpected content (account=%.*s)",
+                                  (int)r->opt.account.len, (const char *)slice_ptr(r->opt.account));
+    return rc == STORE_CORRUPT ? backup_reader_fail(&r->reader, rc, "archive/tar: invalid tar header") : rc;
+}
+
+enum store_rc restore_new(const struct restore_options *o, struct restore **out)
+{
+    struct restore *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return STORE_NO_MEMORY;
+    r->opt = *o;
+    r->reader.sink = (struct backup_sink){r, take_state, take_consumer, take_message, take_removed, take_tar};
+    r->disk = o->store.host->disk;
+    r->tar = (struct tar_reader){.disk = r->disk, .opt = &r->opt};
+    enum store_rc rc = files_remove_tree(r->disk, o->staging);
     if (rc == STORE_OK)
-        return admit_more(r);
-    return fail(r, rc, "%s", store_rc_text(rc));
-}
-
-static enum store_rc take_entry(struct restore *r, const struct entry *e)
-{
-    if (r->ended)
-        return invalid(r);
-    if (e->name.len == 0 && e->seq == 0) {
-        r->ended = true;
-        return r->store != NULL ? STORE_OK : invalid(r);
-    }
-    if (e->seq > 0)
-        return take_message(r, e);
-    if (slice_eq_str(e->name, "state.json"))
-        return take_state(r, e);
-    return slice_starts(e->name, SLICE_LIT("consumers/")) ? take_consumer(r, e) : invalid(r);
-}
-
-/* The entry at the front; its size, 0 when it is not whole yet. STORE_CORRUPT: it cannot be one. */
-static enum store_rc read_entry(slice in, struct entry *e, size_t *size)
-{
-    struct byte_reader b = byte_reader_of(in);
-    uint64_t name = take_uv(&b);
-    e->ts = take_sv(&b);
-    e->seq = take_uv(&b);
-    uint64_t hdr = take_uv(&b), data = take_uv(&b);
-    *size = 0;
-    if (b.bad)
-        return in.len < (size_t)5 * UV_MAX_BYTES ? STORE_OK : STORE_CORRUPT;
-    if (name > 1048576 || hdr > BACKUP_ENTRY_MAX || data > BACKUP_ENTRY_MAX ||
-        name + hdr + data > BACKUP_ENTRY_MAX)
-        return STORE_CORRUPT;
-    if (reader_left(&b) < name + hdr + data)
-        return STORE_OK;
-    e->name = take_bytes(&b, name);
-    e->hdr = take_bytes(&b, hdr);
-    e->data = take_bytes(&b, data);
-    *size = in.len - reader_left(&b);
-    return STORE_OK;
-}
-
-/* All whole entries of `in`; what is left of it. */
-static enum store_rc take_entries(struct restore *r, slice *in)
-{
-    struct entry e;
-    size_t size;
-    for (;;) {
-        if (r->ended)
-            return in->len == 0 ? STORE_OK : invalid(r);
-        if (read_entry(*in, &e, &size) != STORE_OK)
-            return invalid(r);
-        if (size == 0)
-            return STORE_OK;
-        enum store_rc rc = take_entry(r, &e);
-        if (rc != STORE_OK)
-            return rc;
-        *in = slice_from(*in, size);
-    }
-}
-
-/* ---- both versions: unpacked bytes ---- */
-
-static enum store_rc take_plain(struct restore *r, slice bytes)
-{
-    slice in = bytes;
-    enum store_rc rc = STORE_OK;
-    if (r->plain.len > 0 || r->form == FORM_UNKNOWN) {
-        buf_slice(&r->plain, bytes);
-        if (r->plain.failed)
-            return fail(r, STORE_NO_MEMORY, "out of memory");
-        in = buf_view(&r->plain);
-    }
-    if (r->form == FORM_UNKNOWN) {
-        if (in.len < MAGIC_LEN)
-            return STORE_OK;
-        r->form = memcmp(in.ptr, MAGIC, MAGIC_LEN) == 0 ? FORM_ARCHIVE : FORM_TAR;
-        if (r->form == FORM_ARCHIVE)
-            in = slice_from(in, MAGIC_LEN);
-    }
-    if (r->form == FORM_TAR) {
-        rc = tar_feed(&r->tar, in);
-        in = SLICE_EMPTY;
-        if (rc == STORE_MAX_BYTES)
-            not_admitted(r);
-        else if (rc == STORE_CORRUPT && r->tar.outside)
-            fail(r, rc, "unexpected content (account=%.*s)", (int)r->opt.account.len,
-                 (const char *)slice_ptr(r->opt.account));
-        else if (rc != STORE_OK)
-            fail(r, rc, "%s", rc == STORE_CORRUPT ? "archive/tar: invalid tar header" : store_rc_text(rc));
-    } else {
-        rc = take_entries(r, &in);
-    }
-    if (rc != STORE_OK)
+        rc = files_make_dirs(r->disk, o->staging, false);
+    if (rc == STORE_OK) {
+        *out = r;
         return rc;
-    /* Keep what is left; it may be the front of a large entry, or nothing of a buffer that was large. */
-    struct byte_buf rest = {0};
-    if (in.len > 0 && in.ptr == r->plain.ptr)
-        return STORE_OK;
-    buf_slice(&rest, in);
-    buf_free(&r->plain);
-    r->plain = rest;
-    return r->plain.failed ? fail(r, STORE_NO_MEMORY, "out of memory") : STORE_OK;
+    }
+    files_remove_tree(r->disk, o->staging);
+    free(r);
+    return rc;
 }
 
 enum store_rc restore_feed(struct restore *r, slice bytes)
 {
-    if (r->why[0] != 0)
-        return STORE_CORRUPT;
-    buf_slice(&r->packed, bytes);
-    if (r->packed.failed)
-        return fail(r, STORE_NO_MEMORY, "out of memory");
-    slice in = buf_view(&r->packed);
-    enum store_rc rc = STORE_OK;
-    while (rc == STORE_OK) {
-        size_t used;
-        slice out;
-        enum s2_rc s = s2_reader_next(&r->s2, in, &used, &out);
-        if (s != S2_OK && s != S2_MORE)
-            return fail(r, STORE_CORRUPT, "%s", s2_rc_text(s));
-        in = slice_from(in, used);
-        if (s == S2_MORE)
-            break;
-        rc = take_plain(r, out);
-    }
-    r->fed += bytes.len;
-    if (rc == STORE_OK && r->form == FORM_UNKNOWN && r->fed > UNKNOWN_MAX)
-        return fail(r, STORE_CORRUPT, "backup format not recognized within the size limit");
-    if (rc == STORE_OK) {
-        if (in.len > 0)
-            memmove(r->packed.ptr, in.ptr, in.len);
-        r->packed.len = in.len;
-    }
-    return rc;
+    return backup_reader_feed(&r->reader, bytes);
 }
 
 /* ---- the end ---- */
@@ -437,7 +307,7 @@ static enum store_rc check_messages(struct store *s)
     struct store_msg m;
     enum store_rc rc;
     for (uint64_t seq = 0; (rc = store_next(s, STORE_ALL, seq, &m, NULL)) == STORE_OK; seq = m.seq + 1) {
-        if (!is_subject(m.subject))
+        if (!backup_is_subject(m.subject))
             return STORE_CORRUPT;
     }
     return rc == STORE_EOF ? STORE_OK : rc;
@@ -451,21 +321,21 @@ static enum store_rc check_tar(struct restore *r)
     struct meta_file m;
     struct store_keys none = {.info = r->opt.store.keys.info};
     if (!tar_complete(&r->tar))
-        return fail(r, STORE_CORRUPT, "unexpected EOF");
+        return backup_reader_fail(&r->reader, STORE_CORRUPT, "unexpected EOF");
     /* meta.sum is made under the stream's name: of another stream it does not match. */
     enum meta_fault fault = meta_read(r->disk, r->opt.staging, &sum, true, &none, name, &m);
     meta_free(&m);
     if (fault == META_SUM_DIFFERS)
-        return fail(r, STORE_CORRUPT, "stream names do not match");
+        return backup_reader_fail(&r->reader, STORE_CORRUPT, "stream names do not match");
     /* Made by hand there may be none, as for the Go server: the store writes it when it opens. */
     if (fault != META_GOOD && fault != META_SUM_MISSING)
-        return fail(r, STORE_CORRUPT, "unable to read the stream's metadata");
+        return backup_reader_fail(&r->reader, STORE_CORRUPT, "unable to read the stream's metadata");
     struct file_store_options o = r->opt.store;
     o.dir = r->opt.staging;
     o.hooks = (struct store_hooks){0};
     enum store_rc rc = span_check(r->disk, o.dir, name);
     if (rc == STORE_TOO_MANY)
-        return fail(r, rc, "message blocks span too many sequences");
+        return backup_reader_fail(&r->reader, rc, "message blocks span too many sequences");
     if (rc == STORE_OK)
         rc = file_store_open(&o, &r->store); /* encrypts it where that is wanted */
     struct store_lost lost[1];
@@ -477,7 +347,7 @@ static enum store_rc check_tar(struct restore *r)
         rc = store_lost_data(r->store, lost, 1, &count, &bytes);
     if (rc == STORE_OK && count > 0)
         rc = STORE_CORRUPT;
-    return rc == STORE_OK ? rc : fail(r, rc, "%s", store_rc_text(rc));
+    return rc == STORE_OK ? rc : backup_reader_fail(&r->reader, rc, "%s", store_rc_text(rc));
 }
 
 /* Each consumer's folder opens; an encrypting server encrypts it so. */
@@ -509,8 +379,8 @@ static enum store_rc check_tar_consumers(struct restore *r)
             rc = damaged ? STORE_BAD_STATE : rc;
         }
         if (rc != STORE_OK)
-            fail(r, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
-                 why[0] != 0 ? why : store_rc_text(rc));
+            backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%s\"]: %s", l.names[i],
+                               why[0] != 0 ? why : store_rc_text(rc));
     }
     files_free_list(&l);
     return rc;
@@ -526,7 +396,7 @@ static enum store_rc make_way(struct restore *r, const char *dir, const char *pa
         return STORE_INVALID;
     int there = disk_stat(r->disk, path, &st);
     if (there == 0)
-        return fail(r, STORE_INVALID, "stream name already in use, cannot restore");
+        return backup_reader_fail(&r->reader, STORE_INVALID, "stream name already in use, cannot restore");
     if (there != -ENOENT)
         return files_rc(there);
     enum store_rc rc = files_make_dirs(r->disk, parent, true);
@@ -558,24 +428,20 @@ static enum store_rc move_into_place(struct restore *r)
 
 enum store_rc restore_finish(struct restore *r)
 {
-    enum store_rc rc = r->why[0] != 0 ? STORE_CORRUPT : STORE_OK;
-    if (rc == STORE_OK && r->packed.len > 0)
-        return fail(r, STORE_CORRUPT, "unexpected EOF");
-    if (rc == STORE_OK && r->form == FORM_TAR)
-        rc = check_tar(r);
-    else if (rc == STORE_OK && !r->ended)
-        return fail(r, STORE_CORRUPT, "EOF");
-    else if (rc == STORE_OK && r->state.last >= r->next)
+    enum store_rc rc = backup_reader_finish(&r->reader);
+    if (rc == STORE_OK)
+        rc = r->reader.form == BACKUP_TAR ? check_tar(r) : admit_more(r);
+    if (rc == STORE_OK && r->reader.form == BACKUP_ARCHIVE && r->reader.state.last >= r->next)
         rc = skip_tail(r);
     if (rc == STORE_OK) {
         rc = store_close(r->store, r->opt.store.now);
         r->store = NULL;
     }
-    if (rc == STORE_OK && r->form == FORM_TAR)
+    if (rc == STORE_OK && r->reader.form == BACKUP_TAR)
         rc = check_tar_consumers(r);
     if (rc == STORE_OK)
         rc = move_into_place(r);
-    if (rc != STORE_OK && r->why[0] == 0)
-        fail(r, rc, "%s", store_rc_text(rc));
+    if (rc != STORE_OK && r->reader.why[0] == 0)
+        backup_reader_fail(&r->reader, rc, "%s", store_rc_text(rc));
     return rc;
 }

@@ -6,6 +6,7 @@
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "store/backup_read.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +28,7 @@ enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
 const struct flag backup_flags[] = {
     {"consumers", FLAG_DENIAL, NULL, "no_consumers",
      "include the consumers (on; --no-consumers turns it off)"},
-    {"check", FLAG_SWITCH, NULL, "jsck", "fail if a message is damaged"},
+    {"check", FLAG_SWITCH, NULL, "jsck", "also fail for a damaged message whose loss was accepted"},
     {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
     {"force f", FLAG_SWITCH, NULL, NULL, "replace a backup in that directory without asking"},
     FLAGS_END,
@@ -104,10 +105,28 @@ static void sync_directory(const char *path)
     check_io(fd >= 0 && fsync(fd) == 0 && close(fd) == 0, "fsync", path);
 }
 
+/* Checks the archive that is being transferred. It is static, because a failure ends the process. */
+static struct backup_reader reader;
+
+static void begin_check(void)
+{
+    reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
+}
+
+/* An empty chunk is the end. The reader's states stay valid after that. */
+static void check_chunk(slice chunk, const char *path)
+{
+    if ((chunk.len > 0 ? backup_reader_feed(&reader, chunk) : backup_reader_finish(&reader)) != STORE_OK)
+        cli_fail(CLI_FAILED, "%s is truncated, damaged or no backup: %s", path, reader.why);
+    if (chunk.len == 0)
+        backup_reader_free(&reader);
+}
+
 /* Writes the chunks until the empty message that ends the transfer. Returns their bytes. */
 static uint64_t receive_archive(FILE *f, const char *path, uint64_t expected)
 {
     uint64_t bytes = 0;
+    begin_check();
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
@@ -117,6 +136,7 @@ static uint64_t receive_archive(FILE *f, const char *path, uint64_t expected)
             cli_fail(CLI_NO_REPLY, "the backup has failed: the server has stopped sending");
         if (m.status != 0 && m.status != STATUS_DONE)
             cli_fail(CLI_FAILED, "the backup has failed: %.*s", CLI_S(m.description));
+        check_chunk(m.payload, path);
         write_file(f, m.payload, path);
         bytes += m.payload.len;
         more = m.payload.len > 0;
@@ -164,9 +184,12 @@ void run_backup(void)
     if (json_get(reply, "state.lost.msgs").len > strlen("[]"))
         fprintf(stderr, "midge: warning: stream %s has lost messages to damage, which the backup lacks\n",
                 name);
+    /* A stream may still count a damaged message. */
+    uint64_t count = reader.messages < reader.state.msgs ? reader.messages : reader.state.msgs;
     output_line("Backed up %lld messages of stream %s to %s (%.*s)",
-                (long long)json_get_int(reply, "state.messages"), name, directory,
-                CLI_S(output_size((int64_t)bytes)));
+                reader.form == BACKUP_ARCHIVE ? (long long)count
+                                              : (long long)json_get_int(reply, "state.messages"),
+                name, directory, CLI_S(output_size((int64_t)bytes)));
 }
 
 /* Returns the reply, which is empty for a chunk that was taken. An empty chunk ends the upload. */
@@ -205,6 +228,24 @@ static const char *find_archive(const char *directory)
     return new_path;
 }
 
+/* Reads the whole archive, so that a bad one is refused before the server has reserved the stream's name. An
+ * archive does not name its stream, but repeats the state that is saved beside it. */
+static void check_archive(FILE *f, const char *path, slice state)
+{
+    uint8_t *chunk = cli_alloc(CHUNK);
+    begin_check();
+    for (size_t n = 1; n > 0;) {
+        n = fread(chunk, 1, CHUNK, f);
+        check_io(!ferror(f), "read", path);
+        check_chunk(slice_make(chunk, n), path);
+    }
+    if (reader.form == BACKUP_ARCHIVE && json_get(state, "last_seq").len > 0 &&
+        (reader.announced.last != (uint64_t)json_get_int(state, "last_seq") ||
+         reader.announced.bytes != (uint64_t)json_get_int(state, "bytes")))
+        cli_fail(CLI_FAILED, "%s belongs to another backup than the " METADATA " beside it", path);
+    check_io(fseek(f, 0, SEEK_SET) == 0, "read", path);
+}
+
 void run_restore(void)
 {
     const char *archive = find_archive(operand(0)), *metadata = path_in(operand(0), METADATA);
@@ -218,6 +259,7 @@ void run_restore(void)
         cli_fail(CLI_FAILED, "%s names no stream", metadata);
     FILE *f = fopen(archive, "rbe");
     check_io(f != NULL && fstat(fileno(f), &file) == 0, "read", archive);
+    check_archive(f, archive, json_get(saved, "state"));
     slice what = cli_format("stream %.*s", CLI_S(name));
     if (flag_given("tier") && !flag_on("tier"))
         config = without_members(config, "metadata", SLICE_LIT("midge.tier."));
@@ -236,7 +278,7 @@ void run_restore(void)
         cli_scope_end(outer);
     }
     check_io(!ferror(f) && fclose(f) == 0, "read", archive);
-    slice info = send_chunk(subject, SLICE_EMPTY, what);
+    slice info = send_chunk(subject, SLICE_EMPTY, cli_format("%.*s from %s", CLI_S(what), archive));
     output_progress_end();
     if (json_get(info, "config").len == 0)
         cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));

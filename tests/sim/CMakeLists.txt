@@ -123,7 +123,7 @@ if(NOT MIDGE_SANITIZE) # it checks the generator, and no result of the server
     target_link_libraries(test_history_grammar PRIVATE midge-history midge-sim-alloc)
     target_link_options(test_history_grammar PRIVATE -Wl,--wrap=js_document_read)
 endif()
-foreach(function consumer_state_decode stream_limits)
+foreach(function consumer_state_decode stream_limits backup_reader_feed)
     target_link_options(test_history_programs PRIVATE -Wl,--wrap=${function})
 endforeach()
 

@@ -31,7 +31,7 @@ enum event_kind event_named(const char *name)
 
 bool event_has(enum event_kind kind, unsigned traits)
 {
-    return (kinds[kind].traits & traits) != 0;
+    return kind < EVENT_KINDS && (kinds[kind].traits & traits) != 0;
 }
 
 struct event event_draw(const struct event_site *s, uint32_t allowed, const char *stream)

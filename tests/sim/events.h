@@ -130,7 +130,11 @@ void site_collect_crashed(struct event_site *);
 void site_isolate(struct event_site *, unsigned server, bool cut);
 /* Returns a connection to a running server, in the account of the streams or the system account. */
 struct sim_conn *site_conn(struct event_site *, bool system);
-/* Closes those connections. Call it before sim_server_free. */
+/* These receive the chunks of a backup, and restore one as the event's stream. `backup` is the reply to its
+ * request. They return false with the site's `error`. */
+bool site_download(struct event_site *, unsigned inbox, struct byte_buf *archive);
+bool site_upload(struct event_site *, struct event, const struct json *backup, slice archive);
+/* Closes the site's connections. Call it before sim_server_free. */
 void site_disconnect(struct event_site *);
 
 #endif

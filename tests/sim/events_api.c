@@ -164,8 +164,7 @@ enum event_result event_apply_replace_consumer_peer(struct event_site *s, struct
 
 /* ---- a new stream of the same name ---- */
 
-/* Receives the chunks of a backup. Returns false if it does not end well. */
-static bool download(struct event_site *s, unsigned inbox, struct byte_buf *archive)
+bool site_download(struct event_site *s, unsigned inbox, struct byte_buf *archive)
 {
     struct sim_conn *c = site_conn(s, false);
     struct sim_msg *m;
@@ -182,7 +181,7 @@ static bool download(struct event_site *s, unsigned inbox, struct byte_buf *arch
     return whole;
 }
 
-static bool upload(struct event_site *s, struct event e, const struct json *backup, slice archive)
+bool site_upload(struct event_site *s, struct event e, const struct json *backup, slice archive)
 {
     char subject[NAME_MAX_LEN];
     struct sim_conn *c = site_conn(s, false);
@@ -213,9 +212,9 @@ enum event_result event_apply_restore(struct event_site *s, struct event e)
                                        text_of("{\"deliver_subject\":\"_BACKUP\"%s}", options[e.dice % 3]));
     enum event_result result = EVENT_SKIPPED;
     if (succeeded(s, "the backup", json_copy(backup))) {
-        bool good = download(s, inbox, &archive) &&
+        bool good = site_download(s, inbox, &archive) &&
                     succeeded(s, "the delete", about_stream(s, "STREAM.DELETE", e, "")) &&
-                    upload(s, e, backup, buf_view(&archive));
+                    site_upload(s, e, backup, buf_view(&archive));
         result = good ? EVENT_APPLIED : EVENT_FAILED;
     }
     sim_conn_unsubscribe(site_conn(s, false), inbox);

@@ -4,6 +4,7 @@
 #include "sim/history/program/program.h"
 #include "sim/json_edit.h"
 #include "sim/sim_seeds.h"
+#include "store/backup_read.h"
 #include "store/consumer/consumer_state.h"
 #include "unit.h"
 
@@ -102,7 +103,7 @@ static void each_exempt_defect_still_exists(void)
 
 /* ---- planted faults ---- */
 
-static enum { NO_FAULT, START_FORGETS_REDELIVERIES, LIMIT_TOO_LOW } fault;
+static enum { NO_FAULT, START_FORGETS_REDELIVERIES, LIMIT_TOO_LOW, BACKUP_STOPS_AT_ITS_END } fault;
 
 enum store_rc __real_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
 enum store_rc __wrap_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
@@ -121,6 +122,34 @@ struct store_limits __wrap_stream_limits(const struct stream_config *c)
     struct store_limits limits = __real_stream_limits(c);
     limits.max_msgs -= fault == LIMIT_TOO_LOW && limits.max_msgs > 1;
     return limits;
+}
+
+static struct backup_reader *reader;
+static enum store_rc (*restore_message)(void *, const struct store_msg *);
+
+static enum store_rc drop_later_message(void *ctx, const struct store_msg *m)
+{
+    return m->seq > reader->announced.last ? STORE_OK : restore_message(ctx, m);
+}
+
+enum store_rc __real_backup_reader_feed(struct backup_reader *, slice);
+enum store_rc __wrap_backup_reader_feed(struct backup_reader *, slice);
+enum store_rc __wrap_backup_reader_feed(struct backup_reader *r, slice bytes)
+{
+    reader = r;
+    if (fault == BACKUP_STOPS_AT_ITS_END && r->sink.message != drop_later_message) {
+        restore_message = r->sink.message;
+        r->sink.message = drop_later_message;
+    }
+    return __real_backup_reader_feed(r, bytes);
+}
+
+static void a_backup_without_the_replacing_messages_is_found(void)
+{
+    fault = BACKUP_STOPS_AT_ITS_END;
+    const char *failure = program_run_single(sim_seeds_find(SEEDS_TO_FIND, program_run_single), NULL);
+    fault = NO_FAULT;
+    CU_ASSERT(failure != NULL && strstr(failure, " backup: ") != NULL);
 }
 
 static void what_only_an_event_changes_is_found_and_shrunk(void)
@@ -152,5 +181,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(each_exempt_defect_still_exists),
     UNIT_TEST(what_only_an_event_changes_is_found_and_shrunk),
     UNIT_TEST(a_loss_in_both_worlds_is_found),
+    UNIT_TEST(a_backup_without_the_replacing_messages_is_found),
 };
 UNIT_MAIN("generated programs", tests)

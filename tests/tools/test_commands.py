@@ -404,9 +404,28 @@ def test_checked_backup_of_a_damaged_stream(p):
     for _ in range(2):  # The first backup finds the damage, and the second knows of it.
         assert "message 2 is damaged" in p.run("stream", "backup", "S", "copy", "-f", "--check", code=REFUSED)
     assert (p.dir / "copy/stream.tar.s2").read_bytes() == intact
-    p.run("stream", "backup", "S", "rest")
+    advice = p.run("stream", "backup", "S", "rest", code=REFUSED)
+    p.run(*advice.split("first run: midge ")[1].split(), "-f")
+    assert "39 messages" in p.run("stream", "backup", "S", "rest")
     p.run("stream", "purge", "S", "--seq", "5", "-f")
     p.run("stream", "backup", "S", "purged", "--check")
+
+
+def test_bad_archives_are_refused_by_name(p):
+    p.serve("jetstream { store_dir: js }")
+    for name, count in (("S", "3"), ("T", "4")):
+        p.run("stream", "add", name)
+        p.run("pub", "-J", name, "--count", count, "x")
+        p.run("stream", "backup", name, name)
+    p.run("stream", "rm", "S", "-f")
+    archive = p.dir / "S/stream.tar.s2"
+    good = archive.read_bytes()
+    foreign = (p.dir / "T/stream.tar.s2").read_bytes()
+    for bad in (b"", good[:-1], good[:40] + b"damage" + good[46:], b"some text", foreign):
+        archive.write_bytes(bad)
+        assert "S/stream.tar.s2" in p.run("stream", "restore", "S", code=REFUSED)
+    archive.write_bytes(good)
+    assert "3 messages" in p.run("stream", "restore", "S")
 
 
 def test_restore_with_fewer_replicas(p):

@@ -560,11 +560,127 @@ static void test_pieces_are_small(void)
     CU_ASSERT_EQUAL(store_close(s, FIXTURE_NOW), STORE_OK);
 }
 
+/* ---- a store that changes meanwhile ---- */
+
+enum { KEYS = 3000 };
+
+static void put_key(struct store *s, unsigned key)
+{
+    static const char body[1000];
+    char subject[16];
+    uint64_t seq;
+    snprintf(subject, sizeof subject, "k.%u", key);
+    const struct store_append a = {
+        .ts = FIXTURE_NOW, .subject = slice_str(subject), .data = slice_make(body, sizeof body)};
+    CU_ASSERT_EQUAL_FATAL(store_append(s, &a, FIXTURE_NOW, &seq), STORE_OK);
+}
+
+static struct store *full_bucket(void)
+{
+    struct store *s;
+    const struct mem_store_options o = {.limits.max_per_subject = 1, .track_subjects = true};
+    CU_ASSERT_EQUAL_FATAL(mem_store_new(&o, &s), STORE_OK);
+    for (unsigned key = 0; key < KEYS; key++)
+        put_key(s, key);
+    return s;
+}
+
+static uint64_t digest_of(struct store *s)
+{
+    struct store_state st;
+    struct store_msg m = {0};
+    store_state(s, &st);
+    uint64_t digest = st.first << 32 ^ st.last;
+    while (store_next(s, STORE_ALL, m.seq + 1, &m, NULL) == STORE_OK)
+        digest = hash_chained(digest + m.seq, m.subject);
+    return digest;
+}
+
+static void change_somehow(struct store *s, unsigned *random)
+{
+    struct store_state st;
+    uint64_t purged;
+    bool removed;
+    for (int n = rand_r(random) % 1000; n > 0; n--)
+        put_key(s, (unsigned)rand_r(random) % KEYS);
+    store_state(s, &st);
+    uint64_t seq = st.first + (uint64_t)rand_r(random) % (st.msgs + 1);
+    const uint64_t bounds[] = {seq, st.last + 1, st.last + 1000000};
+    int choice = rand_r(random) % 12;
+    enum store_rc rc = choice < 3 ? store_compact(s, bounds[choice], &purged)
+                                  : store_remove(s, choice % 2 == 0 ? seq : st.last, STORE_REMOVE, &removed);
+    CU_ASSERT_EQUAL(rc, STORE_OK);
+}
+
+static int64_t any_history(void *ctx, struct byte_buf *sources)
+{
+    (void)ctx;
+    buf_u8(sources, 0);
+    return FIXTURE_NOW;
+}
+
+static void test_a_changing_store_gives_one_of_its_states(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        struct fixture f;
+        struct backup *b;
+        struct byte_buf bytes = {0};
+        struct store *s = full_bucket(), *copy;
+        char dir[256], why[256];
+        unsigned random = seed;
+        uint64_t before = digest_of(s);
+        CU_ASSERT_EQUAL_FATAL(backup_new(s, NULL, 0, FIXTURE_NOW, &b), STORE_OK);
+        backup_set_history(b, any_history, NULL);
+        for (bool end = false; !end;) {
+            change_somehow(s, &random);
+            CU_ASSERT_EQUAL_FATAL(backup_next(b, &bytes, &end), STORE_OK);
+        }
+        fixture_start(&f, NULL);
+        snprintf(dir, sizeof dir, "%s/jetstream/$G/streams/S", f.dir);
+        const struct file_store_options o = {.host = &f.host,
+                                             .dir = dir,
+                                             .name = SLICE_LIT("S"),
+                                             .meta = SLICE_LIT("{}"),
+                                             .block_size = 1 << 18,
+                                             .now = FIXTURE_NOW};
+        CU_ASSERT_EQUAL_FATAL(restore(&f, &o, buf_view(&bytes), (size_t)seed * seed, why), STORE_OK);
+        CU_ASSERT_EQUAL_FATAL(file_store_open(&o, &copy), STORE_OK);
+        CU_ASSERT_EQUAL(digest_of(copy), backup_follows(b) ? digest_of(s) : before);
+        CU_ASSERT(store_close(copy, FIXTURE_NOW) == STORE_OK && store_close(s, FIXTURE_NOW) == STORE_OK);
+        backup_free(b);
+        buf_free(&bytes);
+        fixture_stop(&f);
+    }
+}
+
+static void test_a_backup_that_cannot_follow_ends(void)
+{
+    struct backup *b;
+    struct byte_buf bytes = {0};
+    struct store *s = full_bucket();
+    enum store_rc rc = backup_new(s, NULL, 0, FIXTURE_NOW, &b);
+    unsigned key = 0;
+    for (bool end = false; rc == STORE_OK && !end; bytes.len = 0) {
+        for (unsigned n = 0; n < KEYS / 2; n++)
+            put_key(s, key++ % KEYS);
+        rc = backup_next(b, &bytes, &end);
+    }
+    CU_ASSERT_EQUAL(rc, STORE_TOO_MANY);
+    backup_free(b);
+    buf_free(&bytes);
+    CU_ASSERT_EQUAL(store_close(s, FIXTURE_NOW), STORE_OK);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_written_as_go_does),   UNIT_TEST(test_always_plain),
-    UNIT_TEST(test_golden_restores),      UNIT_TEST(test_damaged_are_refused),
-    UNIT_TEST(test_messages_of_a_backup), UNIT_TEST(test_old_backups_are_looked_at),
+    UNIT_TEST(test_written_as_go_does),
+    UNIT_TEST(test_always_plain),
+    UNIT_TEST(test_golden_restores),
+    UNIT_TEST(test_damaged_are_refused),
+    UNIT_TEST(test_messages_of_a_backup),
+    UNIT_TEST(test_old_backups_are_looked_at),
     UNIT_TEST(test_pieces_are_small),
+    UNIT_TEST(test_a_changing_store_gives_one_of_its_states),
+    UNIT_TEST(test_a_backup_that_cannot_follow_ends),
 };
 
 UNIT_MAIN("store backup", tests)

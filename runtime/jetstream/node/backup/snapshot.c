@@ -1,8 +1,9 @@
+#include "base/memory_budget.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/stream/history.h"
+#include "jetstream/stream/loss.h"
 #include "store/backup.h"
-#include "store/loss.h"
 
 #include <inttypes.h>
 
@@ -11,6 +12,10 @@
 #define INTEREST_WAIT_NS (2 * NS_PER_SECOND) /* for somebody to subscribe */
 #define FIRST_LOOK_NS    (10 * NS_PER_MS)    /* between checks for that subscription */
 #define LOOK_NS          (100 * NS_PER_MS)   /* how often it is looked whether anybody still does */
+
+/* A backup that follows its stream encodes this far ahead of its receiver, in order to overtake the
+ * publishers. */
+#define READ_AHEAD (32 << 20)
 
 #define WHY_MAX (2 * JS_NAME_MAX + 64)
 
@@ -32,7 +37,9 @@ struct js_snapshot {
     size_t chunk;
     uint64_t slots; /* chunks that may still leave */
     uint64_t index;
-    uint64_t messages;
+    uint64_t losses;                  /* stream_losses at the start */
+    struct stream_config config;      /* at the start; a restore applies it */
+    bool dropped;                     /* the receiver has not got a chunk */
     uint64_t check_first, check_last; /* Damage to these sequences fails the backup; 0 without jsck. */
     int64_t start, heard;
     struct codec_out client, deliver;
@@ -61,6 +68,7 @@ static void release(struct js_snapshot *s)
     backup_free(s->backup);
     js_saved_free(s->consumers);
     free(s->items);
+    stream_config_free(&s->config);
     buf_free(&s->bytes);
     free(s->client.ptr);
     free(s->deliver.ptr);
@@ -68,11 +76,11 @@ static void release(struct js_snapshot *s)
     internal_sub_free(&s->box, &s->queued);
 }
 
-static bool publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
+static void publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
 {
     const struct js_outgoing out = {
         .to = codec_out_slice(&s->deliver), .reply = reply, .hdr = hdr, .data = data};
-    return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
+    s->dropped |= js_shard_send(s->stream->shard, s->stream->account, &out) != DELIVERY_YES;
 }
 
 /* `status` of the last message, and what the advisory says; both NULL: all is sent. */
@@ -93,8 +101,8 @@ static void end(struct js_snapshot *s, const char *status, const char *error)
         log_wrn(log, "Snapshot for stream '%.*s > %s' failed: %s", LOG_SLICE(h->account->name), h->name,
                 error);
     else
-        log_inf(log, "Completed snapshot of %" PRIu64 " messages for stream '%.*s > %s'", s->messages,
-                LOG_SLICE(h->account->name), h->name);
+        log_inf(log, "Completed snapshot of %" PRIu64 " messages for stream '%.*s > %s'",
+                backup_messages(s->backup), LOG_SLICE(h->account->name), h->name);
     release(s);
 }
 
@@ -126,8 +134,8 @@ static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
         queue_run(s);
 }
 
-/* A read skips a damaged record, and the store lists it as lost. Fails the backup and returns false if a
- * checked message is on that list, or if the store has a loss on record, which may lie at either end. */
+/* A read skips a damaged record, and the store lists it as lost. Fails the backup and returns false if the
+ * store has a loss on record that the operator has not accepted, or if a checked message is on that list. */
 static bool passes_check(struct js_snapshot *s)
 {
     struct store *store = stream_store(s->stream->engine);
@@ -136,6 +144,7 @@ static bool passes_check(struct js_snapshot *s)
     uint64_t bytes, damaged = 0;
     const struct store_loss recorded = store_loss_of(store);
     enum store_rc rc = store_lost_data(store, NULL, 0, &count, &bytes);
+    count = s->check_last > 0 ? count : 0;
     if (rc == STORE_OK && count > 0) {
         lost = calloc(count, sizeof *lost);
         rc = lost != NULL ? store_lost_data(store, lost, count, &count, &bytes) : STORE_NO_MEMORY;
@@ -145,21 +154,43 @@ static bool passes_check(struct js_snapshot *s)
             damaged = lost[i].first > s->check_first ? lost[i].first : s->check_first;
     }
     free(lost);
-    damaged = damaged != 0 ? damaged : recorded.span.first;
+    bool unaccepted = recorded.span.first != 0 && !stream_accepts_loss(s->stream->engine);
+    if (damaged == 0 && (unaccepted || s->check_last > 0))
+        damaged = recorded.span.first;
     if (rc == STORE_OK && damaged == 0)
         return true;
-    char why[WHY_MAX];
-    snprintf(why, sizeof why,
-             "message %" PRIu64 " is damaged; a backup without the check leaves out damaged messages",
-             damaged);
+    char why[WHY_MAX], command[STREAM_LOSS_COMMAND_MAX];
+    snprintf(why, sizeof why, "message %" PRIu64 " is damaged; to back up the rest, %s%s", damaged,
+             unaccepted ? "first run: " : "omit the check",
+             unaccepted ? stream_loss_command(s->stream->engine, command) : "");
     fail(s, rc == STORE_OK ? why : store_rc_text(rc));
     return false;
+}
+
+static bool is_raised(int64_t before, int64_t now)
+{
+    return before > 0 && (now <= 0 || now > before);
+}
+
+/* Returns why the backup is no state that the stream has had, or NULL. */
+static const char *inconsistency(const struct js_snapshot *s)
+{
+    const struct stream_config *a = &s->config, *b = stream_config(s->stream->engine);
+    if (stream_losses(s->stream->engine) != s->losses)
+        return "the stream has rolled back a failed write during the backup; repeat it";
+    bool keeps_more = is_raised(a->max_msgs, b->max_msgs) || is_raised(a->max_bytes, b->max_bytes) ||
+                      is_raised(a->max_msgs_per_subject, b->max_msgs_per_subject) ||
+                      is_raised(a->max_age, b->max_age) ||
+                      (a->retention != b->retention && b->retention == RETENTION_LIMITS);
+    return keeps_more && backup_follows(s->backup)
+               ? "the stream's limits were raised during the backup; repeat it"
+               : NULL;
 }
 
 /* Encodes the next step of the backup. Returns false if it has to wait or has failed. */
 static bool write_more(struct js_snapshot *s)
 {
-    if (s->sent > 0) {
+    if (s->sent > s->bytes.len / 2) {
         memmove(s->bytes.ptr, s->bytes.ptr + s->sent, s->bytes.len - s->sent);
         s->bytes.len -= s->sent;
         s->sent = 0;
@@ -167,13 +198,15 @@ static bool write_more(struct js_snapshot *s)
     backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
     /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
-    if (rc == STORE_OK)
-        return s->check_last == 0 || passes_check(s);
-    if (rc == STORE_AGAIN) {
+    const char *why =
+        rc == STORE_TOO_MANY ? "the stream changes faster than its backup is read" : inconsistency(s);
+    if (rc == STORE_OK && why == NULL)
+        return passes_check(s);
+    if (rc == STORE_AGAIN && why == NULL) {
         s->fetching = true;
         stream_when_ready(s->stream->engine, fetched, s);
     } else {
-        fail(s, store_rc_text(rc));
+        fail(s, why != NULL ? why : store_rc_text(rc));
     }
     return false;
 }
@@ -194,14 +227,15 @@ static void send_chunk(struct js_snapshot *s)
 static void run(struct net_task *task, struct net_loop *l)
 {
     struct js_snapshot *s = CONTAINER_OF(task, struct js_snapshot, run);
-    (void)l;
     s->queued = false;
     if (s->backup == NULL || s->fetching)
         return;
     while (s->slots > 0 && s->bytes.len - s->sent >= s->chunk)
         send_chunk(s);
-    if (s->slots == 0)
-        return; /* an ack goes on */
+    int64_t ahead =
+        !s->whole && backup_follows(s->backup) ? memory_budget_window(l->env->memory, READ_AHEAD) : 0;
+    if (s->slots == 0 && (int64_t)(s->bytes.len - s->sent) >= ahead)
+        return; /* The next ack continues. */
     if (!s->whole) {
         if (write_more(s))
             queue_run(s);
@@ -209,7 +243,10 @@ static void run(struct net_task *task, struct net_loop *l)
     }
     if (s->bytes.len > s->sent)
         publish(s, SLICE_EMPTY, SLICE_EMPTY, slice_from(buf_view(&s->bytes), s->sent));
-    end(s, NULL, NULL);
+    if (s->dropped)
+        fail(s, "a chunk of the backup could not be delivered");
+    else
+        end(s, NULL, NULL);
 }
 
 static bool read_ack(struct internal_sub *box, const struct internal_msg *l)
@@ -282,9 +319,9 @@ static void look(void *ctx)
         s->heard = l->now;
         queue_run(s);
         net_arm(l, &s->look, l->now + LOOK_NS, look, s);
-    } else if (s->slots == 0 && !has_receiver(s)) {
+    } else if (s->slots == 0 && !s->fetching && !has_receiver(s)) {
         end(s, "408 No Interest", "no interest");
-    } else if (waited >= ACK_WAIT_NS && s->slots == 0) {
+    } else if (waited >= ACK_WAIT_NS && s->slots == 0 && !s->fetching) {
         end(s, "408 No Flow Response", "no flow response");
     } else {
         int64_t left = ACK_WAIT_NS - waited;
@@ -381,14 +418,19 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
 }
 
 /* Without the positions, a restored work queue would copy its finished jobs again. */
-static bool add_sources(struct js_snapshot *s, const struct hosted_stream *h)
+static int64_t write_history(void *ctx, struct byte_buf *sources)
 {
-    struct byte_buf sources = {0};
-    stream_backup_history(h->engine, &sources);
-    bool ok = !sources.failed;
-    backup_add_sources(s->backup, buf_view(&sources), stream_last_time(h->engine));
-    buf_free(&sources);
-    return ok;
+    const struct hosted_stream *h = ctx;
+    stream_backup_history(h->engine, sources);
+    return stream_last_time(h->engine);
+}
+
+/* The call of js_snapshot_start_sending was lost to an allocation failure. */
+static void start_late(void *ctx)
+{
+    struct js_snapshot *s = ctx;
+    s->heard = s->stream->shard->loop->now;
+    look(s);
 }
 
 bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
@@ -408,7 +450,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->chunk = (size_t)r->chunk_size;
     s->slots = (uint64_t)(r->window_size / r->chunk_size);
     s->start = js_shard_wall(h->shard);
-    s->messages = state.msgs;
+    s->losses = stream_losses(h->engine);
     if (r->check) {
         s->check_first = state.first > 0 ? state.first : 1;
         s->check_last = state.last > 0 ? state.last : 1;
@@ -426,8 +468,12 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
               js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
                            s->id) &&
               backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
-              add_sources(s, h);
-    if (!ok)
+              stream_config_copy(&s->config, stream_config(h->engine));
+    if (!ok) {
         release(s);
-    return ok || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    }
+    backup_set_history(s->backup, write_history, h);
+    net_arm(h->shard->loop, &s->look, h->shard->loop->now + INTEREST_WAIT_NS, start_late, s);
+    return true;
 }

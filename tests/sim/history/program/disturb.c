@@ -5,6 +5,8 @@
  *    stay     the server stays down until the next event, or until something is created
  *    rekey    the servers start with a new key for this cipher
  *
+ * The word "backup" has the stream backed up during the next step (backup.c).
+ *
  * An event that can fail requests is a *trouble*, which lasts for the next step. An event is left out where
  * the guarantees let it lose data, as a restart does with the only replica of a memory stream. */
 #include "sim/history/program/program_private.h"
@@ -154,6 +156,10 @@ void disturb(struct run *run)
 {
     struct world *w = &run->subject;
     const struct stream_view *s = world_stream(w, run->step.target);
+    if (strcmp(run->step.word, "backup") == 0) {
+        run->backup.stream = s;
+        return;
+    }
     struct json *options = json_parse(run->step.body);
     const struct event e = {event_named(run->step.word), server_of(w, s, options), s->name,
                             (unsigned)json_int_at(options, "dice")};

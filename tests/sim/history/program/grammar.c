@@ -135,6 +135,7 @@ const struct production program_grammar[] = {
     {"step", 3, "", "~trouble;~change"},
     {"step", 6, "failing_disks", "event S failing_disk {~where};(~change|~change|publish ~inlet pipelined [~messages])"},
     {"step", 3, "ids !counter", "publish ~inlet (each|pipelined) [{'subject':'~subject','data':'r%','Nats-Msg-Id':'id%','times':2}]"},
+    {"step", 8, "restores", "event (S|~stream) backup {};(~change|publish ~inlet pipelined [~messages])"},
     {"step", 6, "allocations", "event S failed_allocation {~where};(~change|~change|~query)"},
 
     /* A change is one request, which takes effect whole or not at all. */

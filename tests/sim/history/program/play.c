@@ -279,15 +279,20 @@ static unsigned scope_of(struct run *run, const struct verb *verb, const struct 
 
 static void play_request(struct run *run, const struct verb *verb)
 {
+    bool backs_up = run->backup.stream != NULL && run->backup.stream->exists && !run->has_trouble;
+    if (backs_up)
+        backup_begin(run);
     begin_step(run);
     if (run->has_trouble && (verb->traits & VERB_SILENT) == 0) {
         play_with_trouble(run);
     } else {
         struct json *found = perform(&run->subject);
-        run->scope = scope_of(run, verb, found);
+        run->scope = backs_up ? ALL_STREAMS : scope_of(run, verb, found);
         check_replies(run, found);
     }
     run_converge(run);
+    if (backs_up)
+        backup_end(run);
     run->has_trouble = run->has_trouble && (verb->traits & VERB_SILENT) != 0;
 }
 

@@ -8,6 +8,7 @@
  *    steps.c       the table of verbs, and the steps that are API requests
  *    messages.c    the steps that publish, fetch and acknowledge
  *    disturb.c     applies events (sim/events.h) to the subject
+ *    backup.c      checks a backup that runs during a step
  *    view.c        reads all that a client can see
  *    ledger.c      the table of causes that explain why a message is gone
  *    compare.c     finds differences, with the table of what is not compared
@@ -103,7 +104,14 @@ struct world {
     int64_t disturbed_at; /* mirrors and sources may have lost their origin before this time */
 };
 
+struct running_backup {
+    const struct stream_view *stream; /* NULL: the next step has no backup */
+    struct json *before, *reply;
+    int64_t began;
+};
+
 struct run {
+    struct running_backup backup;
     struct world reference, subject;
     bool comparing; /* false after an exemption: the subject goes on alone */
     bool exemptions, ended;
@@ -182,6 +190,10 @@ void disturb(struct run *);
 void disturb_begin_trouble(struct run *);
 /* Ends all events, and waits for health. `uncertain` is passed to world_await_health. */
 void disturb_end(struct run *, const char *uncertain);
+
+/* ---- backup.c: call them around a step ---- */
+void backup_begin(struct run *);
+void backup_end(struct run *);
 
 /* ---- view.c ---- */
 /* What keeps a world from being at rest, from the least to the most serious. */
