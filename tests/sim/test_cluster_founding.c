@@ -540,15 +540,16 @@ static void a_restored_stream_outlives_the_copy_of_its_receiver(void)
 
 static void an_interrupted_restore_can_be_repeated(void)
 {
-    for (unsigned server = 0; server < 3; server++) {
+    for (unsigned n = 0; n < 6; n++) {
+        unsigned server = n % 3;
         rig_open(&rig, 1, 3, "");
         back_up_and_delete(0);
-        begin_restore(0, CONFIG);
+        begin_restore(0, n < 3 ? CONFIG : "{\"name\":\"S\"}");
         kill_and_start(server);
         rig_run(&rig, 20 * RIG_SECOND);
         for (unsigned i = 0; i < 3; i++)
             CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"status\":\"ok\""));
-        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "stream_delete_response"));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "stream not found"));
         CU_ASSERT(restore(0, 0) && rig_await_copy(&rig, server, MESSAGES));
         rig_close(&rig);
     }

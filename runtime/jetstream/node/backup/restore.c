@@ -1,6 +1,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/directory/restore_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "store/backup.h"
@@ -137,17 +138,29 @@ static enum store_rc settle_meta(struct unpacker *s)
     return rc;
 }
 
+/* Completes a stream that restore_finish has moved into its place. */
+static enum store_rc complete(struct js_restore *r)
+{
+    enum store_rc rc = settle_meta(&r->unpacker);
+    if (rc != STORE_OK || !r->unpacker.assigned)
+        return rc;
+    rc = restore_mark_set(&r->node->root, slice_str(r->name), r->start, false);
+    return rc == STORE_OK ? restore_mark_sync(&r->node->root) : rc;
+}
+
 static void work(void *ctx)
 {
     struct js_restore *r = ctx;
     struct unpacker *s = &r->unpacker;
+    if (s->rc == STORE_OK && s->storage == NULL && s->assigned)
+        s->rc = restore_mark_sync(&r->node->root);
     if (s->rc == STORE_OK && s->storage == NULL)
         s->rc = open_unpacker(s);
     if (s->rc == STORE_OK && r->working.data.len > 0)
         s->rc = restore_feed(s->restore, buf_view(&r->working.data));
     if (s->rc == STORE_OK && r->finish)
         s->rc = restore_finish(s->restore);
-    if (s->rc == STORE_OK && r->finish && (s->rc = settle_meta(s)) != STORE_OK)
+    if (s->rc == STORE_OK && r->finish && (s->rc = complete(r)) != STORE_OK)
         (void)files_remove_tree(s->host.disk, s->place); /* restore_finish has moved the stream there. */
     if (s->rc == STORE_OK)
         s->has_positions = restore_has_sources(s->restore);
@@ -254,6 +267,7 @@ static void end(struct js_restore *r, slice state)
                                               .stream = slice_str(r->name),
                                               .created = r->start},
                             &r->failure);
+        js_clustered_restore_failed(r->account, slice_str(r->name), &(struct js_args){.number = r->start});
     }
     release(r);
 }
@@ -525,7 +539,8 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                           .admit = admit,
                                           .ctx = r};
     s->options.store.keys.info = r->account->account->name;
-    return codec_out_ok(&s->meta) && codec_out_ok(&r->client);
+    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) &&
+           (!s->assigned || restore_mark_set(&r->node->root, t->stream, t->created, true) == STORE_OK);
 }
 
 static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t)

@@ -488,7 +488,7 @@ void js_converge_free(struct js_clustered *);
 /* ==== clustered_restored.c: makes a stream that was restored on this server known to the cluster.
  *
  * The stream's other replicas catch up from this server. Its consumers are not in the table yet, so this
- * server requests each from the meta leader, with its initial state, every five seconds until the table has
+ * server requests each from the meta leader, with its initial state, every second until the table has
  * it.
  *
  * The meta leader does not know when a restore ends, so it assigns the consumers that clients ask for
@@ -506,6 +506,11 @@ bool js_clustered_restored(struct js_clustered *, struct js_account *, slice str
  * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
  * lasts. */
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
+/* Returns true if an earlier process began to receive this stream's backup, and did not complete that. */
+bool js_clustered_is_unrestored(const struct js_clustered *, slice account, const struct stream_assignment *);
+/* Has the meta leader remove the stream whose creation time is the number, and repeats that until it is gone.
+ */
+void js_clustered_restore_failed(struct js_account *, slice stream, const struct js_args *created);
 /* Call it when the stream or restore with that creation time has left this server. A later turn runs the
  * assignment that has waited for the name, if the table has one. */
 void js_clustered_name_freed(struct js_account *, slice stream, int64_t created);

@@ -116,6 +116,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
             return false;
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
+        r->unrestored = js_clustered_is_unrestored(c, m->account, s);
         r->migrating = s->group.has_desired;
         r->creates = r->group.fresh && m->old_stream == NULL && g->client != NULL;
     }

@@ -1,10 +1,13 @@
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/restore_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
-#define AGAIN (5 * NS_PER_SECOND)
+#define AGAIN NS_PER_SECOND
 
-/* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. */
+/* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. An
+ * entry without a name stands for a failed restore whose stream is still assigned. Its `request` is the name
+ * of the stream's group. */
 struct clustered_restored_consumer {
     struct clustered_restored_consumer *next;
     struct codec_out request; /* for the backup's consumer; empty if the backup has none */
@@ -30,6 +33,19 @@ static bool send_requests(struct js_clustered *c, const struct clustered_restore
     const struct asset_stream *s = meta_engine_stream(c->table, b->account, b->stream);
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
         return false;
+    if (b->consumer.len == 0) {
+        /* On a disk that was rolled back, the mark may belong to a stream that has moved since. */
+        if (!slice_eq(s->now->group.name, codec_out_slice(&b->request)))
+            return false;
+        if (!js_stored_is_current(c))
+            return true;
+        struct js_failure why = {0};
+        const struct js_task t = {
+            .kind = JS_STREAM_RESTORE, .account = b->account, .stream = b->stream, .created = b->created};
+        js_fail_text(&why, JS_ERR_STREAM_RESTORE, "%s", "the restore was interrupted");
+        js_clustered_failed(c, &t, &why);
+        return true;
+    }
     const struct consumer_assignment *k = meta_engine_consumer(s, b->consumer);
     bool refused = k != NULL && js_time_ns(k->created) == b->refused;
     bool missing = b->request.len > 0 && (k == NULL || refused);
@@ -184,6 +200,33 @@ bool js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
     settle_early_consumers(c, s);
     ask(c);
     return true;
+}
+
+/* ---- failed restores ---- */
+
+bool js_clustered_is_unrestored(const struct js_clustered *c, slice account,
+                                const struct stream_assignment *s)
+{
+    return (s->recovered || s->predates_start) && !js_restore_is_running(c->node, account, s->config.name) &&
+           restore_mark_exists(&c->node->root, s->config.name, js_time_ns(s->created));
+}
+
+void js_clustered_restore_failed(struct js_account *a, slice stream, const struct js_args *created)
+{
+    struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
+    if (s == NULL || js_time_ns(s->now->created) != created->number ||
+        *find(c, s->account, s->now, SLICE_EMPTY) != NULL)
+        return;
+    log_wrn(c->node->options.log,
+            "JetStream removes stream '%.*s > %.*s', because its restore was not completed",
+            LOG_SLICE(s->account), LOG_SLICE(stream));
+    struct clustered_restored_consumer *b = *entry(c, s->account, s->now, SLICE_EMPTY);
+    if (b != NULL)
+        codec_out_put(&b->request, s->now->group.name);
+    else
+        js_clustered_lost_goal(c);
+    js_node_arm(c->node, &c->missing, AGAIN, ask, c);
 }
 
 /* ---- assignments that wait for their name ---- */

@@ -1,4 +1,5 @@
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/restore_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/waiter.h"
 #include "jetstream/stream/policy.h"
@@ -79,6 +80,22 @@ static enum js_stored review_stored(struct js_clustered *c, const struct meta_ch
                             m->old_stream == NULL && m->effect == META_REMOVED ? m->stream : m->old_stream);
 }
 
+/* Returns true if the stream has no copy at all, because its restore was interrupted.
+ * A replicated stream decides that after an election (replica.c). */
+static bool lacks_backup(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    struct js_account *a = js_account_find(c->node, m->account);
+    char dir[DISK_PATH_MAX];
+    if (a == NULL || group_has_log(&s->group) || !js_clustered_is_unrestored(c, m->account, s) ||
+        !root_asset_path(&c->node->root,
+                         &(struct asset_name){.account = m->account, .stream = s->config.name}, dir) ||
+        !root_lacks(&c->node->root, dir))
+        return false;
+    js_clustered_restore_failed(a, s->config.name, &(struct js_args){.number = js_time_ns(s->created)});
+    return true;
+}
+
 /* `again` and the result are those of js_clustered_want, also in the following functions. */
 static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool again)
 {
@@ -90,8 +107,13 @@ static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool
         return true;
     if (runs && m->old_stream == NULL && gets_backup(c, s))
         return here || take_backup(c, m); /* js_clustered_name_freed follows the end of an earlier stream. */
-    if (!runs)
+    if (runs && !here && lacks_backup(c, m))
+        return true;
+    if (!runs) {
         js_reopen_cancel(c, m->account, s->config.name);
+        (void)restore_mark_set(&c->node->root, s->config.name, js_time_ns(s->created),
+                               false); /* It is harmless now. */
+    }
     return js_clustered_want(c, m, again);
 }
 

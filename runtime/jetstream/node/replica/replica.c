@@ -13,6 +13,7 @@ struct replica {
     struct stream_group *engine;
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
+    bool unrestored;       /* likewise, until another server leads */
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
@@ -162,9 +163,22 @@ static bool has_leader(void *ctx)
     return r->member.group != NULL && js_group_state(r->member.group).leader != 0;
 }
 
+/* An elected replica that has never had a message proves that no other has one. */
+static bool lacks_backup(const struct replica *r)
+{
+    struct hosted_stream *h = r->member.stream;
+    uint64_t last = hosted_store_state(h).last;
+    if (!r->unrestored || r->member.group == NULL || !js_group_state(r->member.group).leading ||
+        (last > 0 && last >= stream_config(h->engine)->first_seq))
+        return false;
+    js_call_api(h->js_account, h->name, js_clustered_restore_failed,
+                (struct js_args){.number = stream_created(h->engine)});
+    return true;
+}
+
 static bool may_lead(void *ctx)
 {
-    return !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair);
+    return !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair) && !lacks_backup(ctx);
 }
 
 static bool has_settled(void *ctx)
@@ -226,6 +240,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
             atomic_store(&h->leaderless, 0);
+            r->unrestored = false;
             js_waiters_drop(&h->clients); /* the leader replies */
             stream_group_new_leader(r->engine);
         }
@@ -554,6 +569,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     replica_repair_init(&r->repair, &r->reads, c->sync);
     r->member.creates = c->creates;
     r->regrouped = true;
+    r->unrestored = c->unrestored;
     r->awaits_consumers = c->awaits_consumers;
     internal_sub_init(&r->box, h->shard->delivery, QUEUED_MSGS, QUEUED_BYTES, on_internal_msg);
     return r;
