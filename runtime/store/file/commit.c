@@ -286,6 +286,22 @@ void fs_resume(struct file_store *fs)
         keep_up(fs);
 }
 
+/* A large commit with notes takes two jobs, so that its records need not be written to the journal too. This
+ * ends the first, which has only the notes, and submits the second. */
+static void on_notes_done(struct storage_job *job, int rc)
+{
+    struct commit *c = CONTAINER_OF(job, struct commit, job);
+    struct file_store *fs = c->block->fs;
+    if (rc < 0) {
+        on_done(job, rc);
+        return;
+    }
+    storage_edits_free(&job->ahead);
+    *job = (struct storage_job){.writes = &c->write, .write_count = 1, .sync = true, .direct = true,
+                                .new_names = c->block->new_name ? fs->msgs : NULL, .done = on_done};
+    storage_submit(fs->host.port, job);
+}
+
 static void on_marked_done(struct storage_job *job, int rc)
 {
     const struct block *b = CONTAINER_OF(job, struct commit, job)->block;
@@ -570,7 +586,7 @@ static bool submit_one(struct file_store *fs)
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
     if (rc == STORE_OK)
         rc = notes_take(fs, &c->job.ahead);
-    c->job.direct &= c->job.ahead.count == 0;
+    c->job.direct &= c->job.ahead.count == 0 || c->unlink_count == 0;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
     if (rc != STORE_OK) {
@@ -589,6 +605,8 @@ static bool submit_one(struct file_store *fs)
     fs->commit_wanted = !whole || fs->erases != NULL;
     if (storage_do_now(fs->host.port, &c->job))
         return take_result(fs, c->job.rc);
+    if (c->job.direct && c->job.ahead.count > 0)
+        c->job = (struct storage_job){.ahead = c->job.ahead, .sync = true, .done = on_notes_done};
     storage_submit(fs->host.port, &c->job);
     return false;
 }
