@@ -18,6 +18,8 @@ struct subject_index {
     struct table items;
     struct table lists;          /* by the hash of their item */
     struct subject_item *recent; /* the last that was found, or NULL: an overwrite asks for it five times */
+    struct subject_item *newest; /* the last that was inserted, or NULL: new keys often rise */
+    struct subject_entry before_add;
     size_t item_memory;
     uint64_t freed, lists_freed; /* the cursors of subject_index_free_some */
 };
@@ -208,7 +210,7 @@ void subject_index_clear(struct subject_index *x)
     else /* subject_index_free_some may have left some. */
         table_free_items(&x->items);
     table_free_items(&x->lists);
-    x->recent = NULL;
+    x->recent = x->newest = NULL;
     x->item_memory = 0;
     subject_tree_clear(&x->tree);
 }
@@ -279,7 +281,8 @@ static struct subject_item *insert_at(struct subject_index *x, struct subject_ga
 
 static struct subject_item *insert(struct subject_index *x, slice subject, const struct subject_entry *entry)
 {
-    struct subject_item *it = insert_at(x, subject_tree_gap(&x->tree, subject, NULL), subject, entry);
+    struct subject_item *it = insert_at(x, subject_tree_gap(&x->tree, subject, x->newest), subject, entry);
+    x->recent = x->newest = it;
     if (it != NULL)
         table_add(&x->items, &it->link, table_hash(&x->items, subject));
     return it;
@@ -327,6 +330,7 @@ static void erase(struct subject_index *x, struct subject_item *it)
     list_drop(x, list_of(x, it));
     table_remove(&x->items, &it->link);
     x->recent = NULL;
+    x->newest = x->newest == it ? NULL : x->newest;
     subject_tree_remove(&x->tree, it);
     x->item_memory -= subject_chunk(subject_item_size(it->len));
     free(it);
@@ -341,6 +345,7 @@ struct subject_entry *subject_index_add_listed(struct subject_index *x, slice su
                                                uint32_t most)
 {
     struct subject_item *it = find(x, subject);
+    x->before_add = it != NULL ? it->entry : (struct subject_entry){0};
     if (it == NULL) {
         it = insert(x, subject, &(struct subject_entry){.msgs = 1, .first = seq, .last = seq});
         return it == NULL ? NULL : &it->entry;
@@ -350,6 +355,11 @@ struct subject_entry *subject_index_add_listed(struct subject_index *x, slice su
     it->entry.last = seq;
     it->entry.last_bound = false;
     return &it->entry;
+}
+
+const struct subject_entry *subject_index_before_add(const struct subject_index *x)
+{
+    return &x->before_add;
 }
 
 bool subject_index_put(struct subject_index *x, slice subject, const struct subject_entry *entry)

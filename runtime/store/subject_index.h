@@ -61,6 +61,8 @@ struct subject_entry *subject_index_add(struct subject_index *, slice subject, u
  * this way, and is dropped by any other add. */
 struct subject_entry *subject_index_add_listed(struct subject_index *, slice subject, uint64_t seq,
                                                uint32_t most);
+/* Returns the entry of the last add as it was before that; zeros for a new subject. */
+const struct subject_entry *subject_index_before_add(const struct subject_index *);
 /* Lists a live message that is counted already, if its subject has 2 to `most`. The list gives bounds again
  * once it has all of them. An allocation failure drops the list. */
 void subject_index_learn(struct subject_index *, slice subject, uint64_t seq, uint32_t most);

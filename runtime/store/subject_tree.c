@@ -351,6 +351,9 @@ static uint32_t upper_bound(const struct subject_node *n, slice subject, struct 
     uint32_t lo = 0, hi = n->count;
     while (lo < hi) {
         uint32_t mid = (lo + hi) / 2;
+        prefetch(n->item[(lo + mid) / 2]->bytes); /* One of these two is compared next. */
+        if (mid + 1 < hi)
+            prefetch(n->item[(mid + 1 + hi) / 2]->bytes);
         int order = compare(subject_of(n->item[mid]), subject);
         if (order == 0)
             *equal = n->item[mid];

@@ -150,7 +150,8 @@ static const struct rule {
 static const struct inflight no_batch;
 
 /* Returns the first verdict other than VERDICT_PASS, if there is one. */
-static enum verdict check(struct incoming *d, int path, const struct inflight *batch)
+__attribute__((always_inline)) static inline enum verdict check(struct incoming *d, int path,
+                                                                const struct inflight *batch)
 {
     int skipped = (d->entry->sourced ? CLIENTS : 0) | (d->hdr.len == 0 ? HEADERS : 0);
     enum verdict v = VERDICT_PASS;
@@ -167,7 +168,7 @@ static enum verdict check(struct incoming *d, int path, const struct inflight *b
 
 enum verdict stream_validate(struct incoming *d)
 {
-    return check(d, d->admitted ? APPLIED : DIRECT, &no_batch);
+    return d->admitted ? check(d, APPLIED, &no_batch) : check(d, DIRECT, &no_batch);
 }
 
 enum verdict stream_admit(struct incoming *d)

@@ -31,9 +31,23 @@ static uint32_t *slot_of(const struct msg_id_ring *r, uint64_t hash)
     return &r->slots[hash & (r->cap - 1)];
 }
 
+/* The low bits of a slot name the head of its chain. The high ones are a Bloom filter of the chain, which
+ * spares most new IDs the cache misses of walking it. */
+static uint32_t head_mask(const struct msg_id_ring *r)
+{
+    return (uint32_t)(2 * r->cap - 1);
+}
+
+static uint32_t filter_bit(const struct msg_id_ring *r, const struct msg_id *m)
+{
+    return UINT32_C(0x80000000) >> m->more % 8 & ~head_mask(r);
+}
+
 static struct msg_id *find_in(const struct msg_id_ring *r, const struct msg_id *key)
 {
-    for (uint32_t at = r->cap == 0 ? 0 : *slot_of(r, key->hash); at != 0;) {
+    if (r->cap == 0 || (filter_bit(r, key) & ~*slot_of(r, key->hash)) != 0)
+        return NULL;
+    for (uint32_t at = *slot_of(r, key->hash) & head_mask(r); at != 0;) {
         struct msg_id *m = &r->entries[at - 1];
         /* A slot leads to what was written alone:
          * NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult) */
@@ -49,17 +63,24 @@ static void link_at(struct msg_id_ring *r, struct msg_id *place, const struct ms
 {
     uint32_t *slot = slot_of(r, m->hash);
     *place = *m;
-    place->chain = *slot;
-    *slot = (uint32_t)(place - r->entries) + 1;
+    place->chain = *slot & head_mask(r);
+    *slot = (*slot & ~head_mask(r)) | filter_bit(r, m) | ((uint32_t)(place - r->entries) + 1);
     r->used++;
 }
 
 static void unlink_from(struct msg_id_ring *r, const struct msg_id *m)
 {
-    uint32_t own = (uint32_t)(m - r->entries) + 1, *at = slot_of(r, m->hash);
-    while (*at != own)
-        at = &r->entries[*at - 1].chain;
-    *at = m->chain;
+    uint32_t *slot = slot_of(r, m->hash), head = *slot & head_mask(r), filter = 0;
+    for (uint32_t *at = &head; *at != 0;) {
+        struct msg_id *other = &r->entries[*at - 1];
+        if (other == m) {
+            *at = m->chain;
+        } else {
+            filter |= filter_bit(r, other);
+            at = &other->chain;
+        }
+    }
+    *slot = filter | head;
 }
 
 static void free_ring(struct msg_id_ring *r)

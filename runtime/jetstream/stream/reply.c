@@ -29,8 +29,7 @@ static void emit(struct stream *s, const struct reply_item *it)
 
 static void send_or_queue(struct stream *s, const struct reply_item *it)
 {
-    struct reply_item first;
-    if (!reply_queue_first(&s->waiting, &first) && is_due(s, it->mark))
+    if (s->waiting.len == 0 && is_due(s, it->mark))
         emit(s, it);
     else if (!reply_queue_put(&s->waiting, it)) /* the client retries after its timeout */
         stream_log(s, 3, "Out of memory for a reply on stream '%.*s'", (int)s->config.name.len,

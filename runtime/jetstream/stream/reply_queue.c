@@ -12,12 +12,11 @@ struct stored {
 #define ALIGN      alignof(max_align_t)
 #define KEEP_BYTES 65536u /* an empty queue that is larger gives its memory back */
 
-static void parts_of(struct reply_item *it, slice *parts[4])
+static uint8_t *put_part(uint8_t *p, slice part)
 {
-    parts[0] = &it->message.subject;
-    parts[1] = &it->message.reply;
-    parts[2] = &it->message.hdr;
-    parts[3] = &it->message.data;
+    if (part.len > 0)
+        memcpy(p, part.ptr, part.len);
+    return p + part.len;
 }
 
 /* Room for `size` bytes behind the last item. */
@@ -43,23 +42,16 @@ static bool make_room(struct reply_queue *w, size_t size)
 
 bool reply_queue_put(struct reply_queue *w, const struct reply_item *item)
 {
-    struct stored s = {.item = *item, .size = sizeof(s)};
-    slice *part[4];
-    parts_of(&s.item, part);
-    for (int i = 0; i < 4; i++)
-        s.size += part[i]->len;
-    s.size = (s.size + ALIGN - 1) / ALIGN * ALIGN;
-    if (!make_room(w, s.size))
+    const struct stream_message *m = &item->message;
+    size_t size = sizeof(struct stored) + m->subject.len + m->reply.len + m->hdr.len + m->data.len;
+    size = (size + ALIGN - 1) / ALIGN * ALIGN;
+    if (!make_room(w, size))
         return false;
-    uint8_t *p = w->ptr + w->len;
-    memcpy(p, &s, sizeof(s));
-    p += sizeof(s);
-    for (int i = 0; i < 4; i++) {
-        if (part[i]->len > 0)
-            memcpy(p, part[i]->ptr, part[i]->len);
-        p += part[i]->len;
-    }
-    w->len += s.size;
+    struct stored *s = (struct stored *)(void *)(w->ptr + w->len);
+    s->item = *item;
+    s->size = size;
+    put_part(put_part(put_part(put_part((uint8_t *)(s + 1), m->subject), m->reply), m->hdr), m->data);
+    w->len += size;
     return true;
 }
 
@@ -68,14 +60,12 @@ bool reply_queue_first(const struct reply_queue *w, struct reply_item *item)
     if (w->head == w->len)
         return false;
     const struct stored *s = (const struct stored *)(const void *)(w->ptr + w->head);
-    const uint8_t *p = (const uint8_t *)(s + 1);
+    struct stream_message *m = &item->message;
     *item = s->item;
-    slice *part[4];
-    parts_of(item, part);
-    for (int i = 0; i < 4; i++) {
-        part[i]->ptr = p;
-        p += part[i]->len;
-    }
+    m->subject.ptr = (const uint8_t *)(s + 1);
+    m->reply.ptr = m->subject.ptr + m->subject.len;
+    m->hdr.ptr = m->reply.ptr + m->reply.len;
+    m->data.ptr = m->hdr.ptr + m->hdr.len;
     return true;
 }
 

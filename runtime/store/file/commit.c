@@ -297,8 +297,12 @@ static void on_notes_done(struct storage_job *job, int rc)
         return;
     }
     storage_edits_free(&job->ahead);
-    *job = (struct storage_job){.writes = &c->write, .write_count = 1, .sync = true, .direct = true,
-                                .new_names = c->block->new_name ? fs->msgs : NULL, .done = on_done};
+    *job = (struct storage_job){.writes = &c->write,
+                                .write_count = 1,
+                                .sync = true,
+                                .direct = true,
+                                .new_names = c->block->new_name ? fs->msgs : NULL,
+                                .done = on_done};
     storage_submit(fs->host.port, job);
 }
 

@@ -77,7 +77,9 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
 
 enum store_rc fs_enforce(struct file_store *fs)
 {
-    return enforce_totals(fs, STORE_AT_ONCE);
+    bool is_idle = fs->meta_save == NULL && !over(fs->limits.max_msgs, fs->msg_count) &&
+                   !over(fs->limits.max_bytes, fs->byte_count);
+    return is_idle ? STORE_OK : enforce_totals(fs, STORE_AT_ONCE);
 }
 
 static enum store_rc remove_oldest(struct file_store *fs, slice subject, struct subject_entry *e)

@@ -318,8 +318,10 @@ static enum store_rc forget_message(struct file_store *fs, struct block *b, uint
         fs_undo(fs, rc);
         return rc;
     }
-    if (fs->subjects != NULL && subject.len > 0)
-        subject_index_remove(fs->subjects, subject, seq);
+    const struct subject_entry *left =
+        fs->subjects != NULL && subject.len > 0 ? subject_index_remove(fs->subjects, subject, seq) : NULL;
+    if (left == NULL || left->last < seq || left->last_bound)
+        draft_note_lost_subject(b);
     if (interior)
         fs_may_need_care(b);
     work_gone(fs->works, subject, seq);

@@ -73,8 +73,11 @@ enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *
 
 /* Starts the draft of a new block. A block without a draft is read again after it is sealed. */
 void draft_begin(struct block *);
-/* Adds an appended record to the block's draft, and returns the signature of its subject. */
+/* Adds an appended record to the block's draft, and returns the signature of its subject. A message
+ * must be the last that was added to the subject index. */
 struct signature draft_add(struct block *, const struct record *, struct summary_notes);
+/* Call it after the removal of a message from the block that was the last of its subject. */
+void draft_note_lost_subject(struct block *);
 void draft_drop(struct block *);
 
 /* Has maintenance look at all blocks without delay if this one should have a summary. Returns true then. */

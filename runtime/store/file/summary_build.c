@@ -21,6 +21,7 @@ struct draft {
     struct byte_buf signatures; /* of each subject, by its number */
     size_t charged;
     uint64_t charge_at;
+    bool exceeds_index; /* it may have a subject that the index no longer finds in this block */
 };
 
 void draft_begin(struct block *b)
@@ -57,11 +58,22 @@ static bool charge(struct draft *d, const struct block *b)
     return c->draft_bytes <= c->budget / 2;
 }
 
+void draft_note_lost_subject(struct block *b)
+{
+    if (b->draft != NULL)
+        b->draft->exceeds_index = true;
+}
+
 struct signature draft_add(struct block *b, const struct record *r, struct summary_notes notes)
 {
     struct draft *d = b->draft;
     struct signature s;
     uint32_t number = 0;
+    if (r->subject.len > 0) {
+        const struct subject_entry *e = subject_index_before_add(b->fs->subjects);
+        notes.is_new = e->last < b->base && !d->exceeds_index;
+        notes.previous = e->last_bound ? 0 : e->last;
+    }
     bool added = summary_add(d->builder, r, notes, &number);
     if (added && number < d->signatures.len / sizeof s) {
         memcpy(&s, d->signatures.ptr + number * sizeof s, sizeof s);

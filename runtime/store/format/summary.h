@@ -76,12 +76,15 @@ struct summary_builder;
 struct summary_notes {
     bool is_floor, has_ttl, has_schedule;
     int64_t expires; /* 0: never */
+    /* Either of these spares the builder the search for a message's subject. */
+    bool is_new;       /* no earlier record of the block has the subject */
+    uint64_t previous; /* 0, or the sequence of an earlier message with the subject */
 };
 
 /* Returns NULL on allocation failure. `seed` keys a hash table, and does not affect the result. */
 struct summary_builder *summary_builder_new(uint64_t seed);
 void summary_builder_free(struct summary_builder *);
-/* Returns the builder's memory, which is about 12 bytes for each message, and its subjects. */
+/* Returns the builder's memory, which is about 16 bytes for each message, and its subjects. */
 size_t summary_builder_memory(const struct summary_builder *);
 
 /* Adds the next record. Sets *number for a message: subjects are numbered from 0 as they first appear.

@@ -10,6 +10,7 @@ struct message {
     uint32_t seq; /* above totals.first */
     uint32_t size;
     uint32_t next; /* of the same subject; 0: none */
+    uint32_t subject;
 };
 
 struct subject {
@@ -27,10 +28,9 @@ struct summary_builder {
     struct summary_totals totals;
     struct byte_buf messages, subjects, names;
     uint32_t subject_count;
-    uint32_t recent; /* the subject of the last message */
-    bool repeats;    /* That was also the subject of the one before. */
     uint32_t *slots; /* open addressing; a subject's number plus 1 */
     uint32_t slot_count;
+    uint32_t hashed; /* so many subjects are in `slots` */
     uint64_t seed;
     struct list lists[SUMMARY_LISTS];
     uint64_t last_msg;
@@ -93,57 +93,79 @@ void summary_add_pair(struct summary_builder *builder, enum summary_list list, u
     l->distance = b - a;
 }
 
-__attribute__((noinline)) static bool grow_slots(struct summary_builder *b)
+static void put_slot(struct summary_builder *b, uint32_t number)
 {
-    uint32_t count = b->slot_count == 0 ? 64 : 4 * b->slot_count;
+    uint32_t at = subjects_of(b)[number].hash;
+    while (b->slots[at & (b->slot_count - 1)] != 0)
+        at++;
+    b->slots[at & (b->slot_count - 1)] = number + 1;
+}
+
+static bool grow_slots(struct summary_builder *b)
+{
+    uint32_t count = 64;
+    while (count <= 2 * b->subject_count)
+        count *= 4;
     uint32_t *slots = calloc(count, sizeof *slots);
     if (slots == NULL)
         return false;
-    for (uint32_t i = 0; i < b->subject_count; i++) {
-        uint32_t at = subjects_of(b)[i].hash;
-        while (slots[at & (count - 1)] != 0)
-            at++;
-        slots[at & (count - 1)] = i + 1;
-    }
     free(b->slots);
     b->slots = slots;
     b->slot_count = count;
+    for (uint32_t i = 0; i < b->hashed; i++)
+        put_slot(b, i);
     return true;
 }
 
-/* Makes the name the recent subject. A new one starts with the message that has this index. */
-__attribute__((noinline)) static bool look_up(struct summary_builder *b, slice name, uint32_t index)
+/* Sets *number if the builder has the subject. Subjects enter the hash table only here, so a caller whose
+ * notes always suffice never pays for it. Returns false on allocation failure. */
+__attribute__((noinline)) static bool look_up(struct summary_builder *b, slice name, uint32_t *number)
 {
     if (2 * b->subject_count >= b->slot_count && !grow_slots(b))
         return false;
-    uint32_t hash = (uint32_t)hash_bytes(name, b->seed), *slot;
-    for (uint32_t at = hash; *(slot = &b->slots[at & (b->slot_count - 1)]) != 0; at++) {
-        const struct subject *s = &subjects_of(b)[*slot - 1];
+    for (; b->hashed < b->subject_count; b->hashed++) {
+        struct subject *s = &subjects_of(b)[b->hashed];
+        s->hash = (uint32_t)hash_bytes(name_of(b, s), b->seed);
+        put_slot(b, b->hashed);
+    }
+    uint32_t hash = (uint32_t)hash_bytes(name, b->seed), slot;
+    for (uint32_t at = hash; (slot = b->slots[at & (b->slot_count - 1)]) != 0; at++) {
+        const struct subject *s = &subjects_of(b)[slot - 1];
         if (s->hash == hash && slice_eq(name_of(b, s), name)) {
-            b->repeats = b->recent == *slot - 1;
-            b->recent = *slot - 1;
-            return true;
+            *number = slot - 1;
+            break;
         }
     }
-    const struct subject s = {hash, (uint32_t)b->names.len, (uint32_t)name.len, index, index};
+    return true;
+}
+
+__attribute__((noinline)) static bool add_subject(struct summary_builder *b, slice name, uint32_t first)
+{
+    const struct subject s = {0, (uint32_t)b->names.len, (uint32_t)name.len, first, first};
     buf_bytes(&b->subjects, &s, sizeof s);
     buf_slice(&b->names, name);
-    b->repeats = false;
-    b->recent = b->subject_count;
-    *slot = ++b->subject_count;
+    b->subject_count++;
     return !b->subjects.failed && !b->names.failed;
 }
 
-/* Appends the message with this index to the chain of its subject. */
-static bool link_message(struct summary_builder *b, slice name, uint32_t index, uint32_t *number)
+/* Appends the newest message to the chain of its subject. */
+static bool link_message(struct summary_builder *b, const struct record *r, struct summary_notes notes,
+                         uint32_t *number)
 {
-    if (!(b->repeats && slice_eq(name_of(b, &subjects_of(b)[b->recent]), name)) && !look_up(b, name, index))
+    struct message *all = messages_of(b);
+    uint32_t index = (uint32_t)b->totals.msgs++;
+    uint64_t back = r->seq - notes.previous; /* also in `all`, unless sequences were skipped since */
+    *number = b->subject_count;
+    if (back <= index && all[index - back].seq == all[index].seq - back)
+        *number = all[index - back].subject;
+    else if (!notes.is_new && !look_up(b, r->subject, number))
         return false;
-    struct subject *s = &subjects_of(b)[b->recent];
-    if (s->last != index)
-        messages_of(b)[s->last].next = index;
+    all[index].subject = *number;
+    if (*number == b->subject_count)
+        return add_subject(b, r->subject, index);
+    struct subject *s = &subjects_of(b)[*number];
+    all[s->last].next = index;
     s->last = index;
-    *number = b->recent;
     return true;
 }
 
@@ -170,7 +192,7 @@ static bool add_message(struct summary_builder *b, const struct record *r, struc
     t->schedules += notes.has_schedule;
     if (notes.expires != 0)
         summary_add_pair(b, SUMMARY_EXPIRIES, r->seq, (uint64_t)notes.expires);
-    return link_message(b, r->subject, (uint32_t)t->msgs++, number);
+    return link_message(b, r, notes, number);
 }
 
 static void end_tombstone_run(struct summary_builder *b)
