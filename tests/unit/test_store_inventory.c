@@ -244,6 +244,85 @@ static void a_sequence_far_ahead_takes_no_memory(void)
     }
 }
 
+static void restart(struct rig *r, bool crashes, const char *from, const char *to)
+{
+    sync_all(r);
+    if (crashes)
+        sim_disk_kill(r->sim);
+    down(r);
+    if (crashes)
+        sim_disk_start(r->sim);
+    CU_ASSERT(disk_rename(r->disk, from, to) == 0 && disk_sync_dir(r->disk, "/js/S/msgs") == 0);
+    up(r);
+    for (int64_t i = 0; i < 20; i++) {
+        CU_ASSERT_EQUAL(store_maintain(r->s, NOW + i * 100000000000), STORE_OK);
+        sync_all(r);
+    }
+}
+
+/* Block 3 has only the tombstone of message 4, which must outlast the absence of block 2. */
+static void lose_and_return(const char *file, bool encrypted, bool crash_before, bool crash_after)
+{
+    struct rig r;
+    struct store_state st;
+    start(&r, 1);
+    r.o.keys.key = encrypted ? SLICE_LIT("key") : SLICE_EMPTY;
+    up(&r);
+    put(&r, "abcabcab");
+    drop(&r, 4, STORE_REMOVE);
+    drop(&r, 7, STORE_REMOVE);
+    put(&r, "ab");
+    drop(&r, 8, STORE_REMOVE);
+    down(&r);
+    up(&r);
+    restart(&r, crash_before, file, "/js/away");
+    CU_ASSERT(store_loss_of(r.s).of_files);
+    put(&r, "a");
+    restart(&r, crash_after, "/js/away", file);
+    for (int i = 0; i < 2; i++) {
+        store_state(r.s, &st);
+        CU_ASSERT(is_whole(&r) && st.last == 11);
+        CHECK(&r, 1, 2, 3, 5, 6, 9, 10, 11);
+        die(&r, true);
+    }
+    stop(&r);
+}
+
+static void a_file_that_returns_ends_its_loss(void)
+{
+    static const char *const files[] = {MSGS "1.blk", MSGS "2.blk", MSGS "4.blk"};
+    for (unsigned i = 0; i < 3 * 8; i++)
+        lose_and_return(files[i / 8], i & 1, i & 2, i & 4);
+}
+
+static void a_block_of_zeros_is_a_lost_file(void)
+{
+    static const struct {
+        const char *file;
+        uint64_t kept, size, first, last;
+    } cases[] = {{MSGS "2.blk", 0, 300, 4, 6},
+                 {MSGS "2.blk", 100, 300, 5, 6},
+                 {MSGS "4.blk", 0, 200, 10, 11},
+                 {MSGS "4.blk", 100, 200, 11, 11}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct rig r;
+        fill(&r, STORE_SYNC_ALWAYS);
+        if (cases[i].last == 11) { /* Only index.db knows the end of the last block. */
+            up(&r);
+            down(&r);
+        }
+        cut_file(&r, cases[i].file, cases[i].kept);
+        cut_file(&r, cases[i].file, cases[i].size);
+        up(&r);
+        die(&r, true);
+        const struct store_loss loss = store_loss_of(r.s);
+        CU_ASSERT(loss.span.first == cases[i].first && loss.span.last == cases[i].last);
+        CU_ASSERT_EQUAL(store_repair_missing(r.s), cases[i].last - cases[i].first + 1);
+        CU_ASSERT_EQUAL(loss.of_files, cases[i].kept == 0);
+        stop(&r);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -256,5 +335,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_replica_knows_its_gaps_after_a_crash),
     UNIT_TEST(the_list_stays_small_while_blocks_come_and_go),
     UNIT_TEST(a_sequence_far_ahead_takes_no_memory),
+    UNIT_TEST(a_file_that_returns_ends_its_loss),
+    UNIT_TEST(a_block_of_zeros_is_a_lost_file),
 };
 UNIT_MAIN("the inventory of a store", tests)

@@ -49,6 +49,9 @@ struct inventory {
      * but without that byte. */
     uint32_t direct_block;
     uint64_t direct_at;
+    /* Of the present recovery. */
+    uint64_t indexed;   /* the last sequence in index.db */
+    uint32_t lost_last; /* 0, or the number of the last block, which a store without peers has lost */
 };
 
 /* ---- inventory_check.c: recovery ---- */
@@ -58,8 +61,11 @@ enum store_rc inventory_load(struct file_store *, struct listed_losses *losses);
  * it after reading index.db, which had that last sequence. With `fits`, the blocks are as index.db has them.
  */
 enum store_rc inventory_check(struct file_store *, bool fits, bool starting, struct store_state *prior);
+/* Reports a listed block in which a rebuild has found damage and no record. `torn`: a crash can leave that.
+ */
+void inventory_note_unreadable(struct file_store *, struct listed_block, bool torn);
 /* Completes those reports after the blocks were loaded. */
-enum store_rc inventory_check_loaded(struct file_store *);
+void inventory_check_loaded(struct file_store *);
 
 /* ---- inventory.c: changes ---- */
 /* Adds the changes to a commit that goes through the journal. `named` is the block that it writes. */

@@ -82,24 +82,27 @@ static void report_from(struct file_store *fs, const struct listed_block *e, uin
         fs_note_lost_from(fs, first);
 }
 
-/* The file keeps its claim until the loss takes its place there. */
-static void note_damage(struct file_store *fs, struct listed_block *e)
+/* Returns the highest sequence that the last block can have had. */
+static uint64_t end_of_last(const struct file_store *fs, const struct listed_block *e)
 {
-    fs_note_lost_file(fs, e->first, e->last);
-    fs->inventory.state = INVENTORY_OUTDATED;
-    *e = (struct listed_block){.number = 0};
-}
-
-/* Returns the highest sequence that the last block can have had. `indexed` is the last one in index.db. */
-static uint64_t end_of_last(const struct file_store *fs, const struct listed_block *e, uint64_t indexed)
-{
-    const uint64_t most = STORE_BLOCK_MAX / RECORD_MIN;
+    const uint64_t most = STORE_BLOCK_MAX / RECORD_MIN, indexed = fs->inventory.indexed;
     if (fs->generation > 0)
         return fs->durable_seq;
     if (indexed + 1 >= e->first && indexed > 0 && !storage_follows_crash(fs->host.port))
         return indexed;
     uint64_t known = indexed > e->first ? indexed : e->first;
     return known < STORE_SEQUENCE_MAX - most ? known + most : known;
+}
+
+/* The file keeps its claim until the loss takes its place there. */
+static void note_damage(struct file_store *fs, const struct listed_block *e)
+{
+    struct inventory *v = &fs->inventory;
+    bool is_end =
+        e->number == v->listed.items[v->listed.count - 1].number && !fs->from_index && !fs->repair.has_peers;
+    fs_note_lost_file(fs, e->first, is_end && !e->sealed ? end_of_last(fs, e) : e->last);
+    v->state = INVENTORY_OUTDATED;
+    v->lost_last = is_end && e->number > v->lost_last ? e->number : v->lost_last;
 }
 
 static void drop_damaged(struct block_list *l)
@@ -115,7 +118,7 @@ static void drop_damaged(struct block_list *l)
 enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, struct store_state *prior)
 {
     struct block_list *l = &fs->inventory.listed;
-    uint64_t indexed = prior->last;
+    uint64_t indexed = fs->inventory.indexed = prior->last;
     enum store_rc rc = STORE_OK;
     if (!fs->inventory.complete && starting)
         fs_doubt_losses(fs); /* Only index.db has reported them. */
@@ -140,34 +143,30 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
                         indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
                                                                                            : e->first);
         prior->last = e->last > prior->last ? e->last : prior->last;
-        if (!e->sealed && i + 1 == l->count && !fits && !fs->repair.has_peers)
-            e->last = end_of_last(fs, e, indexed);
         note_damage(fs, e);
+        e->number = 0;
     }
     drop_damaged(l);
     return rc;
 }
 
-/* A recovery renames a block that it cannot read at all. */
-static enum store_rc check_skipped(struct file_store *fs)
+void inventory_note_unreadable(struct file_store *fs, struct listed_block e, bool torn)
 {
-    const struct block_list *l = &fs->inventory.listed;
-    for (size_t i = 0, at = 0; i < l->count; i++) {
-        struct disk_stat st;
-        const struct listed_block *e = &l->items[i];
-        int rc = loaded_block(fs, e->number, &at) != NULL ? 0 : stat_block(fs, e->number, &st);
-        if (rc == -ENOENT)
-            report_from(fs, e, e->first);
-        else if (rc < 0)
-            return files_rc(rc);
-    }
-    return STORE_OK;
+    bool had_messages =
+        e.sealed ? e.first <= e.last : !torn || e.size > 0 || fs->inventory.indexed >= e.first;
+    if (!had_messages)
+        return;
+    fs_log(fs, 3, "Block file %u.blk has no intact record; its messages begin at sequence %" PRIu64, e.number,
+           e.first);
+    report_from(fs, &e, e.first);
+    note_damage(fs, &e);
 }
 
-enum store_rc inventory_check_loaded(struct file_store *fs)
+void inventory_check_loaded(struct file_store *fs)
 {
-    enum store_rc rc = check_skipped(fs);
     fs_bound_losses(fs);
+    /* The first sequence of a lost end stands for the others, whose number nobody knows. */
+    if (fs->inventory.lost_last != 0 && fs->repair.files.last > fs->last)
+        fs_add_lost(fs, fs->last + 1, fs->last + 1, 0);
     fs->inventory.due = true;
-    return rc;
 }

@@ -56,13 +56,37 @@ void fs_bound_losses(struct file_store *fs)
         forget_found(fs, fs->repair.files);
 }
 
+bool fs_awaits_files(const struct file_store *fs)
+{
+    return fs->repair.files.first != 0 && !fs->repair.has_peers;
+}
+
+/* Moves the start of a lost range past the next block that has returned, and lists the part before it. What
+ * an intact block lacks between its ends was removed. Returns false if there is no such block. */
+static bool pass_returned_block(struct file_store *fs, struct store_range *lost)
+{
+    struct store_range run;
+    struct image *m;
+    struct block *b = fs_live_run(fs, lost->first, &run);
+    if (b == NULL || run.first > lost->last || block_load(b, &m) != STORE_OK || b->damaged)
+        return false;
+    if (lost->first < b->base)
+        fs_relist_lost(fs, lost->first, b->base - 1);
+    lost->first = b->last + 1;
+    fs_log(fs, 1, "Block file %u.blk has messages again that were lost", b->index);
+    return true;
+}
+
 void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
 {
+    bool returned = false;
     for (size_t i = 0; i < l->count; i++) {
         struct store_range r = {l->ranges[i].first,
                                 l->ranges[i].last < fs->last ? l->ranges[i].last : fs->last};
         struct store_range run;
         struct image *m;
+        while (fs_awaits_files(fs) && pass_returned_block(fs, &r))
+            returned = true;
         if (r.first > r.last)
             continue;
         /* index.db may be older than the damage, or the record older than the repair. The block decides. */
@@ -72,8 +96,8 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
         if (decided)
             forget_found(fs, r);
     }
-    if (l->files.first != 0)
-        widen(&fs->repair.files, l->files.first, l->files.last);
+    if (returned && !store_repair_overlaps(&fs->base, &fs->repair.files, 1))
+        fs->repair.files = (struct store_range){0, 0};
     fs->repair.damaged |= l->state.damaged;
     fs->repair.unverified |= l->state.unverified && fs->repair.has_peers;
     /* The recovery may have written the file without them. */

@@ -30,6 +30,8 @@ struct rebuild {
     bool is_last;             /* the block at work has the highest number */
     struct byte_buf plain;    /* its content: one buffer for all, or each block would pay for fresh pages */
     /* Of the block at work: */
+    struct listed_block listed; /* its entry in the inventory, or zeros */
+    bool set_aside;
     struct byte_buf sound; /* its content without damage, when there was any */
     bool damaged;
     bool torn;        /* cut off at the end */
@@ -94,6 +96,9 @@ static void report_damage(struct rebuild *rb, const struct block *b, const struc
         fs_add_lost(rb->fs, d->seq, d->seq, d->len);
     else if (after > before + 1)
         fs_add_lost(rb->fs, before + 1, after - 1, d->len);
+    else if (d->tail && !d->one && rb->listed.sealed && rb->listed.last > before)
+        fs_add_lost(rb->fs, before < rb->listed.first ? rb->listed.first : before + 1, rb->listed.last,
+                    d->len);
     else
         fs_add_lost(rb->fs, 0, 0, d->len);
 }
@@ -214,12 +219,13 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
     return rb->sound.failed ? STORE_NO_MEMORY : STORE_OK;
 }
 
-static void move_aside(struct block *b, const char *what)
+static void move_aside(struct rebuild *rb, struct block *b)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], suffix[32];
     static const char *const parts[] = {".blk", ".key"};
+    rb->set_aside = true;
     for (size_t i = 0; i < 2; i++) {
-        snprintf(suffix, sizeof suffix, "%s.%s", parts[i], what);
+        snprintf(suffix, sizeof suffix, "%s.damaged", parts[i]);
         block_path(b, parts[i], from);
         block_path(b, suffix, to);
         int rc = disk_rename(b->fs->host.disk, from, to);
@@ -259,7 +265,7 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
     if (rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
         fs_log(fs, 3, "Block %u cannot be read (%s) and is set aside", b->index, store_rc_text(rc));
         fs_add_lost(fs, 0, 0, b->disk);
-        move_aside(b, "damaged");
+        move_aside(rb, b);
         return STORE_OK;
     }
     b->raw = b->handed = b->durable = plain->len;
@@ -270,7 +276,7 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
     *keep = b->last > 0 || b->tomb_max > 0;
     if (rc == STORE_OK && !*keep && fs->encrypted && b->plain_file && plain->len > 0) {
         fs_log(fs, 3, "Block %u has no key and is set aside", b->index);
-        move_aside(b, "damaged"); /* for the day the key comes back; that it is lost was reported */
+        move_aside(rb, b); /* for the day the key comes back; that it is lost was reported */
         return STORE_OK;
     }
     if (rc == STORE_OK)
@@ -370,7 +376,9 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
     if (b == NULL)
         return STORE_NO_MEMORY;
     b->needs_sync = b->new_name = true; /* what a killed process wrote may be in memory only */
-    rb->damaged = rb->torn = false;
+    const struct listed_block *listed = block_list_find(&fs->inventory.listed, number);
+    rb->listed = listed != NULL ? *listed : (struct listed_block){0};
+    rb->damaged = rb->torn = rb->set_aside = false;
     rb->floor = rb->highest;
     enum store_rc rc = STORE_OK;
     if (open_summary(rb, b))
@@ -385,6 +393,8 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
     }
     if (rc == STORE_OK && keep)
         rc = STORE_NO_MEMORY;
+    if (rc == STORE_OK && rb->listed.number != 0 && (rb->damaged || rb->torn || rb->set_aside))
+        inventory_note_unreadable(fs, rb->listed, !rb->set_aside);
     if (rc == STORE_OK)
         fs_unlink_later(fs, b, false);
     block_free(b);
@@ -457,6 +467,8 @@ enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n, b
     fs->index_stale = true;
     fs->next_number =
         n->count > 0 && n->numbers[n->count - 1] < UINT32_MAX ? n->numbers[n->count - 1] + 1 : 1;
+    if (fs->next_number <= fs->inventory.lost_last) /* That file may return. */
+        fs->next_number = fs->inventory.lost_last + 1;
     fs_update_first(fs);
     if (rc == STORE_OK && fs->block_count == 0)
         rc = fs_new_block(fs);

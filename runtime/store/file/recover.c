@@ -166,11 +166,11 @@ static enum store_rc survey_folder(struct file_store *fs, bool starting, struct 
     return rc;
 }
 
-/* Keys whose blocks are gone: of a block that a crash kept from being made, or that was removed. */
+/* Removes the keys of blocks that were removed or never made, unless a lost block may return. */
 static void drop_orphan_keys(struct file_store *fs, const struct block_numbers *blocks)
 {
     struct files_list l;
-    if (files_list_dir(fs->host.disk, fs->msgs, &l) != STORE_OK)
+    if (fs->repair.files.first != 0 || files_list_dir(fs->host.disk, fs->msgs, &l) != STORE_OK)
         return; /* the next rebuild finds them again */
     for (size_t i = 0; i < l.count; i++) {
         uint32_t n = l.is_dir[i] ? 0 : fs_block_number(l.names[i], ".key");
@@ -190,6 +190,11 @@ static enum store_rc restore_last(struct file_store *fs, const struct store_stat
         return STORE_OK;
     bool was_empty = fs->msg_count == 0;
     enum store_rc rc = fs_repair_note_lost_tail(fs, prior->last);
+    if (fs->inventory.complete && !fs->repair.has_peers)
+        fs_add_lost(fs, fs->last + 1, prior->last, 0);
+    if (rc == STORE_OK &&
+        fs_awaits_files(fs)) /* A tombstone would remove the message if its file returned. */
+        return fs_skip(&fs->base, 0, prior->last - fs->last, prior->last_ts != 0, prior->last_ts);
     fs->last = prior->last;
     fs->last_ts = prior->last_ts;
     fs->last_ts_set = true;
@@ -226,6 +231,8 @@ static enum store_rc check_last_block(struct file_store *fs)
     uint8_t head[5];
     char path[DISK_PATH_MAX];
     struct disk_file *f;
+    if (b->index <= fs->inventory.lost_last) /* If that file returns, it must precede all new records. */
+        return fs_new_block(fs);
     if (b->msgs > 0 && fs->last > b->last + BLOCK_GAPS_MAX) /* A tombstone is far ahead of the messages. */
         return fs_new_block(fs);
     if (block_remove_summary(b) != STORE_OK) /* It was sealed, and its successors are gone. */
@@ -264,7 +271,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     rc = fs_read_index(fs, n.count > 0 ? n.numbers[n.count - 1] : 0, &told, &fits);
     if (told.last > prior->last)
         *prior = told;
-    fs->from_index = fits = fits && !blocks_alone;
+    fs->from_index = fits = fits && !blocks_alone && !fs_awaits_files(fs);
     if (rc == STORE_OK)
         rc = inventory_check(fs, fits, starting, prior);
     if (rc == STORE_OK && starting && !fits)
@@ -277,7 +284,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         rc = fs_add_unlisted(fs, &n);
     free(n.numbers);
     if (rc == STORE_OK)
-        rc = inventory_check_loaded(fs);
+        inventory_check_loaded(fs);
     if (rc == STORE_OK)
         rc = check_last_block(fs);
     if (rc == STORE_OK)
@@ -303,6 +310,8 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         return rc;
     }
     fs->repair.first_seen = 0;
+    if (fs->generation == 0)
+        fs->repair.files = losses.files;
     do { /* again when a summary has failed, or a message that had to go was found to be lost */
         /* A summary would hide known damage, and the hole that a damaged journal has left in a block. */
         bool use_summaries = tries < 2 && !fs->repair.damaged && !storage_lost_claims(fs->host.port);
@@ -311,6 +320,7 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         if (fs->recount)
             fs_forget_all(fs);
     } while (fs->recount && ++tries < RECOVER_MAX);
+    fs->inventory.lost_last = 0;
     fs->repair.unverified &= !(gaps_are_known && fs->inventory.complete);
     if (rc == STORE_OK)
         fs_restore_losses(fs, &losses);

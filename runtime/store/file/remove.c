@@ -130,6 +130,8 @@ static enum store_rc know_tombstones(struct block *b)
 uint64_t fs_oldest_record(const struct block *b)
 {
     const struct file_store *fs = b->fs;
+    if (fs_awaits_files(fs))
+        return 1;
     for (size_t i = 0; i < fs->block_count && fs->blocks[i] != b; i++) {
         uint64_t base = fs->blocks[i]->base; /* `last` tells nothing when no message lives */
         if (base != UINT64_MAX)

@@ -113,8 +113,7 @@ uint64_t fs_repair_unreadable_below(const struct file_store *fs, uint64_t below)
     return 0;
 }
 
-/* The lost tail joins the lost ranges only in a replica: a store without peers reports it as it always has.
- */
+/* A store without peers has listed its lost tail at the start, if its inventory was complete. */
 static void list_lost_tail(struct file_store *fs)
 {
     const struct store_range tail = fs->repair.lost_tail;

@@ -56,7 +56,10 @@ void fs_bound_losses(struct file_store *);
 /* Keeps the losses so far out of the record. They come from an index.db, and one that the Go server has left
  * in a crash also names blocks that it has deleted. A replica's peers settle that. */
 void fs_doubt_losses(struct file_store *);
-/* Adds the recorded losses to those that the recovery has found. */
+/* Returns true if a lost file may be put back. Until then a start rebuilds the state from the blocks, and the
+ * tombstones for that file stay. */
+bool fs_awaits_files(const struct file_store *);
+/* Adds the recorded losses to those that the recovery has found, except those whose files have returned. */
 void fs_restore_losses(struct file_store *, const struct listed_losses *);
 /* Fills in what is to be recorded. The caller frees out->ranges. Returns false on allocation failure. */
 bool fs_list_losses(const struct file_store *, struct listed_losses *out);

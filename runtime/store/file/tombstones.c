@@ -70,6 +70,8 @@ enum store_rc fs_find_needed(const struct block *b, const struct seqset *all, st
 {
     bool ok = true;
     *out = (struct needed_tombstones){.oldest = fs_oldest_record(b)};
+    if (fs_awaits_files(b->fs))
+        ok = seqset_union_part(&out->seqs, all, 1, b->fs->repair.files.last, NULL);
     for (size_t i = 0; ok && all->count > 0 && b->fs->blocks[i] != b; i++)
         ok = add_held(b->fs->blocks[i], all, &out->seqs);
     return ok ? STORE_OK : STORE_NO_MEMORY;
