@@ -95,6 +95,14 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
     return fault;
 }
 
+bool meta_lacks_only_document(enum meta_fault fault, struct meta_file *m)
+{
+    if (fault != META_UNDECRYPTABLE || m->json.failed)
+        return false;
+    buf_free(&m->json);
+    return true;
+}
+
 void meta_free(struct meta_file *m)
 {
     buf_free(&m->json);

@@ -40,6 +40,9 @@ struct meta_file {
  * is that of meta.key. Finishes a replacement that a crash cut short. */
 enum meta_fault meta_read(struct disk *, const char *dir, const struct hash_key *sum_key, bool check_sum,
                           const struct store_keys *, slice context, struct meta_file *);
+/* Returns true, and empties `json`, if the document is damaged but its key is right. A caller that knows the
+ * document may then write it again. */
+bool meta_lacks_only_document(enum meta_fault, struct meta_file *);
 void meta_free(struct meta_file *);
 
 /* Write the document, sealed under `key` when that is not NULL. */

@@ -536,6 +536,26 @@ static void a_single_server_does_not_reuse_the_sequences_of_its_last_block(void)
     }
 }
 
+static void an_encrypted_replica_replaces_its_damaged_metadata(void)
+{
+    static const char *const files[] = {RIG_STREAM_DIR "/meta.inf", RIG_STREAM_DIR "/meta.key",
+                                        RIG_STREAM_DIR "/obs/C/meta.inf"};
+    rig_open(&rig, 1, 3, "key: secret");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 5, 1, SIZE));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                         "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        rig_run(&rig, RIG_SECOND);
+        rig_stop(&rig, 1);
+        CU_ASSERT_EQUAL(
+            files_write_plain(sim_disk_base(sim_server_disk(rig.servers[1])), files[i], SLICE_EMPTY),
+            STORE_OK);
+        rig_start(&rig, 1);
+        CU_ASSERT(rig_await_copy(&rig, 1, 5) && rig_lead_consumer(&rig, 1, "C"));
+    }
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(damage_heals),
     UNIT_TEST(a_seed_that_found_a_fault),
@@ -561,5 +581,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(holes_that_a_recount_finds_are_repaired_too),
     UNIT_TEST(a_gap_waits_for_the_peer_that_is_reading_it),
     UNIT_TEST(a_single_server_does_not_reuse_the_sequences_of_its_last_block),
+    UNIT_TEST(an_encrypted_replica_replaces_its_damaged_metadata),
 };
 UNIT_MAIN("repair of damaged replicas", tests)

@@ -98,6 +98,10 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
     struct meta_file m;
     enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, false, &fs->keys, fs_name(fs), &m);
     enum store_rc rc = STORE_OK;
+    /* A replica's blocks have keys of their own, and its peers have whatever those do not open. */
+    if (meta.len > 0 && (meta_lacks_only_document(fault, &m) ||
+                         (fault == META_KEY_LENGTH && fs->encrypted && fs->repair.has_peers)))
+        fault = META_MISSING;
     switch (fault) {
     case META_GOOD:
         fs->meta_key = m.key;
@@ -374,7 +378,6 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
         if (fs->subjects == NULL)
             return STORE_NO_MEMORY;
     }
-    fs->repair.has_peers = o->has_peers;
     fs->quiet = true;
     rc = storage_has_claims(fs->host.port, fs->dir) ? fs_replay(fs) : STORE_OK;
     if (rc == STORE_OK)
@@ -427,6 +430,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     fs->compress = o->compress;
     fs->allow_schedules = o->allow_schedules;
     fs->loop = o->loop;
+    fs->repair.has_peers = o->has_peers;
     fs->opened_at = o->now;
     fs->hash = hash_key_of(o->name);
     enum store_rc rc = copy_options(fs, o) ? open_all(fs, o) : STORE_NO_MEMORY;
