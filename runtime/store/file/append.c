@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
+#define TAIL_ROOM (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 #define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
@@ -95,16 +96,20 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     if (b->image == NULL || b->image->len < TAIL_MOST || b->durable != b->raw)
         return n;
     image_free(c, b->image);
-    return n > 4 * TAIL_MOST ? n : 4 * TAIL_MOST; /* with room for what is on its way: it need not grow */
+    return n > TAIL_ROOM ? n : TAIL_ROOM;
 }
 
 static enum store_rc make_room(struct file_store *fs, size_t n, struct block **out)
 {
     struct block *b = last_block(fs);
+    size_t room = n;
     if (b->raw > 0 && b->raw + n > fs->block_size) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
+        /* A busy stream would otherwise copy its new image at each of ten doublings. */
+        if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM)
+            room = TAIL_ROOM;
         bool keeps_messages = b->msgs > 0;
         b = last_block(fs);
         if (keeps_messages)
@@ -118,7 +123,7 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
     if (rc != STORE_OK)
         return rc;
     struct store_cache *c = fs->host.cache;
-    size_t cap = begin_tail(c, b, n);
+    size_t cap = begin_tail(c, b, room);
     if (b->image == NULL)
         b->image = image_new(c, b, b->raw, cap);
     if (b->image == NULL || !image_room(c, b->image, n))
