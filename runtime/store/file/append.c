@@ -6,7 +6,7 @@
 #include <errno.h>
 
 #define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
-#define TAIL_ROOM (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
+#define TAIL_ROOM        (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 #define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
