@@ -626,6 +626,26 @@ static int load_state(struct raft_node *n, const struct raft_node_config *c, boo
     return rc;
 }
 
+/* Each step leaves files that a start takes for damaged ones. */
+static int discard_state(struct raft_node *n, const struct raft_peers *members, struct raft_stored *stored)
+{
+    stored->snapshot_term = stored->snapshot_index = stored->promise_term = stored->promise_index = 0;
+    stored->commit = n->stored_commit = n->asked.promise_term = n->asked.promise_index = 0;
+    stored->promise_lost = true;
+    if (members != NULL) {
+        stored->roster = *members;
+        stored->vote_lost = true;
+        stored->peers_saved = false;
+    }
+    stored->peers = stored->roster;
+    int rc = n->keep_commit ? raft_files_save_commit(&n->files, 0) : 0;
+    if (rc == 0)
+        rc = raft_log_reset(n->log, 0);
+    if (rc == 0)
+        rc = raft_files_drop_snapshots(&n->files, 0, 0);
+    return rc == 0 ? raft_files_sync_snapshots(&n->files) : rc;
+}
+
 /* The journal creates a group of which it knows nothing. Any other group's files are brought up to date, so
  * that they can be repaired and replaced without the journal. A start looks for the meta group before it
  * replays the journal, so that group's directory is always synced. */
@@ -682,6 +702,8 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     n->config.opening_port = NULL;
     if (rc == 0)
         rc = load_state(n, c, fresh, &stored, ids);
+    if (rc == 0 && closed != NULL && closed->discards)
+        rc = discard_state(n, closed->next_members, &stored);
     if (rc == 0 && c->port != NULL && !n->files.journaled)
         rc = raft_files_prepare_journal(&n->files);
     if (rc == 0 && (n->raft = raft_new(&c->raft, &stored)) == NULL)

@@ -119,6 +119,11 @@ void raft_node_fail(struct raft_node *n, int error);
 /* Lets `apply` or `apply_snapshot` refuse its index for lack of memory. The member closes, and hands that
  * index up again after it has reopened. */
 void raft_node_refuse(struct raft_node *n);
+/* Closes the member with the error -ECANCELED at the end of the running or the next event. It reopens as one
+ * that has lost its log and snapshot, and hands everything up from the beginning. With `members`, which must
+ * stay valid until then, it also takes those as its group, and has lost its vote. A callback may call this.
+ */
+void raft_node_discard(struct raft_node *n, const struct raft_peers *members);
 /* The errno of the write that closed the member, 0 when none did. */
 int raft_node_error(const struct raft_node *n);
 

@@ -63,8 +63,10 @@ struct raft_ahead {
 struct raft_node {
     struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
     struct upper_progress upper;
-    bool refused; /* see raft_node_refuse */
-    bool online;  /* RAFT_EV_NETWORK */
+    bool refused;  /* see raft_node_refuse */
+    bool discards; /* see raft_node_discard, like the next */
+    const struct raft_peers *next_members;
+    bool online; /* RAFT_EV_NETWORK */
     struct raft *raft;
     struct raft_log *log;
     struct raft_recent recent;

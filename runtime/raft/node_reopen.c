@@ -24,6 +24,13 @@ static struct raft_node_config config_of(const struct raft_node *closed, const s
     return c;
 }
 
+void raft_node_discard(struct raft_node *n, const struct raft_peers *members)
+{
+    n->discards = true;
+    n->next_members = members;
+    raft_node_fail(n, -ECANCELED);
+}
+
 int raft_node_reopen(struct raft_node **node, int64_t now, int64_t wall, uint64_t seed)
 {
     struct raft_node *closed = *node, *n;
@@ -37,7 +44,8 @@ int raft_node_reopen(struct raft_node **node, int64_t now, int64_t wall, uint64_
     if (rc != 0)
         return rc;
     bool online = closed->online;
-    n->upper = closed->upper;
+    if (!closed->discards)
+        n->upper = closed->upper;
     if (n->upper.skip_through < n->upper.handed)
         n->upper.skip_through = n->upper.handed;
     if (closed->log == n->log)

@@ -471,10 +471,10 @@ const char *raft_role_name(enum raft_role role)
 const char *raft_note_name(enum raft_note note)
 {
     static const char *const name[] = {
-        "leader",        "not leader",  "lost quorum", "catchup", "caught up", "observed",
-        "want snapshot", "need repair", "removed",     "closed",  "members",   "overrun",
-        "two leaders",   "higher term", "bad catchup", "forgot",  "rescue",    "leader lost",
-        "group exists",  "waiting",     "reopened",
+        "leader",        "not leader",  "lost quorum", "catchup",  "caught up", "observed",
+        "want snapshot", "need repair", "removed",     "closed",   "members",   "overrun",
+        "two leaders",   "higher term", "bad catchup", "forgot",   "rescue",    "leader lost",
+        "group exists",  "waiting",     "reopened",    "diverged",
     };
-    return (unsigned)note <= RAFT_NOTE_REOPENED ? name[note] : "?";
+    return (unsigned)note <= RAFT_NOTE_DIVERGED ? name[note] : "?";
 }

@@ -65,6 +65,8 @@
 /* No group comes so far: a billion terms or entries a second take 36 years. What a peer says beyond it is
  * dropped, so that counting on from what was taken wraps around nowhere (a log's files have 62 bits). */
 #define RAFT_NUMBER_MAX (UINT64_C(1) << 60)
+/* Terms that lie further apart than this have probably had a restart between them (rollback.c). */
+#define RAFT_TERM_LEAP 100u
 
 /* A member's id: its eight characters as they lie in memory. 0 is nobody. */
 typedef uint64_t raft_id;
@@ -296,6 +298,8 @@ enum raft_note {
     RAFT_NOTE_GROUP_EXISTS,  /* we have no log and peer has one: no first leader is elected */
     RAFT_NOTE_WAITING,       /* we have lost our vote, and still do not count: see `awaited` */
     RAFT_NOTE_REOPENED,      /* from the node, after RAFT_NOTE_CLOSED: the files can be written again */
+    RAFT_NOTE_DIVERGED,      /* the leader lacks entries that we have committed; repeated until our log is
+                                discarded */
 };
 
 struct raft_effect {
@@ -321,13 +325,14 @@ struct raft_update {
 
 struct raft_config {
     raft_id id;
-    uint64_t seed;     /* of timeouts and inbox names; differs between members and lives */
-    bool managed;      /* stream and consumer groups: peers come and go by the upper layer only */
-    bool initializing; /* the group is brand new: an empty log and a missing vote are no loss */
-    bool observer;     /* never campaigns */
-    bool learner;      /* stores, but is no member yet */
-    bool preferred;    /* chosen first leader: campaigns after 50 ms */
-    bool volatile_log; /* the log lives in memory: nothing is promised beyond a restart */
+    uint64_t seed;         /* of timeouts and inbox names; differs between members and lives */
+    bool managed;          /* stream and consumer groups: peers come and go by the upper layer only */
+    bool initializing;     /* the group is brand new: an empty log and a missing vote are no loss */
+    bool observer;         /* never campaigns */
+    bool learner;          /* stores, but is no member yet */
+    bool preferred;        /* chosen first leader: campaigns after 50 ms */
+    bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
+    uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
 };
 
 /* What the disk held. */

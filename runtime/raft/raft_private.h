@@ -11,6 +11,7 @@
  *     disk.c               durable, failed, damaged     transfer.c             handing leadership on
  *     doubt.c              what a member may have forgotten
  *     roster.c             the members that a damaged log may no longer name
+ *     rollback.c           a quorum that has gone back in time
  *     boot.c               no second first leader */
 #ifndef RAFT_RAFT_PRIVATE_H
 #define RAFT_RAFT_PRIVATE_H
@@ -155,6 +156,7 @@ struct raft {
     bool forgot_log, forgot_vote;  /* see doubt.c */
     uint64_t probes;               /* queries for the members' terms since the start */
     uint64_t matched_term;         /* of the last leader whose log ours has matched */
+    uint64_t installed_term;       /* of the last leader whose snapshot we have taken */
     uint64_t new_after;            /* no earlier process applied an entry beyond this index; 0: unknown */
     struct raft_pos first_live;    /* the present leader made entries from here on after we started */
     bool forgot_log_saved, promise_known;
@@ -362,6 +364,11 @@ bool raft_may_acknowledge(const struct raft *r, uint64_t index);
 void raft_doubt_probe(struct raft *r);
 /* Everybody answers with its term and whether it has a log, and need not write anything before. */
 void raft_ask_all(struct raft *r);
+
+/* ---- rollback.c */
+uint64_t raft_next_term(const struct raft *r);
+/* The append entry comes from our leader, and is no snapshot. */
+bool raft_has_diverged(const struct raft *r, const struct raft_append *ae, bool live);
 
 /* ---- boot.c */
 bool raft_boot_founding(const struct raft *r); /* we would take part in the election of a first leader */

@@ -305,6 +305,10 @@ void raft_recv_append(struct raft *r, const struct raft_append *ae, struct raft_
         return;
     if (!r->transfer_pending)
         raft_reset_election(r);
+    if (!snapshot && raft_has_diverged(r, ae, live)) {
+        raft_note(r, RAFT_NOTE_DIVERGED);
+        return;
+    }
     raft_learner_overrun(r);
     if (r->no_resources || !settle_catchup(r, ae, live, reply) || raft_follower_overrun(r))
         return;

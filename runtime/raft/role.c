@@ -100,7 +100,7 @@ void raft_become_candidate(struct raft *r)
     assert(r->role != RAFT_LEADER && r->role != RAFT_CLOSED);
     raft_catchup_cancel(r);
     r->role = RAFT_CANDIDATE;
-    r->term++;
+    r->term = raft_next_term(r);
     r->vote = r->cfg.id;
     r->state_dirty = true;
     raft_set_leader(r, 0);

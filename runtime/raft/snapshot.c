@@ -25,6 +25,7 @@ void raft_install(struct raft *r, const struct raft_append *ae)
     r->snapshot = (struct raft_pos){ae->pterm, ae->pindex};
     r->snapshot_bad = false;
     raft_map_reset(&r->log, ae->pindex, ae->pterm);
+    r->installed_term = r->term;
     r->held_count = 0;
     r->durable = r->promise_asked = (struct raft_pos){0, 0};
     r->initializing = false;

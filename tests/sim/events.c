@@ -3,6 +3,7 @@
 
 #include "sim/conditions.h"
 #include "sim/sim_server_private.h"
+#include "sim/volume_snapshot.h"
 
 #include <errno.h>
 
@@ -207,6 +208,21 @@ enum event_result event_apply_new_disk(struct event_site *s, struct event e)
 {
     (void)end_server(s, e.server, (enum sim_end)(e.dice % 3));
     sim_server_wipe(s->servers[e.server]);
+    return EVENT_APPLIED;
+}
+
+/* The server's volume is copied in one instant. */
+enum event_result event_apply_snapshot_disk(struct event_site *s, struct event e)
+{
+    volume_snapshot_take(s->servers[e.server]);
+    return EVENT_APPLIED;
+}
+
+/* The server is killed, and will start from the last snapshot of its volume, if it has one. */
+enum event_result event_apply_roll_back(struct event_site *s, struct event e)
+{
+    (void)end_server(s, e.server, SIM_END_KILL);
+    volume_snapshot_restore(s->servers[e.server]);
     return EVENT_APPLIED;
 }
 

@@ -37,6 +37,8 @@ enum event_trait {
     X(NEW_DISK, new_disk, EVENT_DOWN | EVENT_CLUSTERED | EVENT_LOSES_DISK)                      \
     X(KILL_IN_WRITE, kill_in_write, EVENT_TROUBLE | EVENT_DOWN)                                 \
     X(POWER_CUT_IN_WRITE, power_cut_in_write, EVENT_TROUBLE | EVENT_DOWN | EVENT_LOSES_UNSYNCED) \
+    X(SNAPSHOT_DISK, snapshot_disk, 0)                                                          \
+    X(ROLL_BACK, roll_back, EVENT_DOWN)                                                         \
     X(RELOAD, reload, 0)                                                                        \
     X(FULL_DISK, full_disk, EVENT_TROUBLE)                                                      \
     X(FAILING_DISK, failing_disk, EVENT_TROUBLE)                                                \

@@ -173,21 +173,11 @@ static void release_skipped(struct consumer *c, bool skips, int64_t now)
         c->sink->settled(c->ctx, 0);
 }
 
-bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
+bool start_again(struct consumer *c, uint64_t at, int64_t now)
 {
-    if (seq > 0 && !may_start_at(c, seq, f))
-        return false;
-    if (seq > STORE_SEQUENCE_MAX)
-        return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
-    uint64_t unneeded = consumer_needs_none_through(c);
-    *at = seq > 0 ? seq : consumer_floor(c) + 1;
-    bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
-                 remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
-    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = *at};
+    const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
-    c->next = *at;
-    if (seq > c->stream->visible + 1)
-        written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
+    c->next = at;
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     buf_free(&c->undo);
@@ -201,6 +191,23 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
     count_restart(c);
     make_ready(c);
+    return written;
+}
+
+bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
+{
+    if (seq > 0 && !may_start_at(c, seq, f))
+        return false;
+    if (seq > STORE_SEQUENCE_MAX)
+        return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
+    follow_epochs(c, now);
+    uint64_t unneeded = consumer_needs_none_through(c);
+    *at = seq > 0 ? seq : consumer_floor(c) + 1;
+    bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
+                 remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
+    bool written = start_again(c, *at, now);
+    if (seq > c->stream->visible + 1)
+        written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */
     if (written && c->stream->config->retention == RETENTION_INTEREST && (skips || c->config.sourcing))
         release_skipped(c, skips, now); /* A work queue keeps its jobs. */

@@ -27,6 +27,7 @@
 #define JETSTREAM_CONSUMER_H
 
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/consumer/epochs.h"
 #include "store/consumer_store.h"
 
 #define CONSUMER_NOW  0         /* for sink->wake: later in this turn */
@@ -55,6 +56,7 @@ struct consumer_stream {
     void (*report_removals)(void *owner, int64_t now);
     void *owner;
     slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
+    struct stream_epochs epochs;
 };
 
 /* Returns the monotonic time at which the wall clock shows `wall`. The result is positive, so a time in the

@@ -245,6 +245,11 @@ static inline bool may_revive(const struct consumer *c)
 void apply_settings(struct consumer *);
 /* Takes in queued removals and a changed retention. An input calls this first if it counts or delivers. */
 void catch_up(struct consumer *, int64_t now);
+/* Moves the consumer back if its stream was rolled back, and records the stream's term (epochs.c). */
+void follow_epochs(struct consumer *, int64_t now);
+/* Forgets all deliveries, and continues at that sequence (change.c). Returns false if that was not written.
+ */
+bool start_again(struct consumer *, uint64_t at, int64_t now);
 /* Schedules a write of the state, unless one is scheduled. */
 void flush_soon(struct consumer *, int64_t now);
 /* Sets a deadline, or cancels it with CONSUMER_IDLE. Calls sink->wake if it is the earliest. */

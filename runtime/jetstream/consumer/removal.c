@@ -173,6 +173,7 @@ void check_refiltered(struct consumer *c, int64_t now)
 /* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. */
 static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
 {
+    follow_epochs(c, now);
     uint64_t first = store_trusted_first(c->stream->store);
     undo_note_position(c);
     next = next > first ? next : first;

@@ -19,6 +19,24 @@ void consumer_group_state(struct consumer_group *g, uint64_t index, slice snapsh
     g->sink.wake(g->sink.ctx);
 }
 
+/* ---- epochs (consumer/epochs.h) ---- */
+
+/* Changing or removing an existing remark allocates nothing, so these cannot fail. */
+static void unconfirm_epoch(struct consumer_store *s)
+{
+    struct remark r = remarks_get(&consumer_store_state(s)->remarks, REMARK_EPOCH, REMARK_ONLY);
+    r.b |= EPOCH_UNCONFIRMED;
+    if (r.a > 0)
+        (void)consumer_store_remark(s, &r);
+}
+
+static void drop_unconfirmed_epoch(struct consumer_store *s)
+{
+    if ((remarks_get(&consumer_store_state(s)->remarks, REMARK_EPOCH, REMARK_ONLY).b & EPOCH_UNCONFIRMED) !=
+        0)
+        (void)consumer_store_remark(s, &(struct remark){.kind = REMARK_EPOCH, .key = REMARK_ONLY});
+}
+
 /* ---- entries ---- */
 
 /* An ack of all settles those before it, too. */
@@ -44,6 +62,9 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
     if (e->kind == CONSUMER_ENTRY_ACKED ||
         (e->kind == CONSUMER_ENTRY_DELIVERED && g->options.policy.ack == CONSUMER_ACK_NONE))
         settle(g, e->stream);
+    if (e->stream >
+        consumer_store_state(g->options.state)->delivered.stream + (e->kind != CONSUMER_ENTRY_DELIVERED))
+        drop_unconfirmed_epoch(g->options.state);
     enum store_rc rc = consumer_apply(g->options.state, e, group_wall(g, now));
     if (g->options.keeps_interest &&
         (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET || e->ts == CONSUMER_DROPPED))
@@ -176,6 +197,11 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         if (c->is_state)
             take_state(g, slice_make(c->bytes, c->len), now);
         g->has_state |= c->is_state;
+        if (!c->is_state && c->len == 0) { /* Each term begins with such an entry. */
+            unconfirm_epoch(g->options.state);
+            if (g->ahead != NULL)
+                unconfirm_epoch(g->ahead);
+        }
         while (!c->is_state && !g->stopped && committed_entry(c, &e)) {
             bool is_state = e.type == RAFT_SNAPSHOT || e.type == RAFT_OLD_SNAPSHOT;
             if (e.type == RAFT_NORMAL)

@@ -1,5 +1,6 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/group_log/stream_group_private.h"
+#include "jetstream/stream/epoch_facts.h"
 
 #include "base/sync_exemption.h"
 
@@ -430,6 +431,7 @@ static void take_lead(struct stream_group *g, int64_t now)
         become_follower(g, now);
         return;
     }
+    stream_epochs_begin(g->stream, g->lead.term, g->processed);
     group_policy_restart(g);
     group_propose_policy(g, now);
 }

@@ -80,6 +80,9 @@ struct stream_group_sink {
     bool (*may_extend)(void *ctx);
     /* Returns false while the replica must not act on an election that it has won. NULL means true. */
     bool (*may_lead)(void *ctx);
+    /* Reports that the stream's epochs may have changed. It may call stream_group_diverged, and may be NULL.
+     */
+    void (*check_epochs)(void *ctx);
 };
 
 struct stream_group_options {
@@ -123,6 +126,8 @@ void stream_group_free(struct stream_group *);
 /* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
 void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
+/* Stops applying entries, and reports STREAM_GROUP_RESET once. */
+void stream_group_diverged(struct stream_group *, const char *why);
 /* Says that the entries up to `index` may be old, because they come from the disk or from a catch-up. The
  * duplicate window of later ones begins when they are applied. */
 void stream_group_delayed(struct stream_group *, uint64_t index);

@@ -1,7 +1,7 @@
 /* Applies committed entries to the stream, in the same way on every replica
  * (docs/spec/jetstream-cluster.md 4 and 5). */
 #include "jetstream/group_log/stream_group_private.h"
-#include "jetstream/stream/history.h"
+#include "jetstream/stream/epoch_facts.h"
 
 #include "base/turn_work.h"
 #include "base/memory_budget.h"
@@ -27,6 +27,17 @@ void stream_group_state(struct stream_group *g, uint64_t index, slice snapshot)
     if (!committed_add_state(&g->log, index, snapshot))
         group_stop(g, STREAM_GROUP_BROKEN, "out of memory for a snapshot");
     g->sink.wake(g->sink.ctx);
+}
+
+void stream_group_diverged(struct stream_group *g, const char *why)
+{
+    group_stop(g, STREAM_GROUP_RESET, why);
+}
+
+static void check_epochs(const struct stream_group *g)
+{
+    if (g->sink.check_epochs != NULL)
+        g->sink.check_epochs(g->sink.ctx);
 }
 
 /* ---- messages ---- */
@@ -329,6 +340,8 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
             take_remove(g, &e.remove, now);
         else if (stream_apply_fact(g->stream, e.remove.fact, g->cursor) != STORE_OK)
             group_stop(g, STREAM_GROUP_BROKEN, "a fact could not be recorded");
+        else
+            check_epochs(g);
         return true;
     case ENTRY_PURGE:
         take_purge(g, &e.purge, bytes, now);
@@ -355,6 +368,10 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     }
     if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
         return true;
+    stream_epochs_read(g->stream, group_facts_of(state)); /* before the snapshot changes the store */
+    check_epochs(g);
+    if (g->stopped)
+        return false;
     enum store_rc rc = group_state(g).last != h.last ? stream_suspend_policy(g->stream) : STORE_OK;
     if (rc == STORE_OK)
         rc = stream_tier_install(g->stream, group_manifest_of(state), h.first);

@@ -139,6 +139,8 @@ enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t 
 enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
 /* Returns the manifest of the stream's tier in a snapshot, or an empty slice. */
 slice group_manifest_of(slice state);
+/* The same for its facts. */
+slice group_facts_of(slice state);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */
 /* Write the current policy with its term and meta index, or read one and put it in force. */

@@ -161,6 +161,11 @@ slice group_manifest_of(slice state)
     return identity_of(state, MANIFEST);
 }
 
+slice group_facts_of(slice state)
+{
+    return identity_of(state, STREAM_FACTS_SOURCE);
+}
+
 enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
 {
     struct restoring positions = {.stream = g->stream, .last = last};
@@ -170,7 +175,7 @@ enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
     struct byte_reader r = byte_reader_of(extension);
     enum store_rc rc = extension.len > 0 ? group_policy_read(g, &r) : stream_set_policy(g->stream, NULL);
     if (rc == STORE_OK)
-        rc = stream_facts_read(g->stream, identity_of(state, STREAM_FACTS_SOURCE), last);
+        rc = stream_facts_read(g->stream, group_facts_of(state), last);
     if (rc != STORE_OK)
         return rc;
     each_source(state, take_position, &positions);

@@ -9,6 +9,7 @@ static const struct {
     [JS_REMOVAL_DELETED] = {"requested", "that was requested"},
     [JS_REMOVAL_INACTIVE] = {"inactive", "it has reached its inactive_threshold"},
     [JS_REMOVAL_DIVERGED] = {"diverged", "the replica is fetched again"},
+    [JS_REMOVAL_ROLLED_BACK] = {"rolled_back", "the other replicas were rolled back"},
     [JS_REMOVAL_LEFT_GROUP] = {"left_group", "this server has left the group"},
     [JS_REMOVAL_UNASSIGNED] = {"unassigned", "the cluster has no assignment for it"},
     [JS_REMOVAL_ELSEWHERE] = {"runs_elsewhere", "the cluster runs it on other servers, without this copy"},
@@ -139,11 +140,10 @@ static enum store_rc empty_diverged(struct js_node *n, const struct js_removal *
     js_set_aside_changed(n);
     if (rc != STORE_OK)
         return keep(n, r, path);
-    log_wrn(
-        n->options.log,
-        "JetStream stream '%.*s > %.*s' has diverged. Its messages are set aside as %s until a new copy has "
-        "arrived",
-        ROOT_TEXT(r->name.account), ROOT_TEXT(r->name.stream), id);
+    log_wrn(n->options.log,
+            "JetStream stream '%.*s > %.*s' has diverged. Its messages are set aside as %s until %s",
+            ROOT_TEXT(r->name.account), ROOT_TEXT(r->name.stream), id,
+            r->why == JS_REMOVAL_DIVERGED ? "a new copy has arrived" : "you discard them");
     return rc;
 }
 
@@ -151,6 +151,7 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
 {
     char path[DISK_PATH_MAX];
     bool deletes = js_removal_deletes(r->why);
+    bool diverged = r->why == JS_REMOVAL_DIVERGED || r->why == JS_REMOVAL_ROLLED_BACK;
     if (r->hosted != NULL && r->name.consumer.len > 0)
         return delete_consumer(n, r);
     struct tier *tier = r->hosted != NULL ? stream_tier(r->hosted->engine) : NULL;
@@ -159,13 +160,13 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
     if (r->hosted != NULL) {
         bool has_store = hosted_stream_is_open(r->hosted);
         bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;
-        if (r->why == JS_REMOVAL_DIVERGED)
+        if (diverged)
             replica_condemn_log(r->hosted->replica);
-        if (r->why == JS_REMOVAL_DIVERGED && has_store) {
+        if (diverged && has_store) {
             restart_doubtful_consumers(r->hosted);
             hosted_states_keep(r->hosted);
         }
-        if (r->why == JS_REMOVAL_DIVERGED && has_store && !in_memory && path_of(n, r, path))
+        if (diverged && has_store && !in_memory && path_of(n, r, path))
             return empty_diverged(n, r, path);
         if (has_store && !deletes && !in_memory)
             leave_groups(r->hosted);

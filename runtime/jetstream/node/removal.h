@@ -31,6 +31,8 @@ enum js_removal_reason {
     JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */
     /* A replica does not match its log, and is fetched again. Its consumers stay in their place. */
     JS_REMOVAL_DIVERGED,
+    /* The same, but the item stays, because it may have the only copy of acknowledged messages. */
+    JS_REMOVAL_ROLLED_BACK,
 };
 
 struct js_removal {

@@ -28,6 +28,8 @@ int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct
     config->keys = c->options.keys;
     config->port = c->options.ports[loop];
     config->raft.id = c->self;
+    int64_t wall = env_wall_ns(c->options.env);
+    config->raft.restart_term = wall > 0 ? (uint64_t)(wall / RAFT_MS) : 0;
     env_random(c->options.env, &config->raft.seed, sizeof config->raft.seed);
     return n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
 }

@@ -29,6 +29,11 @@ struct js_step_down_request;
 
 /* ---- groups ---- */
 
+/* The cause of RAFT_NOTE_DIVERGED, for the log. */
+#define JS_ROLLBACK_TEXT                                                                               \
+    "its leader lacks entries that it has committed, so a quorum was rolled back, as by a restore of " \
+    "volume snapshots"
+
 struct js_group_config {
     slice name;           /* from the assignment, such as "S-R3F-iVyzGNSn" */
     slice account;        /* the stream's account, which may carry the group's traffic */
@@ -171,6 +176,8 @@ struct js_meta_upper {
     int64_t (*oldest_stream)(void *ctx);
     /* Reports a change of js_cluster_is_kept_out. May be NULL. */
     void (*kept_out_changed)(void *ctx);
+    /* Prepares for another log from its beginning. Returns false on allocation failure. May be NULL. */
+    bool (*begin_again)(void *ctx);
 };
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */

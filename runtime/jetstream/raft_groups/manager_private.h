@@ -171,6 +171,8 @@ void js_meta_online(struct js_cluster *);
 void js_meta_request_statsz(const struct js_cluster *);
 /* Sends a heartbeat, so that a leader adds a new server to the group at once. */
 void js_meta_heartbeat(struct js_cluster *);
+/* Discards the log as raft_node_discard does. Returns false if that has to be tried again. */
+bool js_meta_discard(struct js_cluster *, const struct raft_peers *members);
 void js_meta_close(struct js_cluster *);
 /* Schedules a few quick campaigns, which stop once the group has had a leader. */
 void js_meta_campaign(struct js_cluster *);

@@ -137,6 +137,15 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
         js_group_applied(c->meta.group, index, index);
 }
 
+bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
+{
+    const struct js_meta_upper *user = c->options.meta;
+    if (user != NULL && user->begin_again != NULL && !user->begin_again(c->options.meta_ctx))
+        return false;
+    raft_node_discard(raft_group_node(c->meta.group), members);
+    return true;
+}
+
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct js_cluster *c = ctx;
@@ -145,7 +154,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
         m->leader_task_posted = true;
         net_post(c->api_loop, &m->leader_task);
     }
-    if (note->note == RAFT_NOTE_CLOSED)
+    if (note->note == RAFT_NOTE_DIVERGED && js_meta_discard(c, NULL))
+        log_wrn(c->options.log, "JetStream fetches the cluster's assignments again: " JS_ROLLBACK_TEXT);
+    if (note->note == RAFT_NOTE_CLOSED && raft_node_error(raft_group_node(m->group)) != -ECANCELED)
         log_err(c->options.log, "The JetStream meta group is closed: its log could not be written: %s",
                 strerror(-raft_node_error(raft_group_node(m->group))));
     if (note->note == RAFT_NOTE_REOPENED)

@@ -545,7 +545,7 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
 static void take_probe(struct upstream *in, const struct answer *a, int64_t now)
 {
     bool outdated = verify_note_clock(in, origin_time(a)) && a->delivered.stream_seq < in->seq;
-    if (outdated || verify_probe(in, a->delivered.stream_seq, now))
+    if (outdated || verify_probe(in, a->delivered.stream_seq, origin_time(a), now))
         request_next(in, now);
 }
 
@@ -558,6 +558,8 @@ static bool starts_wrong(const struct upstream *in, const struct answer *a)
         return false;
     if (upstream_is_resumed(in))
         return start_of(a) < in->seq;
+    if (in->recreated && in->seq > 0 && !o->has_consumer)
+        return a->config.opt_start_seq > in->seq + 1;
     return in->recreated && in->seq == 0 && !o->has_consumer &&
            (a->config.opt_start_seq > (o->opt_start_seq > 0 ? o->opt_start_seq : 1) ||
             (a->config.has_opt_start_time && !o->has_opt_start_time));

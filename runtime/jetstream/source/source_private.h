@@ -48,9 +48,10 @@ struct last_copied {
 /* The progress of the verification of one attachment (verify.c). */
 struct origin_check {
     enum { CHECK_PROBE, CHECK_REREAD, CHECK_DONE } step;
-    bool probed;   /* the probe has passed */
-    bool descends; /* see verify_ancestry */
-    bool adjoins;  /* the origin's first newer message is the one after the position */
+    bool probed;     /* the probe has passed */
+    bool descends;   /* see verify_ancestry */
+    uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
+    bool adjoins;    /* the origin's first newer message is the one after the position */
 };
 
 /* The search for the last copy of each position that lacks the origin's times, backward from the stream's
@@ -108,7 +109,7 @@ struct upstream {
     struct last_copied last;
     struct origin_check check;
     bool unrecorded;  /* the stream's history may lack a change of its state */
-    bool recreated;   /* the origin is read from its beginning, and nothing has been stored since */
+    bool recreated;   /* the position has gone back, and nothing has been stored since */
     const char *full; /* the limit of this stream that refused the last message, or NULL */
     bool reported;    /* the log has said that the upstream is full or cannot reach its origin */
     struct js_failure error;
@@ -248,7 +249,7 @@ bool verify_note_clock(struct upstream *, int64_t origin_now);
 /* Each of these judges one observation, and returns false after it has called upstream_diverged: the probe
  * starts after `start`; the origin lacks the message at the position; the consumer has delivered a message;
  * the consumer has nothing more to deliver. */
-bool verify_probe(struct upstream *, uint64_t start, int64_t now);
+bool verify_probe(struct upstream *, uint64_t start, int64_t origin_now, int64_t now);
 bool verify_without_message(struct upstream *, int64_t now);
 bool verify_message(struct upstream *, const struct codec_ack_reply *, const struct sourcing_msg *,
                     int64_t now);

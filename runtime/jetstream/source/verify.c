@@ -10,8 +10,9 @@
  *   2. The *reread*: the real consumer starts at the position, and its message is compared with the copy.
  *      An origin that has removed that message is judged by the probe alone.
  *
- * Until both have passed, nothing is stored and nothing is acknowledged. If one fails, a source copies the
- * origin from its beginning, and a mirror stops. */
+ * Until both have passed, nothing is stored and nothing is acknowledged. If one fails, a mirror stops. A
+ * source resumes after the last common message if the probe shows one, and otherwise copies the origin from
+ * its beginning. */
 #include "jetstream/source/source_private.h"
 
 #include "base/hash.h"
@@ -263,6 +264,8 @@ void verify_ancestry(struct upstream *in, slice ancestors)
     while (ancestors.len > 0) {
         slice identity = take_word(&ancestors), last = take_word(&ancestors);
         in->check.descends |= slice_eq(identity, known_identity(in)) && number_of(last) >= (int64_t)in->seq;
+        if (slice_eq(identity, known_identity(in)) && number_of(last) > 0)
+            in->check.shared = (uint64_t)number_of(last);
     }
 }
 
@@ -336,13 +339,43 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
     return rc == STORE_OK && m.ts <= in->last.latest ? STORE_NOT_FOUND : rc;
 }
 
-bool verify_probe(struct upstream *in, uint64_t start, int64_t now)
+/* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. Its messages
+ * up to `start` are no newer than the last copied one, which proves that only if its clock has not gone back.
+ */
+static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t origin_now)
+{
+    if (in->check.shared > 0)
+        return start < in->check.shared ? start : in->check.shared;
+    bool same = in->offered.len > 0 && slice_eq(codec_out_slice(&in->offered), known_identity(in));
+    return same && in->last.ts != STORE_TIME_NONE && origin_now > in->last.latest ? start : 0;
+}
+
+static void resume_after(struct upstream *in, uint64_t seq)
+{
+    const struct sourcing *s = in->all;
+    source_log(s, 2,
+               "JetStream stream '%.*s > %.*s' resumes its source '%.*s' after sequence %" PRIu64
+               " instead of %" PRIu64 ", because the origin was rolled back or restored from an older backup",
+               (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+               (const char *)s->config->name.ptr, (int)in->config->name.len,
+               (const char *)in->config->name.ptr, seq, in->seq);
+    upstream_advance(in, seq, in->last.latest, false);
+    in->recreated = true;
+    upstream_accept_origin(in);
+}
+
+bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64_t now)
 {
     enum store_rc newer = start < in->seq ? find_newer_copy(in, start + 1) : STORE_NOT_FOUND;
     if (newer == STORE_OK) /* The next probe shows only whether the origin ends earlier. */
         in->last.latest = INT64_MAX;
     if (newer == STORE_OK || newer == STORE_AGAIN)
         return true;
+    uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, origin_now);
+    if (start < in->seq && common > 0 && common + 1 >= in->config->opt_start_seq) {
+        resume_after(in, common);
+        return true;
+    }
     if (start < in->seq) {
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;

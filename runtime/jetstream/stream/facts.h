@@ -20,6 +20,7 @@ enum fact_kind {
     FACT_ANCESTOR = 'I',   /* by identity: the last sequence of the stream that a backup was taken from */
     FACT_SCHEDULE = 'S',   /* by subject: when its schedule fires next, or that it was cancelled */
     FACT_WORKERS = 'W',    /* the digest of the filters of a copied work queue's other consumers */
+    FACT_EPOCH = 'E',      /* by slot: a term of its Raft group that began after `as_of` (epoch_facts.h) */
     FACT_VOLATILE = 'v',   /* by durable with mem_storage: whether a restart has ended it, and its filters */
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */
     FACT_BATCH = 'b',      /* the length and timestamp of the atomic batch that begins at `as_of` */

@@ -1,5 +1,6 @@
 #include "jetstream/stream/history.h"
 
+#include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/stream_private.h"
 
 #include <inttypes.h>
@@ -108,6 +109,7 @@ enum store_rc stream_apply_fact(struct stream *s, slice data, uint64_t as_of)
         return STORE_BAD_STATE;
     if (!history_set(s, &f))
         return STORE_NO_MEMORY;
+    stream_epochs_take(s, &f);
     history_log_flush(s);
     return STORE_OK;
 }

@@ -53,6 +53,9 @@ static bool does_not_need(void *ctx, void *who)
     n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
+    if (m->ops->state != NULL &&
+        n->seq > epochs_trusted_through(&n->stream->view.epochs, m->config, m->ops->state(m->consumer)))
+        return false;
     return (n->consumed || position_counts(m, n->seq)) && !m->ops->needs(m->consumer, n->seq);
 }
 

@@ -34,6 +34,7 @@ enum remark_kind {
     REMARK_WAITED,     /* by pending message, with which it ends; a: the consumer sequence of its first
                           delivery, if that is not the one that it borrowed while it waited */
     REMARK_NOT_LAST,   /* by message that is the last of its subject only since a removal (lasts.c) */
+    REMARK_EPOCH,      /* see jetstream/consumer/epochs.h */
     REMARK_KINDS
 };
 

@@ -133,6 +133,7 @@ void js_clustered_free(struct js_node *n)
     if (c == NULL)
         return;
     meta_engine_free(c->table);
+    meta_engine_free(c->rebuilt);
     js_clustered_accounts_free(c);
     js_clustered_usage_free(c);
     js_converge_free(c);

@@ -67,18 +67,20 @@ struct js_clustered {
     bool ended;    /* the API loop has stopped; nothing is sent or started any more */
 
     /* clustered_meta.c */
-    struct meta_engine *table;    /* the committed assignments */
-    struct meta_lead *lead;       /* NULL unless this server is the meta leader */
-    bool settled;                 /* the table has all that was committed before this server started */
-    bool failed;                  /* an entry could not be applied, or not be acted on */
-    bool lost_goal;               /* see js_clustered_lost_goal */
-    bool entries_are_new;         /* this server cannot have applied them before its start */
-    uint64_t refused_index;       /* the last one that Raft has to hand up again */
-    size_t next_entry;            /* within the index that is being applied */
-    bool staging;                 /* a catch-up is running, and the table's changes are not acted on yet */
-    uint64_t applied;             /* the index of the meta group's log that the table reflects */
-    int64_t leaderless;           /* since when (monotonic) the meta group has no leader; 0: it has one */
-    int64_t led_since;            /* since when (monotonic) this server leads it */
+    struct meta_engine *table; /* the committed assignments */
+    struct meta_engine
+        *rebuilt;           /* takes the entries instead while a discarded log is fetched again, or NULL */
+    struct meta_lead *lead; /* NULL unless this server is the meta leader */
+    bool settled;           /* the table has all that was committed before this server started */
+    bool failed;            /* an entry could not be applied, or not be acted on */
+    bool lost_goal;         /* see js_clustered_lost_goal */
+    bool entries_are_new;   /* this server cannot have applied them before its start */
+    uint64_t refused_index; /* the last one that Raft has to hand up again */
+    size_t next_entry;      /* within the index that is being applied */
+    bool staging;           /* a catch-up is running, and the table's changes are not acted on yet */
+    uint64_t applied;       /* the index of the meta group's log that the table reflects */
+    int64_t leaderless;     /* since when (monotonic) the meta group has no leader; 0: it has one */
+    int64_t led_since;      /* since when (monotonic) this server leads it */
     uint64_t proposed, committed; /* counts of the entries that this server has proposed as the leader */
     uint64_t entries;             /* applied since the last snapshot */
     struct placement_member members[RAFT_PEERS_MAX]; /* the input of placement */
@@ -87,7 +89,7 @@ struct js_clustered {
     /* [any loop] The meta group has a leader, and the goals follow its log. */
     atomic_bool is_led;
 
-    struct net_timer snapshot, late, usage;
+    struct net_timer rebuild, snapshot, late, usage;
     struct clustered_marks *marks;       /* clustered_marks.c */
     struct clustered_stored *stored;     /* clustered_stored.c */
     struct clustered_adoption *adoption; /* clustered_adopt.c */
@@ -165,6 +167,8 @@ void js_clustered_lost_goal(struct js_clustered *);
 /* On the meta leader, gives groups that lack peers the servers that have become available since the last
  * call. Call it periodically. */
 void js_clustered_use_new_servers(struct js_clustered *);
+/* Returns whether this server has applied all that the present meta leader has committed. */
+bool js_clustered_has_all_commits(const struct js_clustered *);
 /* Returns the assignments as requests must see them: on the meta leader they include its proposals. Do not
  * keep the result across turns. */
 const struct meta_engine *js_clustered_table(const struct js_clustered *);

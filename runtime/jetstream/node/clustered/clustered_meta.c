@@ -2,6 +2,7 @@
 
 #define SNAPSHOT_EACH (60 * NS_PER_SECOND)
 #define RETRY         (15 * NS_PER_SECOND)
+#define REBUILD_CHECK (50 * NS_PER_MS)
 #define RECOVER       NS_PER_SECOND /* after an allocation failure */
 
 const struct meta_engine *js_clustered_table(const struct js_clustered *c)
@@ -20,7 +21,7 @@ static void save_now(struct js_clustered *c, bool force)
     uint8_t *block;
     size_t len;
     enum raft_rc rc = RAFT_NO_MEMORY;
-    if (g == NULL || !c->settled || c->failed)
+    if (g == NULL || !c->settled || c->failed || c->rebuilt != NULL)
         return;
     js_deleted_save(c);
     if (meta_engine_save(c->table, &block, &len)) {
@@ -183,7 +184,7 @@ static void run_note(struct net_task *t, struct net_loop *l)
         const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
         if (n->note == RAFT_NOTE_LEADER && s.leading && c->failed)
             resign(c);
-        else if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled)
+        else if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled && c->rebuilt == NULL)
             lead(c);
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
             save_now(c, true);
@@ -286,7 +287,73 @@ void js_clustered_lost_goal(struct js_clustered *c)
     js_clustered_out_of_memory(c);
 }
 
+/* ---- a log that is fetched again ---- */
+
+/* A new leader knows what is committed only after it has committed an entry of its own term. */
+bool js_clustered_has_all_commits(const struct js_clustered *c)
+{
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    const struct raft_status s = js_group_state(g);
+    return s.current && c->applied >= s.commit &&
+           raft_term_at(raft_node_raft(raft_group_node(g)), s.commit) == s.term;
+}
+
+static void caught_up(struct js_clustered *c)
+{
+    if (!c->failed && !meta_engine_settle(c->table)) /* Otherwise `recover` does that. */
+        js_clustered_out_of_memory(c);
+    c->settled = true;
+    c->staging = false;
+    publish_index(c);
+    later(c, RAFT_NOTE_CAUGHT_UP, 0);
+    later(c, RAFT_NOTE_LEADER, 0); /* It may have been elected meanwhile. */
+}
+
+/* Replaces the table as a snapshot does, so that no stream sees the history in between. */
+static void end_rebuild(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    struct js_failure why = {0};
+    uint8_t *block = NULL;
+    size_t len;
+    bool ready = js_clustered_has_all_commits(c) &&
+                 !js_group_state(js_cluster_meta(c->node->cluster)).forgot &&
+                 !meta_engine_has_failed(c->rebuilt);
+    bool done = ready && meta_engine_save(c->rebuilt, &block, &len) &&
+                meta_engine_restore(c->table, slice_make(block, len), &why);
+    free(block);
+    if (!done) {
+        js_node_arm(c->node, &c->rebuild, REBUILD_CHECK, end_rebuild, c);
+        return;
+    }
+    meta_engine_free(c->rebuilt);
+    c->rebuilt = NULL;
+    caught_up(c);
+}
+
+static bool begin_again(void *ctx)
+{
+    struct js_clustered *c = ctx;
+    struct meta_engine *empty =
+        c->ended ? NULL : meta_engine_new(slice_str(c->self), &(struct meta_sink){.ctx = NULL});
+    if (empty == NULL)
+        return false;
+    meta_engine_free(c->rebuilt);
+    c->rebuilt = empty;
+    meta_engine_stage(c->table, true);
+    c->staging = true;
+    c->entries_are_new = false;
+    c->applied = c->refused_index = 0;
+    js_node_arm(c->node, &c->rebuild, REBUILD_CHECK, end_rebuild, c);
+    return true;
+}
+
 /* ---- entries ---- */
+
+static struct meta_engine *log_table(const struct js_clustered *c)
+{
+    return c->rebuilt != NULL ? c->rebuilt : c->table;
+}
 
 static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, struct js_failure *why)
 {
@@ -294,7 +361,8 @@ static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, stru
         return later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
     if (e->type != RAFT_NORMAL || js_marks_take_barrier(c, e->data))
         return true;
-    if (!tombstones_note(&c->deleted, c->table, e->data) || !meta_engine_apply(c->table, e->data, why))
+    if (!tombstones_note(&c->deleted, log_table(c), e->data) ||
+        !meta_engine_apply(log_table(c), e->data, why))
         return false;
     c->committed += c->lead != NULL && c->committed < c->proposed;
     return true;
@@ -304,7 +372,7 @@ static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, stru
 static void end_index(struct js_clustered *c, bool complete, const struct js_failure *why)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
-    if (!complete && !meta_engine_has_failed(c->table)) {
+    if (!complete && !meta_engine_has_failed(log_table(c))) {
         c->refused_index = c->applied--;
         raft_node_refuse(raft_group_node(g));
         js_clustered_out_of_memory(c);
@@ -341,7 +409,7 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
         return;
     c->applied = index;
     c->next_entry = 0;
-    end_index(c, meta_engine_restore(c->table, data, &why), &why);
+    end_index(c, meta_engine_restore(log_table(c), data, &why), &why);
 }
 
 static void on_note(void *ctx, const struct raft_effect *note)
@@ -373,13 +441,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         c->staging = true;
         break;
     case RAFT_NOTE_CAUGHT_UP:
-        if (!c->failed && !meta_engine_settle(c->table)) /* Otherwise `recover` does that. */
-            js_clustered_out_of_memory(c);
-        c->settled = true;
-        c->staging = false;
-        publish_index(c);
-        later(c, RAFT_NOTE_CAUGHT_UP, 0);
-        later(c, RAFT_NOTE_LEADER, 0); /* it may have been elected meanwhile */
+        if (c->rebuilt == NULL)
+            caught_up(c);
         break;
     case RAFT_NOTE_MEMBERS:
         later(c, RAFT_NOTE_MEMBERS, 0);
@@ -415,6 +478,7 @@ static int64_t oldest_stream(void *ctx)
 const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
+    .begin_again = begin_again,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};
 
@@ -437,6 +501,7 @@ void js_clustered_close_table(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     net_disarm(c->node->api_loop, &c->snapshot);
+    net_disarm(c->node->api_loop, &c->rebuild);
     meta_lead_free(c->lead);
     c->lead = NULL;
 }

@@ -1,5 +1,6 @@
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/replica/replica.h"
 
 #include "base/sync_exemption.h"
 
@@ -199,7 +200,9 @@ void js_reopen_end(struct js_clustered *c)
 void js_replicas_reset(struct hosted_stream *h)
 {
     /* A copy that was in no group has messages that no peer can give back. */
-    enum js_removal_reason why = h->replica != NULL ? JS_REMOVAL_DIVERGED : JS_REMOVAL_ELSEWHERE;
+    enum js_removal_reason why = h->replica == NULL                   ? JS_REMOVAL_ELSEWHERE
+                                 : replica_is_rolled_back(h->replica) ? JS_REMOVAL_ROLLED_BACK
+                                                                      : JS_REMOVAL_DIVERGED;
     js_call_api(h->js_account, h->name, reset, (struct js_args){.number = why, .identity = h});
 }
 

@@ -230,15 +230,6 @@ void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
         names_take(&c->stored->unnamed, g->name);
 }
 
-/* A new leader knows what is committed only after it has committed an entry of its own term. */
-static bool has_all_commits(const struct js_clustered *c)
-{
-    struct raft_group *g = js_cluster_meta(c->node->cluster);
-    const struct raft_status s = js_group_state(g);
-    return s.current && c->applied >= s.commit &&
-           raft_term_at(raft_node_raft(raft_group_node(g)), s.commit) == s.term;
-}
-
 static void step(void *ctx)
 {
     struct js_clustered *c = ctx;
@@ -247,7 +238,7 @@ static void step(void *ctx)
     if (js_cluster_meta(c->node->cluster) == NULL)
         return;
     bool reported = c->settled && !c->staging && !c->failed;
-    if (!d->current && reported && has_all_commits(c)) {
+    if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
         review_all(c);
     }

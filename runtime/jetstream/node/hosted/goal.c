@@ -470,6 +470,10 @@ static void open_alone(struct js_goal *g)
     }
     hosted_states_forget(h, g->consumer);
     hosted_group_set(&c->group, g->group);
+    uint64_t last = hosted_store_state(h).last; /* The only copy of a stream may have lost its end. */
+    if (h->replica == NULL && consumer_store_state(c->instance.state)->delivered.stream > last &&
+        g->state.len == 0)
+        consumer_rewound(c->engine, last, js_shard_now(h->shard));
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
     if (g->consumer_config->durable_name.len > 0 && !consumer_store_is_created(c->instance.state))

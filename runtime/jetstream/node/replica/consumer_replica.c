@@ -121,6 +121,11 @@ static void on_note(void *ctx, const struct raft_effect *note)
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
         js_waiters_drop(&r->clients); /* the leader replies */
+    if (note->note == RAFT_NOTE_DIVERGED) {
+        complain(r, "its state is fetched again: " JS_ROLLBACK_TEXT);
+        consumer_group_state(r->engine, 0, SLICE_EMPTY);
+        raft_node_discard(raft_group_node(r->member.group), NULL);
+    }
     if (note->note == RAFT_NOTE_WAITING)
         js_group_log_waiting(r->member.node->cluster, r->member.group, r->member.config.account,
                              slice_str(r->member.stream->name), slice_str(r->name));

@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
 #include "tier/members.h"
 
@@ -18,6 +19,10 @@ struct replica {
     struct replica_reads reads;
     struct replica_repair repair;
     bool diverged; /* see replica_condemn_log */
+    /* The last term, the commit index and the last sequence that the disk had at the start. The term is 0 if
+     * the log was not whole. */
+    struct stream_epoch opened;
+    bool rolled_back;
     struct config_watch watch;
     struct epoch_node dead;
     raft_id room[]; /* for group_member_init */
@@ -210,6 +215,32 @@ static void on_wake(void *ctx)
     hosted_stream_wake(((struct group_member *)ctx)->stream);
 }
 
+/* ---- rollbacks ---- */
+
+static void yield_to_rollback(struct replica *r)
+{
+    r->rolled_back = true;
+    stream_group_diverged(r->engine, JS_ROLLBACK_TEXT);
+}
+
+/* Raft cannot notice a rollback behind a leader's snapshot, or of the last entry that this replica has
+ * applied. */
+static void check_epochs(void *ctx)
+{
+    struct replica *r = ctx;
+    const struct raft_status s = js_group_state(r->member.group);
+    const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
+    const struct stream_epoch *next = r->opened.term > 0 ? epochs_after(all, r->opened.term) : NULL;
+    if (next != NULL && next->term <= s.term && s.role != RAFT_LEADER &&
+        (r->opened.last > next->last || r->opened.index >= next->index))
+        yield_to_rollback(r);
+}
+
+bool replica_is_rolled_back(const struct replica *r)
+{
+    return r->rolled_back;
+}
+
 /* ---- from the Raft group ---- */
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -249,6 +280,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_LEADER_LOST:
         if (atomic_load(&h->leaderless) == 0)
             atomic_store(&h->leaderless, h->shard->loop->now);
+        return;
+    case RAFT_NOTE_DIVERGED:
+        yield_to_rollback(r);
         return;
     case RAFT_NOTE_MEMBERS:
         r->regrouped = true;
@@ -340,6 +374,7 @@ void replica_check_role(const struct hosted_stream *h)
 static void follow_members(struct replica *r)
 {
     const struct raft_status s = js_group_state(r->member.group);
+    stream_epochs(r->member.stream->engine)->log_term = s.pterm;
     tier_set_members(stream_tier(r->member.stream->engine), s.peers.ids, s.peers.count);
     if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
@@ -528,6 +563,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .trouble = on_trouble,
                                               .has_leader = has_leader,
                                               .may_lead = may_lead,
+                                              .check_epochs = check_epochs,
                                               .has_settled = has_settled,
                                               .may_extend = may_extend,
                                               .step_down = group_member_step_down,
@@ -580,7 +616,12 @@ static bool join(struct hosted_stream *h)
     static const struct raft_upper upper = {.apply = on_apply, .apply_snapshot = on_state, .note = on_note};
     struct replica *r = h->replica;
     atomic_store(&h->leaderless, h->shard->loop->now);
+    stream_epochs_reset(h->engine, r->member.config.name);
     int rc = group_member_join(&r->member, &upper);
+    if (rc == 0) {
+        const struct raft_status s = js_group_state(r->member.group);
+        r->opened = (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last};
+    }
     if (rc != 0)
         log_err(r->member.node->options.log,
                 "JetStream cluster could not open the group of stream '%.*s > %s': %s",
@@ -617,6 +658,7 @@ bool replica_release(struct hosted_stream *h)
     if (r->member.group != NULL)
         raft_group_sync_removal(r->member.group);
     replica_close(h, true);
+    stream_epochs_reset(h->engine, SLICE_EMPTY);
     atomic_store(&h->leaderless, 0);
     hosted_stream_publish_role(h);
     hosted_stream_resubscribe(h);

@@ -91,6 +91,8 @@ bool replica_is_leaving(const struct hosted_stream *);
 void replica_close(struct hosted_stream *, bool destroy);
 /* Makes replica_close delete the Raft log even if the stream's files stay. The replica may be NULL. */
 void replica_condemn_log(struct replica *);
+/* Returns whether the replica has messages or entries that a rollback has taken from its peers. */
+bool replica_is_rolled_back(const struct replica *);
 
 /* ---- events ---- */
 

@@ -168,8 +168,10 @@ void disturb(struct run *run)
     struct impact impact = {json_is_at(options, "server", "all") ? (1U << w->site.count) - 1 : 1U << e.server,
                             e.kind, json_true_at(options, "stay")};
     impact.stays = impact.stays && all_survives(w, impact);
-    if ((event_has(e.kind, EVENT_ENDS_SERVER) && !all_survives(w, impact)) ||
-        (e.kind == EVENT_RESTORE && delete_drops_backlog(w, s))) {
+    if (e.kind == EVENT_ROLL_BACK) {
+        roll_back(run, e);
+    } else if ((event_has(e.kind, EVENT_ENDS_SERVER) && !all_survives(w, impact)) ||
+               (e.kind == EVENT_RESTORE && delete_drops_backlog(w, s))) {
         run_remark(run, "skipped");
     } else {
         if (event_has(e.kind, EVENT_ENDS_SERVER) && e.kind != EVENT_STOP)

@@ -119,7 +119,7 @@ void run_converge(struct run *run)
             run_remark(run, "same last sequence");
         run_report(run, f.target, "state", f.details);
     }
-    if (divergence_take_count() > 0)
+    if (divergence_take_count() > 0 && !run->rolled_back)
         run_report(run, run->step.target, "diverged", "a server has deleted its replica of a stream");
 }
 
@@ -259,6 +259,7 @@ static void begin_step(struct run *run)
     view_begin_step(&run->subject);
     view_begin_step(&run->reference);
     run->scope = ALL_STREAMS;
+    run->rolled_back = false;
     run->result.steps++;
     run->result.compared += run->comparing;
 }

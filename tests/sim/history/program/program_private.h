@@ -9,6 +9,7 @@
  *    messages.c    the steps that publish, fetch and acknowledge
  *    disturb.c     applies events (sim/events.h) to the subject
  *    backup.c      checks a backup that runs during a step
+ *    rollback.c    restores the subject from snapshots of its disks
  *    view.c        reads all that a client can see
  *    ledger.c      the table of causes that explain why a message is gone
  *    compare.c     finds differences, with the table of what is not compared
@@ -115,6 +116,7 @@ struct run {
     struct world reference, subject;
     bool comparing; /* false after an exemption: the subject goes on alone */
     bool exemptions, ended;
+    bool rolled_back; /* in this step, so replicas may diverge */
     struct step step;
     int64_t step_began;
     unsigned attempts; /* counts steps and their repeats, and names batches and inboxes */
@@ -194,6 +196,9 @@ void disturb_end(struct run *, const char *uncertain);
 /* ---- backup.c: call them around a step ---- */
 void backup_begin(struct run *);
 void backup_end(struct run *);
+
+/* ---- rollback.c: the event's server starts last ---- */
+void roll_back(struct run *, struct event);
 
 /* ---- view.c ---- */
 /* What keeps a world from being at rest, from the least to the most serious. */

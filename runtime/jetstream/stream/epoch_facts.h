@@ -1,0 +1,22 @@
+/* epoch_facts.h: keeps a replicated stream's epochs (consumer/epochs.h) among its facts, so that its log and
+ * its snapshots carry them. Owner thread: the stream's. */
+#ifndef JETSTREAM_STREAM_EPOCH_FACTS_H
+#define JETSTREAM_STREAM_EPOCH_FACTS_H
+
+#include "jetstream/consumer/epochs.h"
+#include "jetstream/stream/history.h"
+
+/* Returns the epochs, whose `log_term` the replica keeps up to date. */
+struct stream_epochs *stream_epochs(struct stream *);
+/* Forgets all epochs, when the stream joins the Raft group of that name, or leaves one if the name is empty.
+ */
+void stream_epochs_reset(struct stream *, slice group);
+/* [leader] Proposes an epoch if the term has leapt. Call it before the term's first message, with an index of
+ * the term. After a failure the next leader does it. */
+void stream_epochs_begin(struct stream *, uint64_t term, uint64_t index);
+/* Takes a fact of any kind. A new epoch wakes the consumers. */
+void stream_epochs_take(struct stream *, const struct fact *);
+/* Takes those in the result of stream_facts_write. */
+void stream_epochs_read(struct stream *, slice facts);
+
+#endif

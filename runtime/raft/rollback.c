@@ -1,0 +1,36 @@
+/* Notices that a quorum has been rolled back, as when its disks are restored from snapshots.
+ *
+ * That quorum elects a leader without entries that another member has committed. Its history is the one that
+ * goes on, because clients have used it since. Two rules make that so:
+ *
+ *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
+ * from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
+ *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */
+#include "raft/raft_private.h"
+
+uint64_t raft_next_term(const struct raft *r)
+{
+    bool leaps = !r->had_leader && r->log.last > 0 && r->cfg.restart_term > r->term;
+    return leaps ? r->cfg.restart_term : r->term + 1;
+}
+
+/* The term of a snapshot can be too low (raft_rename_end), so there only a leap is evidence. */
+static bool has_other_entry(const struct raft *r, uint64_t committed, struct raft_pos theirs)
+{
+    if (theirs.index == 0 || theirs.index > committed)
+        return false;
+    return theirs.index > r->log.base_index ? theirs.term != raft_map_term(&r->log, theirs.index)
+                                            : theirs.term > r->log.base_term + RAFT_TERM_LEAP;
+}
+
+bool raft_has_diverged(const struct raft *r, const struct raft_append *ae, bool live)
+{
+    uint64_t committed = r->hcommit < r->log.last ? r->hcommit : r->log.last;
+    if (r->matched_term == r->term || r->installed_term == r->term)
+        return false;
+    /* A leader has all committed entries of earlier terms from its election on. */
+    if (live && ae->pindex < committed && ae->term > raft_map_term(&r->log, committed))
+        return true;
+    return (live && has_other_entry(r, committed, (struct raft_pos){ae->pterm, ae->pindex})) ||
+           (ae->count > 0 && has_other_entry(r, committed, (struct raft_pos){ae->term, ae->pindex + 1}));
+}

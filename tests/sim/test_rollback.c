@@ -1,0 +1,188 @@
+/* A cluster comes back from volume snapshots, of which the third server's is the newest. Whatever is
+ * acknowledged after that must be kept and delivered. */
+#include "sim/json_edit.h"
+#include "sim/operator_rig.h"
+#include "sim/volume_snapshot.h"
+#include "unit.h"
+
+static struct operator_rig op;
+static struct cluster_rig *const rig = &op.rig;
+
+static void start(unsigned first, unsigned last)
+{
+    for (unsigned i = first; i <= last; i++)
+        CU_ASSERT_FATAL(operator_start(&op, i, NULL));
+}
+
+static void open_cluster(uint64_t seed, const char *stream)
+{
+    operator_open(&op, seed, getenv("LOG") != NULL ? stdout : NULL);
+    start(0, 2);
+    CU_ASSERT_FATAL(rig_create(rig, 0, text_of("\"num_replicas\":3%s", stream)));
+}
+
+static void close_cluster(void)
+{
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(operator_await_health(&op, i));
+    rig_close(rig);
+}
+
+static void create(const char *name, const char *config)
+{
+    CU_ASSERT_FATAL(rig_await(rig, 0, text_of("$JS.API.STREAM.CREATE.%s", name),
+                              text_of("{\"name\":\"%s\",%s}", name, config), "\"state\""));
+}
+
+static void add_consumer(unsigned n, unsigned replicas)
+{
+    CU_ASSERT_FATAL(rig_await(rig, 0, text_of("$JS.API.CONSUMER.CREATE.S.c%u", n),
+                              text_of("{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c%u\",\"ack_"
+                                      "policy\":\"explicit\",\"num_replicas\":%u}}",
+                                      n, replicas),
+                              "\"created\""));
+}
+
+static void publish(const char *body, unsigned count)
+{
+    CU_ASSERT_FATAL(rig_await(rig, 0, "$JS.API.STREAM.INFO.S", "", "\"leader\""));
+    while (count-- > 0)
+        CU_ASSERT_FATAL(rig_await(rig, 0, "s.x", body, "\"seq\""));
+}
+
+/* Acknowledges all that the consumer delivers, and returns how many of those messages have the body. */
+static unsigned drain(unsigned n, const char *body)
+{
+    unsigned count = 0;
+    for (;;) {
+        const char *reply = rig_request(rig, 0, false, text_of("$JS.API.CONSUMER.MSG.NEXT.S.c%u", n),
+                                        "{\"batch\":1,\"no_wait\":true}", RIG_SECOND);
+        const char *ack = strstr(reply, "$JS.ACK.");
+        if (ack == NULL)
+            return count;
+        count += strstr(reply, body) != NULL;
+        CU_ASSERT(rig_expect(rig, 0, text_of("%.*s", (int)strcspn(ack, " "), ack), "+ACK", "MSG"));
+    }
+}
+
+static void take_older_snapshots(void)
+{
+    rig_run(rig, 3 * RIG_SECOND);
+    volume_snapshot_take(rig->servers[0]);
+    volume_snapshot_take(rig->servers[1]);
+}
+
+static void roll_back(void)
+{
+    rig_run(rig, 3 * RIG_SECOND);
+    volume_snapshot_take(rig->servers[2]);
+    for (unsigned i = 0; i < 3; i++) {
+        operator_end(&op, i, SIM_END_KILL);
+        volume_snapshot_restore(rig->servers[i]);
+    }
+}
+
+enum { MANY_LOST = 1, MANY_NEW = 2, LOST_ELECTIONS = 4, COMPACTED = 8, VARIANTS = 16 };
+
+static void the_newest_replica_yields(void)
+{
+    for (unsigned v = 0; v < VARIANTS; v++) {
+        unsigned added = (v & MANY_NEW) != 0 ? 20 : 1;
+        open_cluster(v + 1, "");
+        publish("common", 2);
+        take_older_snapshots();
+        for (unsigned i = 0; (v & LOST_ELECTIONS) != 0 && i < 4; i++)
+            CU_ASSERT(rig_lead(rig, i % 3));
+        publish("lost-message", (v & MANY_LOST) != 0 ? 6 : 1);
+        roll_back();
+        start(0, 1);
+        publish("new", added);
+        for (unsigned i = 0; (v & COMPACTED) != 0 && i < 2; i++) {
+            operator_end(&op, i, SIM_END_STOP);
+            start(i, i);
+        }
+        start(2, 2);
+        CU_ASSERT(rig_await_copy(rig, 2, 2 + added) && rig_lead(rig, 2));
+        CU_ASSERT(rig_await(rig, 2, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":3}", "\"data\":\"bmV3\""));
+        CU_ASSERT(operator_disk_has(&op, 2, OPERATOR_DIR "/A/set-aside", "lost-message"));
+        close_cluster();
+    }
+}
+
+/* With a late third server, its consumers with one replica meet a stream that has passed their position.
+ * Otherwise the elections decide. */
+static void check_delivery(uint64_t seed, const char *stream, unsigned consumers, unsigned replicas,
+                           bool late)
+{
+    open_cluster(seed, stream);
+    for (unsigned n = 0; n < consumers; n++)
+        add_consumer(n, replicas);
+    publish("common", 2);
+    take_older_snapshots();
+    publish("lost", 4);
+    for (unsigned n = 0; n < consumers; n++)
+        CU_ASSERT_EQUAL(drain(n, "lost"), 4);
+    roll_back();
+    start(0, late ? 1 : 2);
+    publish("fresh", 6);
+    if (late)
+        start(2, 2);
+    rig_run(rig, 20 * RIG_SECOND);
+    for (unsigned n = 0; n < consumers; n++)
+        CU_ASSERT_EQUAL(drain(n, "fresh"), 6);
+    close_cluster();
+}
+
+static void consumers_get_all_new_messages(void)
+{
+    check_delivery(1, "", 9, 1, true);
+    for (uint64_t seed = 1; seed <= 10; seed++)
+        check_delivery(seed, ",\"retention\":\"workqueue\"", 1, 3, seed == 1);
+    for (uint64_t seed = 1; seed <= 3; seed++)
+        check_delivery(seed, ",\"retention\":\"interest\"", 3, 3, false);
+}
+
+static void assignments_follow_the_quorum(void)
+{
+    open_cluster(1, "");
+    publish("common", 2);
+    take_older_snapshots();
+    for (unsigned n = 0; n < 3; n++)
+        create(text_of("LOST%u", n), "\"num_replicas\":3");
+    roll_back();
+    start(0, 1);
+    publish("new", 1);
+    CU_ASSERT(operator_await_health(&op, 0));
+    start(2, 2);
+    CU_ASSERT(rig_await_copy(rig, 2, 3) && rig_lead_meta(rig, 2));
+    CU_ASSERT(rig_await(rig, 2, "$JS.API.STREAM.NAMES", "", "[\"S\"]"));
+    CU_ASSERT_EQUAL(operator_items(&op, 2), 3);
+    close_cluster();
+}
+
+static void a_source_resumes_at_the_last_common_message(void)
+{
+    open_cluster(1, "");
+    unsigned n = 0;
+    do
+        create(text_of("COPY%u", ++n), "\"sources\":[{\"name\":\"S\"}]");
+    while (strstr(rig->reply, "\"leader\":\"s3\"") == NULL);
+    publish("common", 5);
+    take_older_snapshots();
+    publish("lost", 2);
+    roll_back();
+    start(0, 1);
+    publish("new", 3);
+    start(2, 2);
+    rig_run(rig, 30 * RIG_SECOND);
+    CU_ASSERT(rig_expect(rig, 0, text_of("$JS.API.STREAM.INFO.COPY%u", n), "", "\"messages\":10,"));
+    close_cluster();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(the_newest_replica_yields),
+    UNIT_TEST(consumers_get_all_new_messages),
+    UNIT_TEST(assignments_follow_the_quorum),
+    UNIT_TEST(a_source_resumes_at_the_last_common_message),
+};
+UNIT_MAIN("rollbacks", tests)

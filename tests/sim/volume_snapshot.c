@@ -1,0 +1,61 @@
+#include "sim/volume_snapshot.h"
+
+#include "sim/sim_disk.h"
+#include "sim/sim_server_private.h"
+#include "store/files.h"
+
+static struct disk *disk_of(struct sim_server *s)
+{
+    if (sim_disk_is_off(sim_server_disk(s)))
+        sim_disk_start(sim_server_disk(s));
+    return sim_disk_base(sim_server_disk(s));
+}
+
+/* What is set aside lies deeper than files_remove_tree goes. */
+static bool remove_deep(struct disk *d, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list list = {0};
+    bool ok = files_list_dir(d, dir, &list) == STORE_OK;
+    for (size_t i = 0; ok && i < list.count; i++)
+        ok = !list.is_dir[i] || (files_path(path, dir, list.names[i]) && remove_deep(d, path));
+    files_free_list(&list);
+    return files_remove_tree(d, dir) == STORE_OK;
+}
+
+static void copy_tree(struct disk *source, const char *from, struct disk *target, const char *to)
+{
+    struct files_list list = {0};
+    bool ok = remove_deep(target, to) && files_make_dirs(target, to, true) == STORE_OK &&
+              files_list_dir(source, from, &list) == STORE_OK;
+    for (size_t i = 0; ok && i < list.count; i++) {
+        char old_path[DISK_PATH_MAX], new_path[DISK_PATH_MAX];
+        struct byte_buf bytes = {0};
+        ok = files_path(old_path, from, list.names[i]) && files_path(new_path, to, list.names[i]);
+        if (ok && list.is_dir[i])
+            copy_tree(source, old_path, target, new_path);
+        else if (ok)
+            ok = files_read(source, old_path, UINT32_MAX, &bytes) == STORE_OK &&
+                 files_write_plain(target, new_path, buf_view(&bytes)) == STORE_OK;
+        buf_free(&bytes);
+    }
+    files_free_list(&list);
+    if (!ok || disk_sync_dir(target, to) != 0)
+        sim_die("%s could not be copied to %s", from, to);
+}
+
+void volume_snapshot_take(struct sim_server *s)
+{
+    copy_tree(disk_of(s), "/data", disk_of(s), "/snapshot");
+}
+
+void volume_snapshot_restore(struct sim_server *s)
+{
+    if (disk_stat(disk_of(s), "/snapshot", &(struct disk_stat){0}) == 0)
+        copy_tree(disk_of(s), "/snapshot", disk_of(s), "/data");
+}
+
+void volume_clone(struct sim_server *from, struct sim_server *to)
+{
+    copy_tree(disk_of(from), "/data", disk_of(to), "/data");
+}

@@ -1,0 +1,15 @@
+/* volume_snapshot.h: snapshots of a simulated server's directory /data. A server has one, on its own disk.
+ * Single-threaded; a failure aborts. */
+#ifndef SIM_VOLUME_SNAPSHOT_H
+#define SIM_VOLUME_SNAPSHOT_H
+
+#include "sim/sim_server.h"
+
+/* Replaces the snapshot. The server may be running. */
+void volume_snapshot_take(struct sim_server *);
+/* Gives a server that is down a copy of its snapshot, if it has one. */
+void volume_snapshot_restore(struct sim_server *);
+/* Gives a server that is down a copy of another one's volume. */
+void volume_clone(struct sim_server *from, struct sim_server *to);
+
+#endif
