@@ -1,5 +1,6 @@
 #include "base/descriptors.h"
 
+#include "base/fence.h"
 #include "base/table.h"
 
 #include <assert.h>
@@ -26,6 +27,7 @@ struct budgeted_disk {
     struct ring idle;   /* those with a descriptor and without a running call */
     size_t held;
     unsigned tick;
+    struct fence fence;
 };
 
 struct lasting_file {
@@ -113,6 +115,8 @@ static bool made_room(struct budgeted_disk *d, int rc)
 
 static int budgeted_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
+    if (fence_bars(disk_fence(d), path, false))
+        return -ESTALE;
     int rc;
     do
         rc = disk_open(descriptors_inner(d), path, flags, out);
@@ -162,7 +166,7 @@ static int begin_call(struct lasting_file *f)
     if (f->calls++ == 0 && is_open)
         ring_remove(&f->place);
     pthread_mutex_unlock(&f->disk->lock);
-    return is_open ? 0 : reopen(f);
+    return fence_is_closed(&f->disk->fence) ? -ESTALE : is_open ? 0 : reopen(f);
 }
 
 static bool is_unlinked(struct lasting_file *f)
@@ -369,6 +373,8 @@ static void note_moved(struct budgeted_disk *d, const char *from, const char *to
 
 static int budgeted_rename(struct disk *disk, const char *from, const char *to)
 {
+    if (fence_bars(disk_fence(disk), from, true))
+        return -ESTALE;
     struct budgeted_disk *d = disk_of(disk);
     struct disk_stat st;
     bool moves = is_lasting(d, from) || disk_stat(d->inner, from, &st) < 0 || st.is_dir;
@@ -386,6 +392,8 @@ static int budgeted_rename(struct disk *disk, const char *from, const char *to)
 
 static int budgeted_unlink(struct disk *disk, const char *path)
 {
+    if (fence_bars(disk_fence(disk), path, true))
+        return -ESTALE;
     struct budgeted_disk *d = disk_of(disk);
     if (!is_lasting(d, path))
         return disk_unlink(d->inner, path);
@@ -401,6 +409,8 @@ static int budgeted_unlink(struct disk *disk, const char *path)
 
 static int budgeted_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
 {
+    if (fence_bars(disk_fence(d), path, false))
+        return -ESTALE;
     int rc;
     do
         rc = disk_list(descriptors_inner(d), path, fn, ctx);
@@ -410,6 +420,8 @@ static int budgeted_list(struct disk *d, const char *path, disk_list_fn fn, void
 
 static int budgeted_sync_dir(struct disk *d, const char *path)
 {
+    if (fence_bars(disk_fence(d), path, false))
+        return -ESTALE;
     int rc;
     do
         rc = disk_sync_dir(descriptors_inner(d), path);
@@ -419,6 +431,8 @@ static int budgeted_sync_dir(struct disk *d, const char *path)
 
 static int budgeted_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
+    if (fence_bars(disk_fence(d), path, false))
+        return -ESTALE;
     return disk_stat(descriptors_inner(d), path, out);
 }
 
@@ -429,11 +443,15 @@ static bool budgeted_is_link(struct disk *d, const char *path)
 
 static int budgeted_mkdir(struct disk *d, const char *path)
 {
+    if (fence_bars(disk_fence(d), path, true))
+        return -ESTALE;
     return disk_mkdir(descriptors_inner(d), path);
 }
 
 static int budgeted_rmdir(struct disk *d, const char *path)
 {
+    if (fence_bars(disk_fence(d), path, true))
+        return -ESTALE;
     return disk_rmdir(descriptors_inner(d), path);
 }
 
@@ -471,8 +489,11 @@ struct disk *descriptors_new(struct disk *inner, size_t budget)
     struct budgeted_disk *d = malloc(sizeof *d);
     if (d == NULL)
         return NULL;
-    *d = (struct budgeted_disk){
-        .base.ops = &budgeted_ops, .inner = inner, .budget = budget, .idle = {&d->idle, &d->idle}};
+    *d = (struct budgeted_disk){.base.ops = &budgeted_ops,
+                                .inner = inner,
+                                .fence.disk = inner,
+                                .budget = budget,
+                                .idle = {&d->idle, &d->idle}};
     pthread_mutex_init(&d->names, NULL);
     pthread_mutex_init(&d->lock, NULL);
     return &d->base;
@@ -516,4 +537,10 @@ struct disk *descriptors_inner(struct disk *disk)
 {
     const struct budgeted_disk *d = disk_of(disk);
     return d != NULL ? d->inner : disk;
+}
+
+struct fence *disk_fence(struct disk *disk)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    return d != NULL ? &d->fence : NULL;
 }

@@ -37,6 +37,7 @@ struct disk_stat {
     uint64_t size;    /* bytes */
     int64_t mtime_ns; /* Unix time */
     bool is_dir;
+    uint64_t inode; /* with its device; 0 if the disk has none */
 };
 
 struct disk;

@@ -247,6 +247,7 @@ static int fill_stat(int rc, const struct stat *st, struct disk_stat *out)
         .size = (uint64_t)st->st_size,
         .mtime_ns = (int64_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec,
         .is_dir = S_ISDIR(st->st_mode),
+        .inode = (uint64_t)st->st_ino ^ (uint64_t)st->st_dev << 32,
     };
     return 0;
 }

@@ -1,3 +1,4 @@
+#include "base/fence.h"
 #include "base/blocking.h"
 #include "base/env.h"
 #include "store/files.h"
@@ -452,8 +453,9 @@ static void run_group(struct storage *st, struct storage_job *jobs)
 {
     size_t count;
     bool needs_journal = false;
+    int gone = fence_check(disk_fence(st->opt.disk));
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
-        j->rc = begin_job(st, j);
+        j->rc = gone != 0 ? gone : begin_job(st, j);
         needs_journal |= (j->in_order && j->write_count > 0) || has_edits(j) || j->voids != 0;
     }
     struct storage_file *files = group_files(jobs, &count);

@@ -73,6 +73,10 @@ static struct trouble judge(const struct view_request *a, const struct healthz_o
         t.status = 500;
         t.type = "CONNECTION";
         t.text = "failed to be ready for connections after 1ms: server";
+    } else if (a->monitor->jetstream != NULL && !o->js_server_only &&
+               js_view_volume_error(a->monitor->jetstream) != NULL) {
+        t = (struct trouble){
+            .status = 503, .type = "JETSTREAM", .text = js_view_volume_error(a->monitor->jetstream)};
     } else {
         t.status = 200;
     }

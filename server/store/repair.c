@@ -3,14 +3,18 @@
 #include "store/notes.h"
 #include "base/time_text.h"
 #include "jetstream/directory/adopt_list.h"
+#include "jetstream/directory/volume.h"
 #include "store/consumer_store.h"
 #include "store/dir_lock.h"
+#include "store/file/inventory.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
 #include "tier/stored.h"
 
 #include <stdlib.h>
 #include <time.h>
+
+#define TREE_DEPTH_MAX 12
 
 struct salvage_run {
     struct tool *tool;
@@ -297,6 +301,22 @@ static enum store_rc copy_stream(struct salvage_run *r, struct opened *o, const 
     return rc == STORE_OK ? closed : rc;
 }
 
+/* Without its index and its list of blocks, a replica takes no gap for a delete before it has asked its
+ * peers. */
+static enum store_rc leave_unverified(const struct salvage_run *r, const char *dir)
+{
+    static const char *const names[] = {"index.db", INVENTORY_WITNESS};
+    char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        int rc = files_path(msgs, dir, "msgs") && files_path(path, msgs, names[i])
+                     ? disk_unlink(r->disk, path)
+                     : -ENAMETOOLONG;
+        if (rc != 0 && rc != -ENOENT)
+            return files_rc(rc);
+    }
+    return files_rc(disk_sync_dir(r->disk, msgs));
+}
+
 static void tell_lost(struct salvage_run *r, struct opened *o)
 {
     struct store_lost lost[64];
@@ -324,6 +344,8 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         good = open_anyhow(r, s, &o, &lines);
     }
     enum store_rc rc = good && target_dir(r->tool, s, dir) ? copy_stream(r, &o, dir) : STORE_INVALID;
+    if (rc == STORE_OK && o.config.num_replicas > 1)
+        rc = leave_unverified(r, dir);
     if (rc == STORE_OK) {
         r->streams++;
         tell_lost(r, &o);
@@ -422,6 +444,58 @@ static bool copy_tier_identity(struct salvage_run *r)
     return check(files_errno(copy_file(r, from, to, "identity")), from);
 }
 
+/* Copies a directory as it is, and reports each file that it has to leave out. */
+static void copy_tree(struct salvage_run *r, const char *from, const char *to, unsigned depth)
+{
+    char inner_from[DISK_PATH_MAX], inner_to[DISK_PATH_MAX];
+    struct files_list list = {0};
+    enum store_rc rc = depth < TREE_DEPTH_MAX ? files_list_dir(r->tree->disk, from, &list) : STORE_TOO_MANY;
+    if (rc == STORE_OK)
+        rc = files_make_dirs(r->disk, to, false);
+    r->tool->damage |= rc != STORE_NOT_FOUND && !check(files_errno(rc), from);
+    for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
+        if (!files_path(inner_from, from, list.names[i]) || !files_path(inner_to, to, list.names[i]))
+            r->tool->damage |= !check(-ENAMETOOLONG, from);
+        else if (list.is_dir[i])
+            copy_tree(r, inner_from, inner_to, depth + 1);
+        else
+            r->tool->damage |= !check(files_errno(copy_file(r, from, to, list.names[i])), inner_from);
+    }
+    files_free_list(&list);
+}
+
+/* Copies the Raft groups, which a start checks by itself, what is set aside, and the volume's ID. If every
+ * member dropped its groups, the cluster would have no assignments. */
+static void copy_unchanged_parts(struct salvage_run *r)
+{
+    static const char *const parts[] = {"_js_", "set-aside"};
+    char from_root[DISK_PATH_MAX], to_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
+    const struct store_root source = {.disk = r->tree->disk, .dir = from_root, .storage = r->tree->storage},
+                            target = {.dir = to_root};
+    struct files_list accounts = {0};
+    enum store_rc rc = files_path(from_root, r->tool->tree.dir, "jetstream") &&
+                               files_path(to_root, r->tool->out_dir, "jetstream")
+                           ? files_list_dir(source.disk, from_root, &accounts)
+                           : STORE_INVALID;
+    for (size_t i = 0; rc == STORE_OK && i < accounts.count; i++) {
+        const char *name = accounts.names[i];
+        if (!accounts.is_dir[i] || strcmp(name, "lost+found") == 0)
+            continue;
+        /* Files without the journal's entries would hide that a vote or an acknowledgement is lost. */
+        bool replayed = check(files_errno(root_replay_groups(&source, slice_str(name))), name);
+        r->tool->damage |= !replayed;
+        for (size_t p = replayed ? 0 : 1; p < sizeof parts / sizeof parts[0]; p++) {
+            if (root_path(&source, from, "%s/%s", name, parts[p]) &&
+                root_path(&target, to, "%s/%s", name, parts[p]))
+                copy_tree(r, from, to, 0);
+        }
+    }
+    files_free_list(&accounts);
+    if (rc == STORE_OK && root_path(&source, from, ROOT_STAGING) && root_path(&target, to, ROOT_STAGING))
+        rc = copy_file(r, from, to, VOLUME_NAME);
+    r->tool->damage |= !check(files_errno(rc), r->tool->tree.dir);
+}
+
 static int repair_all(struct salvage_run *r)
 {
     struct tool *t = r->tool;
@@ -436,6 +510,8 @@ static int repair_all(struct salvage_run *r)
     t->write_failed |= !copy_owner(r) || !copy_tier_identity(r);
     for (size_t i = 0; !t->write_failed && i < tree->count; i++)
         repair_stream(r, &tree->streams[i]);
+    if (!t->write_failed && t->tree.account == NULL && t->tree.stream == NULL)
+        copy_unchanged_parts(r);
     progress_end(&r->progress, true);
     storage_port_free(r->host.port);
     if (storage_close(r->storage) < 0)

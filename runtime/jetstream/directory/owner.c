@@ -64,9 +64,9 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
 
 /* The file is one line: the ID, a space, and the ID's hash. Damage must not make the store a foreign one. */
 #define ID_FILE "cluster.id"
-enum { ID_LEN = OWNER_CLUSTER_ID_MAX - 1, ID_LINE = 2 * (ID_LEN + 1) };
+enum { ID_LEN = OWNER_CLUSTER_ID_MAX - 1, ID_LINE = OWNER_ID_LINE };
 
-static slice id_line(const void *id, char line[ID_LINE])
+slice owner_id_line(const void *id, char line[OWNER_ID_LINE])
 {
     memcpy(line, id, ID_LEN);
     line[ID_LEN] = ' ';
@@ -75,19 +75,26 @@ static slice id_line(const void *id, char line[ID_LINE])
     return slice_make(line, ID_LINE);
 }
 
-enum store_rc owner_read_cluster_id(const struct store_root *r, slice system_account,
-                                    char id[OWNER_CLUSTER_ID_MAX])
+enum store_rc owner_read_id(const struct store_root *r, const char *path, char id[OWNER_CLUSTER_ID_MAX])
 {
-    char path[DISK_PATH_MAX], line[ID_LINE] = "";
+    char line[ID_LINE] = "";
     struct byte_buf file = {0};
-    enum store_rc rc = root_path(r, path, "%.*s/_js_/_meta_/" ID_FILE, ROOT_TEXT(system_account))
-                           ? files_read(r->disk, path, ID_LINE, &file)
-                           : STORE_INVALID;
-    if (rc == STORE_OK && (file.len != ID_LINE || !slice_eq(buf_view(&file), id_line(file.ptr, line))))
+    enum store_rc rc = files_read(r->disk, path, ID_LINE, &file);
+    if (rc == STORE_OK && (file.len != ID_LINE || !slice_eq(buf_view(&file), owner_id_line(file.ptr, line))))
         rc = STORE_CORRUPT;
     snprintf(id, OWNER_CLUSTER_ID_MAX, "%.*s", rc == STORE_OK ? ID_LEN : 0, line);
     buf_free(&file);
     return rc;
+}
+
+enum store_rc owner_read_cluster_id(const struct store_root *r, slice system_account,
+                                    char id[OWNER_CLUSTER_ID_MAX])
+{
+    char path[DISK_PATH_MAX];
+    id[0] = '\0';
+    return root_path(r, path, "%.*s/_js_/_meta_/" ID_FILE, ROOT_TEXT(system_account))
+               ? owner_read_id(r, path, id)
+               : STORE_INVALID;
 }
 
 enum store_rc owner_write_cluster_id(const struct store_root *r, struct storage_port *port,
@@ -96,7 +103,7 @@ enum store_rc owner_write_cluster_id(const struct store_root *r, struct storage_
     char path[DISK_PATH_MAX], line[ID_LINE];
     if (!root_path(r, path, "%.*s/_js_/_meta_/" ID_FILE, ROOT_TEXT(system_account)))
         return STORE_INVALID;
-    return files_rc(storage_put_later(port, path, id_line(id, line)));
+    return files_rc(storage_put_later(port, path, owner_id_line(id, line)));
 }
 
 enum store_rc owner_note_old_name(const struct store_root *r, slice name)

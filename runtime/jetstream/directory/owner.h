@@ -26,7 +26,7 @@
 #define OWNER_FILE          ROOT_STAGING "/" ROOT_OWN_PREFIX "owner"
 #define OWNER_OLD_NAME_FILE ROOT_STAGING "/" ROOT_OWN_PREFIX "renamed"
 
-enum { OWNER_ERROR_MAX = 1536, OWNER_CLUSTER_ID_MAX = 9 };
+enum { OWNER_ERROR_MAX = 1536, OWNER_CLUSTER_ID_MAX = 9, OWNER_ID_LINE = 18 };
 
 /* A document (document.h) if it was read; otherwise the caller owns the strings. */
 struct store_owner {
@@ -75,6 +75,10 @@ enum store_rc owner_claim(const struct store_root *, const struct owner_survey *
 enum store_rc owner_write(const struct store_root *, const struct store_owner *);
 /* Moves the Raft groups from one system account to another. Groups that are there already are set aside. */
 enum store_rc owner_move_groups(const struct store_root *, slice from, slice to, int64_t now);
+
+/* These write and read the content of a file with an ID of eight characters. On failure `id` is empty. */
+slice owner_id_line(const void *id, char line[OWNER_ID_LINE]);
+enum store_rc owner_read_id(const struct store_root *, const char *path, char id[OWNER_CLUSTER_ID_MAX]);
 
 /* Reads the cluster ID (raft_groups/cluster_id.c). Its file is in the meta group's directory, so a store
  * has it for as long as it has that log. On failure `id` is empty. */

@@ -374,6 +374,7 @@ void js_node_free(struct js_node *n)
     for (unsigned i = 0; n->shards != NULL && i < n->shard_count; i++)
         js_shard_close(&n->shards[i]);
     js_writer_close(&n->writer);
+    volume_close(&n->volume);
     tier_service_free(n->options.tier);
     arena_free(n->arena);
     free(n->shards);

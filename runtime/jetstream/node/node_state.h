@@ -24,6 +24,7 @@
 #include "jetstream/raft_groups/manager.h"
 #include "jetstream/config/document.h"
 #include "jetstream/directory/set_aside.h"
+#include "jetstream/directory/volume.h"
 #include "jetstream/node/account.h"
 #include "jetstream/node/held_queue.h"
 #include "jetstream/node/removal.h"
@@ -52,8 +53,9 @@ struct js_retries {
 struct js_node {
     struct js_node_options options; /* its strings are copies in `arena` */
     struct arena *arena;
-    char *dir;                      /* <store directory>/jetstream */
-    struct store_root root;         /* the same directory, for what is not open */
+    char *dir;              /* <store directory>/jetstream */
+    struct store_root root; /* the same directory, for what is not open */
+    struct volume volume;
     slice former_server;            /* its name before a rename that was unfinished at the start; or empty */
     struct js_set_aside *set_aside; /* set_aside_watch.c */
     struct js_writer writer;

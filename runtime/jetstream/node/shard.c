@@ -1,5 +1,6 @@
 #include "jetstream/node/recovery/recovery.h"
 #include "base/descriptors.h"
+#include "base/fence.h"
 #include "base/memory_budget.h"
 #include "store/subject_index.h"
 
@@ -259,6 +260,8 @@ static void on_tick(void *ctx)
     count_indexes(s);
     if (s->loop->index == 0)
         descriptors_close_idle(s->host.disk);
+    if (s == s->node->api_shard && fence_check(disk_fence(s->host.disk)) != 0)
+        log_limited(s->node->options.log, LOG_ERR, VOLUME_GONE_TEXT);
     tier_service_tick(s->node->options.tier, s->loop->el);
     js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }

@@ -58,6 +58,8 @@ void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice acc
 /* [API loop] Returns NULL, or a text for the health check while the cluster has yet to decide on streams that
  * this server brings along. */
 const char *js_view_adoption(const struct js_node *);
+/* [any] Returns an error if the store directory was gone at the last check, and otherwise NULL. */
+const char *js_view_volume_error(const struct js_node *);
 /* [the given worker] Calls `fn` for each stream and consumer of the loop that is unhealthy: it cannot write,
  * or is not current in its Raft group. The consumer's name is empty for a stream. `why` is valid during the
  * call. */

@@ -1,5 +1,6 @@
 /* Implements the functions of view.h that compare what this server should run with what it runs. */
 #include "account/loader.h"
+#include "base/fence.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
@@ -7,10 +8,17 @@
 /* A stream that is being created has so long to reach its shard. */
 #define CREATION_NS (5 * NS_PER_SECOND)
 
+const char *js_view_volume_error(const struct js_node *n)
+{
+    return fence_is_closed(disk_fence(n->root.disk)) ? VOLUME_GONE_TEXT : NULL;
+}
+
 const char *js_view_member_error(const struct js_node *n, char text[JS_HEALTH_TEXT])
 {
     JS_ASSERT_API_LOOP(n);
     const struct js_clustered *c = n->clustered;
+    if (fence_check(disk_fence(n->root.disk)) != 0)
+        return VOLUME_GONE_TEXT;
     if (c == NULL)
         return NULL;
     if (c->expelled)

@@ -20,6 +20,12 @@
  * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
  *   8. A group can have streams and no ID, because rule 1 waits for every member. So members of two founded
  *      groups are also rivals if the groups share no member, one of the two has no ID, and one is not blank.
+ *   9. Members that have lost their volumes can found a group without the others. So a blank group *yields*
+ * to an outsider that is not blank and lists it as members: each discards its log, and rejoins. Until then
+ * they are rivals.
+ *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
+ * has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation. So is
+ * a clone of a running member.
  *
  * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
  * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
@@ -48,7 +54,7 @@ enum {
     HELLO_SIZE = AT_CLUSTER + 8,  /* the minimum */
     AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
-    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id)
+    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX)
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -103,8 +109,10 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     put_u64(body + AT_MEMBER_COUNT, members);
     for (size_t i = 0; i < members; i++)
         memcpy(body + AT_MEMBERS + i * sizeof(raft_id), &s.peers.ids[i], sizeof(raft_id));
+    size_t size = AT_MEMBERS + members * sizeof(raft_id);
+    size += js_volumes_write(c, s.peers.ids, members, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
-                    slice_make(body, AT_MEMBERS + members * sizeof(raft_id)));
+                    slice_make(body, size));
 }
 
 /* Lets the gateways refuse other IDs (gateway_identity.c). A server that is kept out serves no requests, so
@@ -143,22 +151,46 @@ static bool is_foreign(const struct js_cluster *c, const struct js_hello *h)
     return h != NULL && h->id != 0 && c->identity.id != 0 && h->id != c->identity.id;
 }
 
-/* Returns true if the hello's sender and we are in founded groups that share no member. */
-static bool is_disjoint(const struct js_cluster *c, slice hello)
+/* Returns the IDs of the members that a hello lists. */
+static slice members_of(slice hello)
 {
     uint64_t count = hello.len < AT_MEMBERS ? 0 : get_u64(hello.ptr + AT_MEMBER_COUNT);
-    if (count == 0 || count > RAFT_PEERS_MAX || hello.len < AT_MEMBERS + count * sizeof(raft_id))
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        if (is_member(c, raft_id_of((const char *)hello.ptr + AT_MEMBERS + i * sizeof(raft_id))))
-            return false;
-    }
-    return is_founded(c);
+    bool valid = count > 0 && count <= RAFT_PEERS_MAX && hello.len >= AT_MEMBERS + count * sizeof(raft_id);
+    return valid ? slice_make(hello.ptr + AT_MEMBERS, count * sizeof(raft_id)) : SLICE_EMPTY;
 }
 
-/* Applies rules 7 and 8. */
+/* Returns SIZE_MAX if the server is not among them. */
+static size_t place_among(slice members, raft_id server)
+{
+    for (size_t i = 0; i < members.len / sizeof server; i++) {
+        if (raft_id_of((const char *)members.ptr + i * sizeof server) == server)
+            return i;
+    }
+    return SIZE_MAX;
+}
+
+/* Returns true if the hello's sender and we are in founded groups that share no member. */
+static bool is_disjoint(const struct js_cluster *c, slice members)
+{
+    for (size_t at = 0; at < members.len; at += sizeof(raft_id)) {
+        if (is_member(c, raft_id_of((const char *)members.ptr + at)))
+            return false;
+    }
+    return members.len > 0 && is_founded(c);
+}
+
+/* Returns whether this server has to yield to the hello's sender, if its whole group is blank. */
+static bool claims_us(const struct js_cluster *c, const struct js_hello *h)
+{
+    return h->lists_us && !h->blank && !is_member(c, h->server) && is_blank(c);
+}
+
+/* Applies rules 7 to 9. */
 static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
 {
+    if (h != NULL && h->blank && !h->lists_us && h->leader != c->self && is_member(c, h->server) &&
+        is_founded(c) && !is_blank(c))
+        return true;
     if (h != NULL && h->disjoint && (h->id == 0 || c->identity.id == 0) && !(h->blank && is_blank(c)))
         return true;
     if (h == NULL || (c->identity.id != 0 ? !h->blank : h->id == 0) || is_member(c, h->server))
@@ -175,7 +207,8 @@ static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
 static bool has_rival(const struct js_cluster *c)
 {
     for (size_t i = 0; i < c->identity.count; i++) {
-        if (c->identity.hellos[i].until > c->api_loop->now && is_rival(c, &c->identity.hellos[i]))
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (h->until > c->api_loop->now && is_rival(c, h) && !claims_us(c, h))
             return true;
     }
     return false;
@@ -185,13 +218,14 @@ struct census {
     const struct js_hello *foreign; /* one with a leader, if there is one; or NULL */
     bool quorum_agrees;             /* a quorum has stated our ID */
     bool quorum_possible;           /* a quorum is online and not foreign */
+    uint32_t behind;                /* members whose hello is */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
 {
     const struct js_hello *foreign = NULL;
     int64_t now = c->api_loop->now;
-    uint32_t agree = 0, possible = 0;
+    uint32_t agree = 0, possible = 0, behind = 0;
     for (size_t i = 0; i < c->identity.count; i++) {
         const struct js_hello *h = &c->identity.hellos[i];
         if (h->until > now && is_foreign(c, h) && (foreign == NULL || h->leader != 0))
@@ -201,9 +235,10 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
         const struct js_hello *h = hello_of(c, s->peers.ids[i], now);
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s->peers.ids[i]);
         agree += s->peers.ids[i] == c->self || (h != NULL && h->id == c->identity.id);
+        behind += h != NULL && h->behind && !h->blank && !is_foreign(c, h);
         possible += h != NULL ? !is_foreign(c, h) : p != NULL && p->online;
     }
-    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum};
+    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum, behind};
 }
 
 /* ---- agreeing on the ID ---- */
@@ -252,21 +287,48 @@ static void choose(struct js_cluster *c, const struct raft_status *s)
         record(c, id);
 }
 
+/* ---- yielding ---- */
+
+/* Applies rule 9. A member that is still fetching its log looks blank too, but its leader does not. */
+static void yield_if_all_blank(struct js_cluster *c, const struct raft_status *s, slice members)
+{
+    struct js_identity *d = &c->identity;
+    for (uint32_t i = 0; i < s->peers.count; i++) {
+        const struct js_hello *h = hello_of(c, s->peers.ids[i], c->api_loop->now);
+        if (s->peers.ids[i] != c->self && (h == NULL || h->id != 0 || (h->founded && !h->blank)))
+            return;
+    }
+    if (s->role == RAFT_CLOSED || (s->leader != 0 && !is_member(c, s->leader)))
+        return;
+    uint32_t count = (uint32_t)(members.len / sizeof(raft_id));
+    memcpy(d->rejoined_ids, members.ptr, members.len);
+    d->rejoined = (struct raft_peers){.size = count, .count = count, .ids = d->rejoined_ids};
+    if (!js_meta_discard(c, &d->rejoined))
+        return;
+    log_wrn(c->options.log, "JetStream gives up the empty cluster that this server has founded: another "
+                            "server has the data of an earlier one, "
+                            "in which this server was a member");
+    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_TICK});
+}
+
 /* ---- keeping out ---- */
 
 static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign)
 {
     const struct store_root root = root_of(c);
     struct codec_out command = js_out();
-    char ours[OWNER_CLUSTER_ID_MAX], theirs[OWNER_CLUSTER_ID_MAX];
-    raft_id_text(c->identity.id, ours);
-    raft_id_text(foreign->id, theirs);
+    char ids[96];
+    if (foreign != NULL)
+        snprintf(ids, sizeof ids, "the cluster ID is %.8s in the store and %.8s in the cluster",
+                 (const char *)&c->identity.id, (const char *)&foreign->id);
     owner_put_command(&command, &root, "make-single");
     log_err(c->options.log,
-            JS_KEPT_OUT_TEXT ": the cluster ID is %s in the store and %s in the cluster. Correct the volume, "
-                             "store_dir or the routes, or stop the server and move its streams to this "
-                             "cluster on purpose with: %.*s",
-            ours, theirs, ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
+            JS_KEPT_OUT_TEXT ": %s. Correct the volume, store_dir or the routes, or stop the server and move "
+                             "its streams to this cluster on purpose with: %.*s",
+            foreign != NULL       ? ids
+            : c->volumes.is_clone ? "it is a clone of a running server's volume"
+                                  : "it has run elsewhere, as a clone does",
+            ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
     free(command.ptr);
 }
 
@@ -284,7 +346,7 @@ static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
     return p != NULL;
 }
 
-/* Applies rule 5. */
+/* Applies rules 5 and 10. */
 static struct census review(struct js_cluster *c)
 {
     struct js_identity *d = &c->identity;
@@ -292,6 +354,8 @@ static struct census review(struct js_cluster *c)
     const struct census seen = take_census(c, &s);
     bool out = seen.foreign != NULL && s.leader == 0 && !seen.quorum_agrees &&
                (d->kept_out || seen.foreign->leader != 0);
+    d->ran_elsewhere |= !atomic_load(&c->online) && seen.behind >= s.quorum;
+    out |= d->ran_elsewhere || c->volumes.is_clone;
     if (out == d->kept_out)
         return seen;
     d->kept_out = out;
@@ -313,13 +377,14 @@ bool js_cluster_is_kept_out(const struct js_cluster *c)
 bool js_identity_may_join(struct js_cluster *c, bool connected)
 {
     struct js_identity *d = &c->identity;
-    if (d->id == 0 || c->meta.group == NULL)
+    if (c->meta.group == NULL || (d->id == 0 && oldest_stream(c) == 0))
         return connected;
     const struct census seen = review(c);
     if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
         d->join_at = c->api_loop->now + GRACE;
-    send_hello(c, !seen.quorum_agrees);
-    return connected && (seen.quorum_agrees || c->api_loop->now >= d->join_at);
+    bool agreed = seen.quorum_agrees && seen.behind == 0 && !d->kept_out;
+    send_hello(c, !agreed);
+    return connected && (agreed || c->api_loop->now >= d->join_at);
 }
 
 /* ---- messages ---- */
@@ -331,14 +396,19 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     if (c->meta.group == NULL || m->data.len < HELLO_SIZE)
         return false;
     const struct raft_status s = js_group_state(c->meta.group);
+    slice members = members_of(m->data);
+    size_t own_place = place_among(members, c->self);
     struct js_hello h = {.server = raft_id_of(body + AT_SERVER),
                          .id = raft_id_of(body + AT_ID),
                          .leader = raft_id_of(body + AT_LEADER),
                          .cluster = raft_id_of(body + AT_CLUSTER),
                          .term = get_u64(m->data.ptr + AT_TERM),
                          .blank = body[AT_BLANK] != 0,
-                         .disjoint = is_disjoint(c, m->data),
+                         .disjoint = is_disjoint(c, members),
+                         .founded = members.len > 0,
+                         .lists_us = own_place != SIZE_MAX,
                          .until = m->came + HELLO_TTL};
+    h.behind = h.leader != 0 && h.term < s.pterm;
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
     h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));
@@ -350,8 +420,14 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
              s.current)
         record(c, h.id);
-    if (body[AT_WANTS_REPLY] != 0)
+    bool needed = !foreign && !is_rival(c, &h) &&
+                  js_volumes_read(c, h.server, slice_from(m->data, AT_MEMBERS + members.len), own_place);
+    if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
+    if (claims_us(c, &h))
+        yield_if_all_blank(c, &s, members);
+    if (c->volumes.is_clone)
+        (void)review(c);
     return d->id != 0 && s.leader == 0 && review(c).quorum_agrees;
 }
 
@@ -443,6 +519,7 @@ bool js_identity_open(struct js_cluster *c)
     else if (rc != STORE_NOT_FOUND)
         log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
                 store_rc_text(rc));
+    js_volumes_open(c);
     report_id(c);
     d->sub =
         internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);

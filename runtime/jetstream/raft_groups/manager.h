@@ -178,6 +178,8 @@ struct js_meta_upper {
     void (*kept_out_changed)(void *ctx);
     /* Prepares for another log from its beginning. Returns false on allocation failure. May be NULL. */
     bool (*begin_again)(void *ctx);
+    /* Returns whether the stored streams have been compared with the current assignments. May be NULL. */
+    bool (*has_compared)(void *ctx);
 };
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */
@@ -188,6 +190,8 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 /* [API loop] Returns whether the store belongs to another cluster than the one around this server, which must
  * then run no streams and serve no requests. */
 bool js_cluster_is_kept_out(const struct js_cluster *);
+/* [API loop] Returns true if the cluster saw this server on another volume before this start. */
+bool js_cluster_had_other_volume(const struct js_cluster *);
 /* [API loop] Returns false if an API request is for a connected cluster with another ID. `origin` and
  * `cluster` name the server at which it entered, or are empty. */
 struct internal_msg;
@@ -211,6 +215,7 @@ struct js_cluster_options {
     struct storage_port *const *ports; /* indexed by loop */
     const struct raft_log_keys *keys;  /* NULL: logs are not encrypted; must outlive the manager */
     slice server, cluster, domain;     /* names */
+    raft_id volume;                    /* the ID of directory/volume.h, or 0 */
     /* [API loop] Returns true if a connection to another server exists. Groups neither vote nor campaign
      * before that. */
     bool (*connected)(void *ctx);

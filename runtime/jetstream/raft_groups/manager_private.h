@@ -208,10 +208,16 @@ struct js_hello {
     bool blank;    /* the server has neither an ID nor a stream */
     bool logged;
     bool disjoint; /* its meta group and ours share no member */
+    bool founded;  /* it is a member of a founded group */
+    bool lists_us; /* that group has this server */
+    bool behind;   /* it has a leader, in a term before that of our last entry */
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */
     bool kept_out;
+    bool ran_elsewhere;         /* see rule 10 */
+    struct raft_peers rejoined; /* the group to which this server yields by rule 9 */
+    raft_id rejoined_ids[RAFT_PEERS_MAX];
     int64_t join_at; /* when this server comes online although no quorum has stated its ID */
     struct sub *sub;
     struct js_hello hellos[RAFT_PEERS_MAX];
@@ -231,6 +237,26 @@ bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
 
+/* ---- volumes.c: the volume of each member; all on the API loop ---- */
+
+#define JS_VOLUMES_SIZE(members) (sizeof(raft_id) + 1 + (members) * sizeof(raft_id))
+
+struct js_volumes {
+    struct js_volume_record {
+        raft_id server, volume;
+    } records[RAFT_PEERS_MAX];
+    size_t count;
+    bool replaced;    /* a member has recorded another volume for this server */
+    bool is_clone;    /* this server is no member yet, and another one runs on its volume */
+    int64_t state_at; /* no hello is requested before this time */
+};
+void js_volumes_open(struct js_cluster *);
+/* Writes the part of a hello that follows its members, and returns its size. */
+size_t js_volumes_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
+/* Reads that part, which may be empty. `own_place` is this server's among the members, or SIZE_MAX. Returns
+ * true if the sender needs a hello. */
+bool js_volumes_read(struct js_cluster *, raft_id sender, slice part, size_t own_place);
+
 /* ---- manager.c ---- */
 
 struct js_cluster {
@@ -245,6 +271,7 @@ struct js_cluster {
     struct js_meta_group meta;
     struct js_hub hub;
     struct js_identity identity;
+    struct js_volumes volumes;
     struct js_clocks clocks;
     atomic_bool online;        /* another server has been connected, so groups may vote */
     atomic_bool parent_synced; /* the parent directory of the groups has been fsynced */

@@ -61,6 +61,7 @@ bool js_clustered_open(struct js_node *n)
         .server = o->server,
         .cluster = o->clustering.name,
         .domain = o->domain,
+        .volume = n->volume.id[0] != '\0' ? raft_id_of(n->volume.id) : 0,
         .connected = o->clustering.connected,
         .identified = o->clustering.identified,
         .connected_ctx = o->clustering.ctx,

@@ -475,9 +475,15 @@ static int64_t oldest_stream(void *ctx)
     return oldest;
 }
 
+static bool has_compared(void *ctx)
+{
+    return js_stored_is_current(ctx);
+}
+
 const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
+    .has_compared = has_compared,
     .begin_again = begin_again,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};

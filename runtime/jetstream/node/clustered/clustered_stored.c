@@ -6,6 +6,7 @@
 
 struct clustered_stored {
     bool current;
+    bool reviewed;            /* review_all has ended */
     bool had_log;             /* the meta group had files at the start */
     struct files_list groups; /* the Raft groups that had directories at the start */
     struct names unnamed;     /* those of them that no assignment has named, until the table is current */
@@ -89,10 +90,18 @@ static bool may_be_ahead(const struct js_clustered *c, const struct stored_strea
     return !c->stored->current && !group_has_log(&s->assigned->group) && (is_stream(s->old, s) || differs);
 }
 
+/* A client that has deleted the empty stream on a stand-in volume has not seen this copy. */
+static bool was_for_other_volume(const struct js_clustered *c)
+{
+    return !c->stored->reviewed && js_cluster_had_other_volume(c->node->cluster);
+}
+
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
 {
     if (js_adopt_is_listed(c, s->name))
         return judge_listed(c, s);
+    if (!is_stream(s->assigned, s) && s->config.num_replicas <= 1 && was_for_other_volume(c))
+        return removed(JS_REMOVAL_OTHER_VOLUME);
     if (!is_stream(s->assigned, s))
         return removed(
             tombstones_have(&c->deleted, s->name->account, s->name->stream, s->created, slice_str(c->self))
@@ -171,6 +180,8 @@ void js_stored_review_consumer(struct js_clustered *c, const struct meta_change 
 enum js_removal_reason js_stored_reason(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
+    if (!group_has_log(&last->group) && was_for_other_volume(c))
+        return JS_REMOVAL_OTHER_VOLUME;
     if (m->effect == META_REMOVED)
         return tombstones_have(&c->deleted, m->account, last->config.name, js_time_ns(last->created),
                                slice_str(c->self))
@@ -241,6 +252,7 @@ static void step(void *ctx)
     if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
         review_all(c);
+        d->reviewed = true;
     }
     bool waits = js_adopt_step(c, d->current && reported) || !d->current;
     if (!waits || l->now - c->node->began >= JS_EARLY_NS) {

@@ -151,6 +151,8 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
     storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
     enum store_rc rc =
         arena_failed(n->arena) ? STORE_NO_MEMORY : owner_claim(&n->root, found, &self, js_node_wall(n));
+    if (rc == STORE_OK) /* A store without streams may be cloned for another member. */
+        rc = volume_open(&n->volume, &n->root, self.member && !slice_eq(found->owner.server, self.server));
     return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);
 }
 

@@ -1,0 +1,116 @@
+/* Records which volume (directory/volume.h) each member of the meta group runs on.
+ *
+ * A hello (cluster_id.c) ends with its sender's volume, whether the sender has compared its streams with the
+ * current assignments, and the volume that it has recorded for each member. A record changes only after that
+ * comparison. A hello precedes each entry of the leader, so a server learns that it last ran on another
+ * volume before it applies what clients have requested of that one. */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "jetstream/directory/root.h"
+#include "store/storage_edit.h"
+
+static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
+{
+    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/volumes",
+                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
+}
+
+/* Returns the index of the server's record, or the number of records. */
+static size_t find(const struct js_volumes *v, raft_id server)
+{
+    size_t at = 0;
+    while (at < v->count && v->records[at].server != server)
+        at++;
+    return at;
+}
+
+/* The file is an array of records, whose fields are text. A damaged one makes its server more careful, and is
+ * replaced. */
+void js_volumes_open(struct js_cluster *c)
+{
+    struct js_volumes *v = &c->volumes;
+    char path[DISK_PATH_MAX];
+    struct byte_buf file = {0};
+    if (path_of(c, path) && files_read(c->options.env->disk, path, sizeof v->records, &file) == STORE_OK &&
+        file.len > 0) {
+        memcpy(v->records, file.ptr, file.len);
+        v->count = file.len / sizeof v->records[0];
+    }
+    buf_free(&file);
+}
+
+static void record(struct js_cluster *c, const struct raft_status *s, struct js_volume_record r)
+{
+    struct js_volumes *v = &c->volumes;
+    char path[DISK_PATH_MAX];
+    for (size_t i = v->count; i-- > 0;) {
+        if (v->records[i].server == r.server || !js_group_has_member(s, v->records[i].server))
+            v->records[i] = v->records[--v->count];
+    }
+    v->count -= v->count == RAFT_PEERS_MAX;
+    v->records[v->count++] = r;
+    int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path,
+                                                  slice_make(v->records, v->count * sizeof r))
+                              : -ENAMETOOLONG;
+    if (rc != 0)
+        log_limited(c->options.log, LOG_WRN, "JetStream could not record the members' volumes: %s",
+                    store_rc_text(files_rc(rc)));
+}
+
+static bool has_compared(const struct js_cluster *c)
+{
+    const struct js_meta_upper *upper = c->options.meta;
+    return upper == NULL || upper->has_compared == NULL || upper->has_compared(c->options.meta_ctx);
+}
+
+size_t js_volumes_write(const struct js_cluster *c, const raft_id *members, size_t count, uint8_t *out)
+{
+    const struct js_volumes *v = &c->volumes;
+    memcpy(out, &c->options.volume, sizeof(raft_id));
+    out[sizeof(raft_id)] = has_compared(c);
+    for (size_t i = 0; i < count; i++) {
+        size_t at = find(v, members[i]);
+        raft_id volume = at < v->count ? v->records[at].volume : 0;
+        memcpy(out + JS_VOLUMES_SIZE(i), &volume, sizeof volume);
+    }
+    return JS_VOLUMES_SIZE(count);
+}
+
+static void note_replaced(struct js_cluster *c, raft_id recorded)
+{
+    if (!c->volumes.replaced)
+        log_wrn(c->options.log,
+                "JetStream runs on volume %.8s, but the cluster last saw this server on volume %.8s. Its "
+                "streams with one replica "
+                "lack what is on that one. If the wrong volume or none is mounted, stop the server and "
+                "correct that",
+                (const char *)&c->options.volume, (const char *)&recorded);
+    c->volumes.replaced = true;
+}
+
+bool js_volumes_read(struct js_cluster *c, raft_id sender, slice part, size_t own_place)
+{
+    struct js_volumes *v = &c->volumes;
+    const struct raft_status s = js_group_state(c->meta.group);
+    raft_id own = c->options.volume,
+            volume = part.len < JS_VOLUMES_SIZE(0) ? 0 : raft_id_of((const char *)part.ptr);
+    size_t at = find(v, sender);
+    if (volume != 0 && js_group_has_member(&s, sender) &&
+        (at == v->count || (part.ptr[sizeof(raft_id)] != 0 && v->records[at].volume != volume)))
+        record(c, &s, (struct js_volume_record){sender, volume});
+    v->is_clone |= own != 0 && volume == own && sender != c->self && !js_group_has_member(&s, c->self);
+    if (own == 0 || own_place == SIZE_MAX || part.len < JS_VOLUMES_SIZE(own_place + 1))
+        return false;
+    raft_id recorded = raft_id_of((const char *)part.ptr + JS_VOLUMES_SIZE(own_place));
+    if (recorded != 0 && recorded != own && !has_compared(c))
+        note_replaced(c, recorded);
+    if (recorded == own || (recorded != 0 && !has_compared(c)) || c->api_loop->now < v->state_at)
+        return false;
+    v->state_at = c->api_loop->now + RAFT_BEAT;
+    return true;
+}
+
+bool js_cluster_had_other_volume(const struct js_cluster *c)
+{
+    return c->volumes.replaced;
+}
