@@ -179,8 +179,10 @@ bool handovers_recover(struct sourcing *s)
             return false;
         *p = (struct predecessor){.name = js_out(), .identity = js_out(), .deletes = {js_out(), js_out()}};
         codec_out_put(&p->name, f->name);
-        if (deletes_a_source_consumer(attachment_of(f).delete_subject))
-            codec_out_put(&p->deletes[0], attachment_of(f).delete_subject);
+        const struct attachment a = attachment_of(f);
+        if (deletes_a_source_consumer(a.delete_subject) &&
+            (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
+            codec_out_put(&p->deletes[0], a.delete_subject);
         locate(s, p);
         bool ok = p->has_position && codec_out_ok(&p->deletes[0]);
         if (!add_predecessor(s, p, ok) && !ok)

@@ -2,7 +2,7 @@
  * that has moved without a copy, and the identity of a mirror's origin. */
 #include "jetstream/source/source_private.h"
 
-enum { ACKNOWLEDGES = 1, CONTINUES = 2 };
+enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4 };
 
 struct attachment attachment_of(const struct fact *f)
 {
@@ -11,6 +11,7 @@ struct attachment attachment_of(const struct fact *f)
     uint8_t flags = take_u8(&r);
     a.acknowledges = (flags & ACKNOWLEDGES) != 0;
     a.continues = (flags & CONTINUES) != 0;
+    a.stream = take_bytes(&r, (flags & NAMES_STREAM) != 0 ? take_uv(&r) : 0);
     a.delete_subject = take_bytes(&r, reader_left(&r));
     return a;
 }
@@ -34,7 +35,9 @@ static bool record_attachment(const struct upstream *in)
     bool ok =
         in->config->has_consumer || upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
     buf_uv(&value, in->start);
-    buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0));
+    buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) | NAMES_STREAM);
+    buf_uv(&value, in->all->config->name.len);
+    buf_slice(&value, in->all->config->name);
     buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
     ok = ok && !value.failed && record(in, FACT_ATTACHMENT, buf_view(&value));
     buf_free(&value);

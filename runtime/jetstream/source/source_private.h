@@ -181,6 +181,7 @@ void source_send_delete(const struct sourcing *, slice subject);
 struct attachment {
     uint64_t start;
     bool acknowledges, continues;
+    slice stream;         /* that owns the consumer, or empty; a backup can be restored under another name */
     slice delete_subject; /* of upstream_delete_subject, or empty */
 };
 struct attachment attachment_of(const struct fact *);
