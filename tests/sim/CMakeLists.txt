@@ -123,7 +123,7 @@ if(NOT MIDGE_SANITIZE) # it checks the generator, and no result of the server
     target_link_libraries(test_history_grammar PRIVATE midge-history midge-sim-alloc)
     target_link_options(test_history_grammar PRIVATE -Wl,--wrap=js_document_read)
 endif()
-foreach(function consumer_state_decode stream_limits backup_reader_feed)
+foreach(function consumer_state_decode stream_limits backup_reader_feed raft_new raft_has_diverged)
     target_link_options(test_history_programs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
@@ -330,9 +330,10 @@ target_link_options(test_resize_sim PRIVATE -Wl,--wrap=converge_next -Wl,--wrap=
 target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})
 
 # An operator changes names, accounts, cluster blocks and volumes between starts.
-midge_warnings_for(test_operator_sim.c test_store_owner.c test_cluster_meeting.c test_rollback.c)
+midge_warnings_for(test_operator_sim.c test_store_owner.c test_cluster_meeting.c test_rollback.c test_volumes.c)
 midge_test(test_cluster_meeting test_cluster_meeting.c)
 midge_test(test_rollback test_rollback.c)
+midge_test(test_volumes test_volumes.c)
 midge_test(test_store_owner test_store_owner.c)
 midge_test(test_operator_sim test_operator_sim.c)
 target_compile_definitions(test_operator_sim PRIVATE OPERATOR_SIM_SEEDS=${share})

@@ -1,6 +1,7 @@
 /* Generated programs and saved scripts pass, and the oracles find planted faults. The linker puts the __wrap_
  * functions in the place of the server's own. */
 #include "jetstream/config/stream_store.h"
+#include "raft/raft.h"
 #include "sim/history/program/program.h"
 #include "sim/json_edit.h"
 #include "sim/sim_seeds.h"
@@ -103,7 +104,13 @@ static void each_exempt_defect_still_exists(void)
 
 /* ---- planted faults ---- */
 
-static enum { NO_FAULT, START_FORGETS_REDELIVERIES, LIMIT_TOO_LOW, BACKUP_STOPS_AT_ITS_END } fault;
+static enum {
+    NO_FAULT,
+    START_FORGETS_REDELIVERIES,
+    LIMIT_TOO_LOW,
+    BACKUP_STOPS_AT_ITS_END,
+    ROLLBACK_GOES_UNNOTICED
+} fault;
 
 enum store_rc __real_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
 enum store_rc __wrap_consumer_state_decode(struct consumer_state *, slice, char *, size_t);
@@ -152,6 +159,31 @@ static void a_backup_without_the_replacing_messages_is_found(void)
     CU_ASSERT(failure != NULL && strstr(failure, " backup: ") != NULL);
 }
 
+struct raft *__real_raft_new(const struct raft_config *, const struct raft_stored *);
+struct raft *__wrap_raft_new(const struct raft_config *, const struct raft_stored *);
+struct raft *__wrap_raft_new(const struct raft_config *given, const struct raft_stored *stored)
+{
+    struct raft_config c = *given;
+    c.restart_term = fault == ROLLBACK_GOES_UNNOTICED ? 0 : c.restart_term;
+    return __real_raft_new(&c, stored);
+}
+
+bool __real_raft_has_diverged(const struct raft *, const struct raft_append *, bool);
+bool __wrap_raft_has_diverged(const struct raft *, const struct raft_append *, bool);
+bool __wrap_raft_has_diverged(const struct raft *r, const struct raft_append *ae, bool live)
+{
+    return fault != ROLLBACK_GOES_UNNOTICED && __real_raft_has_diverged(r, ae, live);
+}
+
+static void an_unnoticed_rollback_is_found(void)
+{
+    fault = ROLLBACK_GOES_UNNOTICED;
+    uint64_t seed = sim_seeds_find(SEEDS_TO_FIND, program_run_cluster);
+    CU_ASSERT_PTR_NOT_NULL(program_run_cluster(seed, NULL));
+    fault = NO_FAULT;
+    CU_ASSERT_PTR_NULL(program_run_cluster(seed, NULL));
+}
+
 static void what_only_an_event_changes_is_found_and_shrunk(void)
 {
     fault = START_FORGETS_REDELIVERIES;
@@ -182,5 +214,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(what_only_an_event_changes_is_found_and_shrunk),
     UNIT_TEST(a_loss_in_both_worlds_is_found),
     UNIT_TEST(a_backup_without_the_replacing_messages_is_found),
+    UNIT_TEST(an_unnoticed_rollback_is_found),
 };
 UNIT_MAIN("generated programs", tests)

@@ -474,6 +474,9 @@ void js_marks_request_barrier(const struct hosted_stream *, uint64_t *barrier);
 /* Starts, wakes or ends the migration of the asset that a committed change concerns. Returns false on
  * allocation failure. */
 bool js_converge_on_change(struct js_clustered *, const struct meta_change *);
+/* [stream's loop] Has the group's members compared with its assignment. `consumer` is empty for the stream's
+ * group. */
+void js_converge_request(struct hosted_stream *, slice consumer);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_converge_receive(struct js_clustered *, slice what, slice body);
 /* Records a peer's last sequence (peer_state.h). Returns false if no migration has that token. */

@@ -43,6 +43,7 @@ struct converging {
 };
 
 static void step_done(struct net_task *, struct net_loop *);
+static void end_early(struct converging *);
 
 /* ---- on the stream's loop ---- */
 
@@ -311,6 +312,17 @@ static size_t replicas_of(const struct stream_assignment *s, const struct consum
     return replicas < 1 ? 1 : (size_t)replicas;
 }
 
+static bool has_other_members(const struct converge_view *v, const struct asset_group *group)
+{
+    size_t members = 0;
+    for (size_t i = 0; i < v->count; i++) {
+        if (v->peers[i].member && !asset_group_has(group, slice_str(v->peers[i].id)))
+            return true;
+        members += v->peers[i].member;
+    }
+    return members != group->peers.count;
+}
+
 static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
 {
     struct js_clustered *c = g->clustered;
@@ -325,6 +337,11 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
                                 .online = &online,
                                 .waited = g->waits >= LONG_WAIT,
                                 .stream = a != NULL ? &s->now->group : NULL};
+    if (!converge_needed(in.group, in.replicas) && g->view.group[0] != '\0' &&
+        (g->view.term == 0 || !has_other_members(&g->view, in.group))) {
+        end_early(g);
+        return;
+    }
     if (g->view.term == 0) {
         evict(g, in.group, &meta);
         return;
@@ -389,6 +406,11 @@ static void end(struct js_clustered *c, struct converging **at)
         free(g);
 }
 
+static void end_early(struct converging *g)
+{
+    end(g->clustered, find(g->clustered, g->account, g->name, g->consumer));
+}
+
 static bool add(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);
@@ -404,6 +426,24 @@ static bool add(struct js_clustered *c, slice account, slice stream, slice consu
     c->converging = g;
     again(g, SOON);
     return true;
+}
+
+static void on_request(struct js_account *a, slice stream, const struct js_args *args)
+{
+    struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
+    const struct consumer_assignment *k = s != NULL ? meta_engine_consumer(s, args->name) : NULL;
+    const struct asset_group *g = k != NULL                          ? &k->group
+                                  : s != NULL && args->name.len == 0 ? &s->now->group
+                                                                     : NULL;
+    if (g != NULL && group_has_log(g) && asset_group_has(g, slice_str(c->self)) &&
+        *find(c, s->account, stream, args->name) == NULL)
+        (void)add(c, s->account, stream, args->name); /* The next leader asks again. */
+}
+
+void js_converge_request(struct hosted_stream *h, slice consumer)
+{
+    js_call_api(h->js_account, h->name, on_request, (struct js_args){.name = consumer});
 }
 
 bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)

@@ -326,9 +326,9 @@ static void end_rebuild(void *ctx)
         js_node_arm(c->node, &c->rebuild, REBUILD_CHECK, end_rebuild, c);
         return;
     }
+    caught_up(c); /* js_stored_reason still sees `rebuilt`. */
     meta_engine_free(c->rebuilt);
     c->rebuilt = NULL;
-    caught_up(c);
 }
 
 static bool begin_again(void *ctx)

@@ -187,7 +187,7 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *c, const stru
                                slice_str(c->self))
                    ? JS_REMOVAL_DELETED
                    : JS_REMOVAL_UNASSIGNED;
-    return group_has_log(&last->group) ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
+    return group_has_log(&last->group) && c->rebuilt == NULL ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
 }
 
 /* ---- all of them ---- */

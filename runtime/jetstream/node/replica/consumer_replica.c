@@ -121,6 +121,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
         js_waiters_drop(&r->clients); /* the leader replies */
+    if (note->note == RAFT_NOTE_LEADER)
+        group_member_check_peers(&r->member);
     if (note->note == RAFT_NOTE_DIVERGED) {
         complain(r, "its state is fetched again: " JS_ROLLBACK_TEXT);
         consumer_group_state(r->engine, 0, SLICE_EMPTY);
@@ -252,6 +254,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     group_member_init(&r->member, h, c, r->room);
+    r->member.consumer = r->name;
     r->shard = h->shard;
     r->created = created;
     r->young_until = h->shard->loop->now + (llabs(js_shard_wall(h->shard) - created) < TIMEOUT ? TIMEOUT : 0);

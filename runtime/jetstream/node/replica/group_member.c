@@ -1,5 +1,22 @@
 #include "jetstream/node/replica/replica_private.h"
 
+static uint64_t sum_of(const raft_id *ids, size_t count)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++)
+        sum += ids[i];
+    return sum;
+}
+
+void group_member_check_peers(const struct group_member *m)
+{
+    if (m->group == NULL)
+        return;
+    const struct raft_status s = js_group_state(m->group);
+    if (s.leading && sum_of(s.peers.ids, s.peers.count) != m->assigned)
+        js_converge_request(m->stream, m->consumer != NULL ? slice_str(m->consumer) : SLICE_EMPTY);
+}
+
 void group_member_init(struct group_member *m, struct hosted_stream *h, const struct replica_config *c,
                        raft_id *room)
 {
@@ -9,6 +26,7 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.name = bytes_keep(&name, c->group.name);
     m->config.account = h->account->name;
     m->config.ctx = m;
+    m->assigned = sum_of(c->group.peers, c->group.peer_count);
 }
 
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
@@ -23,6 +41,8 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
         return false;
     if (!wanted->group.learner && m->group != NULL)
         js_group_event(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
+    m->assigned = sum_of(wanted->group.peers, wanted->group.peer_count);
+    group_member_check_peers(m);
     return true;
 }
 

@@ -267,6 +267,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     case RAFT_NOTE_LEADER:
         atomic_store(&h->leaderless, 0);
         stream_group_on_leader_change(r->engine, true, note->term);
+        group_member_check_peers(&r->member);
         return;
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {

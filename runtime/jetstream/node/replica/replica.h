@@ -51,6 +51,8 @@ struct group_member {
     int64_t since;                 /* when it began to lead */
     raft_id awaited;               /* as in struct migration */
     struct leader_check *check;
+    uint64_t assigned;    /* the sum of the assigned peers' IDs */
+    const char *consumer; /* its name, or NULL for a stream */
 };
 
 /* Returns the stream's member, or NULL for an R1 stream. */
@@ -66,6 +68,8 @@ static inline struct raft_group *replica_group(const struct hosted_stream *h)
 /* Returns whether the member belongs to the wanted group. If so, a learner that `wanted` no longer names as
  * one becomes a voting member, whatever its log says. `member` and `wanted` may be NULL. */
 bool group_member_stays(struct group_member *, const struct replica_config *wanted);
+/* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
+void group_member_check_peers(const struct group_member *);
 
 /* ==== replica.c */
 

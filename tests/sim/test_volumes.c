@@ -1,0 +1,154 @@
+/* A member's volume is missing, cloned, or vanishes while the server runs. */
+#include "sim/json_edit.h"
+#include "sim/operator_rig.h"
+#include "sim/volume_snapshot.h"
+#include "unit.h"
+
+#define MESSAGE "only-copy"
+
+static struct operator_rig op;
+static struct cluster_rig *const rig = &op.rig;
+
+static void start(unsigned first, unsigned last)
+{
+    for (unsigned i = first; i <= last; i++)
+        CU_ASSERT_FATAL(operator_start(&op, i, NULL));
+    for (unsigned i = first; i <= last; i++)
+        CU_ASSERT_FATAL(operator_await_health(&op, i));
+    rig_run(rig, 3 * RIG_SECOND);
+}
+
+static void stop(unsigned first, unsigned last)
+{
+    for (unsigned i = first; i <= last; i++)
+        operator_end(&op, i, SIM_END_STOP);
+}
+
+static void swap(unsigned first, unsigned last)
+{
+    for (unsigned i = first; i <= last; i++)
+        operator_swap_volume(&op, i);
+}
+
+/* Returns the leader of S, which has one message. */
+static unsigned open_cluster(uint64_t seed, unsigned replicas)
+{
+    unsigned order[RIG_SERVERS_MAX] = {0};
+    operator_open(&op, seed, getenv("LOG") != NULL ? stdout : NULL);
+    start(0, 2);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.CREATE.S",
+                        text_of("{\"name\":\"S\",\"subjects\":[\"s.x\"],\"num_replicas\":%u}", replicas),
+                        "\"state\"") &&
+              rig_await(rig, 0, "s.x", MESSAGE, "\"seq\""));
+    rig_run(rig, 3 * RIG_SECOND);
+    CU_ASSERT_EQUAL(rig_replicas(rig, 0, order), replicas);
+    return order[0];
+}
+
+static void a_vanished_volume_acknowledges_nothing(void)
+{
+    unsigned host = open_cluster(1, 1);
+    struct disk *disk = operator_disk(&op, host);
+    struct disk_stat st;
+    CU_ASSERT_EQUAL(disk_rename(disk, "/data", "/away"), 0);
+    CU_ASSERT_PTR_NULL(strstr(rig_request(rig, host, false, "s.x", "lost", RIG_SECOND), "\"seq\":2"));
+    CU_ASSERT(rig_await_system(rig, host, "$SYS.REQ.SERVER.PING.HEALTHZ",
+                               text_of("{\"server_name\":\"s%u\"}", host + 1), "unmounted"));
+    rig_run(rig, 10 * RIG_SECOND);
+    CU_ASSERT_EQUAL(disk_stat(disk, "/data", &st), -ENOENT);
+    CU_ASSERT_EQUAL(disk_rename(disk, "/away", "/data"), 0);
+    CU_ASSERT(rig_await(rig, host, "s.x", "next", "\"seq\":2") && operator_await_health(&op, host));
+    rig_close(rig);
+}
+
+static void a_delete_on_another_volume_keeps_the_real_files(void)
+{
+    for (unsigned seed = 1; seed <= 8; seed++) {
+        unsigned host = open_cluster(seed, 1);
+        bool stand_in = seed > 2;
+        stop(host, host);
+        if (stand_in) {
+            swap(host, host);
+            start(host, host);
+        }
+        CU_ASSERT(rig_lead_meta(rig, (host + 1) % 3));
+        (void)rig_request(rig, (host + 1) % 3, false, "$JS.API.STREAM.DELETE.S", "", RIG_SECOND);
+        if (stand_in) {
+            stop(host, host);
+            swap(host, host);
+        }
+        start(host, host);
+        CU_ASSERT_EQUAL(operator_disk_has(&op, host, OPERATOR_DIR "/A", MESSAGE), stand_in);
+        CU_ASSERT_EQUAL(operator_items(&op, host), stand_in ? 1 : 0);
+        rig_close(rig);
+    }
+}
+
+static void a_blank_majority_yields(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        (void)open_cluster(seed, 3);
+        stop(0, 2);
+        swap(1, 2);
+        op.configs[1].without_first = op.configs[2].without_first = true;
+        start(1, 2);
+        start(0, 0);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(rig_await_copy(rig, i, 1) && operator_await_health(&op, i));
+        rig_close(rig);
+    }
+}
+
+/* The clones run on other machines, while the cluster goes on. */
+static void a_clone_that_has_run_elsewhere_is_kept_out(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        (void)open_cluster(seed, 3);
+        for (unsigned i = 0; i < 3; i++) {
+            op.spares[i] = sim_server_beside(rig->servers[0], 1, "port: 4222\n");
+            sim_server_end(op.spares[i], SIM_END_STOP);
+            volume_clone(rig->servers[i], op.spares[i]);
+            sim_server_again(
+                op.spares[i],
+                text_of(
+                    "server_name: s%u\nsystem_account: SYS\naccounts { SYS {}, A { jetstream: enabled } }\n"
+                    "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+                    "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.4:6222\", "
+                    "\"nats://10.0.0.5:6222\"] }",
+                    i + 1, i + 4));
+        }
+        rig_run(rig, 15 * RIG_SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            sim_server_end(op.spares[i], SIM_END_STOP);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "later", "\"seq\":2"));
+        stop(2, 2);
+        CU_ASSERT(rig_lead_meta(rig, 0));
+        swap(2, 2);
+        CU_ASSERT(operator_start(&op, 2, NULL) && operator_await_kept_out(&op, 2));
+        rig_run(rig, 15 * RIG_SECOND);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "later", "\"seq\":3"));
+        rig_close(rig);
+    }
+}
+
+static void a_renamed_clone_of_a_running_member_is_kept_out(void)
+{
+    unsigned host = open_cluster(1, 1), other = (host + 1) % 3;
+    stop(other, other);
+    volume_clone(rig->servers[host], rig->servers[other]);
+    snprintf(op.configs[other].name, sizeof op.configs[other].name, "clone");
+    CU_ASSERT(operator_change(&op, other, operator_rename, "clone", 0));
+    CU_ASSERT(operator_start(&op, other, NULL) && operator_await_kept_out(&op, other));
+    rig_run(rig, 15 * RIG_SECOND);
+    CU_ASSERT(rig_await(rig, host, "s.x", "later", "\"seq\":2") && operator_items(&op, host) == 0);
+    rig_close(rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_vanished_volume_acknowledges_nothing),
+    UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
+    UNIT_TEST(a_blank_majority_yields),
+    UNIT_TEST(a_clone_that_has_run_elsewhere_is_kept_out),
+    UNIT_TEST(a_renamed_clone_of_a_running_member_is_kept_out),
+};
+UNIT_MAIN("volumes", tests)
