@@ -87,9 +87,8 @@ static const struct command commands[] = {
      "usage: midge store repair [options] STORE_DIR NEW_DIR\n\n"
      "Salvages every intact message and consumer into NEW_DIR, which a server can start on. Sequences and "
      "times stay;\n"
-     "what is lost becomes deleted. STORE_DIR is not changed. Raft groups are not copied: a member "
-     "catches up\n"
-     "from the others, so repair one member at a time.\n\n"},
+     "what is lost becomes deleted. STORE_DIR is not changed. A replica fetches what it lacks\n"
+     "from the others.\n\n"},
     {"bench", tool_bench, 1,
      "usage: midge store bench [options] DIR\n\n"
      "Times a store in a new directory under DIR, which is removed again.\n\n"

@@ -406,8 +406,9 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     return r->host.port != NULL && r->host.cache != NULL;
 }
 
-/* Without its Raft groups a member's store would pass for a single server's, and the member would offer the
- * cluster what was deleted while it was down. So the owner is recorded first, with what awaits adoption. */
+/* Until it has its Raft groups, a member's store would pass for a single server's, and the member would offer
+ * the cluster what was deleted while it was down. So the owner is recorded first, with what awaits adoption.
+ */
 static bool copy_owner(struct salvage_run *r)
 {
     const struct tool *t = r->tool;

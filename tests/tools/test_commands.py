@@ -713,6 +713,36 @@ def test_cluster(p):
     p.run("pub", "-J", "S", "x", "-H", "Nats-Msg-Id:1")
 
 
+def test_every_member_is_repaired(p):
+    if p.program == GO:
+        return
+    routes, monitors = [p.port() for _ in range(3)], [p.port() for _ in range(3)]
+
+    def start(store):
+        servers = [p.serve(f"jetstream {{ store_dir: {store}{i} }}\nhttp: 127.0.0.1:{monitors[i]}\n"
+                           f"cluster {{ name: c, listen: 127.0.0.1:{routes[i]}, routes: "
+                           f"{json.dumps([f'nats://127.0.0.1:{r}' for r in routes])} }}", f"n{i}")[0] for i in range(3)]
+        for monitor in monitors:
+            p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
+        return servers
+
+    servers = start("js")
+    p.run("stream", "add", "S", "--replicas", "3")
+    p.run("pub", "-J", "S", "<message {{Count}}>", "--count", "9")
+    blocks = [p.dir / f"js{i}/jetstream/$G/streams/S/msgs/1.blk" for i in range(3)]
+    while not all(b.exists() and b"<message 9>" in b.read_bytes() for b in blocks):
+        time.sleep(0.1)
+    for i, server in enumerate(servers):
+        server.terminate()
+        server.wait()
+        blocks[i].write_bytes(blocks[i].read_bytes().replace(b"<message %d>" % (1 + 4 * i), b"x" * 11))
+        subprocess.run([MIDGE, "store", "repair", f"js{i}", f"new{i}"], cwd=p.dir, capture_output=True)
+    start("new")
+    for monitor in monitors:
+        with urllib.request.urlopen(f"http://127.0.0.1:{monitor}/jsz") as page:
+            assert json.load(page)["messages"] == 9
+
+
 def test_mqtt_sessions(p):
     port = p.port()
     p.serve(f"jetstream {{ store_dir: js }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
