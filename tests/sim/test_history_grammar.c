@@ -135,6 +135,7 @@ static bool misses_a_row(const char *line)
             continue;
         bool of_event = strncmp(row->key, "request", 7) == 0 || strstr(row->key, "Move") != NULL;
         if (line == NULL || strstr(line, text_of("\"%s\"", strrchr(row->key, ' ') + 1)) != NULL ||
+            strstr(line, text_of("%s {", strrchr(row->key, ' '))) != NULL ||
             (of_event && needs_cluster(line)))
             return true;
     }

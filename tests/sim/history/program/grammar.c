@@ -105,7 +105,7 @@ const struct production program_grammar[] = {
     {"closing", 50, "cluster", "event S consumer_step_down {'server':?};"},
     {"closing", 100, "", "publish S each [~message];ack S.C0 +ACK {'count':99};"},
     {"closing", 100, "", "fetch S.C0 - {'batch':99,'no_wait':true};fetch ~who - {'batch':99,'no_wait':true};"},
-    {"closing", 100, "!tier", "event S snapshot_disk {'server':'all'};~work;event S snapshot_disk {'server':?};~work;~between;"
+    {"closing", 25, "!tier", "event S snapshot_disk {'server':'all'};~work;event S snapshot_disk {'server':?};~work;~between;"
                              "event S snapshot_disk {'server':2};event S roll_back {'server':(2|2|?),'dice':?};~work;read S - {};"},
     /* The guarantees do not cover snapshots from both sides of a change of a group's members. */
     {"between", 1, "", "read S - {}"},
