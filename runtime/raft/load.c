@@ -41,6 +41,7 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_stored
         r->promise = (struct raft_pos){s->promise_term, s->promise_index};
     r->forgot_log = s->promise_lost;
     r->forgot_vote = s->vote_lost;
+    r->followed_through = config->volatile_log && !s->vote_lost ? s->term : UINT64_MAX;
     r->promise_known = s->promise_known && !s->promise_lost;
     r->state_dirty = !s->state_saved;
     r->peers_saved = s->peers_saved;

@@ -170,6 +170,7 @@ struct raft_vote_response {
     uint64_t term;
     raft_id peer;
     bool granted, empty;
+    bool bounded; /* of an empty vote: the voter has followed no leader after the candidate's last term */
     bool cleared; /* from a leader: no vote that the requester cast before its start can elect anybody */
 };
 struct raft_append_response {

@@ -112,9 +112,11 @@ struct raft {
     struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
-    bool own_vote;         /* candidate: our own vote is on the disk */
-    uint64_t refused;      /* the last term in which a candidate's log was worse than ours; 0: none */
-    uint32_t double_votes; /* only ever moved by a deliberate bug */
+    uint64_t followed_through; /* it has had no leader in a later term; UINT64_MAX: unknown */
+    uint64_t led_in;           /* its term as the last leader that this process has known, or 0 */
+    bool own_vote;             /* candidate: our own vote is on the disk */
+    uint64_t refused;          /* the last term in which a candidate's log was worse than ours; 0: none */
+    uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
     bool retired; /* it is an observer only because it has committed its own removal */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending, stopping;

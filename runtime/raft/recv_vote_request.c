@@ -22,11 +22,16 @@ static bool asks_again(const struct raft *r, const struct raft_vote_request *q, 
     return r->vote == q->candidate && raft_addr_eq(reply, r->voted_to);
 }
 
-static void answer(struct raft *r, struct raft_addr reply, bool granted, bool empty)
+static void answer(struct raft *r, const struct raft_vote_request *q, struct raft_addr reply, bool granted,
+                   bool empty)
 {
     struct raft_msg msg = {
         .type = RAFT_MSG_VOTE_RESPONSE,
-        .vote_response = {.term = r->term, .peer = r->cfg.id, .granted = granted, .empty = empty}};
+        .vote_response = {.term = r->term,
+                          .peer = r->cfg.id,
+                          .granted = granted,
+                          .empty = empty,
+                          .bounded = granted && empty && r->followed_through <= q->last_term}};
     if (reply.place == RAFT_TO_REPLY)
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, 0);
 }
@@ -45,7 +50,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
     bool empty = raft_forgot(r) || (r->log.last == 0 && !r->promise_known);
     /* "Reply false if term < currentTerm." */
     if (q->term < r->term) {
-        answer(r, reply, false, empty);
+        answer(r, q, reply, false, empty);
         return;
     }
     bool new_term = q->term > r->term;
@@ -69,7 +74,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         /* A request of term 0 only asks for our term, and must not put off a group's first election. */
         if (q->term > 0 || !(r->preferred && r->cfg.managed))
             raft_reset_election(r);
-        answer(r, reply, true, empty);
+        answer(r, q, reply, true, empty);
         return;
     }
     if (!log_is_enough(r, q))
@@ -80,5 +85,5 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
         raft_campaign_soon(r); /* ours is the better log */
-    answer(r, reply, false, empty);
+    answer(r, q, reply, false, empty);
 }

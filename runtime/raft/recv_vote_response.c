@@ -34,6 +34,7 @@ void raft_recv_vote_response(struct raft *r, const struct raft_vote_response *a)
     if (RAFT_BUG(RAFT_BUG_DOUBLE_COUNT_VOTE) && p->voted)
         r->double_votes++;
     p->voted = true;
-    p->empty = a->empty;
+    /* The leader of a term has all that was committed up to it, whatever the voter has forgotten of that. */
+    p->empty = a->empty && !(a->bounded && r->led_in > 0 && r->led_in == raft_end(r).term);
     raft_count_votes(r);
 }

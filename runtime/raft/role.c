@@ -48,6 +48,8 @@ void raft_set_leader(struct raft *r, raft_id leader)
     r->leader = leader;
     if (leader != 0) {
         r->had_leader = true;
+        r->followed_through = UINT64_MAX;
+        r->led_in = leader == r->cfg.id ? r->term : 0;
         r->preferred = false;
     }
 }

@@ -7,6 +7,8 @@
 
 /* A flag of vote responses that only midge sends and reads, in reply to a request to clear a vote. */
 #define VOTE_CLEARED 0x80
+/* Another such flag; see raft_vote_response. */
+#define VOTE_BOUNDED 0x40
 
 static const char *const prefix[] = {
     [RAFT_TO_NOBODY] = "",          [RAFT_TO_VOTE] = "$NRG.V.",      [RAFT_TO_APPEND] = "$NRG.AE.",
@@ -107,6 +109,7 @@ static bool decode_response(slice body, struct raft_msg *out)
                                         .peer = id_of(e.vote_response.peer),
                                         .granted = (e.vote_response.flags & CODEC_RAFT_VOTE_GRANTED) != 0,
                                         .empty = (e.vote_response.flags & CODEC_RAFT_VOTE_EMPTY) != 0,
+                                        .bounded = (e.vote_response.flags & VOTE_BOUNDED) != 0,
                                         .cleared = (e.vote_response.flags & VOTE_CLEARED) != 0};
         return true;
     }
@@ -189,6 +192,7 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
         memcpy(e.vote_response.peer, &m->vote_response.peer, CODEC_RAFT_ID_LEN);
         e.vote_response.flags = (uint8_t)((m->vote_response.granted ? CODEC_RAFT_VOTE_GRANTED : 0) |
                                           (m->vote_response.empty ? CODEC_RAFT_VOTE_EMPTY : 0) |
+                                          (m->vote_response.bounded ? VOTE_BOUNDED : 0) |
                                           (m->vote_response.cleared ? VOTE_CLEARED : 0));
         break;
     case RAFT_MSG_APPEND_RESPONSE:

@@ -224,7 +224,21 @@ static void an_only_replica_opens_when_its_disk_works_again(void)
     rig_close(&rig);
 }
 
+static void a_memory_stream_outlasts_a_restart_beside_a_dead_server(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3,\"storage\":\"memory\"") && rig_lead(&rig, 0));
+    rig_stop(&rig, 2);
+    CU_ASSERT(rig_publish(&rig, 0, 1, 3, 1, 20));
+    rig_stop(&rig, 1);
+    rig_run(&rig, 20 * RIG_SECOND);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await_copy(&rig, 1, 3) && rig_publish(&rig, 0, 4, 4, 1, 20));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_memory_stream_outlasts_a_restart_beside_a_dead_server),
     UNIT_TEST(a_replica_without_the_configuration_lets_another_lead),
     UNIT_TEST(a_lost_configuration_is_awaited_until_a_rescue),
     UNIT_TEST(a_removed_server_stays_out_until_its_restart),
