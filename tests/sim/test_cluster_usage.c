@@ -184,7 +184,30 @@ static void api_errors_are_summed_over_the_servers(void)
     rig_close(&rig);
 }
 
+static void an_evacuation_adds_no_usage(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    char peer[32];
+    rig_open(&rig, 1, SERVERS, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":2") && rig_publish(&rig, 0, 1, 400, 1, 10000));
+    CU_ASSERT_FATAL(rig_replicas(&rig, 0, order) == 2 && rig_lead_meta(&rig, order[1]));
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, order[1], "$JS.API.INFO", "", "\"storage\":"));
+    uint64_t before = number(rig.reply, "{", "\"storage\":");
+    rig_narrow(&rig, SERVERS - order[0] - order[1], 500000);
+    snprintf(peer, sizeof peer, "{\"peer\":\"s%u\"}", order[0] + 1);
+    CU_ASSERT(rig_await_system(&rig, order[1], "$JS.API.SERVER.EVACUATE", peer, "\"success\":true"));
+    for (unsigned i = 0; i < 20; i++) {
+        rig_run(&rig, 2 * RIG_SECOND);
+        CU_ASSERT(rig_await(&rig, order[1], "$JS.API.INFO", "", "\"storage\":"));
+        CU_ASSERT(number(rig.reply, "{", "\"storage\":") <= before);
+    }
+    CU_ASSERT_EQUAL(number(rig.reply, "{", "\"storage\":"), before);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_evacuation_adds_no_usage),
     UNIT_TEST(api_errors_are_summed_over_the_servers),
     UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
     UNIT_TEST(a_flat_limit_counts_every_replica_at_once),

@@ -103,6 +103,16 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     return replica;
 }
 
+/* A move appends its new servers to the peers. */
+static bool is_extra(const struct stream_assignment *s, slice self)
+{
+    for (size_t i = 0; i < s->group.peers.count && (int64_t)i < s->config.num_replicas; i++) {
+        if (slice_eq(s->group.peers.items[i], self))
+            return false;
+    }
+    return s->group.has_desired;
+}
+
 /* `fresh`: the assignment was committed just now. Returns false on allocation failure, like the next two. */
 static bool describe_stream(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m,
                             bool fresh)
@@ -117,6 +127,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
         r->unrestored = js_clustered_is_unrestored(c, m->account, s);
+        r->extra = is_extra(s, slice_str(c->self));
         r->migrating = s->group.has_desired;
         r->creates = r->group.fresh && m->old_stream == NULL && g->client != NULL;
     }

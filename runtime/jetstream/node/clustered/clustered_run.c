@@ -154,8 +154,10 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
 static void note_lingering(struct hosted_stream *h, const struct js_args *none)
 {
     (void)none;
-    if (hosted_stream_is_open(h))
-        stream_set_migrating(h->engine, true);
+    if (!hosted_stream_is_open(h))
+        return;
+    stream_set_migrating(h->engine, true);
+    js_quota_set_extra(h, true);
 }
 
 /* It may be repeated after a failure. */

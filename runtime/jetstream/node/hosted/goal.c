@@ -165,6 +165,7 @@ static void stream_opened(struct js_goal *g, enum js_goal_result result)
         hosted_group_set(&g->stream->group, g->group);
         g->stream->just_created = g->replica == NULL;
         stream_set_migrating(g->stream->engine, g->replica != NULL && g->replica->migrating);
+        js_quota_set_extra(g->stream, g->replica != NULL && g->replica->extra);
         hosted_stream_run(g->stream);
         hosted_stream_wake(g->stream);
     }
@@ -238,6 +239,7 @@ static bool update_stream(struct js_goal *g)
     else if (h->replica != NULL && stream_rules_differ(stream_config(h->engine), g->config))
         replica_updated(h->replica, g->replica->meta_index);
     stream_set_migrating(h->engine, g->replica != NULL && g->replica->migrating);
+    js_quota_set_extra(h, g->replica != NULL && g->replica->extra);
     stream_meta_write(&meta, stream_created(h->engine), g->config);
     if (codec_out_ok(&meta) || g->post.fn == continue_update) { /* The store has a copy by then. */
         g->next_updating = h->updating;

@@ -131,6 +131,8 @@ struct stream_quota js_quota_of(struct hosted_stream *);
 /* Adds the size of the stream's store to the counters after it was opened (`on`), or subtracts it before it
  * is closed. */
 void js_quota_count(struct hosted_stream *, bool on);
+/* An extra replica, which exists only during a move, counts for its server and not for its account. */
+void js_quota_set_extra(struct hosted_stream *, bool extra);
 
 /* Implements stream_options.overdraw. */
 bool js_quota_overdraw(void *stream, int64_t bytes);

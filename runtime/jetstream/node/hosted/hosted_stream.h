@@ -93,7 +93,8 @@ struct hosted_stream {
     struct names prepared_consumers; /* those that wait to be opened; hosted_consumer_prepare */
     struct js_account *js_account;
     struct origin_client requester; /* names the account in its requests to a cluster's API */
-    int64_t quota_bytes;            /* what quota.c has added to the account's usage */
+    int64_t quota_bytes;            /* what quota.c has added to the usage */
+    bool is_extra;                  /* see js_quota_set_extra */
     unsigned quota_tier;            /* and in which tier */
     struct hosted_group group;
     struct js_waiter *running;                                         /* the running tasks; task.c */

@@ -46,7 +46,7 @@ static unsigned follow_tier(struct hosted_stream *h)
 {
     const struct stream_config *config = stream_config(h->engine);
     unsigned tier = usage_tier(config->num_replicas);
-    if (tier != h->quota_tier && h->quota_bytes != 0) {
+    if (tier != h->quota_tier && h->quota_bytes != 0 && !h->is_extra) {
         account_usage_add(&h->js_account->usage, h->quota_tier, config->storage, -h->quota_bytes);
         account_usage_add(&h->js_account->usage, tier, config->storage, h->quota_bytes);
     }
@@ -61,7 +61,8 @@ static void changed(void *ctx, int64_t bytes)
     if (!hosted_stream_is_open(h))
         return;
     struct js_node *n = h->shard->node;
-    account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
+    if (!h->is_extra)
+        account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
     h->quota_bytes += bytes;
     int64_t before =
         atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
@@ -115,6 +116,14 @@ enum js_error js_quota_stage(void *stream, int64_t bytes)
 struct stream_quota js_quota_of(struct hosted_stream *h)
 {
     return (struct stream_quota){h, server_has_room, reserve, changed};
+}
+
+void js_quota_set_extra(struct hosted_stream *h, bool extra)
+{
+    if (extra != h->is_extra)
+        account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage,
+                          extra ? -h->quota_bytes : h->quota_bytes);
+    h->is_extra = extra;
 }
 
 void js_quota_count(struct hosted_stream *h, bool on)

@@ -33,6 +33,7 @@ struct replica_config {
     bool awaits_consumers;
     bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
     bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
+    bool extra;          /* see js_quota_set_extra */
     bool unrestored;     /* see js_clustered_is_unrestored */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
