@@ -234,8 +234,7 @@ static void hear(struct gateway *g, const struct codec_info *info)
         return;
     if (info->gateway_urls.count > 0)
         clusters_set_urls(cluster_of(l->dial), &info->gateway_urls);
-    if (!gateway_check_identity(g, info))
-        return;
+    gateway_check_identity(g, info);
     bool is_first = !g->received_info;
     if (is_first)
         answer(g, info);

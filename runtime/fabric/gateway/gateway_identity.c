@@ -1,14 +1,14 @@
-/* Keeps a server from forwarding messages to two JetStreams that were founded apart, because both would carry
- * out each request. JetStream's cluster ID (cluster_id.c) tells them apart.
+/* Keeps a server from forwarding JetStream's messages to two JetStreams that were founded apart, because both
+ * would carry out each request. JetStream's cluster ID (cluster_id.c) tells them apart.
  *
  * A server states its own ID to its routes, as gossip about its own cluster. In each INFO to a gateway it
  * states its *local* ID: its own, or else the one on which its routes agree. The statement is the
  * gateway_cmd_payload, which the Go server ignores in both places.
  *
  * Messages leave only on outbound connections, so the dialling side decides, before it sends CONNECT and
- * whenever an ID changes. It refuses a peer whose ID differs from the local one or, without a local one, from
- * that of its oldest outbound connection. Clusters with different system accounts share no API requests, so
- * their IDs are not compared. */
+ * whenever an ID changes. A peer is *foreign* if its ID differs from the local one or, without a local one,
+ * from that of the oldest outbound connection. Clusters with different system accounts share no API requests,
+ * so their IDs are not compared. */
 #include "fabric/gateway/gateway_private.h"
 
 #define ID_TEXT(id) (int)sizeof(id), (const char *)&(id)
@@ -59,17 +59,39 @@ void gateways_state_to_route(struct gateways *gs, struct route *to, struct touch
 
 /* ---- decisions ---- */
 
-static void refuse_if_foreign(struct gateway *g)
+/* Without a local ID a connection stays foreign, so that the loss of another redirects no requests. */
+static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
     uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
+    if (atomic_load(&g->foreign) && (ours == 0 || ours != theirs))
+        return;
     for (size_t i = 0; ours == 0 && set != NULL && i < set->count; i++)
-        ours = atomic_load(&set->gateways[i]->cluster_id);
-    if (ours != 0 && theirs != 0 && ours != theirs)
-        link_refuse(&g->link, "Wrong Gateway",
-                    "Gateway \"%s\" is refused, because its JetStream was founded separately: it has the "
-                    "cluster ID %.*s instead of %.*s. Connect independent JetStreams with leaf nodes",
-                    g->name, ID_TEXT(theirs), ID_TEXT(ours));
+        ours = atomic_load(&set->gateways[i]->foreign) ? 0 : atomic_load(&set->gateways[i]->cluster_id);
+    bool foreign = ours != 0 && theirs != 0 && ours != theirs;
+    atomic_store(&g->foreign, foreign);
+    if (foreign)
+        link_log(&g->link, LOG_ERR,
+                 "Gateway \"%s\" carries only core NATS, because its JetStream was founded separately: it "
+                 "has the cluster ID %.*s instead of %.*s",
+                 g->name, ID_TEXT(theirs), ID_TEXT(ours));
+}
+
+static bool is_of_jetstream(slice subject)
+{
+    static const char *const tokens[] = {"$JS.", "$JSC.", "$NRG.", "$SYS.", "$KV.", "$O.", "$MQTT."};
+    slice rest = is_mapped_reply(subject) ? slice_from(subject, MAPPED_REPLY_LEN) : subject;
+    for (size_t i = 0; i < sizeof tokens / sizeof tokens[0]; i++) {
+        if (slice_starts(rest, slice_str(tokens[i])))
+            return true;
+    }
+    return false;
+}
+
+/* The ack of a delivery would reach a consumer of the same name in the other cluster. */
+bool gateway_is_for_own_jetstream(const struct message *m)
+{
+    return is_of_jetstream(m->subject) || is_of_jetstream(m->reply);
 }
 
 static void review_outbound(struct net_loop *l, void *ctx)
@@ -77,7 +99,7 @@ static void review_outbound(struct net_loop *l, void *ctx)
     const struct gateway_set *set = gateways_now(ctx);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (set->gateways[i]->link.conn.loop == l)
-            refuse_if_foreign(set->gateways[i]);
+            note_if_foreign(set->gateways[i]);
     }
 }
 
@@ -122,12 +144,11 @@ void gateways_on_route_gossip(struct gateways *gs, struct route *from, const str
         on_each_loop(gs, local_id_changed);
 }
 
-bool gateway_check_identity(struct gateway *g, const struct codec_info *info)
+void gateway_check_identity(struct gateway *g, const struct codec_info *info)
 {
     uint64_t id = read_statement(gateways_of(g), info);
     bool changed = atomic_exchange(&g->cluster_id, id) != id;
-    refuse_if_foreign(g);
-    if (changed && !g->link.conn.closing)
+    note_if_foreign(g);
+    if (changed)
         on_each_loop(gateways_of(g), review_outbound);
-    return !g->link.conn.closing;
 }

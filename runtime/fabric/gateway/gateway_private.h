@@ -5,7 +5,7 @@
  *     gateway_clusters.c   which clusters are dialled, and where
  *     gateway.c            the lifecycle of a connection
  *     gateway_handshake.c  INFO, CONNECT and commands
- *     gateway_identity.c   refuses clusters with another JetStream
+ *     gateway_identity.c   keeps separately founded JetStreams apart
  *     gateway_advertise.c  inbound: advertises this cluster's interest
  *     gateway_interest.c   outbound: stores the remote cluster's interest
  *     gateway_forward.c    messages, and gateway reply mapping */
@@ -59,6 +59,7 @@ struct gateway {
     struct table remote_interest; /* by account, under the lock */
     struct held_total held;
     _Atomic uint64_t cluster_id; /* the JetStream cluster ID that the peer has stated, or 0 */
+    atomic_bool foreign;         /* see gateway_identity.c */
     _Atomic size_t again;        /* the number of accounts whose `again` is set */
     /* Inbound. */
     struct adverts adverts; /* under the lock; also holds each account's stage (gateway_advertise.c) */
@@ -205,15 +206,16 @@ void gateways_gossip_payload(struct gateways *gs, struct route *to, slice payloa
 
 /* ---- gateway_identity.c ---- */
 
+/* Returns whether a foreign peer must not get the message. */
+bool gateway_is_for_own_jetstream(const struct message *);
 enum { GATEWAY_STATEMENT = sizeof(uint64_t) + MAPPED_REPLY_HASH };
 /* [any, online] Returns the payload that states the local cluster ID, in `room`. It is empty without an ID.
  */
 slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEMENT]);
 /* [the route's loop] States this server's own cluster ID to the route. */
 void gateways_state_to_route(struct gateways *gs, struct route *to, struct touched *t);
-/* [its loop] Records the ID in an outbound connection's INFO. Returns false if it has closed the connection.
- */
-bool gateway_check_identity(struct gateway *g, const struct codec_info *info);
+/* [its loop] Records the ID in an outbound connection's INFO. */
+void gateway_check_identity(struct gateway *g, const struct codec_info *info);
 
 /* ---- gateway_advertise.c ---- */
 
