@@ -1,9 +1,11 @@
 # Three servers with JetStream, for development. docs/containers.md says how to use this file.
-# The servers ask for no password, so their ports are published on this machine's loopback address only.
+# The servers ask applications for no password, so their ports are published on this machine's loopback address only.
 name: midge
 
 x-server: &server
   image: ${MIDGE_IMAGE:-localhost/midge}
+  environment:
+    SYS_PASSWORD: '"${SYS_PASSWORD:?choose a password for the user sys}"'
   read_only: true
   cap_drop: [ALL]
   restart: unless-stopped
@@ -15,19 +17,19 @@ x-server: &server
 services:
   n1:
     <<: *server
-    command: --name n1 -js -sd /data -m 8222 --cluster_name midge --cluster nats://0.0.0.0:6222 --routes nats://n2:6222,nats://n3:6222 --client_advertise 127.0.0.1:4222
+    command: --name n1 -c /etc/nats/nats-server.conf --client_advertise 127.0.0.1:4222
     ports: ["127.0.0.1:4222:4222", "127.0.0.1:8222:8222"]
-    volumes: ["n1:/data"]
+    volumes: ["n1:/data", "./compose.conf:/etc/nats/nats-server.conf:ro,z"]
   n2:
     <<: *server
-    command: --name n2 -js -sd /data -m 8222 --cluster_name midge --cluster nats://0.0.0.0:6222 --routes nats://n1:6222,nats://n3:6222 --client_advertise 127.0.0.1:4223
+    command: --name n2 -c /etc/nats/nats-server.conf --client_advertise 127.0.0.1:4223
     ports: ["127.0.0.1:4223:4222", "127.0.0.1:8223:8222"]
-    volumes: ["n2:/data"]
+    volumes: ["n2:/data", "./compose.conf:/etc/nats/nats-server.conf:ro,z"]
   n3:
     <<: *server
-    command: --name n3 -js -sd /data -m 8222 --cluster_name midge --cluster nats://0.0.0.0:6222 --routes nats://n1:6222,nats://n2:6222 --client_advertise 127.0.0.1:4224
+    command: --name n3 -c /etc/nats/nats-server.conf --client_advertise 127.0.0.1:4224
     ports: ["127.0.0.1:4224:4222", "127.0.0.1:8224:8222"]
-    volumes: ["n3:/data"]
+    volumes: ["n3:/data", "./compose.conf:/etc/nats/nats-server.conf:ro,z"]
 
 volumes:
   n1:

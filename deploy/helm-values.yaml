@@ -8,8 +8,18 @@ config:
     fileStore:
       pvc:
         size: 10Gi
+  merge:
+    # `midge cluster` needs this user. Clients without credentials use the default account.
+    accounts:
+      $SYS:
+        users:
+          - {user: sys, password: << $SYS_PASSWORD >>}
 
 container:
+  env:
+    SYS_PASSWORD:
+      valueFrom:
+        secretKeyRef: {name: midge-sys, key: password}
   image:
     # Name the registry that you pushed the image to.
     fullImageName: localhost/midge:latest

@@ -68,7 +68,8 @@ async function takesTheProgramNameAndKnowsTimeZones() {
 
 async function composeFileFormsACluster() {
     const pods = [...readFileSync('deploy/compose.yaml', 'utf8').matchAll(/^ {2}(\w+):\n.*\n +command: (.*)$/gm)].map(
-        ([, name, command]) => new Pod(image, { name, args: command.split(' '), volumes: { '/data': `${work}/${name}` } }));
+        ([, name, command]) => new Pod(image, { name, args: command.split(' '), volumes: { '/data': `${work}/${name}` },
+            configs: { '/etc/nats/nats-server.conf': `${process.cwd()}/deploy/compose.conf` }, env: { SYS_PASSWORD: '"1x"' } }));
     assert.equal(pods.length, 3);
     for (const pod of pods)
         await pod.start();
