@@ -491,7 +491,8 @@ static bool open_jetstream(struct server *s, char *err)
     char why[JETSTREAM_ERROR_MAX];
     if (!s->options->jetstream.enabled || server_open_jetstream(s, why))
         return true;
-    log_ftl(server_log(s), "%s", why);
+    for (char *rest = why, *line; (line = strsep(&rest, "\n")) != NULL;)
+        log_ftl(server_log(s), "%s", line);
     atomic_store(&s->failed, true);
     err[0] = '\0'; /* it has been said */
     return false;

@@ -163,6 +163,7 @@ struct opt_jetstream {
     } tpm; /* a chip that has the key; with keys_file JetStream does not start: as the Go server on Linux */
     slice extension_hint;
     slice unique_tag;
+    slice confirm_change;
     struct opt_jetstream_limits limits;
     struct opt_tier tier;
     int64_t max_catchup, max_buffered_size, max_buffered_msgs, request_queue, info_queue; /* 0: the default */

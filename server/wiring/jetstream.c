@@ -196,6 +196,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .version = SLICE_LIT(OPTIONS_VERSION),
         .domain = js->domain,
         .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
+        .confirm_change = js->confirm_change,
         .lenient = !js->strict,
         .max_requests = size_clamp(js->request_queue),
         .max_infos = size_clamp(js->info_queue),

@@ -144,7 +144,7 @@ async function aClusterNeedsALeader() {
             assert(Date.now() < end, `${i}: ${JSON.stringify(got)}, wanted ${status} ${error}`);
     };
     const both = [await member('a', ports[0], ports[2])];
-    await healthy(0, 503, /^JetStream (is still recovering meta layer|has not established contact with a meta leader)$/);
+    await healthy(0, 503, /^JetStream (is still recovering meta layer|has not established contact with a meta leader(: 1 of .*)?)$/);
     assert.deepEqual(await ask(0, '/healthz?js-enabled-only=true'), [200, { status: 'ok' }]);
     const meta = (await ask(0, '/varz'))[1].jetstream.meta;
     assert.deepEqual([meta.name, meta.leader, meta.snapshot.last_time], ['c', undefined, '0001-01-01T00:00:00Z']);

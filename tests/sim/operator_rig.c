@@ -15,10 +15,11 @@ static const char *config_text(const struct operator_config *c, unsigned server,
     int at = snprintf(text, CONFIG_MAX,
                       "server_name: %s\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: %s\n"
                       "accounts { %s { users: [{user: s, password: s}] } %s }\n"
-                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G\n%s%s\n%s%s\n}\n",
+                      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: "
+                      "1G\n%s%s\n%s%s\nconfirm_change: \"%s\" }\n",
                       c->name, server + 1, c->system_account, c->system_account, account,
                       c->domain != NULL ? "domain: " : "", c->domain != NULL ? c->domain : "",
-                      c->key != NULL ? "key: " : "", c->key != NULL ? c->key : "");
+                      c->key != NULL ? "key: " : "", c->key != NULL ? c->key : "", c->confirm_change);
     if (c->cluster != NULL)
         snprintf(text + at, CONFIG_MAX - (size_t)at,
                  "cluster { name: %s, ping_interval: \"2s\", listen: \"10.0.0.%u:6222\", routes: ["
@@ -48,6 +49,18 @@ bool operator_start(struct operator_rig *o, unsigned server, const struct operat
     o->rig.clients[server][0] = o->rig.clients[server][1] = NULL;
     return sim_server_try(o->rig.servers[server],
                           config_text(c != NULL ? c : &o->configs[server], server, text), o->refusal);
+}
+
+bool operator_start_as_advised(struct operator_rig *o, unsigned server, bool last)
+{
+    if (operator_start(o, server, NULL))
+        return true;
+    const char *advice = strstr(o->refusal, "confirm_change"), *next;
+    while (last && advice != NULL && (next = strstr(advice + 1, "confirm_change")) != NULL)
+        advice = next;
+    return advice != NULL &&
+           sscanf(advice, "confirm_change: \"%95[^\"]", o->configs[server].confirm_change) == 1 &&
+           operator_start(o, server, NULL);
 }
 
 /* After a crash the machine runs a server without JetStream for a moment, which resets the old connections.

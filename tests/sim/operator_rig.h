@@ -19,6 +19,7 @@ struct operator_config {
     const char *system_account, *account; /* the latter may be "$G" */
     bool without_first;       /* the routes omit the first machine, so the other two can found the cluster */
     const char *domain, *key; /* NULL: none */
+    char confirm_change[96];
 };
 
 struct operator_rig {
@@ -31,6 +32,9 @@ struct operator_rig {
 void operator_open(struct operator_rig *, uint64_t seed, FILE *log);
 /* Starts a stopped server with that configuration, or with its own for NULL. Returns false if it refuses. */
 bool operator_start(struct operator_rig *, unsigned server, const struct operator_config *);
+/* Starts it as an operator does who can only edit the configuration: after a refusal, with the first or last
+ * words that this offers. They stay in the configuration. */
+bool operator_start_as_advised(struct operator_rig *, unsigned server, bool last);
 /* Ends a server. Its disk can be read afterwards. */
 void operator_end(struct operator_rig *, unsigned server, enum sim_end);
 /* Waits until the server passes its health check. */

@@ -62,6 +62,15 @@ static bool change(struct run *r, unsigned server, operator_change_fn *fn, const
                   "a command fails on server %u: %s", server + 1, r->o.refusal);
 }
 
+/* Half of the operators can only edit the configuration. */
+static bool change_and_start(struct run *r, unsigned server, operator_change_fn *fn, const void *arg)
+{
+    if (below(r, 2) == 0)
+        return change(r, server, fn, arg) && start(r, server);
+    return expect(operator_start_as_advised(&r->o, server, false), "the advice to server %u fails: %s",
+                  server + 1, r->o.refusal);
+}
+
 static bool await_health(struct run *r, unsigned server)
 {
     return expect(operator_await_health(&r->o, server), "server %u stays unhealthy", server + 1);
@@ -221,7 +230,7 @@ static bool rename_member(struct run *r, unsigned server)
     snprintf(body, sizeof body, "{\"peer\":\"%s\"}", c->name);
     snprintf(c->name, sizeof c->name, "new%u", ++r->renames);
     end_anyhow(r, server);
-    if (!change(r, server, operator_rename, c->name) || !start(r, server) || !await_health(r, server) ||
+    if (!change_and_start(r, server, operator_rename, c->name) || !await_health(r, server) ||
         !expect(rig_await_system(&r->o.rig, server, "$JS.API.SERVER.REMOVE", body, "\"success\":true"),
                 "the old name cannot be removed"))
         return false;
@@ -250,7 +259,7 @@ static bool switch_system_account(struct run *r, unsigned server)
         end_anyhow(r, i);
     for (unsigned i = 0; i < OPERATOR_SERVERS; i++) {
         r->o.configs[i].system_account = next;
-        if (!change(r, i, operator_system_account, next) || !start(r, i))
+        if (!change_and_start(r, i, operator_system_account, next))
             return false;
     }
     return true;
@@ -337,7 +346,7 @@ static bool shrink(struct run *r)
         operator_end(&r->o, i, SIM_END_STOP);
     r->o.configs[server].cluster = NULL;
     r->clustered = false;
-    return change(r, server, operator_make_single, NULL) && start(r, server) && work(r, server, THREE) &&
+    return change_and_start(r, server, operator_make_single, NULL) && work(r, server, THREE) &&
            check_stream(r, server, THREE);
 }
 

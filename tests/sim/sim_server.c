@@ -92,7 +92,8 @@ static void take_log(void *ctx, enum log_level level, int64_t wall_ns, slice tex
         fprintf(s->deployment->log, "%11.6f %u %.*s\n", (double)sched_now(s->deployment->sched) / 1e9,
                 s->number + 1, LOG_SLICE(text));
     if (level == LOG_FTL && s->refusal != NULL)
-        snprintf(s->refusal, SIM_REFUSAL_MAX, "%.*s", LOG_SLICE(text));
+        snprintf(s->refusal + strlen(s->refusal), SIM_REFUSAL_MAX - strlen(s->refusal), "%.*s\n",
+                 LOG_SLICE(text));
     else if (level == LOG_FTL)
         sim_die("server: %.*s", LOG_SLICE(text));
 }

@@ -144,7 +144,38 @@ static void a_renamed_clone_of_a_running_member_is_kept_out(void)
     rig_close(rig);
 }
 
+static void all_volumes_come_back_under_new_names(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        bool servers_too = seed % 2;
+        (void)open_cluster(seed, 3);
+        stop(0, 2);
+        for (unsigned i = 0; i < 3; i++) {
+            op.configs[i].cluster = "other";
+            op.configs[i].name[0] = servers_too ? 'n' : 's';
+            CU_ASSERT_FATAL(operator_start_as_advised(&op, i, true));
+        }
+        CU_ASSERT(rig_await(rig, 0, "s.x", "next", "\"seq\":2"));
+        rig_run(rig, 10 * RIG_SECOND);
+        size_t items = operator_items(&op, 0);
+        stop(0, 2);
+        start(0, 2); /* The words have no effect any more. */
+        CU_ASSERT(rig_await(rig, 0, "s.x", "next", "\"seq\":3") && operator_items(&op, 0) == items);
+        rig_close(rig);
+    }
+}
+
+static void a_new_cluster_says_how_many_it_awaits(void)
+{
+    operator_open(&op, 1, NULL);
+    CU_ASSERT(operator_start(&op, 1, NULL) && operator_start(&op, 2, NULL));
+    CU_ASSERT(rig_await_monitor(rig, 1, "HEALTHZ", "2 of 3 servers"));
+    rig_close(rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(all_volumes_come_back_under_new_names),
+    UNIT_TEST(a_new_cluster_says_how_many_it_awaits),
     UNIT_TEST(a_vanished_volume_acknowledges_nothing),
     UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
     UNIT_TEST(a_blank_majority_yields),

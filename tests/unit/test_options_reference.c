@@ -261,8 +261,9 @@ static bool is_noticed(const char *before, const char *after)
 /* A reload applies these keys without a line in the log. */
 static bool is_silent(const struct opt_key *key)
 {
-    static const char *const names[] = {"resolver_pinned_accounts", "stale_reads",       "meta_compact",
-                                        "meta_compact_size",        "meta_compact_sync", "max_filters"};
+    static const char *const names[] = {
+        "resolver_pinned_accounts", "stale_reads", "meta_compact",  "meta_compact_size",
+        "meta_compact_sync",        "max_filters", "confirm_change"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (slice_eq_str(opt_key_name(key, 0), names[i]))
             return true;

@@ -4,6 +4,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/directory/adopt_list.h"
+#include "jetstream/directory/volume.h"
 #include "jetstream/directory/set_aside.h"
 #include "raft/files.h"
 #include "raft/log_keys.h"
@@ -381,6 +382,26 @@ __attribute__((format(printf, 2, 3))) static void put(struct codec_out *out, con
     codec_out_put(out, slice_str(text));
 }
 
+bool owner_single_code(const struct store_root *r, slice server, char code[OWNER_CLUSTER_ID_MAX])
+{
+    char text[DISK_PATH_MAX], volume[OWNER_CLUSTER_ID_MAX];
+    if (!root_path(r, text, VOLUME_FILE) || files_trouble(owner_read_id(r, text, volume)))
+        return false;
+    snprintf(text, sizeof text, "%s %.*s", volume, ROOT_TEXT(server));
+    hash_name8(slice_str(text), code);
+    code[ID_LEN] = '\0';
+    return true;
+}
+
+void owner_put_make_single(struct codec_out *out, const struct store_root *r, slice server)
+{
+    char code[OWNER_CLUSTER_ID_MAX];
+    if (owner_single_code(r, server, code))
+        put(out, "with jetstream.confirm_change: \"make-single=%s\", or ", code);
+    put(out, "with: ");
+    owner_put_command(out, r, "make-single");
+}
+
 static void refuse_single(const struct store_root *r, const struct owner_survey *v, struct codec_out *out)
 {
     const struct store_owner *o = &v->owner;
@@ -393,8 +414,8 @@ static void refuse_single(const struct store_root *r, const struct owner_survey 
         put(out, "the store belongs to a member of a cluster");
     put(out,
         ", but this is a single server without a cluster block. Restore the block, or take the store out "
-        "of its cluster for good with: ");
-    owner_put_command(out, r, "make-single");
+        "of its cluster for good ");
+    owner_put_make_single(out, r, o->server);
 }
 
 static void put_difference(struct codec_out *text, const char *setting, slice stored, slice configured)
@@ -431,6 +452,24 @@ static void compare_names(const struct store_root *r, const struct owner_survey 
     }
 }
 
+static void put_confirmation(struct codec_out *out, const struct store_owner *o,
+                             const struct store_owner *server)
+{
+    const struct {
+        const char *key;
+        slice stored, configured;
+    } names[] = {{"server_name", o->server, server->server},
+                 {"cluster.name", o->cluster, server->cluster},
+                 {"system_account", o->system_account, server->system_account}};
+    size_t before = out->len;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (names[i].stored.len > 0 && !slice_eq(names[i].stored, names[i].configured))
+            put(out, "%s%s=%.*s", out->len == before ? "with jetstream.confirm_change: \"" : " ",
+                names[i].key, ROOT_TEXT(names[i].stored));
+    }
+    put(out, "%swith: ", out->len == before ? "" : "\", or ");
+}
+
 /* Appends nothing if the server is the member that owns the store. */
 static void refuse_member(const struct store_root *r, const struct owner_survey *v,
                           const struct store_owner *server, struct codec_out *out)
@@ -441,8 +480,10 @@ static void refuse_member(const struct store_root *r, const struct owner_survey 
     compare_names(r, v, server, out, &options);
     if (other_system)
         put_difference(out, "system_account", system, server->system_account);
-    if (out->len > 0)
-        put(out, ". Correct the configuration or store_dir, or make the change on purpose with: ");
+    if (out->len > 0) {
+        put(out, ". Correct the configuration or store_dir, or make the change on purpose ");
+        put_confirmation(out, &v->owner, server);
+    }
     if (options.len > 0 && codec_out_ok(&options)) {
         owner_put_command(out, r, "rename");
         codec_out_put(out, codec_out_slice(&options));
@@ -451,6 +492,11 @@ static void refuse_member(const struct store_root *r, const struct owner_survey 
     if (other_system) {
         owner_put_command(out, r, "system-account");
         owner_put_word(out, server->system_account);
+    }
+    if (options.len > 0 && v->has_meta_group && owner_is_stranger(r, system, server->server)) {
+        put(out, "\nA rename needs a running quorum under the old names. If there is none, bring the streams "
+                 "into a new cluster, as only copies, ");
+        owner_put_make_single(out, r, v->owner.server);
     }
     free(options.ptr);
 }

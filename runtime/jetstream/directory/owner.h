@@ -71,6 +71,12 @@ bool owner_admits(const struct store_root *, const struct owner_survey *, const 
 enum store_rc owner_claim(const struct store_root *, const struct owner_survey *,
                           const struct store_owner *server, int64_t now);
 
+/* Computes the code that confirms `make-single` (confirmed.h), from the volume's ID and the recorded server
+ * name. Returns false if the disk fails. */
+bool owner_single_code(const struct store_root *, slice server, char code[OWNER_CLUSTER_ID_MAX]);
+/* Appends both ways to make the store a single server's: the setting, and then the command. */
+void owner_put_make_single(struct codec_out *, const struct store_root *, slice server);
+
 /* Replaces the record, and fsyncs it. */
 enum store_rc owner_write(const struct store_root *, const struct store_owner *);
 /* Moves the Raft groups from one system account to another. Groups that are there already are set aside. */

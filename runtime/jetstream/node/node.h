@@ -63,6 +63,7 @@ struct js_node_options {
     /* A stream refuses publishes while this many messages or bytes wait in its queue. */
     size_t max_buffered_msgs, max_buffered_size;
     slice server, version, domain;
+    slice confirm_change;           /* directory/confirmed.h; only js_node_new reads it */
     slice system_account;           /* its name */
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */

@@ -115,8 +115,8 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
                     slice_make(body, size));
 }
 
-/* Lets the gateways refuse other IDs (gateway_identity.c). A server that is kept out serves no requests, so
- * its clients may use the gateways of the cluster around it. */
+/* Lets the gateways recognize other IDs (gateway_identity.c). A server that is kept out serves no requests,
+ * so its clients may use the gateways of the cluster around it. */
 static void report_id(const struct js_cluster *c)
 {
     if (c->options.identified != NULL)
@@ -321,10 +321,10 @@ static void log_kept_out(const struct js_cluster *c, const struct js_hello *fore
     if (foreign != NULL)
         snprintf(ids, sizeof ids, "the cluster ID is %.8s in the store and %.8s in the cluster",
                  (const char *)&c->identity.id, (const char *)&foreign->id);
-    owner_put_command(&command, &root, "make-single");
+    owner_put_make_single(&command, &root, c->options.server);
     log_err(c->options.log,
             JS_KEPT_OUT_TEXT ": %s. Correct the volume, store_dir or the routes, or stop the server and move "
-                             "its streams to this cluster on purpose with: %.*s",
+                             "its streams to this cluster on purpose %.*s",
             foreign != NULL       ? ids
             : c->volumes.is_clone ? "it is a clone of a running server's volume"
                                   : "it has run elsewhere, as a clone does",

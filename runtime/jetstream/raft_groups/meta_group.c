@@ -309,6 +309,23 @@ struct raft_group *js_cluster_meta(const struct js_cluster *c)
     return c->meta.group;
 }
 
+#define NO_LEADER_TEXT "JetStream has not established contact with a meta leader"
+
+/* Returns false unless a new cluster lacks some of its servers. */
+static bool explain_founding(const struct js_cluster *c, const struct raft_status *s,
+                             char text[JS_HEALTH_TEXT])
+{
+    const struct js_peers *peers = js_cluster_peers(c);
+    uint32_t online = 1;
+    for (size_t i = 0; i < peers->count; i++)
+        online += peers->list[i].online && peers->list[i].id != c->self;
+    snprintf(text, JS_HEALTH_TEXT,
+             NO_LEADER_TEXT
+             ": %u of %u servers are connected, and a new cluster waits for all that its routes list",
+             online, s->size);
+    return s->pindex == 0 && s->peers.count < s->size && online < s->size;
+}
+
 const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEALTH_TEXT])
 {
     struct raft_status s;
@@ -320,8 +337,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
     if (c->identity.kept_out)
         return JS_KEPT_OUT_TEXT;
     if (s.leader == 0)
-        return js_group_explain(c, c->meta.group, "JetStream has not established contact with a meta leader",
-                                text);
+        return explain_founding(c, &s, text) ? text
+                                             : js_group_explain(c, c->meta.group, NO_LEADER_TEXT, text);
     if (!js_group_has_member(&s, js_cluster_self(c)))
         return "JetStream is not a member of the meta group";
     if (js_clocks_differ(c))

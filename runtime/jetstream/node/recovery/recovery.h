@@ -31,7 +31,7 @@ bool js_store_dir_open(struct js_node *, char err[OWNER_ERROR_MAX]);
 bool js_store_dir_survey(struct js_node *, struct owner_survey *, char err[OWNER_ERROR_MAX]);
 /* Records this server as the store's owner, after the storage and the shards were made. Returns false with a
  * message in `err`. */
-bool js_store_dir_claim(struct js_node *, const struct owner_survey *, char err[OWNER_ERROR_MAX]);
+bool js_store_dir_claim(struct js_node *, struct owner_survey *, char err[OWNER_ERROR_MAX]);
 /* [API loop] Records that the server's former name has no streams any more. */
 enum store_rc js_store_dir_end_rename(struct js_node *);
 /* Logs how long an fsync takes in the directory. Logs nothing if it cannot write a test file. */

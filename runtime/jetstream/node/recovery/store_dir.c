@@ -1,5 +1,6 @@
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "jetstream/directory/confirmed.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "store/storage_edit.h"
 
@@ -132,15 +133,35 @@ bool js_store_dir_survey(struct js_node *n, struct owner_survey *found, char err
     found->before_replay = n->writer.storage == NULL && has_journal(n);
     if (found->before_replay && found->recorded && found->owner.member && found->bound == 0)
         found->bound = storage_count_new_stores(n->root.disk, n->dir); /* A power cut has hidden them. */
-    return owner_admits(&n->root, found, &self, err);
+    return confirmed_admits(confirmed_changes(&n->root, found, &self, n->options.confirm_change), &n->root,
+                            found, &self, err);
 }
 
-bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, char err[OWNER_ERROR_MAX])
+static bool make_changes(struct js_node *n, struct confirmed c, struct owner_survey *found,
+                         char err[OWNER_ERROR_MAX])
+{
+    const struct store_owner self = owner_of(n);
+    struct store_change change = {.root = &n->root, .found = *found, .now = js_node_wall(n)};
+    if (c.single || c.server || c.cluster || c.system_account)
+        log_wrn(n->options.log, "JetStream changes its store as confirm_change says: \"%.*s\"",
+                LOG_SLICE(n->options.confirm_change));
+    bool ok = confirmed_apply(c, &change, &self);
+    *found = change.found;
+    if (!ok)
+        memcpy(err, change.err, OWNER_ERROR_MAX);
+    return ok && (n->options.confirm_change.len == 0 || owner_admits(&n->root, found, &self, err));
+}
+
+bool js_store_dir_claim(struct js_node *n, struct owner_survey *found, char err[OWNER_ERROR_MAX])
 {
     const struct store_owner self = owner_of(n);
     n->root.storage = n->writer.storage;
     n->root.random = n->shards[0].host.random;
     n->root.random_ctx = n->shards[0].host.random_ctx;
+    storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
+    const struct confirmed confirmed = confirmed_changes(&n->root, found, &self, n->options.confirm_change);
+    if (!make_changes(n, confirmed, found, err))
+        return false;
     if (self.member && slice_eq(found->owner.server, self.server))
         n->former_server = arena_copy(n->arena, found->owner.former_server);
     if (found->recorded && found->owner.server.len > 0 && !slice_eq(found->owner.domain, self.domain))
@@ -148,11 +169,11 @@ bool js_store_dir_claim(struct js_node *n, const struct owner_survey *found, cha
                 "The JetStream domain has changed from \"%.*s\" to \"%.*s\". Streams and consumers stay, but "
                 "MQTT clients start new sessions if their streams were created without a domain",
                 LOG_SLICE(found->owner.domain), LOG_SLICE(self.domain));
-    storage_begin(n->writer.storage); /* It cancels skipped edits, so it precedes the witness. */
     enum store_rc rc =
         arena_failed(n->arena) ? STORE_NO_MEMORY : owner_claim(&n->root, found, &self, js_node_wall(n));
     if (rc == STORE_OK) /* A store without streams may be cloned for another member. */
-        rc = volume_open(&n->volume, &n->root, self.member && !slice_eq(found->owner.server, self.server));
+        rc = volume_open(&n->volume, &n->root,
+                         confirmed.single || (self.member && !slice_eq(found->owner.server, self.server)));
     return rc == STORE_OK || fail(n, "could not record the owner of", files_errno(rc), err);
 }
 
