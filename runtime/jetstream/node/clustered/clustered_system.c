@@ -49,10 +49,14 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     raft_id id = find(c, &t->replace);
-    if (id != 0 && t->replace.keep_copies && !keeps_copies(c, id, t->replace.wait, &why)) {
+    bool loses_copies = id != 0 && !keeps_copies(c, id, t->replace.wait, &why);
+    if (loses_copies && t->replace.keep_copies) {
         answer(c, t, &why);
         return;
     }
+    if (loses_copies && c->lead != NULL)
+        log_wrn(c->node->options.log, "JetStream was asked to give up copies with a server: %s", why.text);
+    why = (struct js_failure){0};
     if (t->replace.wait) {
         evacuate(c, t, id);
         return;
