@@ -247,7 +247,7 @@ struct store_ops {
     enum store_rc (*compact)(struct store *, uint64_t first, uint64_t *purged);
     enum store_rc (*truncate)(struct store *, uint64_t last, int64_t now, size_t budget,
                               struct store_cursor *);
-    enum store_rc (*sync_deletes)(struct store *, slice blocks);
+    enum store_rc (*remove_range)(struct store *, uint64_t first, uint64_t last, uint64_t deadline);
     void (*enforce_limits)(struct store *, slice subject);
     enum store_rc (*update)(struct store *, const struct store_limits *, slice meta, int64_t now,
                             size_t budget, struct store_cursor *);
@@ -370,10 +370,12 @@ static inline enum store_rc store_truncate(struct store *s, uint64_t last, int64
     struct store_cursor c = {0};
     return s->ops->truncate(s, last, now, STORE_AT_ONCE, &c);
 }
-/* Remove what a leader's encoded delete blocks (encode_state's tail) list, as limits do. STORE_BAD_STATE. */
-static inline enum store_rc store_sync_deletes(struct store *s, slice blocks)
+/* Removes the messages in first..last. Returns STORE_MORE if turn_spent reaches `deadline` after a part of
+ * them; the same call then continues. */
+static inline enum store_rc store_remove_range(struct store *s, uint64_t first, uint64_t last,
+                                               uint64_t deadline)
 {
-    return s->ops->sync_deletes(s, blocks);
+    return s->ops->remove_range(s, first, last, deadline);
 }
 /* New limits, enforced at once. `meta` is the new meta.inf document; empty leaves it as it is. When it cannot
  * be written the old limits stay. */

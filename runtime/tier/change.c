@@ -276,9 +276,9 @@ static enum store_rc op_skip(struct store *s, uint64_t first, uint64_t count, bo
     return local_of(s)->ops->skip(local_of(s), first, count, came, now);
 }
 
-static enum store_rc op_sync_deletes(struct store *s, slice blocks)
+static enum store_rc op_remove_range(struct store *s, uint64_t first, uint64_t last, uint64_t deadline)
 {
-    return store_sync_deletes(local_of(s), blocks);
+    return store_remove_range(local_of(s), first, last, deadline);
 }
 
 static void op_enforce_limits(struct store *s, slice subject)
@@ -350,7 +350,7 @@ const struct store_ops tier_store_ops = {
     .purge = op_purge,
     .compact = op_compact,
     .truncate = op_truncate,
-    .sync_deletes = op_sync_deletes,
+    .remove_range = op_remove_range,
     .enforce_limits = op_enforce_limits,
     .update = op_update,
     .expire = op_expire,

@@ -8,7 +8,7 @@
  * records.
  * 3. A purge or delete reports the right count only after tier_prepare_purge or tier_prepare_remove. A purge
  * with `keep` needs that step to reach the bucket at all.
- * 4. store_encode_state and store_sync_deletes concern the local store alone, as catch-ups and repairs do.
+ * 4. store_encode_state and store_remove_range concern the local store alone, as catch-ups and repairs do.
  *
  * A tier belongs to the thread of its local store. Closing or destroying its store ends it. */
 #ifndef TIER_TIER_H

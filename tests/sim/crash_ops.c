@@ -1,4 +1,5 @@
 #include "sim/crash_world.h"
+#include "sim/sync_deletes.h"
 
 #include "store/format/stream_state.h"
 #include "store/save_meta.h"
@@ -203,7 +204,7 @@ static void do_sync_deletes(struct crash_stream *t)
     crash_book_end(&t->book, false);
     TRACE(t->m, "    %s: sync deletes %llu to %llu\n", t->name, (unsigned long long)first,
           (unsigned long long)last);
-    answer(t, "sync deletes", store_sync_deletes(t->s, buf_view(&b)), STORE_OK);
+    answer(t, "sync deletes", sync_deletes(t->s, buf_view(&b)), STORE_OK);
     buf_free(&b);
 }
 

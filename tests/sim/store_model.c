@@ -1,4 +1,5 @@
 #include "sim/store_model.h"
+#include "sim/sync_deletes.h"
 
 #include "sim/naive_store.h"
 #include "sim/sim_disk.h"
@@ -727,7 +728,7 @@ static void do_sync_deletes(struct model *m)
         struct side *d = &m->side[i];
         for (size_t k = 0; k < ranges && !broken; k++)
             naive_drop_range(&d->n, first[k], last[k]);
-        same(m, d, "sync_deletes", store_sync_deletes(d->s, blocks), broken ? STORE_BAD_STATE : STORE_OK);
+        same(m, d, "sync_deletes", sync_deletes(d->s, blocks), broken ? STORE_BAD_STATE : STORE_OK);
     }
     buf_free(&b);
 }

@@ -168,6 +168,62 @@ static void test_replicas_enforce_new_limits_in_steps(void)
     rig_close(&rig);
 }
 
+/* Returns true after a turn that has begun a removal. */
+static bool has_worked(void *unused)
+{
+    (void)unused;
+    return turn_spent() > TURN_BUDGET_MIN;
+}
+
+static void roll_up(void)
+{
+    rig_run(&rig, 2 * RIG_SECOND);
+    sim_client_send(client, "HPUB s.all _A.1 30 30\r\nNATS/1.0\r\nNats-Rollup: all\r\n\r\n\r\n");
+}
+
+static void open_for_rollup(unsigned servers, const char *storage)
+{
+    char config[128];
+    snprintf(config, sizeof config, "\"allow_rollup_hdrs\":true,\"num_replicas\":%u,\"storage\":\"%s\"",
+             servers, storage);
+    rig_open(&rig, 1, servers, "");
+    CU_ASSERT_FATAL(create(config) && (servers == 1 || rig_lead(&rig, 0)));
+    client = rig_client(&rig, 0, false);
+    put_keys(TURN_SHARE, 1, TURN_SHARE);
+}
+
+static void test_a_rollup_takes_steps_and_is_whole_at_its_ack(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        open_for_rollup(i == 2 ? 3 : 1, i == 1 ? "memory" : "file");
+        create_watcher("\"name\":\"W\",\"inactive_threshold\":900000000000,\"filter_subject\":\"s.*.f1\"",
+                       "\"all\"");
+        roll_up();
+        sim_client_send(client, "PUB s.next.f1 _A.1 0\r\n\r\n");
+        expect_short_turns("\"seq\":32769}");
+        request("STREAM.INFO.S", "", "\"first_seq\":32769,");
+        for (unsigned k = 0; k < rig.count; k++)
+            CU_ASSERT(rig_await_copy(&rig, k, 2));
+        request("CONSUMER.INFO.S.W", "", "\"num_pending\":1,");
+        rig_close(&rig);
+    }
+}
+
+static void test_an_interrupted_rollup_is_whole_or_undone(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_for_rollup(i < 2 ? 1 : 3, "file");
+        roll_up();
+        CU_ASSERT(sim_run_until(sim_server_world(rig.servers[0]), has_worked, NULL, RIG_SECOND));
+        (i % 2 == 0 ? rig_stop : rig_kill)(&rig, 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"last_seq\":"));
+        bool undone = i == 1 && strstr(rig.reply, "\"last_seq\":32768,") != NULL;
+        CU_ASSERT(rig_await_copy(&rig, 0, undone ? TURN_SHARE : 1));
+        rig_close(&rig);
+    }
+}
+
 /* ---- bulk loads ---- */
 
 static unsigned waits;
@@ -233,6 +289,35 @@ static void test_a_catch_up_waits_in_its_mailbox(void)
     rig_close(&rig);
 }
 
+/* The follower has all keys, and learns from a snapshot that they were purged. */
+static void return_after_purge(const char *storage, const char *purge, unsigned left)
+{
+    struct watch w = {.wanted = "nothing arrives"};
+    open_for_rollup(3, storage);
+    CU_ASSERT(rig_expect(&rig, 0, "s.kept", "", "\"seq\"") && rig_await_copy(&rig, 2, TURN_SHARE + 1));
+    put_keys(TURN_SHARE, 1, 2 * TURN_SHARE + 1);
+    CU_ASSERT(rig_await_copy(&rig, 2, 2 * TURN_SHARE + 1));
+    rig_isolate(&rig, 2, true);
+    CU_ASSERT(rig_await(&rig, 0, "s.later.x", "", "\"seq\""));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.PURGE.S", purge, "\"purged\":"));
+    rig_run(&rig, 200 * RIG_SECOND);
+    watch_disks();
+    rig_isolate(&rig, 2, false);
+    (void)sim_run_until(sim_server_world(rig.servers[2]), has_arrived, &w, 20 * RIG_SECOND);
+    CU_ASSERT(w.longest > TURN_BUDGET_MIN && w.longest <= TURN_MAX);
+    CU_ASSERT(rig_await_copy(&rig, 2, left));
+    CU_ASSERT_EQUAL(waits, 0);
+    rig_close(&rig);
+}
+
+static void test_a_snapshot_is_installed_in_steps_and_without_an_fsync(void)
+{
+    for (int i = 0; i < 2; i++) {
+        return_after_purge(i == 0 ? "file" : "memory", "{\"filter\":\"s.*.*\"}", 1);
+        return_after_purge(i == 0 ? "file" : "memory", "{}", 0);
+    }
+}
+
 /* The first load opens the window of the mirror's flow control. */
 static void test_a_mirror_waits_in_its_mailbox(void)
 {
@@ -292,6 +377,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_bucket_in_files_warm_and_after_a_restart),
     UNIT_TEST(test_a_bucket_in_memory),
     UNIT_TEST(test_replicas_enforce_new_limits_in_steps),
+    UNIT_TEST(test_a_rollup_takes_steps_and_is_whole_at_its_ack),
+    UNIT_TEST(test_an_interrupted_rollup_is_whole_or_undone),
+    UNIT_TEST(test_a_snapshot_is_installed_in_steps_and_without_an_fsync),
     UNIT_TEST(test_a_follower_with_a_slow_disk_defers_its_entries),
     UNIT_TEST(test_a_catch_up_waits_in_its_mailbox),
     UNIT_TEST(test_a_mirror_waits_in_its_mailbox),

@@ -2,6 +2,7 @@
  * wide gaps.
  * covers: ST-122 ST-182 ST-187 ST-190 ST-213 */
 #include "unit.h"
+#include "sim/sync_deletes.h"
 #include "store/mem_store.h"
 #include "store/mem/mem_private.h"
 
@@ -170,7 +171,7 @@ static void test_gaps(void)
     CU_ASSERT_EQUAL(store_encode_state(s, 0, &buf, &len), STORE_OK);
     CU_ASSERT(len < 100);
     free(buf);
-    CU_ASSERT_EQUAL(store_sync_deletes(s, SLICE_LIT("\x21\x02\xff\xff\xff\xff\xff\xff\xff\x1f")), STORE_OK);
+    CU_ASSERT_EQUAL(sync_deletes(s, SLICE_LIT("\x21\x02\xff\xff\xff\xff\xff\xff\xff\x1f")), STORE_OK);
     store_close(s, NOW);
 }
 

@@ -164,7 +164,7 @@ void entry_put_request(struct byte_buf *, slice reply, bool waits);
 /* ---- the snapshot of a stream ---- */
 
 /* Decodes a stream's snapshot, as store_encode_state writes it or in the older JSON form. *blocks receives
- * the deleted sequences for store_sync_deletes. Consumer snapshots use consumer_state_decode instead. */
+ * the deleted sequences for stream_trim. Consumer snapshots use consumer_state_decode instead. */
 enum entry_rc entry_read_state(slice snapshot, struct entry_scratch *, struct stream_state_head *,
                                slice *blocks);
 

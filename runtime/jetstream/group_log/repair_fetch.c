@@ -1,5 +1,6 @@
 /* One pass over the wanted ranges with one peer. */
 #include "jetstream/group_log/repair_private.h"
+#include "jetstream/stream/bulk_removal.h"
 
 #include "store/msg_ttl.h"
 
@@ -329,6 +330,8 @@ static void take_deletions(struct repair *r, const struct repair_view *v, slice 
         return;
     }
     p->rc = stream_trim(r->stream, head.first <= p->asked.last ? head.first : p->asked.last + 1, blocks);
+    if (p->rc == STORE_OK)
+        p->rc = stream_finish_removal(r->stream);
     r->wants_deletions = p->rc != STORE_OK;
     if (p->rc != STORE_OK)
         p->state = PASS_UNSTORED;

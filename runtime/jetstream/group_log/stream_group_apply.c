@@ -354,7 +354,19 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
 
 /* ---- the state of a snapshot ---- */
 
-/* Moves the log position to that of a snapshot. Returns false if messages are missing and are being fetched.
+static enum store_rc begin_trim(struct stream_group *g, slice state, const struct stream_state_head *h,
+                                slice blocks)
+{
+    enum store_rc rc = group_state(g).last != h->last ? stream_suspend_policy(g->stream) : STORE_OK;
+    if (rc == STORE_OK)
+        rc = stream_tier_install(g->stream, group_manifest_of(state), h->first);
+    /* Since an old snapshot, messages may have returned from the tier. */
+    if (rc == STORE_OK || rc == STORE_OLD_UPDATE)
+        rc = stream_trim(g->stream, rc == STORE_OK ? h->first : 0, blocks);
+    return rc;
+}
+
+/* Moves the log position to that of a snapshot. Returns false while messages are being removed or fetched.
  * The store keeps what it has after the snapshot: the entries that follow are replayed. */
 static bool take_state(struct stream_group *g, uint64_t index, slice state, bool is_entry, int64_t now)
 {
@@ -368,16 +380,16 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     }
     if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
         return true;
-    stream_epochs_read(g->stream, group_facts_of(state)); /* before the snapshot changes the store */
-    check_epochs(g);
+    if (!g->trimming) { /* before the snapshot changes the store */
+        stream_epochs_read(g->stream, group_facts_of(state));
+        check_epochs(g);
+    }
     if (g->stopped)
         return false;
-    enum store_rc rc = group_state(g).last != h.last ? stream_suspend_policy(g->stream) : STORE_OK;
-    if (rc == STORE_OK)
-        rc = stream_tier_install(g->stream, group_manifest_of(state), h.first);
-    if (rc == STORE_OK ||
-        rc == STORE_OLD_UPDATE) /* Since an old snapshot, messages may have returned from the tier. */
-        rc = stream_trim(g->stream, rc == STORE_OK ? h.first : 0, blocks);
+    enum store_rc rc = g->trimming ? STORE_OK : begin_trim(g, state, &h, blocks);
+    g->trimming = rc == STORE_OK && stream_is_removing(g->stream);
+    if (g->trimming)
+        return false;
     bool complete = group_state(g).last >= h.last;
     if (rc == STORE_OK && complete)
         rc = group_restore(g, state, h.last);
@@ -398,7 +410,8 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
 
 static bool is_held(const struct stream_group *g)
 {
-    return g->stopped || g->waits || g->purging || catchup_fetch_runs(&g->fetch);
+    return g->stopped || g->waits || g->purging || stream_is_removing(g->stream) ||
+           catchup_fetch_runs(&g->fetch);
 }
 
 /* Returns true if the next entry stays in the queue until the disk has caught up. A follower cannot slow its
@@ -424,7 +437,7 @@ static bool take_typed(struct stream_group *g, uint64_t index, const struct raft
 void group_resume(struct stream_group *g)
 {
     if (g->batch.count > 0 || g->purging || g->stopped || catchup_fetch_runs(&g->fetch) ||
-        group_is_replaying(g))
+        group_is_replaying(g) || stream_is_removing(g->stream))
         return;
     enum store_rc rc = stream_resume_policy(g->stream);
     if (rc != STORE_OK)

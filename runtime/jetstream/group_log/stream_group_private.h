@@ -5,6 +5,7 @@
 
 #include "jetstream/group_log/committed.h"
 #include "jetstream/group_log/stream_group.h"
+#include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/tiering.h"
 
@@ -62,6 +63,7 @@ struct stream_group {
     uint64_t failed;       /* the number of refused messages (clfs) */
     uint64_t saved_failed; /* `failed` in the last snapshot */
     bool purging;
+    bool trimming;          /* the removals of the snapshot at the front of the log have begun */
     bool removal_proposed;  /* for stream_log.is_removing */
     uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
     struct byte_buf purge;  /* the running purge's entry, for its reply */

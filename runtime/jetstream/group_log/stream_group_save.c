@@ -20,8 +20,8 @@
 static bool is_between_entries(const struct stream_group *g)
 {
     return g->batch.count == 0 && (g->log.first == NULL || g->log.first->at == 0) &&
-           !catchup_fetch_runs(&g->fetch) && !g->policy.expiring && !g->purging && !group_is_replaying(g) &&
-           g->processed >= g->ahead_through;
+           !catchup_fetch_runs(&g->fetch) && !g->policy.expiring && !g->purging && !g->trimming &&
+           !group_is_replaying(g) && g->processed >= g->ahead_through;
 }
 
 static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)

@@ -94,11 +94,9 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
 
 /* Removes what is older than a message on its subject, or in the stream if `filter` is empty. Returns an
  * error only if memory or the disk has failed. */
-static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq)
+static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq, bool in_batch)
 {
-    TURN_EXEMPT(); /* A rollup is atomic with its message. */
-    uint64_t purged;
-    enum store_rc rc = seq <= 1 ? STORE_OK : store_purge(s->store, filter, seq, 0, &purged);
+    enum store_rc rc = seq <= 1 ? STORE_OK : bulk_removal_roll_up(s, filter, seq, in_batch);
     if (rc != STORE_OK)
         stream_log(s, 3, "Rollup failed: %s", store_rc_text(rc));
     return rc == STORE_NO_MEMORY || store_rc_is_io(rc) ? rc : STORE_OK;
@@ -115,7 +113,7 @@ static enum store_rc end_batch(struct stream *s)
         enum rollup rollup = (enum rollup)take_u8(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (rollup != ROLLUP_NONE)
-            rc = remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
+            rc = remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq, true);
         if (rc == STORE_OK)
             store_enforce_limits(s->store, subject);
     }
@@ -130,8 +128,9 @@ static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_
                              slice subject)
 {
     if (d->entry->batch.len == 0)
-        return rollup == ROLLUP_NONE ? STORE_OK
-                                     : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
+        return rollup == ROLLUP_NONE
+                   ? STORE_OK
+                   : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq, false);
     buf_u64(&s->after, seq);
     buf_u8(&s->after, (uint8_t)rollup);
     buf_u32(&s->after, (uint32_t)subject.len);
@@ -361,7 +360,7 @@ static void repeat_rollup(struct stream *s, struct incoming *d, uint64_t seq)
 {
     (void)rule_rollup(d);
     if (d->rollup != ROLLUP_NONE)
-        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
+        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq, false);
 }
 
 enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq, bool finish)
@@ -414,7 +413,8 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     bool removed = false;
     if (seq == NULL)
         seq = &number;
-    if (!stream_roll_back(s, now) && e->kind != STREAM_REMOVE) {
+    bool is_free = s->removal == NULL || e->kind == STREAM_REMOVE || stream_finish_removal(s) == STORE_OK;
+    if (!(stream_roll_back(s, now) && is_free) && e->kind != STREAM_REMOVE) {
         struct js_failure why = {0};
         return not_stored(s, &(struct incoming){.s = s, .entry = e, .why = &why}, STORE_WRITE_FAILED);
     }

@@ -334,6 +334,8 @@ bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, 
 
 void stream_history_close(struct stream *s)
 {
+    if (stream_finish_removal(s) != STORE_OK) /* The next start repeats it, as after a crash. */
+        return;
     history_turn(s);
     history_log_close(s);
 }

@@ -201,9 +201,11 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     bool is_logged = next->num_replicas > 1 && (p->ordered || (p->suspended && s->config.num_replicas > 1));
     struct store_limits limits = configured.limits;
     limits.restored = next == &s->config; /* at the start */
-    enum store_rc rc =
-        at_once ? begin_change(s, &limits, meta, now)
-                : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
+    enum store_rc rc = at_once ? stream_finish_removal(s) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
+    rc = at_once ? begin_change(s, &limits, meta, now)
+                 : store_update(s->store, &p->in_store, is_logged ? SLICE_EMPTY : meta, BEFORE_ALL_MESSAGES);
     if (rc == STORE_OK && is_logged)
         rc = store_write_meta_later(store_local(s->store), meta);
     if (rc == STORE_OK && !p->ordered)

@@ -98,7 +98,7 @@ static enum stream_applied take_message(struct incoming *d)
 bool stream_keeps_up(struct stream *s, uint64_t bytes)
 {
     bool had_failed = s->rewound;
-    return store_keeps_up(s->store, bytes) && s->rewound == had_failed;
+    return s->removal == NULL && store_keeps_up(s->store, bytes) && s->rewound == had_failed;
 }
 
 static bool disk_takes(struct stream *s, const struct stream_message *m)
@@ -170,7 +170,7 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
 /* Half of a purge would be in the log, and half not. */
 bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
 {
-    if (s->purges != NULL)
+    if (s->purges != NULL || s->removal != NULL)
         return false;
     if (log.propose == NULL &&
         (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))

@@ -13,8 +13,8 @@ uint64_t reply_mark(const struct stream *s)
 static bool is_due(const struct stream *s, uint64_t mark)
 {
     struct store_progress p;
-    if (mark == 0)
-        return true;
+    if (mark == 0 || s->removal != NULL)
+        return s->removal == NULL;
     store_progress(s->store, &p);
     return mark <= p.durable;
 }

@@ -152,7 +152,8 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     while (*end != NULL)
         end = &(*end)->next;
     *end = p;
-    purge_step(s, turn_allows(LONG_STEP_BUDGET), now);
+    if (!stream_is_removing(s))
+        purge_step(s, turn_allows(LONG_STEP_BUDGET), now);
 }
 
 enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_failure *why, bool *removed)

@@ -4,7 +4,6 @@
 #include "base/turn_work.h"
 #include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
-#include "store/prepend.h"
 #include "store/tail.h"
 #include "tier/tier.h"
 
@@ -148,13 +147,15 @@ struct store_limits stream_replica_store_limits(const struct stream_config *c)
 static enum long_step chore_step(struct long_task *task, size_t budget, int64_t now)
 {
     const struct chore *c = CONTAINER_OF(task, struct chore, task);
+    if (stream_is_removing(c->stream) && c->step != bulk_removal_step) /* The others see only its result. */
+        return LONG_DONE;
     return c->step(c->stream, budget, now) ? LONG_MORE : LONG_DONE;
 }
 
 static void make_chores(struct stream *s)
 {
-    static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {expire, schedules_fire,
-                                                                            policy_change_step, purge_step};
+    static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {
+        bulk_removal_step, expire, schedules_fire, policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -264,6 +265,7 @@ struct store *stream_end(struct stream *s)
     struct store *store = s->store;
     s->ended = true;
     purges_free(s);
+    bulk_removal_end(s);
     long_work_cancel(&s->work);
     return store;
 }
@@ -375,6 +377,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     struct store_state st;
     if (!s->rewound)
         return true;
+    bulk_removal_end(s);
     if (!store_is_loaded(store_local(s->store))) /* Maintenance tries again. */
         return false;
     if ((s->tier != NULL && tier_roll_back(s->tier) != STORE_OK) || recover_tail(s, now) != STORE_OK)
@@ -422,23 +425,6 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
         return rc != STORE_OK ? rc : STORE_NO_MEMORY;
     registry_rewound(s, last, now);
     return STORE_OK;
-}
-
-enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
-{
-    TURN_EXEMPT();
-    struct store_state st;
-    uint64_t purged;
-    enum store_rc rc = STORE_OK;
-    store_state(store_local(s->store), &st);
-    if (first > st.first && s->tier != NULL)
-        store_reserve_front(store_local(s->store));
-    if (first > st.first)
-        rc = store_compact(store_local(s->store), first, &purged);
-    if (rc == STORE_OK && blocks.len > 0)
-        rc = store_sync_deletes(s->store, blocks);
-    stream_wake(s, STREAM_NOW);
-    return rc;
 }
 
 static void forget_ids(struct stream *s, int64_t wall)

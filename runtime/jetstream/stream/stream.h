@@ -395,7 +395,7 @@ void stream_proposal_dropped(struct stream *, const struct stream_entry *);
  */
 enum store_rc stream_truncate(struct stream *, uint64_t last, int64_t now);
 /* Removes what another replica no longer has: all messages below `first`, and those that `blocks` lists
- * (store_sync_deletes). Returns the store's result. */
+ * (store/deletes.h). Returns the result of the first step; more may follow (bulk_removal.h). */
 enum store_rc stream_trim(struct stream *, uint64_t first, slice blocks);
 
 /* ---- requests ---- */

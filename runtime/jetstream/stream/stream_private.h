@@ -8,6 +8,7 @@
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/inflight.h"
@@ -63,7 +64,7 @@ struct chore {
     struct stream *stream;
     bool (*step)(struct stream *, size_t budget, int64_t now); /* returns true if more is to do at once */
 };
-enum { CHORES = 4 };
+enum { CHORES = 5 };
 
 struct stream_tiering {
     struct tier_service *service; /* NULL: the stream can have no tier */
@@ -134,8 +135,9 @@ struct stream {
     struct byte_buf after;  /* removals deferred until the current batch is stored */
     struct long_work work;  /* the chores, direct gets and listings that are under way */
     struct chore chores[CHORES];
-    struct purge *purges; /* running and queued purges, oldest first */
-    bool purging;         /* a purge step is running: its removals are reported together */
+    struct bulk_removal *removal; /* bulk_removal.h; or NULL */
+    struct purge *purges;         /* running and queued purges, oldest first */
+    bool purging;                 /* a purge step is running: its removals are reported together */
     struct fetcher *fetchers;
     size_t fetcher_count;
     bool fetched;
@@ -467,6 +469,16 @@ enum store_rc remove_one(struct stream *, uint64_t seq, bool erase, struct js_fa
 /* Takes one step of the oldest purge. Returns true if more work is ready. */
 bool purge_step(struct stream *, size_t budget, int64_t now);
 void purges_free(struct stream *);
+
+/* ---- bulk_removal.c ---- */
+
+/* Removes the messages before `seq` on the subject, or all of them if it is empty. Outside a batch, many go
+ * in steps. */
+enum store_rc bulk_removal_roll_up(struct stream *, slice subject, uint64_t seq, bool in_batch);
+/* Takes the next step. Returns true if more work is ready. */
+bool bulk_removal_step(struct stream *, size_t budget, int64_t now);
+/* Abandons the removal, if there is one. */
+void bulk_removal_end(struct stream *);
 
 /* ---- scheduler.c ---- */
 

@@ -1,5 +1,5 @@
 /* Deleted sequences told to others, and learned from them. */
-#include "store/file/fs_private.h"
+#include "store/file/summaries.h"
 
 #include "store/format/stream_state.h"
 
@@ -64,77 +64,32 @@ enum store_rc fs_encode_state(struct store *s, uint64_t failed, uint8_t **buf, s
 
 /* ---- from a leader ---- */
 
-/* Remove what lives in first..last: whole blocks at once where no tombstone of theirs is needed, single
- * messages with tombstones. (The Go server writes none here; after a crash such messages would come back, and
- * could push live ones out over a limit.) */
-static enum store_rc remove_range(struct file_store *fs, uint64_t first, uint64_t last)
+/* Drops the block if all its messages lie in the range, and otherwise removes message `first`. The Go server
+ * writes no tombstones here; after a crash such messages would come back, and could evict live ones. */
+static enum store_rc remove_from(struct block *b, uint64_t first, uint64_t last)
 {
-    enum store_rc rc = STORE_OK;
-    uint64_t run_first, run_last;
-    if (first < fs->first)
-        first = fs->first;
-    if (last > fs->last)
-        last = fs->last;
-    while (rc == STORE_OK && first <= last) {
-        size_t i = block_position(fs, first);
-        while (i < fs->block_count && fs->blocks[i]->msgs == 0)
-            i++;
-        if (i == fs->block_count)
-            break;
-        struct block *b = fs->blocks[i];
-        if (!block_live_run(b, first, &run_first, &run_last)) {
-            first = b->last + 1;
-            continue;
-        }
-        if (run_first > last)
-            break;
-        if (first <= b->first && b->last <= last && !is_last(b)) {
-            first = b->last + 1;
-            rc = fs_drop_block(fs, b);
-        } else {
-            first = run_first + 1;
-            rc = fs_remove_message(fs, b, run_first, REMOVAL_TOMBSTONE);
-        }
-    }
-    return rc;
+    fs_drop_index(b->fs);
+    if (first > b->first || last < b->last || is_last(b) || !block_drops_in_one_piece(b, TURN_SHARE / 8))
+        return fs_remove_message(b->fs, b, first, REMOVAL_TOMBSTONE);
+    turn_spend(TURN_BUDGET_MIN);
+    return fs_drop_block(b->fs, b);
 }
 
-static enum store_rc remove_set(struct file_store *fs, const struct seqset *set)
-{
-    enum store_rc rc = STORE_OK;
-    uint64_t first, last;
-    for (uint64_t from = 0; rc == STORE_OK && seqset_next_run(set, from, &first, &last); from = last + 1)
-        rc = remove_range(fs, first, last);
-    return rc;
-}
-
-/* Walk the blocks; only check them, or do what they say. */
-static enum store_rc walk_blocks(struct file_store *fs, slice blocks, bool apply)
-{
-    struct byte_reader r = byte_reader_of(blocks);
-    uint64_t first, count;
-    struct seqset set = {0};
-    enum store_rc rc = STORE_OK;
-    while (rc == STORE_OK && stream_state_get_block(&r, &first, &count, &set)) {
-        if (apply)
-            rc = count > 0 ? remove_range(fs, first, first + count - 1) : remove_set(fs, &set);
-        seqset_free(&set);
-    }
-    return r.bad ? STORE_BAD_STATE : rc;
-}
-
-enum store_rc fs_sync_deletes(struct store *s, slice blocks)
+enum store_rc fs_remove_range(struct store *s, uint64_t first, uint64_t last, uint64_t deadline)
 {
     struct file_store *fs = fs_of(s);
+    struct store_range run;
+    enum store_rc rc = STORE_OK;
     if (fs->closed)
         return STORE_CLOSED;
     if (fs->failed != STORE_OK && fs_reload(fs) != STORE_OK)
         return fs->failed;
     fs_finish_limits(fs);
-    enum store_rc rc = walk_blocks(fs, blocks, false);
-    if (rc == STORE_OK) {
-        fs_drop_index(fs);
-        rc = walk_blocks(fs, blocks, true);
+    for (struct block *b;
+         rc == STORE_OK && (b = fs_live_run(fs, first, &run)) != NULL && run.first <= last;) {
+        first = run.first + 1;
+        rc = remove_from(b, run.first, last);
+        rc = rc == STORE_OK && turn_spent() >= deadline ? STORE_MORE : rc;
     }
     fs_relieve(fs);
     return rc;

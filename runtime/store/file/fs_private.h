@@ -730,7 +730,7 @@ enum store_rc fs_purge_all_first(struct file_store *, uint64_t first_seq, struct
 enum store_rc fs_purge_all_next(struct file_store *, size_t budget, struct store_cursor *);
 enum store_rc fs_finish_purge(struct file_store *); /* at open: one that was cut off */
 enum store_rc fs_truncate(struct store *, uint64_t last, int64_t now, size_t budget, struct store_cursor *);
-enum store_rc fs_sync_deletes(struct store *, slice blocks);
+enum store_rc fs_remove_range(struct store *, uint64_t first, uint64_t last, uint64_t deadline);
 
 /* limits.c */
 enum store_rc fs_check_new(struct file_store *, const struct store_append *, uint64_t size);

@@ -91,7 +91,7 @@ enum store_rc mem_purge(struct store *, slice filter, uint64_t below, uint64_t k
                         struct store_cursor *);
 enum store_rc mem_compact(struct store *, uint64_t first, uint64_t *purged);
 enum store_rc mem_truncate(struct store *, uint64_t last, int64_t now, size_t budget, struct store_cursor *);
-enum store_rc mem_sync_deletes(struct store *, slice blocks);
+enum store_rc mem_remove_range(struct store *, uint64_t first, uint64_t last, uint64_t deadline);
 
 /* mem_limits.c */
 enum store_rc mem_check_new(struct mem_store *, const struct store_append *, uint64_t size);

@@ -1,6 +1,5 @@
 /* One message goes, or many. */
 #include "store/mem/mem_private.h"
-#include "store/format/stream_state.h"
 
 #include "base/turn_work.h"
 
@@ -98,10 +97,16 @@ static void report_drops(struct tally *t)
     mem_msg_free(t->first);
 }
 
-static void drop_range(struct tally *t, uint64_t first, uint64_t last)
+/* Returns false if it has stopped at the deadline. */
+static bool drop_range(struct tally *t, uint64_t first, uint64_t last, uint64_t deadline)
 {
-    for (uint64_t seq = first; seq <= last && pages_next(&t->ms->pages, seq, &seq) && seq <= last; seq++)
+    for (uint64_t seq = first; seq <= last && pages_next(&t->ms->pages, seq, &seq) && seq <= last; seq++) {
         drop(t, seq);
+        turn_spend(1);
+        if (turn_spent() >= deadline)
+            return false;
+    }
+    return true;
 }
 
 /* All messages go; `last` is the last sequence from now on. */
@@ -138,7 +143,7 @@ enum store_rc mem_compact(struct store *s, uint64_t first, uint64_t *purged)
     }
     struct tally t = {.ms = ms};
     if (first > ms->first)
-        drop_range(&t, ms->first, first - 1);
+        (void)drop_range(&t, ms->first, first - 1, UINT64_MAX);
     report_drops(&t);
     *purged = t.msgs;
     return STORE_OK;
@@ -277,30 +282,11 @@ enum store_rc mem_truncate(struct store *s, uint64_t last, int64_t now, size_t b
     return STORE_OK;
 }
 
-/* Walk a leader's delete blocks: only check them, or do what they say. */
-static enum store_rc walk_deletes(struct tally *t, slice blocks, bool apply)
-{
-    struct byte_reader r = byte_reader_of(blocks);
-    uint64_t first, count, last;
-    struct seqset set = {0};
-    while (stream_state_get_block(&r, &first, &count, &set)) {
-        if (apply && count > 0)
-            drop_range(t, first, first + count - 1);
-        for (uint64_t from = 0; apply && count == 0 && seqset_next_run(&set, from, &first, &last);
-             from = last + 1)
-            drop_range(t, first, last);
-        seqset_free(&set);
-    }
-    return r.bad ? STORE_BAD_STATE : STORE_OK;
-}
-
-enum store_rc mem_sync_deletes(struct store *s, slice blocks)
+enum store_rc mem_remove_range(struct store *s, uint64_t first, uint64_t last, uint64_t deadline)
 {
     struct tally t = {.ms = mem_of(s)};
     mem_finish_limits(t.ms);
-    enum store_rc rc = walk_deletes(&t, blocks, false);
-    if (rc == STORE_OK)
-        rc = walk_deletes(&t, blocks, true);
+    bool done = drop_range(&t, first, last, deadline);
     report_drops(&t);
-    return rc;
+    return done ? STORE_OK : STORE_MORE;
 }
