@@ -806,6 +806,12 @@ int raft_files_sync_snapshots(const struct raft_files *f)
     return path_of(f, "snapshots", dir) ? disk_sync_dir(f->disk, dir) : -ENAMETOOLONG;
 }
 
+bool raft_files_is_newest_snapshot(struct raft_files *f, uint64_t term, uint64_t index)
+{
+    struct search s = {.f = f, .most = UINT64_MAX};
+    return scan(f, &s) == 0 && s.term == term && s.index == index;
+}
+
 int raft_files_drop_snapshots(struct raft_files *f, uint64_t term, uint64_t index)
 {
     struct search s = {.f = f, .term = term, .index = index, .dropping = true};

@@ -134,5 +134,7 @@ int raft_files_drop_snapshots(struct raft_files *f, uint64_t term, uint64_t inde
 /* Peer state as bytes (docs/spec/raft.md 3.5); out has room for 10 + 8 * count. */
 size_t raft_peers_encode(const struct raft_peers *peers, uint8_t *out);
 bool raft_peers_decode(slice bytes, struct raft_peers *out, raft_id *ids);
+/* Returns true if a start would load the snapshot with this name; false also after an error. */
+bool raft_files_is_newest_snapshot(struct raft_files *f, uint64_t term, uint64_t index);
 
 #endif

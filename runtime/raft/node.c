@@ -121,17 +121,25 @@ static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
     free(peers);
 }
 
-static int do_install(struct raft_node *n, const struct raft_effect *f)
+/* For the meta group, and if the storage was busy with another snapshot of the node or has failed. */
+static int save_leaders_snapshot(struct raft_node *n, const struct raft_effect *f)
 {
     BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     struct raft_snapshot_file s = {.term = f->term, .index = f->index, .peers = f->peers, .data = f->data};
-    raft_node_void_drafts(n);
-    raft_recent_clear(&n->recent);
     int rc = raft_files_save_snapshot(&n->files, &s);
     if (rc == 0)
         rc = raft_files_drop_snapshots(&n->files, f->term, f->index);
-    if (rc == 0) /* a later one of ours, perhaps damaged, must not come back in its place */
-        rc = raft_files_sync_snapshots(&n->files);
+    /* A later one, perhaps damaged, must not come back in its place. */
+    return rc == 0 ? raft_files_sync_snapshots(&n->files) : rc;
+}
+
+static int do_install(struct raft_node *n, const struct raft_effect *f)
+{
+    raft_node_void_drafts(n);
+    raft_recent_clear(&n->recent);
+    int rc = n->saved_ahead == f->index && raft_files_is_newest_snapshot(&n->files, f->term, f->index)
+                 ? raft_files_drop_snapshots(&n->files, f->term, f->index)
+                 : save_leaders_snapshot(n, f);
     return rc == 0 ? raft_log_reset(n->log, f->index) : rc;
 }
 
@@ -471,6 +479,8 @@ bool raft_node_message(struct raft_node *n, int64_t now, slice subject, slice re
                            .reply = raft_wire_address(reply, group_of(n)),
                            .msg = &m};
     struct raft_entry entry;
+    if (m.type == RAFT_MSG_APPEND && raft_install_holds(n, &e, body))
+        return true;
     if (m.type == RAFT_MSG_PROPOSAL) {
         entry = (struct raft_entry){RAFT_NORMAL, m.proposal};
         e.type = RAFT_EV_FORWARDED;

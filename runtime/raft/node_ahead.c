@@ -11,18 +11,19 @@
 struct ahead_entry {
     struct ahead_entry *next;
     uint64_t pindex;
-    struct raft_addr reply;
+    struct raft_addr to, reply;
     size_t len;
     uint8_t body[];
 };
 
-static void keep(struct raft_ahead *a, uint64_t pindex, struct raft_addr reply, slice body)
+void raft_ahead_keep(struct raft_ahead *a, const struct raft_event *from, slice body)
 {
     size_t size = sizeof(struct ahead_entry) + body.len;
-    struct ahead_entry *e = a->bytes + size <= AHEAD_BYTES_MAX ? malloc(size) : NULL;
+    struct ahead_entry *e = a->first == NULL || a->bytes + size <= AHEAD_BYTES_MAX ? malloc(size) : NULL;
     if (e == NULL)
         return;
-    *e = (struct ahead_entry){.pindex = pindex, .reply = reply, .len = body.len};
+    *e = (struct ahead_entry){
+        .pindex = from->msg->append.pindex, .to = from->to, .reply = from->reply, .len = body.len};
     memcpy(e->body, body.ptr, body.len);
     if (a->first == NULL)
         a->first = e;
@@ -46,17 +47,26 @@ void raft_ahead_clear(struct raft_ahead *a)
         drop_first(a);
 }
 
-static void step_first(struct raft_node *n)
+static void step_first(struct raft_node *n, const struct raft_ahead *a)
 {
-    const struct ahead_entry *first = n->ahead.first;
+    const struct ahead_entry *first = a->first;
     struct raft_msg msg;
-    const struct raft_event e = {.type = RAFT_EV_MESSAGE,
-                                 .now = n->now,
-                                 .to = {.place = RAFT_TO_APPEND},
-                                 .reply = first->reply,
-                                 .msg = &msg};
+    const struct raft_event e = {
+        .type = RAFT_EV_MESSAGE, .now = n->now, .to = first->to, .reply = first->reply, .msg = &msg};
     if (raft_wire_decode(e.to, slice_make(first->body, first->len), &n->entries, &msg))
         raft_node_event(n, &e, NULL);
+}
+
+static void step_reached(struct raft_node *n, struct raft_status *s)
+{
+    while (n->ahead.first != NULL && n->ahead.first->pindex <= s->pindex) {
+        if (n->ahead.first->pindex == s->pindex)
+            step_first(n, &n->ahead);
+        drop_first(&n->ahead);
+        raft_get_status(n->raft, s);
+    }
+    if (!s->catching_up)
+        raft_ahead_clear(&n->ahead);
 }
 
 void raft_ahead_after(struct raft_node *n, const struct raft_event *e, slice body)
@@ -65,13 +75,15 @@ void raft_ahead_after(struct raft_node *n, const struct raft_event *e, slice bod
     raft_get_status(n->raft, &s);
     const struct raft_append *ae = &e->msg->append;
     if (s.catching_up && e->to.place == RAFT_TO_APPEND && ae->count > 0 && ae->pindex > s.pindex)
-        keep(&n->ahead, ae->pindex, e->reply, body);
-    while (n->ahead.first != NULL && n->ahead.first->pindex <= s.pindex) {
-        if (n->ahead.first->pindex == s.pindex)
-            step_first(n);
-        drop_first(&n->ahead);
-        raft_get_status(n->raft, &s);
-    }
-    if (!s.catching_up)
-        raft_ahead_clear(&n->ahead);
+        raft_ahead_keep(&n->ahead, e, body);
+    step_reached(n, &s);
+}
+
+void raft_ahead_step_all(struct raft_node *n, struct raft_ahead *a)
+{
+    struct raft_status s;
+    for (; a->first != NULL; drop_first(a))
+        step_first(n, a);
+    raft_get_status(n->raft, &s);
+    step_reached(n, &s);
 }

@@ -1,6 +1,6 @@
 /* node_private.h: the inside of a node, shared by node.c (effects, events, opening), node_sync.c (what it
- * does for the disk to be ahead of what it says), node_snapshot.c (its own snapshots) and node_ahead.c
- * (entries that arrive during a catch-up). */
+ * does for the disk to be ahead of what it says), node_snapshot.c (its own snapshots), node_install.c (a
+ * leader's) and node_ahead.c (entries that arrive during a catch-up). */
 #ifndef RAFT_NODE_PRIVATE_H
 #define RAFT_NODE_PRIVATE_H
 
@@ -35,7 +35,8 @@ struct sync {
 struct draft {
     struct raft_snapshot_draft file; /* without bytes: there is none */
     size_t state_len;
-    bool wanted; /* to be saved as soon as the one before is */
+    bool is_leaders; /* node_install.c */
+    bool wanted;     /* to be saved as soon as the one before is */
 };
 
 struct saving {
@@ -54,7 +55,7 @@ struct upper_progress {
     uint64_t skip_through;       /* an earlier node has handed these up; 0: the engine is past them */
 };
 
-/* Live entries that lie beyond the end of the log, in the order of their arrival. */
+/* Append messages that are stepped later, in the order of their arrival. */
 struct raft_ahead {
     struct ahead_entry *first, *last;
     size_t bytes;
@@ -71,6 +72,8 @@ struct raft_node {
     struct raft_log *log;
     struct raft_recent recent;
     struct raft_ahead ahead;
+    struct raft_ahead held; /* a catch-up's messages, from the snapshot on that is being saved */
+    uint64_t saved_ahead;   /* while they are stepped: the index of that snapshot, if its file is durable */
     struct raft_files files;
     struct raft_host host;
     void *ctx;
@@ -110,10 +113,21 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
 
 /* node_ahead.c: keeps or replays entries, after the append message `e` with that body was stepped. */
 void raft_ahead_after(struct raft_node *n, const struct raft_event *e, slice body);
+/* Copies an append message into a list. Drops it if the list is full, or on allocation failure. */
+void raft_ahead_keep(struct raft_ahead *a, const struct raft_event *from, slice body);
+/* Steps and frees all messages of a list, and then the live entries that they have reached. */
+void raft_ahead_step_all(struct raft_node *n, struct raft_ahead *a);
 void raft_ahead_clear(struct raft_ahead *a);
+
+/* node_install.c: returns true if it has taken the append message, which the caller then does not step. */
+bool raft_install_holds(struct raft_node *n, const struct raft_event *e, slice body);
+/* Steps the held messages. `saved` is the snapshot's index, or 0 if the storage could not save it. */
+void raft_install_resume(struct raft_node *n, uint64_t saved);
 
 /* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
 void raft_node_void_drafts(struct raft_node *n);
 void raft_node_end_drafts(struct raft_node *n);
+/* Hands a draft to the storage, which must have none of this node. */
+void raft_node_submit_draft(struct raft_node *n, struct draft);
 
 #endif

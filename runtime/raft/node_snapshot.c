@@ -75,10 +75,14 @@ static void on_written(struct storage_job *job, int rc)
     struct raft_snapshot_file head;
     uint64_t index = s->draft.file.index;
     size_t len = s->draft.state_len;
+    bool is_leaders = s->draft.is_leaders;
     s->out = false;
     drop_draft(&s->draft);
+    if (is_leaders && !s->is_void)
+        raft_install_resume(n, rc == 0 ? index : 0);
+    raft_ahead_clear(&n->held);
     /* Somebody may have begun to catch up from the log meanwhile: then it stays. */
-    if (rc == 0 && !s->is_void && head_of(n, false, &head) == RAFT_OK)
+    if (rc == 0 && !is_leaders && !s->is_void && head_of(n, false, &head) == RAFT_OK)
         tell_saved(n, n->now, index, len);
     if (s->ended != NULL)
         s->ended(n->ctx);
@@ -86,21 +90,25 @@ static void on_written(struct storage_job *job, int rc)
         raft_node_save_draft(n);
 }
 
-void raft_node_save_draft(struct raft_node *n)
+void raft_node_submit_draft(struct raft_node *n, struct draft d)
 {
     struct saving *s = &n->saving;
-    n->draft.wanted = n->draft.file.bytes != NULL;
-    if (!n->draft.wanted || s->out)
-        return;
-    *s = (struct saving){.job = {.direct = true, .then = write_draft, .done = on_written},
-                         .node = n,
-                         .draft = n->draft,
-                         .out = true};
-    n->draft = (struct draft){0};
+    *s = (struct saving){
+        .job = {.direct = true, .then = write_draft, .done = on_written}, .node = n, .draft = d, .out = true};
     if (n->port != NULL)
         storage_submit(n->port, &s->job);
     else
         on_written(&s->job, write_draft(&s->job));
+}
+
+void raft_node_save_draft(struct raft_node *n)
+{
+    n->draft.wanted = n->draft.file.bytes != NULL;
+    if (!n->draft.wanted || n->saving.out)
+        return;
+    const struct draft d = n->draft;
+    n->draft = (struct draft){0};
+    raft_node_submit_draft(n, d);
 }
 
 enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state)

@@ -1,6 +1,8 @@
 /* Life, the step, and what can be asked. */
 #include "raft/raft_private.h"
 
+#include "raft/install.h"
+
 void raft_free(struct raft *r)
 {
     if (r == NULL)
@@ -93,6 +95,14 @@ static bool possible_append(const struct raft_append *ae)
     return ae->term <= RAFT_NUMBER_MAX && ae->pterm <= ae->term && ae->pindex <= RAFT_NUMBER_MAX &&
            ae->commit <= RAFT_NUMBER_MAX && ae->lterm <= RAFT_NUMBER_MAX &&
            (ae->lterm == 0 || ae->term <= ae->lterm);
+}
+
+bool raft_would_install(const struct raft *r, const struct raft_append *ae, struct raft_addr to)
+{
+    return r->online && possible_append(ae) && r->role == RAFT_FOLLOWER && r->catchup.active &&
+           raft_addr_eq(to, r->catchup.inbox) && (ae->lterm != 0 ? ae->lterm : ae->term) == r->term &&
+           ae->pindex > r->log.last && !r->no_resources && !r->overrun && ae->count == 2 &&
+           ae->entries[0].type == RAFT_SNAPSHOT && ae->entries[1].type == RAFT_PEER_STATE;
 }
 
 /* What no peer that keeps the rules can say is not listened to. */

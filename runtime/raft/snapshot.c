@@ -1,6 +1,13 @@
 /* Snapshots: taken by our upper layer, or sent by a leader whose log does not reach back to us. */
 #include "raft/raft_private.h"
 
+#include "raft/install.h"
+
+void raft_catchup_hold(struct raft *r, int64_t now)
+{
+    r->catchup.moved = now;
+}
+
 /* A leader's snapshot takes the place of ours, of our log, and of the membership. */
 void raft_install(struct raft *r, const struct raft_append *ae)
 {

@@ -1,6 +1,8 @@
 /* The nodes, their lives, their clocks; and the run of a plan. */
 #include "sim/raft_world.h"
 
+#include "raft/node_private.h"
+
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -116,6 +118,8 @@ static void sync_now(void *ctx)
         return;
     }
     raft_node_sync(n->node, node_clock(n));
+    if (n->port != NULL)
+        storage_poll(n->port);
     if (n->storage != NULL && grows_ahead(n))
         storage_run(n->storage); /* it has nothing else to do */
     node_stepped(n);
@@ -267,6 +271,8 @@ void node_stepped(struct sim_node *n)
     if (n->life != NODE_UP || n->w->over)
         return;
     check_step(n);
+    if (n->node->saving.out) /* In a server the storage wakes the thread. */
+        on_want_sync(n);
     if (!n->applying && n->machine.index > n->reported) {
         n->applying = true;
         sched_after(n->w->s, rng_between(sched_rng(n->w->s, RNG_SCHEDULING), 0, n->w->plan->apply_delay),

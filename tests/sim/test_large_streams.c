@@ -226,7 +226,7 @@ static void test_an_interrupted_rollup_is_whole_or_undone(void)
 
 /* ---- bulk loads ---- */
 
-static unsigned waits;
+static unsigned waits, snapshot_waits;
 
 /* A simulated shard that waits for the storage runs it. */
 static void count_waits(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
@@ -234,6 +234,7 @@ static void count_waits(void *ctx, enum sim_disk_op op, const char *path, uint64
     enum sync_exemption why = sync_exemption_current();
     (void)ctx;
     (void)bytes;
+    snapshot_waits += op == SIM_SYNC && why == SYNC_FOR_SNAPSHOT && strstr(path, "_meta_") == NULL;
     waits += op == SIM_SYNC &&
              (why == SYNC_FOR_BACKLOG ||
               ((why == SYNC_FOR_SNAPSHOT || why == SYNC_FOR_REQUEST) && strstr(path, "/streams/") != NULL));
@@ -241,7 +242,7 @@ static void count_waits(void *ctx, enum sim_disk_op op, const char *path, uint64
 
 static void watch_disks(void)
 {
-    waits = 0;
+    waits = snapshot_waits = 0;
     for (unsigned i = 0; i < rig.count; i++)
         sim_disk_on_call(sim_server_disk(rig.servers[i]), count_waits, NULL);
 }
@@ -306,7 +307,7 @@ static void return_after_purge(const char *storage, const char *purge, unsigned 
     (void)sim_run_until(sim_server_world(rig.servers[2]), has_arrived, &w, 20 * RIG_SECOND);
     CU_ASSERT(w.longest > TURN_BUDGET_MIN && w.longest <= TURN_MAX);
     CU_ASSERT(rig_await_copy(&rig, 2, left));
-    CU_ASSERT_EQUAL(waits, 0);
+    CU_ASSERT_EQUAL(waits + snapshot_waits, 0);
     rig_close(&rig);
 }
 
