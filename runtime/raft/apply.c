@@ -1,6 +1,24 @@
 /* What is committed goes up to the upper layer, which reports how far it is. */
 #include "raft/raft_private.h"
 
+#define WINDOW_BYTES (UINT64_C(4) << 20)
+
+/* Returns the index up to which entries may be handed up. A stream or consumer queues them in memory, so the
+ * rest stays in the log until it has processed a full window. */
+static uint64_t fill_window(struct raft *r)
+{
+    uint64_t index = r->handed;
+    if (!r->cfg.managed)
+        return r->commit;
+    if (r->processed >= index) {
+        index = r->processed < r->commit ? r->processed : r->commit;
+        r->handed_bytes = 0;
+    }
+    while (index < r->commit && r->handed_bytes < WINDOW_BYTES)
+        r->handed_bytes += raft_map_size(&r->log, ++index);
+    return index;
+}
+
 /* "If commitIndex > lastApplied: increment lastApplied, apply log[lastApplied] to state machine." */
 void raft_hand_up(struct raft *r)
 {
@@ -13,11 +31,11 @@ void raft_hand_up(struct raft *r)
         r->snapshot_pending = false;
         r->handed = r->snapshot.index;
     }
-    if (r->handed < r->commit) {
+    uint64_t upto = fill_window(r);
+    if (r->handed < upto) {
         struct raft_effect *f = raft_emit(r, RAFT_DO_APPLY);
         f->index = r->handed + 1;
-        f->upto = r->commit;
-        r->handed = r->commit;
+        f->upto = r->handed = upto;
     }
 }
 
@@ -67,6 +85,8 @@ enum raft_rc raft_applied(struct raft *r, uint64_t processed, uint64_t applied)
         measure_lag(r);
     }
     raft_members_compact(&r->members, r->applied);
+    if (r->handed_bytes >= WINDOW_BYTES)
+        raft_hand_up(r);
     lead_for_real(r);
     raft_lone_campaign(r);
     return RAFT_OK;

@@ -130,6 +130,7 @@ struct raft {
     bool keeps_pace; /* it has processed all once, and has reached each `lag_index` in time since */
     uint64_t commit, processed, applied;
     uint64_t handed;       /* entries up to it were given to the upper layer */
+    uint64_t handed_bytes; /* since the upper layer last had nothing to process */
     uint64_t hcommit;      /* commit to reach when no longer paused or learner */
     bool snapshot_pending; /* our snapshot waits to be handed up */
     bool snapshot_bad;     /* our snapshot could not be read */

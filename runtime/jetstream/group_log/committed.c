@@ -16,7 +16,6 @@ static struct committed *add(struct committed_queue *q, uint64_t index, size_t l
     *c = (struct committed){.index = index, .len = len};
     *(q->first == NULL ? &q->first : &q->last->next) = c;
     q->last = c;
-    q->bytes += len;
     return c;
 }
 
@@ -76,7 +75,6 @@ void committed_drop(struct committed_queue *q)
     struct committed *c = q->first;
     assert(c != NULL);
     q->first = c->next;
-    q->bytes -= c->len;
     if (q->first == NULL)
         q->last = NULL;
     free(c);

@@ -19,7 +19,6 @@ struct committed {
 
 struct committed_queue {
     struct committed *first, *last;
-    size_t bytes;
 };
 
 /* Append a copy of the entries of one index, which may be none, or of a snapshot. Both return false on

@@ -4,7 +4,6 @@
 #include "jetstream/stream/epoch_facts.h"
 
 #include "base/turn_work.h"
-#include "base/memory_budget.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -414,15 +413,11 @@ static bool is_held(const struct stream_group *g)
            catchup_fetch_runs(&g->fetch);
 }
 
-/* Returns true if the next entry stays in the queue until the disk has caught up. A follower cannot slow its
- * leader down, so above a bound the thread waits for the disk instead. */
+/* Returns true if the next entry stays in the queue until the disk has caught up. Raft bounds the queue. */
 static bool awaits_disk(struct stream_group *g, const struct committed *c)
 {
-    enum { QUEUED_MAX = 128 << 20 };
     struct raft_entry e;
-    return !c->is_state && committed_entry(c, &e) &&
-           (int64_t)g->log.bytes <= memory_budget_window(g->memory, QUEUED_MAX) &&
-           !stream_keeps_up(g->stream, e.data.len);
+    return !c->is_state && committed_entry(c, &e) && !stream_keeps_up(g->stream, e.data.len);
 }
 
 static bool take_typed(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)
