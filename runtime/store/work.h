@@ -17,6 +17,7 @@ struct store_work {
     uint64_t last;              /* and it goes on to here */
     uint64_t found;
     uint64_t left;     /* of a purge: how many may still go */
+    uint64_t keep;     /* of a purge: how many must stay */
     uint64_t sure;     /* of a purge: the next messages match up to here */
     uint64_t mark;     /* of a purge of everything: the changes that its next step waits for */
     unsigned failures; /* of a purge: the store's rollbacks when it began */

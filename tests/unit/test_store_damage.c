@@ -370,6 +370,40 @@ static void test_a_replica_finds_an_emptied_block_without_a_read(void)
     stop(&r);
 }
 
+static void test_a_purge_keeps_intact_messages(void)
+{
+    static const char *const filters[] = {"a", "*", ""};
+    for (unsigned i = 0; i < 18; i++) {
+        struct rig r;
+        struct store_cursor c = {0};
+        start(&r, 1);
+        up(&r);
+        put(&r, "aaaaaaaaaaa");
+        damage(&r, 1 + i / 6, 150, 3);
+        CU_ASSERT_FALSE(has(&r, 2 + 3 * (i / 6)));
+        enum store_rc rc = STORE_MORE;
+        while (rc == STORE_MORE || rc == STORE_AGAIN)
+            rc = store_purge_piece(r.s, slice_str(filters[i % 3]), 0, 2, i % 2 ? 2 : STORE_AT_ONCE, &c);
+        CU_ASSERT_EQUAL(rc, STORE_OK);
+        CHECK(&r, 10, 11);
+        stop(&r);
+    }
+}
+
+static void test_a_lost_message_leaves_the_counts(void)
+{
+    struct rig r;
+    start(&r, 1);
+    up(&r);
+    put(&r, "aaab");
+    damage(&r, 1, 150, 3);
+    CU_ASSERT_FALSE(has(&r, 2));
+    CU_ASSERT_EQUAL(store_maintain(r.s, 0), STORE_OK);
+    CHECK(&r, 1, 3, 4);
+    CU_ASSERT_EQUAL(store_repair_missing(r.s), 1);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_damaged_last_is_not_used_again),
     UNIT_TEST(test_damage_is_not_handed_on),
@@ -384,5 +418,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_replay_without_the_key),
     UNIT_TEST(test_subjects_of_damaged_messages),
     UNIT_TEST(test_a_replica_finds_an_emptied_block_without_a_read),
+    UNIT_TEST(test_a_purge_keeps_intact_messages),
+    UNIT_TEST(test_a_lost_message_leaves_the_counts),
 };
 UNIT_MAIN("store damage", tests)

@@ -717,6 +717,9 @@ enum store_rc fs_forget_subjects(struct file_store *, struct block *);
 enum store_rc fs_remove_lost(struct file_store *, uint64_t seq);
 /* Rebuilds the state from the blocks, without the messages that cannot be read. */
 enum store_rc fs_recount(struct file_store *);
+/* A recount for the listed losses. A store without peers reads only their blocks, and those without a
+ * summary. */
+enum store_rc fs_drop_unreadable(struct file_store *);
 /* Recomputes first and first_ts after the front changed. */
 enum store_rc fs_update_first(struct file_store *);
 

@@ -136,6 +136,15 @@ enum store_rc fs_recount(struct file_store *fs)
     return rc == STORE_OK ? fs_reload(fs) : rc;
 }
 
+enum store_rc fs_drop_unreadable(struct file_store *fs)
+{
+    fs_log(fs, 2, "Recounting the messages without those that were lost to damage");
+    fs->repair.is_located = !fs->repair.has_peers;
+    enum store_rc rc = fs_recount(fs);
+    fs->repair.is_located = false;
+    return rc;
+}
+
 /* ---- repair ---- */
 
 enum store_rc fs_repair(struct store *s, const struct store_msg *m)

@@ -157,6 +157,8 @@ static enum store_rc remove_some(struct file_store *fs, struct block *b, struct 
         rc = list_some(b, w, f, last, budget, &l);
         fs_may_ask(fs, false);
     }
+    if (rc == STORE_OK && w->keep > 0 && fs_repair_unreadable_below(fs, b->last + 1) != 0)
+        return fs_drop_unreadable(fs); /* They would count as kept, in place of intact messages. */
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         b = block_of(fs, l.seq[i]);
         if (b != NULL && block_is_live(b, l.seq[i]))
@@ -216,6 +218,12 @@ static bool skip_to_subject(struct file_store *fs, const struct matcher *f, stru
     return w->at <= w->last;
 }
 
+/* After a recount the planned number may include messages that are gone. */
+static bool needs_new_plan(const struct file_store *fs, const struct store_work *w)
+{
+    return w->stale && w->keep > 0 && w->left > 0 && fs->msg_count > 0 && fs->first <= w->last;
+}
+
 static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_t budget, uint64_t *purged)
 {
     struct matcher f = matcher_for_purge(fs, w->filter);
@@ -223,15 +231,16 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
     enum store_rc rc = STORE_OK;
     if (w->stale)
         w->sure = 0;
-    w->stale = false;
+    w->stale = needs_new_plan(fs, w);
     uint64_t deadline = budget_deadline(budget);
-    while (rc == STORE_OK && w->left > 0 && skip_to_subject(fs, &f, w) &&
+    while (rc == STORE_OK && w->left > 0 && !needs_new_plan(fs, w) && skip_to_subject(fs, &f, w) &&
            (b = block_from(fs, w->at)) != NULL && b->first <= w->last) {
         uint64_t before = fs->msg_count;
         rc = budget > 0 && turn_spent() < deadline ? purge_block(fs, b, w, &f, &budget) : STORE_MORE;
         uint64_t gone = fs->msg_count < before ? before - fs->msg_count : 0;
         *purged += gone;
-        w->left -= gone < w->left ? gone : w->left;
+        if (!needs_new_plan(fs, w))
+            w->left -= gone < w->left ? gone : w->left;
     }
     fs_relieve(fs);
     return rc;
@@ -253,6 +262,7 @@ static enum store_rc plan(struct file_store *fs, struct store_filter filter, uin
     if (f.kind != MATCH_ALL && work_may_visit(fs->subjects, filter, 0))
         match_bounds(fs, &f, &first, &last);
     c->work->at = first;
+    c->work->keep = keep;
     c->work->last = last < c->work->last ? last : c->work->last;
     c->work->failures = fs->failures;
     if (first <= c->work->last)
@@ -318,15 +328,18 @@ static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, 
     if (c->work->failures !=
         fs->failures) /* The rollback may have brought back what earlier pieces removed. */
         rc = fs_rollback_cause(fs);
+    bool again = rc == STORE_OK && needs_new_plan(fs, c->work);
     if (rc != STORE_MORE && rc != STORE_AGAIN)
         work_end(&fs->works, c);
-    return rc;
+    return again ? STORE_MORE : rc;
 }
 
 enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
                        struct store_cursor *c)
 {
     enum store_rc rc = purge_piece(s, filter, below, keep, budget, c);
+    while (rc == STORE_MORE && c->work == NULL)
+        rc = purge_piece(s, filter, below, keep, budget, c);
     if (rc != STORE_OK || budget == STORE_AT_ONCE || !is_unfiltered(filter))
         return rc;
     if (below > 0 || keep == 0)

@@ -325,6 +325,12 @@ static bool read_summary_lists(struct rebuild *rb, struct block *b)
            block_summary_list(b, SUMMARY_TOMBSTONES, add_range, &tombs);
 }
 
+static bool hides_damage(const struct block *b)
+{
+    const struct store_range range = {b->summary->totals.first, b->summary->totals.last};
+    return b->fs->repair.is_located && store_repair_overlaps(&b->fs->base, &range, 1);
+}
+
 /* Sets block.summary, and returns true, if the summary can stand in for the block's records. */
 static bool open_summary(struct rebuild *rb, struct block *b)
 {
@@ -336,7 +342,8 @@ static bool open_summary(struct rebuild *rb, struct block *b)
         rc = summary_file_head(&f, &b->summary);
     summary_file_end(&f);
     if (block_summary_worked(b, rc) && b->summary->is_marked && b->summary->totals.first > rb->floor &&
-        fs_sound_size(b, UINT64_MAX) >= b->summary->origin.size && read_summary_lists(rb, b))
+        fs_sound_size(b, UINT64_MAX) >= b->summary->origin.size && !hides_damage(b) &&
+        read_summary_lists(rb, b))
         return true;
     block_close_summary(b);
     seqset_clear(&b->deleted);

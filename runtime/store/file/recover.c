@@ -314,7 +314,8 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         fs->repair.files = losses.files;
     do { /* again when a summary has failed, or a message that had to go was found to be lost */
         /* A summary would hide known damage, and the hole that a damaged journal has left in a block. */
-        bool use_summaries = tries < 2 && !fs->repair.damaged && !storage_lost_claims(fs->host.port);
+        bool use_summaries = tries < 2 && (!fs->repair.damaged || (fs->repair.is_located && tries == 0)) &&
+                             !storage_lost_claims(fs->host.port);
         fs->recount = false;
         rc = recover_once(fs, now, &prior, tries > 0, use_summaries);
         if (fs->recount)

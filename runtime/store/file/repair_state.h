@@ -10,6 +10,7 @@ struct block;
 struct file_store;
 
 struct repair_state {
+    bool is_located; /* during a recount: only the blocks with listed losses need to be read */
     enum store_guard guard;
     bool has_peers;               /* unreadable.h; from the options until the first guard is set */
     bool damaged, unverified;     /* struct store_damage */
