@@ -216,28 +216,28 @@ struct notes_status store_notes_status(struct store *s)
 }
 
 /* The salt keeps the frames of an earlier file with this number from fitting. */
-static void add_head(struct file_store *fs, bool continues)
+static bool make_head(struct file_store *fs, bool continues, struct byte_buf *head)
 {
     struct notes *n = fs->notes;
-    struct byte_buf head = {0};
     uint8_t salt[8], key[CRYPT_KEY_FILE_MAX];
     fs->host.random(fs->host.random_ctx, salt, sizeof salt);
-    buf_u8(&head, VERSION);
-    buf_u8(&head, continues);
-    buf_bytes(&head, salt, sizeof salt);
+    buf_u8(head, VERSION);
+    buf_u8(head, continues);
+    buf_bytes(head, salt, sizeof salt);
     if (fs->encrypted) {
-        head.failed |=
+        head->failed |=
             !keyring_make(&fs->keys, KEY_CONTEXT, fs->host.random, fs->host.random_ctx, &n->key, key);
-        buf_bytes(&head, key, crypt_key_file_size(n->key.cipher));
+        buf_bytes(head, key, crypt_key_file_size(n->key.cipher));
     }
-    add_frame(n, &head);
-    buf_free(&head);
+    bool has_room = buf_room(&n->frames, sizeof(uint32_t) + head->len + sizeof n->sum) != NULL;
+    n->frames.failed = false;
+    return has_room && !head->failed;
 }
 
 bool store_notes_start(struct store *s, slice checkpoint, bool continues)
 {
     struct file_store *fs = fs_of(s);
-    struct byte_buf first = {0};
+    struct byte_buf first = {0}, head = {0};
     if (!allocate(fs))
         return false;
     struct notes *n = fs->notes;
@@ -250,6 +250,11 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
         return false;
     }
     notes_sync_later(fs);
+    if (!make_head(fs, continues, &head)) {
+        buf_free(&first);
+        buf_free(&head);
+        return false;
+    }
     buf_free(&n->waiting);
     n->waiting = first;
     n->previous_size = continues ? n->size : 0;
@@ -257,7 +262,8 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
     n->size = FIRST_FRAME;
     n->sum = 0;
     n->state = NOTES_OPEN;
-    add_head(fs, continues);
+    add_frame(n, &head);
+    buf_free(&head);
     return true;
 }
 

@@ -42,14 +42,17 @@ void fs_unlink_path_later(struct file_store *fs, const char *path)
     if (fs->unlink_count == fs->unlink_cap) {
         size_t cap = fs->unlink_cap == 0 ? 8 : fs->unlink_cap * 2;
         struct later_unlink *grown = realloc(fs->unlinks, cap * sizeof *grown);
+        fs->unlink_failed |= grown == NULL;
         if (grown == NULL)
-            return; /* the file stays: recovery finds its messages explained by tombstones or limits */
+            return;
         fs->unlinks = grown;
         fs->unlink_cap = cap;
     }
     struct later_unlink u = {.path = path == NULL ? NULL : strdup(path)};
-    if (path != NULL && u.path == NULL)
+    if (path != NULL && u.path == NULL) {
+        fs->unlink_failed = true;
         return;
+    }
     put_at_end(fs, &u);
     fs->unlinks[fs->unlink_count++] = u;
 }
@@ -59,7 +62,7 @@ void fs_forget_unlinks(struct file_store *fs)
     for (size_t i = 0; i < fs->unlink_count; i++)
         free(fs->unlinks[i].path);
     fs->unlink_count = 0;
-    fs->unlinks_purge = false;
+    fs->unlinks_purge = fs->unlink_failed = false;
 }
 
 /* The key goes behind its block: without it the block could not be read. */
