@@ -82,6 +82,11 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
     int64_t most = b == NULL ? usual : b->limit >> (memory_budget_pressure(b) == MEMORY_AMPLE ? 5 : 8);
     return most < usual ? most : usual;
 }
+/* Returns `usual`, or that fraction of the limit if it is less. */
+static inline int64_t memory_budget_share(const struct memory_budget *b, int64_t divisor, int64_t usual)
+{
+    return b != NULL && b->limit / divisor < usual ? b->limit / divisor : usual;
+}
 /* Returns true if the server may keep so many more bytes that it cannot give back. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
 /* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */

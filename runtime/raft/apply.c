@@ -1,7 +1,7 @@
 /* What is committed goes up to the upper layer, which reports how far it is. */
 #include "raft/raft_private.h"
 
-#define WINDOW_BYTES (UINT64_C(4) << 20)
+#define WINDOW_BYTES (UINT64_C(256) << 10)
 
 /* Returns the index up to which entries may be handed up. A stream or consumer queues them in memory, so the
  * rest stays in the log until it has processed a full window. */

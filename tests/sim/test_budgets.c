@@ -210,6 +210,25 @@ static void idle_replicas_hold_no_descriptor(void)
     rig_close(&rig);
 }
 
+static void many_new_mirrors_keep_to_the_memory_limit(void)
+{
+    enum { MIRRORS = 12 };
+    char text[64];
+    open_limited();
+    create_stream("file");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    publish(c, "s.0", 400);
+    for (unsigned i = 0; i < MIRRORS; i++) {
+        int len = snprintf(text, sizeof text, "{\"name\":\"M%u\",\"mirror\":{\"name\":\"S\"}}", i);
+        sim_client_send(c, "PUB $JS.API.STREAM.CREATE.M%u _A.m %d\r\n%s\r\n", i, len, text);
+    }
+    for (unsigned i = 0; i < MIRRORS; i++) {
+        snprintf(text, sizeof text, "$JS.API.STREAM.INFO.M%u", i);
+        CU_ASSERT(rig_await(&rig, 0, text, "", "\"messages\":400,"));
+    }
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(the_largest_backlogs_are_closed),
     UNIT_TEST(a_backlog_that_is_not_the_cause_stays),
@@ -218,5 +237,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(open_batches_keep_to_the_memory_limit),
     UNIT_TEST(open_batches_share_the_quota_of_their_account),
     UNIT_TEST(idle_replicas_hold_no_descriptor),
+    UNIT_TEST(many_new_mirrors_keep_to_the_memory_limit),
 };
 UNIT_MAIN("budgets of memory and descriptors", tests)

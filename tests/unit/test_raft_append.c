@@ -519,6 +519,23 @@ static void inboxes_are_made_anew_when_the_traffic_moves(void)
     probe_free(p);
 }
 
+static void committed_entries_are_handed_up_in_windows(void)
+{
+    struct probe *p = probe_follower((const uint64_t[]){1, 0}, 1);
+    probe_elect(p);
+    uint64_t done = probe_status(p).pindex, last = done + 30;
+    for (int i = 0; i < 30; i++)
+        CU_ASSERT_EQUAL(probe_propose(p, 20000), RAFT_OK);
+    probe_response(p, 'B', 2, last, true, PROBE_NOBODY);
+    while (done < last) {
+        const struct raft_effect *f = probe_find(p, RAFT_DO_APPLY);
+        CU_ASSERT_FATAL(f != NULL && f->index == done + 1 && f->upto <= done + 14);
+        done = f->upto;
+        probe_step(p, (struct raft_event){.type = RAFT_EV_APPLIED, .index = done, .applied = done});
+    }
+    probe_free(p);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_matching_entry_is_stored_synced_and_answered),
     UNIT_TEST(a_heartbeat_stores_nothing_and_moves_the_commit),
@@ -544,6 +561,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_transfer_survives_the_leader_and_ends_with_its_term),
     UNIT_TEST(an_old_transfer_means_nothing),
     UNIT_TEST(inboxes_are_made_anew_when_the_traffic_moves),
+    UNIT_TEST(committed_entries_are_handed_up_in_windows),
 };
 
 UNIT_MAIN("raft: entries at a follower", tests)

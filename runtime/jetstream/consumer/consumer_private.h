@@ -522,6 +522,7 @@ void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
 
 /* ---- push.c: flow control, heartbeats and pacing ---- */
 bool window_is_full(const struct consumer *);
+void set_flow_window(struct consumer *, int64_t bytes);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
 void count_flow(struct consumer *, size_t size);
 void request_flow_control(struct consumer *);

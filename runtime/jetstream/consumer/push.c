@@ -1,6 +1,8 @@
 /* Push consumers: interest, heartbeats, flow control and pacing (semantics 13.6, 13.16, 13.17). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/memory_budget.h"
+
 #include <midge/headers.h>
 
 /* ---- interest ---- */
@@ -61,6 +63,13 @@ bool window_is_full(const struct consumer *c)
     return c->flow.window > 0 && c->flow.bytes > c->flow.window;
 }
 
+/* The window of a mirror or source waits in a server's memory whenever that stream's disk is behind. */
+void set_flow_window(struct consumer *c, int64_t bytes)
+{
+    bool feeds_stream = c->config.direct || c->config.sourcing;
+    c->flow.window = feeds_stream ? memory_budget_share(c->stream->memory, 256, bytes) : bytes;
+}
+
 void request_flow_control(struct consumer *c)
 {
     uint8_t text[REPLY_MAX];
@@ -113,7 +122,7 @@ void consumer_flow(struct consumer *c, const struct consumer_request *r, int64_t
     uint64_t dseq, seq;
     if (!answers_ours(c, r->subject))
         return;
-    f->window = f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2;
+    set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
     f->bytes = f->bytes > f->asked ? f->bytes - f->asked : 0;
     f->asked = 0;
     f->open = false;

@@ -27,7 +27,6 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->link = o->link;
     g->outstanding = o->outstanding;
     g->log_bytes = o->log_bytes;
-    g->memory = o->memory;
     g->one_by_one = o->one_by_one;
     g->decides = o->decides;
     g->snapshots_sources = o->snapshots_sources;

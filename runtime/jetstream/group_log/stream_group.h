@@ -93,11 +93,10 @@ struct stream_group_options {
     /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
      * lets tests mix both kinds. */
     bool decides;
-    bool snapshots_sources; /* snapshots carry the source positions, which servers before 2.15 refuse */
-    bool one_by_one;        /* a gap is proposed as one entry per sequence, for servers without ranges */
-    const struct memory_budget *memory; /* or NULL */
-    uint64_t log_bytes;                 /* bytes of entries that trigger a snapshot; 0: 8 MiB */
-    struct ledger *outstanding;         /* server-wide limit on unacknowledged catch-up bytes; borrowed */
+    bool snapshots_sources;     /* snapshots carry the source positions, which servers before 2.15 refuse */
+    bool one_by_one;            /* a gap is proposed as one entry per sequence, for servers without ranges */
+    uint64_t log_bytes;         /* bytes of entries that trigger a snapshot; 0: 8 MiB */
+    struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
 };
 
 /* Creates a group that has no stream yet. Returns NULL on allocation failure. */

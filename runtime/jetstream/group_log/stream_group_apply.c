@@ -497,6 +497,8 @@ bool group_apply(struct stream_group *g, int64_t now)
         g->since_entries += !c->is_state;
         committed_drop(&g->log);
         group_resume(g);
+        if (g->log.first == NULL)
+            group_report(g); /* Raft may have kept more back. */
     }
     return g->log.first != NULL && !is_held(g) && !awaits_disk(g, g->log.first);
 }

@@ -44,7 +44,6 @@ struct stream_group {
     struct stream_group_sink sink;
     struct catchup_link link;
     struct ledger *outstanding;
-    const struct memory_budget *memory;
     char self[CATCHUP_NAME];
     char sync[CATCHUP_SUBJECT_MAX];
     struct stream *stream;

@@ -255,6 +255,7 @@ struct stream *stream_new(const struct stream_options *o)
                                        .account_hash = codec_out_slice(&s->account_hash),
                                        .domain = codec_out_slice(&s->domain),
                                        .max_payload = o->max_payload,
+                                       .memory = o->memory,
                                        .ack_v2 = o->ack_v2};
     return s;
 }

@@ -96,7 +96,7 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     if (b->image == NULL || b->image->len < TAIL_MOST || b->durable != b->raw)
         return n;
     image_free(c, b->image);
-    return n > TAIL_ROOM ? n : TAIL_ROOM;
+    return n > TAIL_ROOM || !cache_affords(c, TAIL_ROOM) ? n : TAIL_ROOM;
 }
 
 static enum store_rc make_room(struct file_store *fs, size_t n, struct block **out)
@@ -108,7 +108,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         if (rc != STORE_OK)
             return rc;
         /* A busy stream would otherwise copy its new image at each of ten doublings. */
-        if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM)
+        if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM &&
+            cache_affords(fs->host.cache, TAIL_ROOM))
             room = TAIL_ROOM;
         bool keeps_messages = b->msgs > 0;
         b = last_block(fs);

@@ -50,6 +50,14 @@ static size_t budget_now(struct store_cache *c)
     return unused > c->budget ? unused : c->budget;
 }
 
+bool cache_affords(const struct store_cache *c, size_t bytes)
+{
+    if (c->pool == NULL || c->pool->memory == NULL)
+        return true;
+    size_t quarter = c->pool->budget / 4;
+    return c->rings[0].used + bytes <= (c->budget > quarter ? c->budget : quarter);
+}
+
 void store_cache_free(struct store_cache *c)
 {
     if (c == NULL)
@@ -234,7 +242,7 @@ bool image_room(struct store_cache *c, struct image *m, size_t n)
         return true;
     size_t cap = m->buf->cap * 2;
     size_t full = (size_t)m->block->fs->block_size;
-    if (cap > JUMP_TO_FULL && cap < full)
+    if (cap > JUMP_TO_FULL && cap < full && cache_affords(c, full))
         cap = full;
     if (cap < m->len + n)
         cap = m->len + n;

@@ -24,6 +24,7 @@
     ((size_t)2 * STORE_BLOCK_MAX) /* bytes not yet durable at which the owner waits for the disk */
 /* store_keeps_up refuses earlier, because an append may also write tombstones and drop blocks. */
 #define BACKLOG_HIGH (BACKLOG_MAX - (1u << 20))
+#define BACKLOG_LOW  (UINT64_C(128) << 10) /* the same while the stores of a thread exceed its cache */
 #define DROPPED_HIGH (DROPPED_MAX / 2)
 
 static void submit_next(struct file_store *fs);
@@ -723,6 +724,8 @@ bool store_keeps_up(struct store *s, uint64_t bytes)
         return true;
     const struct store_cache_pool *pool = fs->host.cache->pool;
     uint64_t most = (uint64_t)memory_budget_window(pool != NULL ? pool->memory : NULL, BACKLOG_HIGH);
+    if (most > BACKLOG_LOW && !cache_affords(fs->host.cache, 0))
+        most = BACKLOG_LOW;
     if (fs->writer == AWAITS_WATERMARK || fs->backlog + bytes >= most || fs->dropped_count >= DROPPED_HIGH) {
         bool waits = fs_commit(&fs->base) == STORE_OK && fs->backlog > 0 && fs_is_busy(fs);
         fs->writer = waits ? AWAITS_WATERMARK : AWAITS_NOTHING;

@@ -43,6 +43,8 @@ static enum store_rc read_block(struct fetch *f)
     if (!f->learned.places.known)
         return STORE_CORRUPT;
     tombstones_learn(&f->learned, buf_view(&f->bytes));
+    if (!f->image && !f->file.compressed) /* Many results may wait for their owners at once. */
+        buf_free(&f->bytes);
     return STORE_OK;
 }
 

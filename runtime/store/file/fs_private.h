@@ -148,6 +148,8 @@ void image_grown(struct store_cache *, struct image *);
 void image_touch(struct store_cache *, struct image *);
 /* What could not be dropped because it was not on disk may be now, and the block's image is. */
 void image_settled(struct store_cache *, struct block *);
+/* Returns false if, under a memory limit, the images being written leave no room for so many more bytes. */
+bool cache_affords(const struct store_cache *, size_t bytes);
 void image_buf_release(struct image_buf *);
 
 static inline uint8_t *image_record(const struct image *m, size_t i)

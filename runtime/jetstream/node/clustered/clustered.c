@@ -1,4 +1,5 @@
 #include "base/errtext.h"
+#include "base/memory_budget.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered.h"
 
@@ -20,7 +21,7 @@ static bool make_clustered(struct js_node *n)
     struct codec_out out = codec_out_on(c->r1_info, sizeof(c->r1_info));
     struct codec_json_writer w = codec_json_writer_on(&out);
     c->node = n;
-    ledger_init(&c->catchups, CATCHUPS_MAX);
+    ledger_init(&c->catchups, memory_budget_share(o->env->memory, 16, CATCHUPS_MAX));
     codec_json_object(&w);
     codec_json_put_string(&w, "name", o->clustering.name);
     codec_json_put_string(&w, "leader", o->server);

@@ -538,6 +538,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                .account_hash = slice_make(hash, sizeof hash),
                                .ack_v2 = node->options.ack_v2,
                                .max_payload = node->options.max_payload,
+                               .memory = node->options.env->memory,
                                .max_pending = node->options.max_pending,
                                .find_zone = find_zone,
                                .zone_ctx = h->shard,

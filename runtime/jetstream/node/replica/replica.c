@@ -576,7 +576,6 @@ static bool make_engine(struct replica *r, slice sync)
                                               .random = link_random,
                                               .log = link_log},
                                      .sync = sync,
-                                     .memory = n->options.env->memory,
                                      .decides = true,
                                      .snapshots_sources = n->options.clustering.snapshots_sources,
                                      .one_by_one = n->options.clustering.no_ranges,
