@@ -404,6 +404,21 @@ static void test_a_lost_message_leaves_the_counts(void)
     stop(&r);
 }
 
+static void test_an_erase_deletes_the_damaged_copy(void)
+{
+    struct rig r;
+    start(&r, 1);
+    up(&r);
+    put(&r, "aaab");
+    damage(&r, 1, 150, 3);
+    drop(&r, 2, STORE_REMOVE);
+    CU_ASSERT(exists(&r, "/js/S/msgs/1.blk.damaged"));
+    drop(&r, 3, STORE_REMOVE_ERASE);
+    die(&r, true);
+    CU_ASSERT_FALSE(exists(&r, "/js/S/msgs/1.blk.damaged"));
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_damaged_last_is_not_used_again),
     UNIT_TEST(test_damage_is_not_handed_on),
@@ -420,5 +435,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_replica_finds_an_emptied_block_without_a_read),
     UNIT_TEST(test_a_purge_keeps_intact_messages),
     UNIT_TEST(test_a_lost_message_leaves_the_counts),
+    UNIT_TEST(test_an_erase_deletes_the_damaged_copy),
 };
 UNIT_MAIN("store damage", tests)

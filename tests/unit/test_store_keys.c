@@ -158,11 +158,9 @@ static void test_damage_in_coded_blocks(void)
         }
         CU_ASSERT_EQUAL(fixture_state(s).last, 15);
         CU_ASSERT(f.lost_calls > 0);
-        if (o.compress) {
-            uint8_t *aside = file_of("1.blk.damaged", &kept);
-            CU_ASSERT(slice_eq(slice_make(aside, kept), slice_make(block, len)));
-            free(aside);
-        }
+        uint8_t *aside = file_of("1.blk.damaged", &kept);
+        CU_ASSERT(slice_eq(slice_make(aside, kept), slice_make(block, len)));
+        free(aside);
         fixture_close(s);
         free(block);
         fixture_stop(&f);

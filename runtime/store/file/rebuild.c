@@ -234,14 +234,27 @@ static void move_aside(struct rebuild *rb, struct block *b)
     }
 }
 
+static enum store_rc copy_aside(const struct block *b, const char *suffix, const char *new_suffix)
+{
+    char path[DISK_PATH_MAX];
+    struct byte_buf stored = {0};
+    block_path(b, suffix, path);
+    enum store_rc rc = files_read(b->fs->host.disk, path, UINT32_MAX, &stored);
+    block_path(b, new_suffix, path);
+    if (rc == STORE_OK)
+        rc = files_write(b->fs->host.disk, path, buf_view(&stored), b->fs->msgs);
+    buf_free(&stored);
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
 /* The file as the Go server can read it, too: without the damage, and the original beside it. */
 static enum store_rc correct_file(struct rebuild *rb, struct block *b, struct byte_buf *plain)
 {
     struct file_store *fs = rb->fs;
     if (rb->damaged) {
-        char path[DISK_PATH_MAX];
-        block_path(b, ".blk.damaged", path);
-        enum store_rc rc = files_write(fs->host.disk, path, buf_view(plain), fs->msgs);
+        enum store_rc rc = copy_aside(b, ".blk", ".blk.damaged");
+        if (rc == STORE_OK && fs->encrypted)
+            rc = copy_aside(b, ".key", ".key.damaged");
         if (rc != STORE_OK)
             return rc;
         return block_rewrite(b, buf_view(&rb->sound), false);

@@ -483,10 +483,25 @@ enum store_rc fs_forget_subjects(struct file_store *fs, struct block *b)
     return STORE_OK;
 }
 
+static enum store_rc drop_damaged_copy(struct file_store *fs, const struct block *b)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    block_path(b, ".blk.damaged", path);
+    int rc = disk_stat(fs->host.disk, path, &st);
+    if (rc < 0)
+        return rc == -ENOENT ? STORE_OK : files_rc(rc);
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
+    fs_log(fs, 2, "%u.blk.damaged is deleted, because it has a message that is being erased", b->index);
+    rc = disk_unlink(fs->host.disk, path);
+    return files_rc(rc < 0 ? rc : disk_sync_dir(fs->host.disk, fs->msgs));
+}
+
 /* The erase is going to rewrite the block. A failure of this step leaves the message. */
 static enum store_rc prepare_erase(struct file_store *fs, const struct block *b)
 {
-    return !fs->encrypted && (b->compressed || b->damaged) ? fs_prepare_rewrite(fs) : STORE_OK;
+    enum store_rc rc = drop_damaged_copy(fs, b);
+    return rc == STORE_OK && !fs->encrypted && (b->compressed || b->damaged) ? fs_prepare_rewrite(fs) : rc;
 }
 
 enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how, bool *removed)
