@@ -152,7 +152,8 @@ static int add_name(void *ctx, const char *name, bool is_dir)
     struct check *c = l->c;
     static const char *const left[] = {".blk.tmp", ".new", ".key.tmp", ".key.new", ".idx"};
     for (size_t i = 0; i < sizeof left / sizeof left[0]; i++) {
-        if (!is_dir && block_number(name, left[i]) > 0)
+        uint32_t number = block_number(name, left[i]);
+        if (!is_dir && number > 0 && number < UINT32_MAX) /* The highest is the witness of blocks.db. */
             check_add(c, in_file(FINDING_NOTE, name), "left over; it is not used");
     }
     uint32_t n = is_dir ? 0 : block_number(name, ".blk");

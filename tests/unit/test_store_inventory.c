@@ -323,6 +323,27 @@ static void a_block_of_zeros_is_a_lost_file(void)
     }
 }
 
+static void an_older_copy_over_the_directory_is_a_loss(void)
+{
+    static const char *const files[] = {"/js/S/" INVENTORY_FILE, MSGS "4.blk"};
+    struct byte_buf old[2] = {{0}};
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    for (size_t i = 0; i < 2; i++)
+        CU_ASSERT_EQUAL(files_read(r.disk, files[i], 4096, &old[i]), STORE_OK);
+    up(&r);
+    put(&r, "abc");
+    down(&r);
+    remove_file(&r, MSGS "index.db");
+    for (size_t i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL(files_write(r.disk, files[i], buf_view(&old[i]), "/js/S"), STORE_OK);
+        buf_free(&old[i]);
+    }
+    up(&r);
+    CU_ASSERT(lacks_files(&r, 12, 12));
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -337,5 +358,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_sequence_far_ahead_takes_no_memory),
     UNIT_TEST(a_file_that_returns_ends_its_loss),
     UNIT_TEST(a_block_of_zeros_is_a_lost_file),
+    UNIT_TEST(an_older_copy_over_the_directory_is_a_loss),
 };
 UNIT_MAIN("the inventory of a store", tests)

@@ -64,6 +64,8 @@ enum store_rc inventory_check(struct file_store *, bool fits, bool starting, str
 /* Reports a listed block in which a rebuild has found damage and no record. `torn`: a crash can leave that.
  */
 void inventory_note_unreadable(struct file_store *, struct listed_block, bool torn);
+/* Reports sequences that lie between the last listed block and the next file. */
+void inventory_note_gap(struct file_store *, uint64_t first, uint64_t last);
 /* Completes those reports after the blocks were loaded. */
 void inventory_check_loaded(struct file_store *);
 

@@ -162,6 +162,17 @@ void inventory_note_unreadable(struct file_store *fs, struct listed_block e, boo
     note_damage(fs, &e);
 }
 
+/* Only a crash leaves a block unlisted. Otherwise older copies have replaced the list and its last block. */
+void inventory_note_gap(struct file_store *fs, uint64_t first, uint64_t last)
+{
+    if (fs->generation > 0 || (storage_follows_crash(fs->host.port) && !fs->repair.has_peers))
+        return;
+    fs_log(fs, 3, "A block file is outdated; sequences %" PRIu64 " to %" PRIu64 " are missing", first, last);
+    fs_add_lost(fs, first, last, 0);
+    fs_note_lost_file(fs, first, last);
+    fs->inventory.state = INVENTORY_OUTDATED;
+}
+
 void inventory_check_loaded(struct file_store *fs)
 {
     fs_bound_losses(fs);

@@ -31,6 +31,7 @@ struct rebuild {
     struct byte_buf plain;    /* its content: one buffer for all, or each block would pay for fresh pages */
     /* Of the block at work: */
     struct listed_block listed; /* its entry in the inventory, or zeros */
+    bool follows_list;          /* it comes directly after the block that the inventory has as the last */
     bool set_aside;
     struct byte_buf sound; /* its content without damage, when there was any */
     bool damaged;
@@ -130,6 +131,8 @@ static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const st
         return STORE_OK; /* does not rise: legacy erased, or what a newer record has replaced */
     if (b->msgs > 0 && b->last + 1 < r->seq && !seqset_insert_range(&b->deleted, b->last + 1, r->seq - 1))
         return STORE_NO_MEMORY;
+    if (message && rb->follows_list && b->last == 0 && r->seq > rb->floor + 1)
+        inventory_note_gap(rb->fs, rb->floor + 1, r->seq - 1);
     if (message && b->base == 0)
         b->base = r->seq;
     if (message && b->msgs == 0) {
@@ -348,7 +351,7 @@ static bool hides_damage(const struct block *b)
 static bool open_summary(struct rebuild *rb, struct block *b)
 {
     struct summary_file f;
-    if (!rb->use_summaries || rb->is_last || !block_has_summary(b))
+    if (!rb->use_summaries || rb->is_last || rb->follows_list || !block_has_summary(b))
         return false;
     enum store_rc rc = summary_file_begin(b, &f);
     if (rc == STORE_OK)
@@ -397,6 +400,7 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
         return STORE_NO_MEMORY;
     b->needs_sync = b->new_name = true; /* what a killed process wrote may be in memory only */
     const struct listed_block *listed = block_list_find(&fs->inventory.listed, number);
+    rb->follows_list = listed == NULL && number > 1 && rb->listed.number == number - 1 && !rb->listed.sealed;
     rb->listed = listed != NULL ? *listed : (struct listed_block){0};
     rb->damaged = rb->torn = rb->set_aside = false;
     rb->floor = rb->highest;
