@@ -5,11 +5,14 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define IDLE_TICKS    3
 #define CLOSES_A_TICK 2048
+#define PAUSE_MS      2
+#define PAUSES_MAX    500 /* of all threads together */
 
 struct ring {
     struct ring *older, *newer;
@@ -22,6 +25,8 @@ struct budgeted_disk {
     struct disk base;
     struct disk *inner;
     size_t budget;
+    void (*pause)(unsigned ms);
+    atomic_uint pauses; /* since the last success */
     pthread_mutex_t names, lock;
     struct table files; /* the lasting files that have a name, by its hash */
     struct ring idle;   /* those with a descriptor and without a running call */
@@ -107,10 +112,21 @@ static bool close_oldest(struct budgeted_disk *d, size_t kept, unsigned ticks)
     return true;
 }
 
-/* Returns true if a call has failed for lack of descriptors, and is worth repeating. */
+/* Returns true if a call has failed for lack of descriptors, and is worth repeating. Other threads hold some
+ * only for an fsync, so it waits for them. After a wait in vain nobody waits until a call has succeeded. */
 static bool made_room(struct budgeted_disk *d, int rc)
 {
-    return (rc == -EMFILE || rc == -ENFILE) && close_oldest(d, 0, 0);
+    if (rc >= 0)
+        atomic_store(&d->pauses, 0);
+    if (rc != -EMFILE && rc != -ENFILE)
+        return false;
+    if (close_oldest(d, 0, 0))
+        return true;
+    if (d->pause == NULL || atomic_load(&d->pauses) >= PAUSES_MAX)
+        return false;
+    atomic_fetch_add(&d->pauses, 1);
+    d->pause(PAUSE_MS);
+    return true;
 }
 
 static int budgeted_open(struct disk *d, const char *path, int flags, struct disk_file **out)
@@ -497,6 +513,11 @@ struct disk *descriptors_new(struct disk *inner, size_t budget)
     pthread_mutex_init(&d->names, NULL);
     pthread_mutex_init(&d->lock, NULL);
     return &d->base;
+}
+
+void descriptors_wait_with(struct disk *disk, void (*pause)(unsigned ms))
+{
+    disk_of(disk)->pause = pause;
 }
 
 void descriptors_free(struct disk *disk)

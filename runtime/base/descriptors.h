@@ -18,6 +18,8 @@
 
 /* Returns NULL on allocation failure. `inner` must outlive the result. */
 struct disk *descriptors_new(struct disk *inner, size_t budget);
+/* Lets a call wait up to a second for a descriptor. Call it before other threads use the disk. */
+void descriptors_wait_with(struct disk *, void (*pause)(unsigned ms));
 /* All files must be closed. NULL is allowed. */
 void descriptors_free(struct disk *);
 

@@ -901,6 +901,7 @@ struct env *env_uv_new(void)
         env_uv_free(&e->base);
         return NULL;
     }
+    descriptors_wait_with(e->descriptors, uv_sleep);
     e->base.ops = &real_ops;
     return &e->base;
 }

@@ -95,11 +95,33 @@ static void a_descriptor_yields_when_the_process_has_none_left(void)
     end(f);
 }
 
+static unsigned paused_ms;
+
+static void count_pause(unsigned ms)
+{
+    paused_ms += ms;
+}
+
+static void a_call_waits_for_a_descriptor_but_not_forever(void)
+{
+    begin(0);
+    descriptors_wait_with(disk, count_pause);
+    struct disk_file *f = create("/d/f");
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .times = 5, .error = -EMFILE});
+    CU_ASSERT(holds("/d/f", "a") && paused_ms == 10);
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .times = 9999, .error = -EMFILE});
+    for (int i = 0; i < 3; i++)
+        CU_ASSERT_EQUAL(disk_pwrite(f, "b", 1, 1), -EMFILE);
+    CU_ASSERT_EQUAL(paused_ms, 1010);
+    end(f);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_fsync_covers_the_writes_of_an_earlier_descriptor),
     UNIT_TEST(a_file_follows_its_renames),
     UNIT_TEST(a_file_never_reaches_its_successor),
     UNIT_TEST(a_file_that_another_program_deleted_takes_no_write),
     UNIT_TEST(a_descriptor_yields_when_the_process_has_none_left),
+    UNIT_TEST(a_call_waits_for_a_descriptor_but_not_forever),
 };
 UNIT_MAIN("the budget of descriptors", tests)
