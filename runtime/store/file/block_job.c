@@ -1,5 +1,7 @@
 #include "store/file/block_job.h"
 
+#include "base/descriptors.h"
+
 #include "base/env.h"
 
 #include <assert.h>
@@ -196,7 +198,7 @@ void block_job_open_staged(struct block_job *j)
     if (fs->encrypted && !(block_jobs_take_all(fs) && make_new_key(j)))
         return;
     block_path(j->block, ".new", path);
-    if (disk_open(fs->host.disk, path, DISK_WRITE | DISK_CREATE | DISK_EXCL, &file) < 0)
+    if (disk_open_lasting(fs->host.disk, path, DISK_WRITE | DISK_CREATE | DISK_EXCL, &file) < 0)
         return;
     j->staged = file;
     memcpy(j->staged_path, path, sizeof path);
