@@ -10,7 +10,8 @@
  *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
  *     90 %   the connection with the largest backlog is closed, and a stream with a backlog refuses publishes
  *
- * Backlogs yield only while their part has 1/32 of the limit. Otherwise they are not the cause.
+ * Backlogs yield only while their part has 1/32 of the limit. Otherwise they are not the cause. From 85 % on,
+ * consumers pause at a quarter of that, so that they never get their connection closed.
  *
  * Any thread; no call takes a lock of the server. Every function accepts NULL, which is no limit. */
 #ifndef BASE_MEMORY_BUDGET_H
@@ -73,7 +74,13 @@ static inline enum memory_pressure memory_budget_pressure_on(const struct memory
                                                              enum memory_part part)
 {
     enum memory_pressure p = memory_budget_pressure(b);
-    return p == MEMORY_AMPLE || atomic_load(&b->parts[part]) < b->limit / 32 ? MEMORY_AMPLE : p;
+    if (p == MEMORY_AMPLE)
+        return p;
+    int64_t bytes = atomic_load(&b->parts[part]);
+    if (bytes >= b->limit / 32)
+        return p;
+    return p >= MEMORY_FULL && part == MEMORY_OUTBOXES && bytes >= b->limit / 128 ? MEMORY_FULL
+                                                                                  : MEMORY_AMPLE;
 }
 /* Returns the bytes that one stream may have in flight to its disk or its replicas, which is `usual` or less.
  */

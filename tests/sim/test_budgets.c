@@ -229,6 +229,23 @@ static void many_new_mirrors_keep_to_the_memory_limit(void)
     close_limited();
 }
 
+static void a_consumer_pauses_before_it_would_be_closed(void)
+{
+    open_limited();
+    create_stream("file");
+    CU_ASSERT(rig_publish(&rig, 0, 1, 250, 1, SIZE));
+    create_consumer(0);
+    rig_run(&rig, 10 * RIG_SECOND);
+    base = 29 * MIB / 2;
+    rig_run(&rig, 2 * RIG_SECOND);
+    struct sim_client *c = subscriber("to", 0);
+    sim_client_send(c, "PUB $JS.API.CONSUMER.MSG.NEXT.S.C0 to.0 3\r\n250\r\n");
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(read_all(c, "message-"), 250);
+    CU_ASSERT_EQUAL(budget.closed, 0);
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(the_largest_backlogs_are_closed),
     UNIT_TEST(a_backlog_that_is_not_the_cause_stays),
@@ -238,5 +255,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(open_batches_share_the_quota_of_their_account),
     UNIT_TEST(idle_replicas_hold_no_descriptor),
     UNIT_TEST(many_new_mirrors_keep_to_the_memory_limit),
+    UNIT_TEST(a_consumer_pauses_before_it_would_be_closed),
 };
 UNIT_MAIN("budgets of memory and descriptors", tests)
