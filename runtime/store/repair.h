@@ -19,8 +19,12 @@ struct store_range {
 struct store_damage {
     bool damaged;    /* messages are known to be missing, and store_repair_finish has not been called since */
     bool unverified; /* the state was rebuilt without a list of blocks, so a gap may be damage */
+    bool unlisted;   /* the start had no such list, as after another server, even if index.db did fit */
 };
 void store_repair_status(struct store *, struct store_damage *);
+/* Gives the copy of a replica's store the damage of the original, and everything from `unread` on unless that
+ * is 0. Otherwise its gaps would pass for deletions. */
+void store_repair_inherit(struct store *copy, struct store *original, uint64_t unread);
 /* Returns the number of sequences in the ranges of known damage. Some of them may have been deleted. */
 uint64_t store_repair_missing(struct store *);
 /* Calls `fn` for those ranges, in ascending order, until it returns false. */

@@ -42,5 +42,6 @@ struct file_store_options config_options(const struct stream_config *c, bool enc
                                        .first_seq = c->first_seq,
                                        .compress = c->compression == COMPRESSION_S2,
                                        .track_subjects = true,
+                                       .has_peers = c->num_replicas > 1,
                                        .allow_schedules = c->allow_msg_schedules};
 }

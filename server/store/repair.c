@@ -9,6 +9,7 @@
 #include "store/file/inventory.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
+#include "store/repair.h"
 #include "tier/stored.h"
 
 #include <stdlib.h>
@@ -160,7 +161,7 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
 {
     struct store_msg batch[64];
     struct store_state st;
-    uint64_t at = 0, next;
+    uint64_t at = 0, next, unread = 0;
     size_t n;
     enum store_rc rc = STORE_OK;
     store_state(o->store, &st);
@@ -168,8 +169,10 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
     while (rc == STORE_OK) {
         uint64_t here = at > st.first ? at : st.first;
         enum store_rc read = store_batch(o->store, STORE_ALL, at, batch, 64, &n, &at);
-        if (read != STORE_OK && read != STORE_EOF)
+        if (read != STORE_OK && read != STORE_EOF) {
             tell_unread(r, o->where, here, read);
+            unread = here;
+        }
         if (read != STORE_OK)
             break;
         for (size_t i = 0; rc == STORE_OK && i < n; i++) {
@@ -183,6 +186,8 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
     }
     if (rc == STORE_OK && st.last >= next)
         rc = store_skip(to, next, st.last - next + 1, st.last_ts);
+    if (o->config.num_replicas > 1)
+        store_repair_inherit(to, o->store, unread);
     return rc;
 }
 
@@ -288,7 +293,7 @@ static enum store_rc copy_stream(struct salvage_run *r, struct opened *o, const 
     opt.dir = dir;
     opt.meta = buf_view(&o->meta.json);
     opt.keys = o->keys;
-    opt.sync = STORE_SYNC_NEVER;
+    opt.sync = opt.has_peers ? STORE_SYNC_INTERVAL : STORE_SYNC_NEVER; /* The latter records no loss. */
     opt.now = INT64_MIN;
     opt.first_seq = st.first;
     /* What the limits had to remove is gone already; what they would now is the server's to say. */

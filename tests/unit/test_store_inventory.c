@@ -344,6 +344,29 @@ static void an_older_copy_over_the_directory_is_a_loss(void)
     stop(&r);
 }
 
+static void the_copy_of_a_replica_inherits_its_damage(void)
+{
+    struct rig old, copy;
+    struct store_damage d;
+    fill(&old, STORE_SYNC_ALWAYS);
+    remove_file(&old, MSGS "2.blk");
+    start(&copy, 1);
+    old.o.has_peers = copy.o.has_peers = true;
+    copy.o.sync = STORE_SYNC_INTERVAL;
+    up(&old);
+    up(&copy);
+    put(&copy, "abc");
+    CU_ASSERT_EQUAL(store_skip(copy.s, 4, 3, 1), STORE_OK);
+    put(&copy, "abcab");
+    store_repair_inherit(copy.s, old.s, 0);
+    down(&copy);
+    up(&copy);
+    store_repair_status(copy.s, &d);
+    CU_ASSERT(d.damaged && store_repair_missing(copy.s) == 3);
+    stop(&old);
+    stop(&copy);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -359,5 +382,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_file_that_returns_ends_its_loss),
     UNIT_TEST(a_block_of_zeros_is_a_lost_file),
     UNIT_TEST(an_older_copy_over_the_directory_is_a_loss),
+    UNIT_TEST(the_copy_of_a_replica_inherits_its_damage),
 };
 UNIT_MAIN("the inventory of a store", tests)

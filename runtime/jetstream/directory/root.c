@@ -253,6 +253,7 @@ static enum store_rc open_and_close(const struct store_root *r, const struct ass
                                        .first_seq = c.first_seq,
                                        .compress = c.compression == COMPRESSION_S2,
                                        .track_subjects = true,
+                                       .has_peers = c.num_replicas > 1,
                                        .allow_schedules = c.allow_msg_schedules,
                                        .now = INT64_MIN};
         if (d.file.encrypted) { /* with the cipher that it has, so that it is not converted */

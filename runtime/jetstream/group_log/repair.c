@@ -34,6 +34,15 @@ void repair_subject(const struct repair *r, raft_id member, char out[CATCHUP_SUB
              r->sync + (len > CATCHUP_NAME ? len - CATCHUP_NAME : 0), id);
 }
 
+static bool is_inherited(struct store *store)
+{
+    struct store_damage d;
+    struct store_state st;
+    store_repair_status(store, &d);
+    store_state(store, &st);
+    return d.unlisted && st.last > 0;
+}
+
 struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft_id self, slice sync,
                           uint64_t random)
 {
@@ -47,6 +56,7 @@ struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft
     snprintf(r->sync, sizeof r->sync, "%.*s", (int)sync.len, (const char *)slice_ptr(sync));
     snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%016" PRIx64 ".*", random);
     repair_recheck(r); /* an earlier release may have left holes without a trace */
+    r->is_inherited = is_inherited(r->store);
     repair_subject(r, self, r->requests);
     r->sink.subscribe(r->sink.ctx, slice_str(r->requests), true);
     return r;
@@ -84,6 +94,11 @@ bool repair_is_blocked(const struct repair *r)
 {
     const struct store_damage d = damage_of(r);
     return d.damaged || d.unverified;
+}
+
+bool repair_has_reason(const struct repair *r)
+{
+    return repair_is_blocked(r) || r->lost > 0;
 }
 
 bool repair_store_is_emptied(const struct repair *r)
@@ -183,7 +198,7 @@ static void finish(struct repair *r, const struct repair_view *v, bool deleted, 
         r->sink.restored(r->sink.ctx);
     }
     r->announced = false;
-    r->awaited = 0;
+    r->awaited = r->holder = 0;
     plan_recheck(r, v, was_blocked, settled);
 }
 
@@ -225,7 +240,8 @@ static void start_next_pass(struct repair *r, const struct repair_view *v)
         end_round(r, v, false);
 }
 
-/* The leader comes first: it is the furthest, and the only Go server that answers. */
+/* The leader comes first: it is the furthest, and the only Go server that answers. A peer that is known to
+ * have a missing message takes its place, because the leader may have the same hole. */
 static void begin_round(struct repair *r, const struct repair_view *v, bool damaged)
 {
     struct repair_round *round = &r->round;
@@ -235,6 +251,12 @@ static void begin_round(struct repair *r, const struct repair_view *v, bool dama
     for (size_t i = 0; i < v->member_count && round->count < REPAIR_PEERS_MAX; i++) {
         if (v->members[i] != r->self && v->members[i] != v->leader)
             round->peers[round->count++] = v->members[i];
+    }
+    for (size_t i = 1; damaged && i < round->count; i++) {
+        if (round->peers[i] == r->holder) {
+            round->peers[i] = round->peers[0];
+            round->peers[0] = r->holder;
+        }
     }
     if (!r->inbox_open)
         r->sink.subscribe(r->sink.ctx, slice_str(r->inbox), true);
@@ -297,7 +319,9 @@ static void advance(struct repair *r, const struct repair_view *v)
         bool done = p->state == PASS_DONE;
         if (!done)
             note_silent(&r->round, v, p->peer);
-        if (done && p->intact && p->verified)
+        bool is_extra = p->by_catchup && !repair_has_reason(r); /* The other peers are asked as without it. */
+        r->is_inherited &= !(done && p->by_catchup);
+        if (done && p->intact && p->verified && !is_extra)
             end_round(r, v, true);
         else
             start_next_pass(r, v);

@@ -13,7 +13,8 @@
 #define FETCH_TIMEOUT_MAX (120 * RAFT_S) /* after late replies */
 #define ASK_AGAIN         (20 * RAFT_MS) /* a peer that is behind, or reads from its disk */
 #define STORE_BYTES       (4u << 20)     /* fetched bytes that are worth rewriting a block */
-#define JOIN_WITHIN       512u           /* sequences between two ranges that one catch-up request covers */
+#define FRONT_CHECKED     (1u << 20) /* sequences below the first that a Go leader visits without a reason */
+#define JOIN_WITHIN       512u       /* sequences between two ranges that one catch-up request covers */
 
 static int64_t timeout_of(const struct repair *r)
 {
@@ -94,8 +95,10 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
         !store_repair_lacks(r->store, m->lseq))
         return true;
     if (!r->round.stores) { /* the next turn begins another round, which holds the log */
-        if (!has_expired(r, m, v->wall))
+        if (!has_expired(r, m, v->wall)) {
+            r->holder = p->peer;
             store_repair_mark_damaged(r->store);
+        }
         return true;
     }
     buf_u32(&p->fetched, (uint32_t)bytes.len);
@@ -209,8 +212,9 @@ static void put_catchup_request(struct repair *r, const struct repair_view *v,
 static void fall_back(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
+    bool checks_once = r->is_inherited && stream_config(r->stream)->retention == RETENTION_LIMITS;
     bool possible =
-        !p->by_catchup && !p->heard && p->peer == v->leader && (repair_is_blocked(r) || r->lost > 0);
+        !p->by_catchup && !p->heard && p->peer == v->leader && (repair_has_reason(r) || checks_once);
     if (!possible) {
         p->state = PASS_FAILED;
         return;
@@ -236,6 +240,8 @@ static void send_request(struct repair *r, const struct repair_view *v)
     /* A Go leader would visit each sequence below first_seq, which can take hours. */
     if (whole_blocks && least < first_seq && first_seq <= st.first)
         least = first_seq;
+    if (whole_blocks && !repair_has_reason(r) && least + FRONT_CHECKED < st.first)
+        least = st.first - FRONT_CHECKED;
     size_t count = store_repair_wanted(r->store, p->from > least ? p->from : least, whole_blocks, ranges,
                                        REPAIR_RANGES_MAX);
     if (p->for_deletions) {

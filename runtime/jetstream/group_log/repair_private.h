@@ -98,6 +98,8 @@ struct repair {
     struct repair_pass pass;
     int64_t next_round;
     raft_id leader;       /* as of the last turn */
+    raft_id holder;       /* the peer at which a comparison has last found a missing message, or 0 */
+    bool is_inherited;    /* another server has left the store, and no Go leader has been asked about it */
     bool announced;       /* the current damage has been logged */
     raft_id awaited;      /* see repair_awaited */
     unsigned rechecks;    /* background rounds that are still to be made */
@@ -114,6 +116,8 @@ struct repair {
 
 /* Returns whether the store has used sequences and holds no message. */
 bool repair_store_is_emptied(const struct repair *);
+/* Returns whether the store itself suggests that messages are missing. */
+bool repair_has_reason(const struct repair *);
 void repair_log(const struct repair *, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Appends the store's missing ranges in the form of the wire. */

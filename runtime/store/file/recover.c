@@ -310,8 +310,10 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         return rc;
     }
     fs->repair.first_seen = 0;
-    if (fs->generation == 0)
+    if (fs->generation == 0) {
         fs->repair.files = losses.files;
+        fs->repair.unlisted = !fs->inventory.complete;
+    }
     do { /* again when a summary has failed, or a message that had to go was found to be lost */
         /* A summary would hide known damage, and the hole that a damaged journal has left in a block. */
         bool use_summaries = tries < 2 && (!fs->repair.damaged || (fs->repair.is_located && tries == 0)) &&

@@ -125,7 +125,20 @@ static void list_lost_tail(struct file_store *fs)
 void store_repair_status(struct store *s, struct store_damage *out)
 {
     const struct file_store *fs = file_of(s);
-    *out = (struct store_damage){.damaged = fs->repair.damaged, .unverified = fs->repair.unverified};
+    *out = (struct store_damage){
+        .damaged = fs->repair.damaged, .unverified = fs->repair.unverified, .unlisted = fs->repair.unlisted};
+}
+
+void store_repair_inherit(struct store *copy, struct store *original, uint64_t unread)
+{
+    struct file_store *fs = file_of(copy), *old = file_of(original);
+    list_lost_tail(old);
+    for (size_t i = 0; i < old->lost.count; i++)
+        fs_add_lost(fs, old->lost.ranges[i].first, old->lost.ranges[i].last, 0);
+    if (unread != 0 && unread <= fs->last)
+        fs_add_lost(fs, unread, fs->last, 0);
+    fs->repair.damaged |= old->repair.damaged;
+    fs->repair.unverified = fs->inventory.losses_due = true;
 }
 
 uint64_t store_repair_missing(struct store *s)

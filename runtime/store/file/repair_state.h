@@ -12,15 +12,15 @@ struct file_store;
 struct repair_state {
     bool is_located; /* during a recount: only the blocks with listed losses need to be read */
     enum store_guard guard;
-    bool has_peers;               /* unreadable.h; from the options until the first guard is set */
-    bool damaged, unverified;     /* struct store_damage */
-    struct store_range lost_tail; /* only index.db knew of these sequences; first 0: none */
-    struct store_range files;     /* see struct listed_losses */
-    struct store_range doubted;   /* see fs_doubt_losses */
-    struct seqset unbounded;      /* see fs_note_lost_from */
-    uint64_t first_seen;          /* the first sequence at the last maintenance; 0: none since the recovery */
-    struct scrub *scrub;          /* the check that the pool is making, or NULL */
-    uint32_t scrubbed;            /* number of the last block that was checked in this pass */
+    bool has_peers;                     /* unreadable.h; from the options until the first guard is set */
+    bool damaged, unverified, unlisted; /* struct store_damage */
+    struct store_range lost_tail;       /* only index.db knew of these sequences; first 0: none */
+    struct store_range files;           /* see struct listed_losses */
+    struct store_range doubted;         /* see fs_doubt_losses */
+    struct seqset unbounded;            /* see fs_note_lost_from */
+    uint64_t first_seen; /* the first sequence at the last maintenance; 0: none since the recovery */
+    struct scrub *scrub; /* the check that the pool is making, or NULL */
+    uint32_t scrubbed;   /* number of the last block that was checked in this pass */
 };
 
 /* Messages were found missing; `first` is 0 when their sequences are unknown. */

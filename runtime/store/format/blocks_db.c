@@ -124,7 +124,8 @@ static struct store_range take_range(struct byte_reader *in)
 static enum store_rc take_losses(struct byte_reader *in, struct listed_losses *l)
 {
     uint8_t flags = take_u8(in);
-    l->state = (struct store_damage){(flags & FLAG_DAMAGED) != 0, (flags & FLAG_UNVERIFIED) != 0};
+    l->state = (struct store_damage){.damaged = (flags & FLAG_DAMAGED) != 0,
+                                     .unverified = (flags & FLAG_UNVERIFIED) != 0};
     l->files = take_range(in);
     uint64_t count = take_uv(in);
     if (count > reader_left(in))
