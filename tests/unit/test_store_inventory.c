@@ -367,6 +367,25 @@ static void the_copy_of_a_replica_inherits_its_damage(void)
     stop(&copy);
 }
 
+static void the_loss_of_a_repairs_tombstones_is_damage(void)
+{
+    struct rig r;
+    struct store_damage d;
+    fill(&r, STORE_SYNC_ALWAYS);
+    r.o.has_peers = true;
+    up(&r);
+    store_repair_mark_damaged(r.s);
+    drop(&r, 5, STORE_REMOVE);
+    CU_ASSERT_EQUAL(store_repair_finish(r.s, true), STORE_OK);
+    down(&r);
+    remove_file(&r, MSGS "index.db");
+    cut_file(&r, MSGS "4.blk", 200);
+    up(&r);
+    store_repair_status(r.s, &d);
+    CU_ASSERT(d.damaged);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -383,5 +402,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_block_of_zeros_is_a_lost_file),
     UNIT_TEST(an_older_copy_over_the_directory_is_a_loss),
     UNIT_TEST(the_copy_of_a_replica_inherits_its_damage),
+    UNIT_TEST(the_loss_of_a_repairs_tombstones_is_damage),
 };
 UNIT_MAIN("the inventory of a store", tests)

@@ -27,7 +27,7 @@ static struct listed_block describe(const struct block *b, const struct listed_b
         e = *old;
         e.sealed &= !is_last(b);
     }
-    if (is_last(b) && v->direct_block == b->index && e.size == 0)
+    if (is_last(b) && v->direct_block == b->index && e.size <= v->direct_at)
         e.size = v->direct_at + 1;
     if (old != NULL && old->sealed && e.size == old->size)
         e.first = old->first; /* Removals from a block are not worth a record. */
@@ -149,6 +149,16 @@ void inventory_note_direct(const struct block *b, uint64_t at)
     v->direct_block = b->index;
     v->direct_at = at;
     v->due = true;
+}
+
+void inventory_claim_last(struct file_store *fs)
+{
+    const struct block *b = last_block(fs);
+    if (b->durable == 0 || b->compressed)
+        return;
+    fs->inventory.direct_block = b->index;
+    fs->inventory.direct_at = b->durable - 1;
+    fs->inventory.due = true;
 }
 
 /* No record depends on this job, so its failure rolls nothing back. */

@@ -337,6 +337,8 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
         rc = clean_blocks(fs);
     if (rc == STORE_OK)
         rc = fs_repair_check_subjects(fs);
+    if (rc == STORE_OK && fs->repair.damaged && (rc = fs_settle(fs)) == STORE_OK)
+        inventory_claim_last(fs);
     if (rc != STORE_OK)
         return rc;
     fs->inventory.losses_due |= fs->repair.damaged || fs->repair.unverified;
