@@ -1,6 +1,7 @@
 /* loss.h: the record of the messages that damage has taken from a store. It outlasts restarts.
  *
- * For all stores; only a file store ever has a loss. Owner thread: the store's. No call waits for the disk.
+ * For all stores; only a file store ever has a loss. Owner thread: the store's. Only store_drop_lost waits
+ * for the disk.
  */
 #ifndef STORE_LOSS_H
 #define STORE_LOSS_H
@@ -15,6 +16,8 @@ struct store_loss {
 };
 struct store_loss store_loss_of(struct store *);
 
+/* Takes the unreadable messages of a store without peers out of its counts, by a recount. */
+void store_drop_lost(struct store *);
 /* Forgets the loss. Returns false, and changes nothing, while a replica is repairing its store. */
 bool store_forget_loss(struct store *);
 

@@ -1,6 +1,6 @@
 /* What flipped bits have brought to light in the file store and in the replay of its journal, one story a
  * test, on the simulated disk. test_store_crash looks for more of them at random. */
-#include "store/repair.h"
+#include "store/loss.h"
 #include "store_rig.h"
 
 static void flip(struct rig *r, const char *path, uint64_t at, uint8_t mask)
@@ -398,7 +398,7 @@ static void test_a_lost_message_leaves_the_counts(void)
     put(&r, "aaab");
     damage(&r, 1, 150, 3);
     CU_ASSERT_FALSE(has(&r, 2));
-    CU_ASSERT_EQUAL(store_maintain(r.s, 0), STORE_OK);
+    store_drop_lost(r.s);
     CHECK(&r, 1, 3, 4);
     CU_ASSERT_EQUAL(store_repair_missing(r.s), 1);
     stop(&r);

@@ -158,6 +158,16 @@ struct store_loss store_loss_of(struct store *s)
     return loss;
 }
 
+void store_drop_lost(struct store *s)
+{
+    struct file_store *fs = fs_of(store_local(s));
+    if (s->kind != STORE_FILE || fs->closed || fs->failed != STORE_OK || fs->repair.has_peers ||
+        fs_repair_unreadable_below(fs, UINT64_MAX) == 0)
+        return;
+    if (storage_has_room(storage_of(fs->host.port), 2 * fs->block_size)) /* for the block's two copies */
+        (void)fs_drop_unreadable(fs); /* A failure shows in the next write. */
+}
+
 bool store_forget_loss(struct store *s)
 {
     struct file_store *fs = fs_of(store_local(s));

@@ -246,14 +246,6 @@ static enum store_rc enforce_again(struct file_store *fs)
     return fs_enforce_all(fs);
 }
 
-/* Nobody will repair these messages, so they leave the counts. That writes two copies of their block. */
-static enum store_rc give_up_unreadable(struct file_store *fs)
-{
-    bool is_due = !fs->repair.has_peers && fs_repair_unreadable_below(fs, UINT64_MAX) != 0 &&
-                  storage_has_room(storage_of(fs->host.port), 2 * fs->block_size);
-    return is_due ? fs_drop_unreadable(fs) : STORE_OK;
-}
-
 enum store_rc fs_maintain(struct store *s, int64_t now)
 {
     struct file_store *fs = fs_of(s);
@@ -267,8 +259,6 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     enum store_rc rc = fs_renew_suspects(fs);
     if (rc == STORE_OK)
         rc = enforce_again(fs);
-    if (rc == STORE_OK)
-        rc = give_up_unreadable(fs);
     /* On a full disk this fails, and the rest must go on: it frees space. */
     enum store_rc recorded = rc == STORE_OK ? fs_record_removals(fs) : STORE_OK;
     if (rc == STORE_OK && recorded == STORE_OK)

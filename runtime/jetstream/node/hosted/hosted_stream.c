@@ -627,6 +627,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     JS_ASSERT_OWNER(h->shard);
     if (!hosted_stream_is_open(h))
         return;
+    store_drop_lost(stream_store(h->engine));
     stream_forget_accepted_loss(h->engine);
     store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
     if (h->lacks_memory) {
