@@ -1,6 +1,7 @@
 #include "base/memory_budget.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/loss.h"
 #include "store/backup.h"
@@ -443,6 +444,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         js_saved_free(elsewhere);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
+    bool is_whole = stream_finish_removal(h->engine) == STORE_OK; /* A backup must not have half a rollup. */
     const struct store_state state = hosted_store_state(h);
     s->stream = h;
     s->consumers = elsewhere;
@@ -463,7 +465,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
-    bool ok = codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
+    bool ok = is_whole && codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
               (r->no_consumers || add_consumers(s, h)) &&
               js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
                            s->id) &&
