@@ -75,10 +75,10 @@ static void test_bad_summaries(void)
     run_seeds(true, true);
 }
 
-/* Histories that once lost or revived a message. */
+/* Histories that once lost or revived a message, or raised a false alarm. */
 static void test_former_failures(void)
 {
-    static const uint64_t seeds[] = {248, 874, 1313, 1377, 2435, 881045, 881378, 883341};
+    static const uint64_t seeds[] = {248, 874, 1313, 1377, 2435, 881045, 881378, 883341, 7100014, 7100862};
     for (size_t i = 0; i < 2 * sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct crash_model_counts c = {0};
@@ -91,14 +91,14 @@ static void test_former_failures(void)
 }
 
 /* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. In the
- * third seed five reads of one block are wrong. */
+ * third seed five reads of one block are wrong. In the fourth only the inventory knows the last sequence. */
 static void test_former_bit_rot(void)
 {
-    static const uint64_t seeds[] = {882872, 884178, 1280882};
+    static const uint64_t seeds[] = {882872, 884178, 1280882, 7101947};
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct rot_model_counts c = {0};
-        const struct rot_model_options o = {.seed = seeds[i], .rounds = ROT_ROUNDS};
+        const struct rot_model_options o = {.seed = seeds[i], .rounds = ROT_ROUNDS, .summaries = i == 3};
         if (!rot_model_run(&o, &c, report, sizeof report)) {
             printf("seed %llu: %s\n", (unsigned long long)o.seed, report);
             CU_FAIL("a former failure is back");

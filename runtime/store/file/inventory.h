@@ -51,6 +51,7 @@ struct inventory {
     uint64_t direct_at;
     /* Of the present recovery. */
     uint64_t indexed;   /* the last sequence in index.db */
+    uint64_t unread;    /* the last sequence of the listed blocks without an intact record */
     uint32_t lost_last; /* 0, or the number of the last block, which a store without peers has lost */
 };
 
@@ -66,8 +67,8 @@ enum store_rc inventory_check(struct file_store *, bool fits, bool starting, str
 void inventory_note_unreadable(struct file_store *, struct listed_block, bool torn);
 /* Reports sequences that lie between the last listed block and the next file. */
 void inventory_note_gap(struct file_store *, uint64_t first, uint64_t last);
-/* Completes those reports after the blocks were loaded. */
-void inventory_check_loaded(struct file_store *);
+/* Completes those reports after the blocks were loaded, and raises prior->last likewise. */
+void inventory_check_loaded(struct file_store *, struct store_state *prior);
 
 /* ---- inventory.c: changes ---- */
 /* Adds the changes to a commit that goes through the journal. `named` is the block that it writes. */

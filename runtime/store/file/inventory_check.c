@@ -66,6 +66,16 @@ static int stat_block(const struct file_store *fs, uint32_t number, struct disk_
     return disk_stat(fs->host.disk, path, st);
 }
 
+/* Returns true if a recovery has cut damaged records out, such as a torn erase, and ended before it could
+ * record that. */
+static bool was_corrected(const struct file_store *fs, const struct listed_block *e)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    snprintf(path, sizeof path, "%s/%u.blk.damaged", fs->msgs, e->number);
+    return disk_stat(fs->host.disk, path, &st) == 0 && st.size == e->size;
+}
+
 static struct block *loaded_block(const struct file_store *fs, uint32_t number, size_t *at)
 {
     while (*at < fs->block_count && fs->blocks[*at]->index < number)
@@ -82,13 +92,19 @@ static void report_from(struct file_store *fs, const struct listed_block *e, uin
         fs_note_lost_from(fs, first);
 }
 
+/* With a sync interval a crash may leave no journal. */
+static bool may_follow_crash(const struct file_store *fs)
+{
+    return fs->sync == STORE_SYNC_INTERVAL || storage_follows_crash(fs->host.port);
+}
+
 /* Returns the highest sequence that the last block can have had. */
 static uint64_t end_of_last(const struct file_store *fs, const struct listed_block *e)
 {
     const uint64_t most = STORE_BLOCK_MAX / RECORD_MIN, indexed = fs->inventory.indexed;
     if (fs->generation > 0)
         return fs->durable_seq;
-    if (indexed + 1 >= e->first && indexed > 0 && !storage_follows_crash(fs->host.port))
+    if (indexed + 1 >= e->first && indexed > 0 && !may_follow_crash(fs))
         return indexed;
     uint64_t known = indexed > e->first ? indexed : e->first;
     return known < STORE_SEQUENCE_MAX - most ? known + most : known;
@@ -143,7 +159,9 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
                         indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
                                                                                            : e->first);
         prior->last = e->last > prior->last ? e->last : prior->last;
-        note_damage(fs, e);
+        if (found != 0 || st.size == 0 || !was_corrected(fs, e))
+            note_damage(fs, e);
+        fs->inventory.state = INVENTORY_OUTDATED;
         e->number = 0;
     }
     drop_damaged(l);
@@ -160,12 +178,14 @@ void inventory_note_unreadable(struct file_store *fs, struct listed_block e, boo
            e.first);
     report_from(fs, &e, e.first);
     note_damage(fs, &e);
+    fs->inventory.unread = e.last > fs->inventory.unread ? e.last : fs->inventory.unread;
 }
 
 /* Only a crash leaves a block unlisted. Otherwise older copies have replaced the list and its last block. */
 void inventory_note_gap(struct file_store *fs, uint64_t first, uint64_t last)
 {
-    if (fs->generation > 0 || (storage_follows_crash(fs->host.port) && !fs->repair.has_peers))
+    if (fs->generation > 0 ||
+        ((fs->sync != STORE_SYNC_ALWAYS || may_follow_crash(fs)) && !fs->repair.has_peers))
         return;
     fs_log(fs, 3, "A block file is outdated; sequences %" PRIu64 " to %" PRIu64 " are missing", first, last);
     fs_add_lost(fs, first, last, 0);
@@ -173,8 +193,10 @@ void inventory_note_gap(struct file_store *fs, uint64_t first, uint64_t last)
     fs->inventory.state = INVENTORY_OUTDATED;
 }
 
-void inventory_check_loaded(struct file_store *fs)
+void inventory_check_loaded(struct file_store *fs, struct store_state *prior)
 {
+    prior->last = fs->inventory.unread > prior->last ? fs->inventory.unread : prior->last;
+    fs->inventory.unread = 0;
     fs_bound_losses(fs);
     /* The first sequence of a lost end stands for the others, whose number nobody knows. */
     if (fs->inventory.lost_last != 0 && fs->repair.files.last > fs->last)

@@ -284,7 +284,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         rc = fs_add_unlisted(fs, &n);
     free(n.numbers);
     if (rc == STORE_OK)
-        inventory_check_loaded(fs);
+        inventory_check_loaded(fs, prior);
     if (rc == STORE_OK)
         rc = check_last_block(fs);
     if (rc == STORE_OK)
