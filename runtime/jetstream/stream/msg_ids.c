@@ -1,6 +1,7 @@
 #include "jetstream/stream/msg_ids.h"
 
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "store/format/hash.h"
 
 #include <assert.h>
@@ -15,6 +16,7 @@ struct msg_id {
 
 #define RING_MIN    ((size_t)16)
 #define RING_MAX    ((size_t)1 << 31)
+#define MOVE_AHEAD  16 /* entries between the prefetch of a slot and its use */
 #define VERSION     2
 #define ENTRY_USUAL 18 /* bytes in a file, if ids come less than ten seconds apart */
 #define HEAD        41 /* version, count, through, seeds, sample */
@@ -127,6 +129,8 @@ static void move_some(struct msg_ids *t, size_t most)
     struct msg_id_ring *r = &t->ring;
     for (; most > 0 && t->old.used > 0; most--) {
         struct msg_id *m = entry_at(&t->old, --t->old.used);
+        if (t->old.used >= MOVE_AHEAD)
+            prefetch(slot_of(r, entry_at(&t->old, t->old.used - MOVE_AHEAD)->hash));
         if (m->seq == 0)
             continue;
         assert(r->used < r->cap);
@@ -213,6 +217,15 @@ bool msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
 static bool is_old(const struct msg_id *m, int64_t now, int64_t window)
 {
     return now - m->ts >= window;
+}
+
+void msg_ids_prefetch(const struct msg_ids *t, slice id)
+{
+    uint64_t hash = hash_bytes(id, t->seed);
+    if (t->ring.cap > 0)
+        prefetch(slot_of(&t->ring, hash));
+    if (t->old.cap > 0)
+        prefetch(slot_of(&t->old, hash));
 }
 
 uint64_t msg_ids_find(const struct msg_ids *t, slice id, int64_t now, int64_t window)

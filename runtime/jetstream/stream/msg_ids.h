@@ -46,6 +46,8 @@ bool msg_ids_add(struct msg_ids *, slice id, uint64_t seq, int64_t ts);
 bool msg_ids_add_key(struct msg_ids *, struct msg_id_key, uint64_t seq, int64_t ts);
 /* Allocates what the next msg_ids_add needs, which then cannot fail. Returns false on allocation failure. */
 bool msg_ids_reserve(struct msg_ids *);
+/* Starts loading the memory that a look-up of this id will read. */
+void msg_ids_prefetch(const struct msg_ids *, slice id);
 /* Returns the sequence that was stored under this id within `window` before `now`, or 0. */
 uint64_t msg_ids_find(const struct msg_ids *, slice id, int64_t now, int64_t window);
 /* Removes at most `max` expired entries, and moves as many for a resize. Sets *due to the time at which the

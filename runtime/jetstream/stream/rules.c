@@ -8,6 +8,7 @@
 #include "jetstream/stream/backpressure.h"
 
 #include <ctype.h>
+#include <midge/headers.h>
 #include <inttypes.h>
 #include <midge/quote.h>
 #include <midge/subject.h>
@@ -117,6 +118,14 @@ int64_t id_window(const struct stream *s)
 bool keeps_id(const struct stream *s, slice hdr)
 {
     return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0;
+}
+
+void stream_prefetch_id(const struct stream *s, slice hdr)
+{
+    enum { CACHED_IDS = 32768 }; /* The processor's cache holds the slots of so many. */
+    slice id;
+    if (s->ids.count > CACHED_IDS && codec_headers_get(hdr, SLICE_LIT("Nats-Msg-Id"), &id))
+        msg_ids_prefetch(&s->ids, id);
 }
 
 enum verdict rule_duplicate(struct incoming *d)

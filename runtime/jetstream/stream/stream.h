@@ -286,6 +286,8 @@ void stream_log_may_end(struct stream *, bool may);
 /* Returns false if storing so many bytes now could make the thread wait for the disk, or if starting the
  * pending writes has failed. The stream then gets a turn when the caller should ask again. */
 bool stream_keeps_up(struct stream *, uint64_t bytes);
+/* Hints that a message with these headers is published next. */
+void stream_prefetch_id(const struct stream *, slice hdr);
 
 /* Stops the stream after all consumers have left. Waiting requests get no reply, and open batches are
  * discarded. Returns the store, or NULL if there was none. The caller must close or destroy the store

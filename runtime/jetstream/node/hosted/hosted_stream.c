@@ -254,6 +254,9 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         return false;
     } else {
         struct stream_publish p = {.message = m};
+        const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&box->mail, 0) : NULL;
+        if (next != NULL)
+            stream_prefetch_id(h->engine, next->hdr);
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
                               : !stream_publish(h->engine, &p, now))
             return false;
