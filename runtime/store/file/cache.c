@@ -52,7 +52,8 @@ static size_t budget_now(struct store_cache *c)
 
 bool cache_affords(const struct store_cache *c, size_t bytes)
 {
-    if (c->pool == NULL || c->pool->memory == NULL)
+    if (c->pool == NULL || c->pool->memory == NULL ||
+        (bytes > 0 && c->spare != NULL && c->spare->cap >= bytes))
         return true;
     size_t quarter = c->pool->budget / 4;
     return c->rings[0].used + bytes <= (c->budget > quarter ? c->budget : quarter);
