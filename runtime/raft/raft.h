@@ -334,6 +334,9 @@ struct raft_config {
     bool preferred;        /* chosen first leader: campaigns after 50 ms */
     bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
     uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
+    /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
+     * durable progress, because it keeps the rest in memory. */
+    int64_t catchup_window;
 };
 
 /* What the disk held. */

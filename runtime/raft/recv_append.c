@@ -129,6 +129,9 @@ static void respond(struct raft *r, struct raft_addr reply, uint64_t term, uint6
         raft_want_promise(r);
         r->acknowledged = (struct raft_pos){r->term, index};
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, index);
+    } else if (reply.place == RAFT_TO_PROGRESS && r->cfg.catchup_window > 0) {
+        raft_want_promise(r); /* Only a promise syncs the log. */
+        raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, 0);
     } else if (reply.place != RAFT_TO_NOBODY) {
         raft_send(r, reply, RAFT_NOWHERE, &msg);
     }

@@ -26,7 +26,8 @@ static void pump(struct raft *r, struct raft_peer *p)
 {
     struct raft_stream *s = &p->stream;
     uint64_t first = s->next;
-    uint64_t window = (uint64_t)ack_window_size(&p->window, RAFT_CATCHUP_WINDOW, r->now);
+    int64_t most = r->cfg.catchup_window > 0 ? r->cfg.catchup_window : (int64_t)RAFT_CATCHUP_WINDOW;
+    uint64_t window = (uint64_t)ack_window_size(&p->window, most, r->now);
     while (s->next <= s->end) {
         uint64_t size = raft_map_size(&r->log, s->next);
         if (s->outstanding > 0 && s->outstanding + size > window)

@@ -536,6 +536,21 @@ static void committed_entries_are_handed_up_in_windows(void)
     probe_free(p);
 }
 
+static void under_a_memory_limit_progress_waits_for_the_disk(void)
+{
+    struct probe *p = probe_new(&(struct probe_setup){.members = "ABC",
+                                                      .config = {.managed = true, .catchup_window = 65536},
+                                                      .stored = {.term = 2},
+                                                      .terms = log_112});
+    probe_append(p, 'B', 2, 2, 9, 0, 1);
+    p->hold_disk = true;
+    stream_one(p, p->catchup, progress, (struct raft_append){.term = 2, .pterm = 2, .pindex = 3});
+    CU_ASSERT(probe_find(p, RAFT_DO_PROMISE) != NULL && probe_answer(p)->index == 0);
+    probe_durable(p);
+    CU_ASSERT_EQUAL(probe_answer(p)->index, 4);
+    probe_free(p);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_matching_entry_is_stored_synced_and_answered),
     UNIT_TEST(a_heartbeat_stores_nothing_and_moves_the_commit),
@@ -562,6 +577,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_old_transfer_means_nothing),
     UNIT_TEST(inboxes_are_made_anew_when_the_traffic_moves),
     UNIT_TEST(committed_entries_are_handed_up_in_windows),
+    UNIT_TEST(under_a_memory_limit_progress_waits_for_the_disk),
 };
 
 UNIT_MAIN("raft: entries at a follower", tests)

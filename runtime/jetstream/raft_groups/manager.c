@@ -1,4 +1,5 @@
 #include "jetstream/raft_groups/manager_private.h"
+#include "base/memory_budget.h"
 
 #include "base/sync_exemption.h"
 #include "base/arena.h"
@@ -28,6 +29,8 @@ int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct
     config->keys = c->options.keys;
     config->port = c->options.ports[loop];
     config->raft.id = c->self;
+    if (c->options.env->memory != NULL)
+        config->raft.catchup_window = memory_budget_share(c->options.env->memory, 512, RAFT_CATCHUP_WINDOW);
     int64_t wall = env_wall_ns(c->options.env);
     config->raft.restart_term = wall > 0 ? (uint64_t)(wall / RAFT_MS) : 0;
     env_random(c->options.env, &config->raft.seed, sizeof config->raft.seed);
