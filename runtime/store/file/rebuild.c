@@ -123,6 +123,15 @@ static void note_tombstone(struct rebuild *rb, struct block *b, const struct rec
         rb->removed_through = r->seq;
 }
 
+/* Returns true if this rebuild or an earlier one has cut something out of the block, such as a torn write. */
+static bool was_damaged(const struct rebuild *rb, const struct block *b)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    block_path(b, ".blk.damaged", path);
+    return rb->damaged || disk_stat(b->fs->host.disk, path, &st) != -ENOENT;
+}
+
 /* A message or a used-up sequence joins the block. */
 static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const struct record *r)
 {
@@ -131,7 +140,7 @@ static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const st
         return STORE_OK; /* does not rise: legacy erased, or what a newer record has replaced */
     if (b->msgs > 0 && b->last + 1 < r->seq && !seqset_insert_range(&b->deleted, b->last + 1, r->seq - 1))
         return STORE_NO_MEMORY;
-    if (message && rb->follows_list && b->last == 0 && r->seq > rb->floor + 1)
+    if (message && rb->follows_list && b->last == 0 && r->seq > rb->floor + 1 && !was_damaged(rb, b))
         inventory_note_gap(rb->fs, rb->floor + 1, r->seq - 1);
     if (message && b->base == 0)
         b->base = r->seq;
