@@ -177,7 +177,10 @@ void inventory_note_unreadable(struct file_store *fs, struct listed_block e, boo
     fs_log(fs, 3, "Block file %u.blk has no intact record; its messages begin at sequence %" PRIu64, e.number,
            e.first);
     report_from(fs, &e, e.first);
-    note_damage(fs, &e);
+    if (!torn || !e.sealed ||
+        e.first < e.last) /* A lone record may be a torn erase, which its tombstone explains. */
+        note_damage(fs, &e);
+    fs->inventory.state = INVENTORY_OUTDATED;
     fs->inventory.unread = e.last > fs->inventory.unread ? e.last : fs->inventory.unread;
 }
 
