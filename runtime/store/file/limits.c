@@ -71,6 +71,10 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
         if (rc != STORE_OK)
             return rc;
     }
+    /* A start enforces the limit per subject first. If that took a large evicted message, older ones would
+     * fit again. After a failure the maintenance writes the floor. */
+    if (l->max_per_subject > 0 && l->max_bytes > 0 && !fs->quiet)
+        (void)fs_record_removals(fs);
     /* A start may find the new limits already, which would not repeat these evictions. */
     return fs->meta_save != NULL ? fs_record_removals(fs) : STORE_OK;
 }
