@@ -92,10 +92,11 @@ static void test_former_failures(void)
 }
 
 /* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. In the
- * third seed five reads of one block are wrong. In the fourth only the inventory knows the last sequence. */
+ * third seed five reads of one block are wrong. In the last two only the inventory knows the last sequence.
+ */
 static void test_former_bit_rot(void)
 {
-    static const uint64_t seeds[] = {882872, 884178, 1280882, 7101947};
+    static const uint64_t seeds[] = {882872, 884178, 1280882, 7101947, 7401117};
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct rot_model_counts c = {0};

@@ -181,7 +181,8 @@ void inventory_note_unreadable(struct file_store *fs, struct listed_block e, boo
         e.first < e.last) /* A lone record may be a torn erase, which its tombstone explains. */
         note_damage(fs, &e);
     fs->inventory.state = INVENTORY_OUTDATED;
-    fs->inventory.unread = e.last > fs->inventory.unread ? e.last : fs->inventory.unread;
+    uint64_t last = e.last < e.first && !fs->repair.has_peers ? e.first - 1 : e.last;
+    fs->inventory.unread = last > fs->inventory.unread ? last : fs->inventory.unread;
 }
 
 /* Only a crash leaves a block unlisted. Otherwise older copies have replaced the list and its last block. */
