@@ -78,8 +78,8 @@ static void test_bad_summaries(void)
 /* Histories that once lost or revived a message, or raised a false alarm. */
 static void test_former_failures(void)
 {
-    static const uint64_t seeds[] = {248,     874,     1313,    1377,    2435,    881045,  881378, 883341,
-                                     7100014, 7100862, 7301535, 7402345, 7500406, 7404895, 7503068};
+    static const uint64_t seeds[] = {248,     874,     1313,    1377,    2435,    881045,  881378,  883341,
+                                     7100014, 7100862, 7301535, 7402345, 7500406, 7404895, 7503068, 7800618};
     for (size_t i = 0; i < 2 * sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct crash_model_counts c = {0};

@@ -268,7 +268,7 @@ static void on_done(struct storage_job *job, int rc)
 {
     struct file_store *fs = CONTAINER_OF(job, struct commit, job)->block->fs;
     block_jobs_wake(fs);
-    if (take_result(fs, rc))
+    if (take_result(fs, rc) && fs->failed == STORE_OK) /* A rollback may be waiting for this job. */
         submit_next(fs);
     else if (rc == 0)
         keep_up(fs);
