@@ -76,7 +76,8 @@ struct tier_saving {
 struct tier_leading {
     uint64_t proposed_on; /* a numbered record for this version is in flight, until: */
     int64_t proposed_until;
-    uint64_t trimmed_below; /* likewise, a cut */
+    uint64_t trimmed_below;           /* likewise, a cut */
+    uint64_t excess_below, excess_of; /* a cut that waits until the message which causes it is durable */
     int64_t trimmed_until, aged_at;
     struct upload *upload; /* the oldest of its run */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;

@@ -100,6 +100,13 @@ void tier_trim(struct tier *t)
 {
     struct tier_leading *l = &t->leading;
     uint64_t below = t->limits_are_local ? 0 : find_bound(t, excess_of(t));
+    uint64_t last = local_state(t).last, due = t->view.visible >= l->excess_of ? l->excess_below : 0;
+    if (below == 0 || t->view.visible >= l->excess_of) {
+        l->excess_below = below;
+        l->excess_of = below > 0 ? last : 0;
+    }
+    if (t->view.visible < last) /* A failed write would take that message back, but not the cut. */
+        below = min_u64(below, due);
     if (below == 0 || (below <= l->trimmed_below && !tier_is_time(t, l->trimmed_until)))
         return;
     l->trimmed_below = below;
