@@ -87,7 +87,10 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
     if (e == NULL)
         return;
     const struct consumer_entry waits = {CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, stamp_of(c, now)};
+    bool was_delayed = e->b > waits.ts;
     (void)decide(c, &waits, now);
+    if (was_delayed) /* by a NAK, so its timeout comes sooner now */
+        expect_ack(c, seq, now);
 }
 
 /* It comes back at that time, wherever it stands now. */

@@ -91,12 +91,17 @@ static void rewind_source(struct consumer *c, int64_t now)
         consumer_log(c, 2, "could not go back for its new filters: older jobs stay in the work queue");
 }
 
+void consumer_prepare_update(struct consumer *c, const struct consumer_config *next, int64_t now)
+{
+    if (!consumer_config_same_filters(&c->config, next) &&
+        state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
+        (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = stored_cursor(c) - 1}, now);
+}
+
 /* New filters apply from the stored cursor on. How far this leader has looked beyond it depends on timing. */
 static void return_to_stored_cursor(struct consumer *c, int64_t now)
 {
     c->next = stored_cursor(c);
-    if (state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
-        (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = c->next - 1}, now);
     if (c->next > state_of(c)->delivered.stream + 1) /* Retention goes by that sequence. */
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
 }
@@ -105,6 +110,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
 {
     struct consumer_config old = c->config;
     int64_t pause = paused_until(c);
+    consumer_prepare_update(c, config, now);
     c->config = *config;
     *config = old;
     const struct consumer_policy policy = consumer_policy_of(&c->config, c->stream->config);

@@ -254,6 +254,9 @@ void consumer_resume(struct consumer *);
  * one, which the caller frees. With interest retention the stream may then hold messages that no consumer
  * needs (stream_consumer_update removes them). */
 void consumer_update(struct consumer *, struct consumer_config *, int64_t now);
+/* Records in the state what a start needs if it finds that configuration. Call it before saving the
+ * configuration. */
+void consumer_prepare_update(struct consumer *, const struct consumer_config *next, int64_t now);
 /* Pauses deliveries until that time. STORE_TIME_NONE or a past time resumes them. */
 void consumer_pause(struct consumer *, int64_t until, int64_t now);
 /* Returns true if the consumer is paused at `now`. */

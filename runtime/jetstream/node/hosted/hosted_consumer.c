@@ -656,6 +656,7 @@ bool hosted_consumer_save_config(struct hosted_consumer *c, const struct consume
                                  struct js_failure *why)
 {
     JS_ASSERT_OWNER(c->stream->shard);
+    consumer_prepare_update(c->engine, config, now_of(c));
     return consumer_instance_save_config(&c->instance, c->stream, consumer_name(c->engine), config,
                                          consumer_created(c->engine), why);
 }
