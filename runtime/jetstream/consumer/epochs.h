@@ -27,7 +27,7 @@ struct stream_epoch {
 };
 
 struct stream_epochs {
-    int64_t group;     /* an even hash of the group's name, because another group counts its terms anew */
+    int64_t group;     /* an even hash of the group's name, because each Raft group has its own terms */
     uint64_t log_term; /* of the last entry in this replica's log */
     uint64_t newest;   /* the highest term in `slots` */
     struct stream_epoch slots[EPOCHS_KEPT];
