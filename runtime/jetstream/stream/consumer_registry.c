@@ -21,6 +21,7 @@ void registry_free(struct consumer_registry *m)
     buf_free(&m->gone);
     buf_free(&m->lost);
     buf_free(&m->settled);
+    buf_free(&m->unproven);
     free(m->list);
 }
 

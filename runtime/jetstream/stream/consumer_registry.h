@@ -54,8 +54,9 @@ struct consumer_registry {
     struct byte_buf gone;                      /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
-    struct byte_buf settled; /* acknowledged sequences that retention has yet to check */
-    uint64_t sweep_from;     /* the next sequence of the sweep; 0: no sweep is running */
+    struct byte_buf settled;  /* acknowledged sequences that retention has yet to check */
+    struct byte_buf unproven; /* those of them whose removal may not be durable, and which no sweep finds */
+    uint64_t sweep_from;      /* the next sequence of the sweep; 0: no sweep is running */
     uint64_t sweep_to;
     uint64_t released_from;        /* the lowest sequence that retention has tried to remove; 0: none */
     bool owes_sweep;               /* such a removal has failed, or may have been rolled back */

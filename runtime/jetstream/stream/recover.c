@@ -144,8 +144,7 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     return rc;
 }
 
-/* Repeats the removals of the last write, whose records a crash may have cut off. */
-static enum store_rc repeat_rollups(struct stream *s)
+enum store_rc recover_rollups(struct stream *s)
 {
     TURN_EXEMPT(); /* A rollup is atomic with its message. */
     const struct batch_range batch = history_last_batch(s);
@@ -199,7 +198,7 @@ static void restore_limits(struct stream *s, int64_t now)
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);
     rc = rc != STORE_OK ? rc : limited;
     if (rc == STORE_OK && !is_replicated(s))
-        rc = repeat_rollups(s);
+        rc = recover_rollups(s);
     if (rc != STORE_OK)
         stream_log(s, 3, "Stream '%.*s' could not be recovered: %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));

@@ -2,9 +2,10 @@
  * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_private.h"
 
-#define SWEEP_STEP  256  /* messages that one turn looks at */
-#define SETTLE_STEP 4096 /* acknowledged ones that one turn looks at */
-#define SECOND      INT64_C(1000000000)
+#define SWEEP_STEP   256               /* messages that one turn looks at */
+#define SETTLE_STEP  4096              /* acknowledged ones that one turn looks at */
+#define UNPROVEN_MAX ((size_t)1 << 20) /* bytes */
+#define SECOND       INT64_C(1000000000)
 
 struct need {
     const struct stream *stream;
@@ -12,7 +13,8 @@ struct need {
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
-    bool reread; /* a mirror or source starts at the message to verify its copy, and so repeats an ack */
+    bool unproven; /* a sweep could not tell by the positions that the message was acknowledged */
+    bool reread;   /* a mirror or source starts at the message to verify its copy, and so repeats an ack */
 };
 
 /* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
@@ -56,7 +58,8 @@ static bool does_not_need(void *ctx, void *who)
     if (m->ops->state != NULL &&
         n->seq > epochs_trusted_through(&n->stream->view.epochs, m->config, m->ops->state(m->consumer)))
         return false;
-    return (n->consumed || position_counts(m, n->seq)) && !m->ops->needs(m->consumer, n->seq);
+    n->unproven |= !position_counts(m, n->seq);
+    return (n->consumed || !n->unproven) && !m->ops->needs(m->consumer, n->seq);
 }
 
 /* A message that waits for its dead letter, or is held, is needed even after its consumer's filters change.
@@ -81,6 +84,8 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
         return true;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
         return true;
+    if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
+        buf_u64(&s->consumer_registry.unproven, seq);
     if (s->config.retention == RETENTION_WORKQUEUE)
         return (!consumed || n.reread) &&
                (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
@@ -112,8 +117,14 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
 void retention_retry(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
+    struct store_progress p;
+    store_progress(s->store, &p);
     if (m->owes_sweep && m->released_from > 0)
         retention_sweep(s, m->released_from);
+    for (struct byte_reader r = byte_reader_of(buf_view(&m->unproven)); m->owes_sweep && reader_left(&r) > 0;)
+        stream_settled(s, take_u64(&r));
+    if (m->owes_sweep || p.durable == p.written || m->unproven.len > UNPROVEN_MAX)
+        buf_free(&m->unproven);
     m->owes_sweep = false;
 }
 

@@ -582,6 +582,8 @@ bool recover_step(struct stream *, int64_t now);
 /* Truncates an atomic batch that lacks its commit at the end of the store. May block on the disk. Does
  * nothing on a replicated stream. */
 enum store_rc recover_tail(struct stream *, int64_t now);
+/* Repeats the removals of the last write, whose records a crash or a failed write may have cut off. */
+enum store_rc recover_rollups(struct stream *);
 /* Skips the sequences that a lost last block may have had, so that none names two messages. */
 enum store_rc recover_lost_sequences(struct stream *, int64_t now);
 /* Takes back the messages after sequence `last` of a stream without replicas, whose batch or rollup has

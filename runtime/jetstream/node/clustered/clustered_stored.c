@@ -129,7 +129,8 @@ static void review_consumers(struct js_clustered *c, struct js_account *a, const
 static enum js_stored remove_stream(struct js_clustered *c, const struct stored_stream *s,
                                     enum js_removal_reason why)
 {
-    if (js_remove(c->node, &(struct js_removal){.why = why, .name = *s->name}) != STORE_OK)
+    enum store_rc rc = js_remove(c->node, &(struct js_removal){.why = why, .name = *s->name});
+    if (rc != STORE_OK && rc != STORE_NOT_FOUND) /* The storage may just have repeated a failed removal. */
         return JS_STORED_WAITS;
     if (js_removal_deletes(why) && is_stream(s->old, s) &&
         s->old->group.name.len > 0) /* It has messages too. */
