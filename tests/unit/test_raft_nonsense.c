@@ -399,8 +399,8 @@ static void draw_message(struct drawn *d, struct sched *s, const struct raft *r,
         d->m.vote_request = (struct raft_vote_request){term, number(s, st.pterm), index, anybody(s)};
         break;
     case RAFT_MSG_VOTE_RESPONSE:
-        d->m.vote_response = (struct raft_vote_response){term, anybody(s), sched_below(s, 4) != 0,
-                                                         sched_below(s, 4) == 0, false};
+        d->m.vote_response = (struct raft_vote_response){
+            term, anybody(s), sched_below(s, 4) != 0, sched_below(s, 4) == 0, false, false};
         break;
     case RAFT_MSG_APPEND:
         d->m.append = (struct raft_append){.leader = anybody(s),
