@@ -19,7 +19,7 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
 {
     const struct stream_epochs *all = &s->view.epochs;
     uint8_t oldest = 0, value[3 * UV_MAX_BYTES];
-    for (uint8_t slot = 0; slot < EPOCHS_KEPT; slot++) {
+    for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
         if (all->slots[slot].term > term) /* All members have lost their terms. */
             (void)stream_record(s, FACT_EPOCH, slice_make(&slot, 1), SLICE_EMPTY);
         oldest = all->slots[slot].term < all->slots[oldest].term ? slot : oldest;
