@@ -348,8 +348,9 @@ void js_clustered_remove_server(struct js_clustered *, struct js_task *);
 void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
 /* Handles the committed removal of a server: the meta leader reassigns its assets, and the removed server
  * disables JetStream. The ID 0 means that this server is not the leader any more, and fails a waiting
- * removal. */
-void js_clustered_server_removed(struct js_clustered *, raft_id);
+ * removal.
+ * `was_current` is what js_stored_is_current returned when the entry was applied. */
+void js_clustered_server_removed(struct js_clustered *, raft_id, bool was_current);
 /* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
 void js_clustered_members_changed(struct js_clustered *);
 /* Returns whether this server runs nothing, because it was removed or has the store of another cluster. */

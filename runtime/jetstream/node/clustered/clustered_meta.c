@@ -171,6 +171,7 @@ struct queued_note {
     struct js_clustered *clustered;
     enum raft_note note;
     raft_id peer;
+    bool was_current; /* The table can become current before this task runs. */
 };
 
 static void resign(void *ctx);
@@ -192,9 +193,9 @@ static void run_note(struct net_task *t, struct net_loop *l)
             js_clustered_wake_deferred(c);
         }
         if (n->note == RAFT_NOTE_REMOVED)
-            js_clustered_server_removed(c, n->peer);
+            js_clustered_server_removed(c, n->peer, n->was_current);
         if (n->note == RAFT_NOTE_NOT_LEADER)
-            js_clustered_server_removed(c, 0);
+            js_clustered_server_removed(c, 0, n->was_current);
     }
     free(n);
 }
@@ -207,7 +208,11 @@ static bool later(struct js_clustered *c, enum raft_note note, raft_id peer)
         js_clustered_out_of_memory(c);
         return false;
     }
-    *n = (struct queued_note){.post = {.fn = run_note}, .clustered = c, .note = note, .peer = peer};
+    *n = (struct queued_note){.post = {.fn = run_note},
+                              .clustered = c,
+                              .note = note,
+                              .peer = peer,
+                              .was_current = note == RAFT_NOTE_REMOVED && js_stored_is_current(c)};
     net_post(c->node->api_loop, &n->post);
     return true;
 }

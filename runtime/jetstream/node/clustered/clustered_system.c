@@ -119,7 +119,7 @@ static bool is_member(const struct js_clustered *c)
 /* Closes this server's streams, unless it has been admitted again since its removal. A meta leader adds any
  * server that answers it, once it has forgotten the removal. So a server that was removed while it took part
  * falls silent, and only an operator's restart brings it back. */
-static void leave(struct js_clustered *c)
+static void leave(struct js_clustered *c, bool was_current)
 {
     if (c->expelled || is_member(c))
         return;
@@ -127,7 +127,7 @@ static void leave(struct js_clustered *c)
     js_clustered_advise(c->node->api_shard, SLICE_LIT("$JS.EVENT.ADVISORY.SERVER.REMOVED"),
                         "io.nats.jetstream.advisory.v1.server_removed", NULL, NULL);
     c->expelled = true;
-    if (js_stored_is_current(c)) {
+    if (was_current) {
         log_wrn(c->node->options.log,
                 "JetStream stays disabled. To add this server to the cluster again, restart it");
         js_group_event(js_cluster_meta(c->node->cluster), (struct raft_event){.type = RAFT_EV_NETWORK});
@@ -170,13 +170,13 @@ void js_clustered_members_changed(struct js_clustered *c)
     js_clustered_exclusion_changed(c);
 }
 
-void js_clustered_server_removed(struct js_clustered *c, raft_id id)
+void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_current)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     struct js_task *t = c->removal;
     if (id == js_cluster_self(c->node->cluster))
-        leave(c);
+        leave(c, was_current);
     if (id != 0 && c->lead != NULL) {
         char text[9];
         raft_id_text(id, text);
