@@ -472,7 +472,7 @@ void group_server_start(struct group_server *s)
     ledger_init(&s->outstanding, 64 << 20);
     struct stream_group_options o = {.sink = {s, propose, applied, snapshot, draft, save_draft, purged,
                                               removed, NULL, trouble, has_leader, step_down, pause_it, wake,
-                                              NULL, may_extend, NULL},
+                                              NULL, may_extend, NULL, NULL},
                                      .link = {s, hear, send, random_bytes, say},
                                      .decides = s->number < s->w->deciders,
                                      .sync = SLICE_LIT("$JSC.SYNC.simulate"),

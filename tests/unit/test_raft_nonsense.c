@@ -291,7 +291,7 @@ static void a_full_group_takes_nobody(void)
         raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
-                             .vote_response = {1, ids[i], true, false, false}};
+                             .vote_response = {1, ids[i], true, false, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
