@@ -10,12 +10,20 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define PREDECESSORS_MAX 1024 /* of one origin */
+#define PREDECESSORS_MAX 1024               /* of one origin */
+#define DELETE_RETRY     INT64_C(500000000) /* ns; it doubles with every fifth attempt, up to two minutes */
 
 struct predecessor {
     struct predecessor *next;
     struct codec_out name, identity;
     struct codec_out deletes[2]; /* subjects of the requests that delete its consumers; empty: none is due */
+    bool durable; /* its consumer does not expire, so the first of those requests is repeated until it has a
+                     reply */
+    void *reply;  /* the subscription for that reply, or NULL */
+    uint32_t reply_tag;
+    unsigned attempts;
+    int64_t retry_at;
+    const struct sourcing *all;
     bool has_position;
     bool erased;         /* the history no longer has its facts */
     uint64_t start, seq; /* it has copied its messages after `start`, through `seq` */
@@ -51,10 +59,18 @@ static struct handover *handover_of(const struct upstream *in)
     return in != NULL && in->succeeds ? names_get(&in->all->handovers, origin_of(&in->name)) : NULL;
 }
 
+static void stop_listening(struct predecessor *p)
+{
+    if (p->reply != NULL)
+        p->all->options.sink.unsubscribe(p->all->options.sink.ctx, p->reply);
+    p->reply = NULL;
+}
+
 static void free_predecessors(struct predecessor *p)
 {
     for (struct predecessor *next; p != NULL; p = next) {
         next = p->next;
+        stop_listening(p);
         free(p->name.ptr);
         free(p->identity.ptr);
         free(p->deletes[0].ptr);
@@ -108,6 +124,7 @@ static bool add_predecessor(struct sourcing *s, struct predecessor *p, bool comp
         free_predecessors(p);
         return false;
     }
+    p->all = s;
     p->next = h->first;
     h->first = p;
     h->count++;
@@ -125,6 +142,7 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
                               .deletes = {js_out(), js_out()},
                               .has_position = in->placed && s->losses == stream_losses(s->options.stream) &&
                                               (in->seq > 0 || in->last_received != STORE_TIME_NONE),
+                              .durable = in->acknowledges,
                               .start = in->start,
                               .seq = in->seq,
                               .finished = in->acknowledges && in->start < in->seq ? in->start : in->seq,
@@ -148,6 +166,7 @@ static void locate(const struct sourcing *s, struct predecessor *p)
     if (!p->has_position)
         return;
     const struct attachment a = attachment_of(f);
+    p->durable |= a.acknowledges;
     p->start = a.start;
     p->seq = at.seq;
     p->finished = a.acknowledges && a.start < at.seq ? a.start : at.seq;
@@ -223,31 +242,62 @@ static void keep_consumer(struct handover *h, const struct upstream *in)
     free(own.ptr);
 }
 
-void handovers_begin(struct sourcing *s)
+void handovers_begin(struct sourcing *s, int64_t now)
 {
     for (size_t i = 0; i < s->count; i++) {
         struct upstream *in = s->slots[i];
         struct handover *h = in != NULL ? names_get(&s->handovers, origin_of(&in->name)) : NULL;
-        if (h != NULL && h->waits) {
+        if (h != NULL && h->waits)
             in->succeeds = in->last_received == STORE_TIME_NONE;
+        if (h != NULL)
             keep_consumer(h, in);
-        }
     }
-    handovers_settle(s, false);
+    handovers_settle(s, false, now);
 }
 
-static void delete_consumers(const struct sourcing *s, struct handover *h)
+static void repeat_delete(struct sourcing *s, struct predecessor *p, int64_t now)
 {
+    if (now >= p->retry_at) {
+        stop_listening(p);
+        p->reply_tag = DELETE_TAGS + s->deletes++ % UINT16_MAX;
+        p->reply = source_request(s, codec_out_slice(&p->deletes[0]), p->reply_tag);
+        p->retry_at = now + (DELETE_RETRY << (p->attempts < 40 ? p->attempts++ / 5 : 8));
+    }
+    sourcing_wake(s, p->retry_at);
+}
+
+/* Returns false while a request has no reply. */
+static bool delete_consumers(struct sourcing *s, struct handover *h, bool leaving, int64_t now)
+{
+    bool done = true;
     for (struct predecessor *p = h->first; p != NULL; p = p->next) {
-        for (size_t i = 0; i < 2; i++) {
+        bool repeats = p->durable && !leaving && p->deletes[0].len > 0;
+        if (repeats)
+            repeat_delete(s, p, now);
+        done &= !repeats;
+        for (size_t i = repeats; i < 2; i++) {
             if (p->deletes[i].len > 0)
                 source_send_delete(s, codec_out_slice(&p->deletes[i]));
             p->deletes[i].len = 0;
         }
     }
+    return done;
 }
 
-void handovers_settle(struct sourcing *s, bool leaving)
+void handovers_on_reply(struct sourcing *s, const struct sourcing_msg *m)
+{
+    for (size_t i = 0; i < s->handovers.count; i++) {
+        const struct handover *h = s->handovers.items[i].value;
+        for (struct predecessor *p = h->first; p != NULL; p = p->next) {
+            if (p->reply != NULL && p->reply_tag == m->tag && source_reply_is_final(m->data)) {
+                p->deletes[0].len = 0;
+                stop_listening(p);
+            }
+        }
+    }
+}
+
+void handovers_settle(struct sourcing *s, bool leaving, int64_t now)
 {
     for (size_t i = 0; i < s->handovers.count; i++) {
         struct handover *h = s->handovers.items[i].value;
@@ -265,7 +315,7 @@ void handovers_settle(struct sourcing *s, bool leaving)
     for (size_t i = s->handovers.count; i-- > 0;) {
         struct handover *h = s->handovers.items[i].value;
         if (!h->waits)
-            delete_consumers(s, h);
+            h->lags |= !delete_consumers(s, h, leaving, now);
         h->lags = !leaving && (h->lags || !erase_facts(s, h));
         s->handing_over |= h->lags;
         if (!h->has_successor && !h->lags) {

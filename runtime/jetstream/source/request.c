@@ -323,15 +323,23 @@ bool upstream_delete_subject(const struct upstream *in, const struct stream_conf
     return ok;
 }
 
-void source_send_delete(const struct sourcing *s, slice subject)
+void *source_request(const struct sourcing *s, slice subject, uint32_t tag)
 {
     const struct sourcing_sink *sink = &s->options.sink;
     struct codec_out reply = js_out();
     codec_out_put(&reply, SLICE_LIT("$JSC.R."));
     source_random(s, &reply);
+    void *sub =
+        codec_out_ok(&reply) && tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
     if (codec_out_ok(&reply))
         sink->send(sink->ctx, &(struct stream_message){.subject = subject, .reply = codec_out_slice(&reply)});
     free(reply.ptr);
+    return sub;
+}
+
+void source_send_delete(const struct sourcing *s, slice subject)
+{
+    (void)source_request(s, subject, 0);
 }
 
 static void remove_consumer(const struct upstream *in, const struct stream_config *config, bool shares_origin)
@@ -413,6 +421,17 @@ static const struct codec_json_field answer_rows[] = {
 };
 static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.JSApiConsumerCreateResponse", struct answer, answer_rows);
+
+bool source_reply_is_final(slice reply)
+{
+    struct answer a = {.memory = NULL};
+    struct js_failure why = {0};
+    if (reply.len == 0 || !js_document_read(&answer_table, &a, reply, false, &why))
+        return false;
+    bool is_final = !a.has_error || js_error_code((enum js_error)a.error.err_code) < 500;
+    js_document_free(&answer_table, &a);
+    return is_final;
+}
 
 /* Its server is older: ask for less. */
 static void lower_level(struct upstream *in, int64_t now)

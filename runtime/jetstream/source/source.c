@@ -27,7 +27,7 @@ void source_log(const struct sourcing *s, int level, const char *fmt, ...)
 
 /* ---- time ---- */
 
-static void wake(struct sourcing *s, int64_t at)
+void sourcing_wake(struct sourcing *s, int64_t at)
 {
     if (s->wake_requested != STORE_TIME_NONE && at >= s->wake_requested)
         return;
@@ -82,7 +82,7 @@ static void request_at(struct upstream *in, int64_t at)
     in->near = false;
     in->state = UPSTREAM_WAITING;
     in->at = at;
-    wake(in->all, at);
+    sourcing_wake(in->all, at);
 }
 
 void upstream_pause(struct upstream *in, int64_t now)
@@ -339,19 +339,19 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     s->config = config;
     free_config(old);
     if (ok)
-        handovers_begin(s);
+        handovers_begin(s, now);
     struct upstream *mirror = find(s, SLICE_EMPTY);
     if (mirror != NULL && mirror->placed && mirror->state == UPSTREAM_WAITING &&
         upstream_is_resumed(mirror)) {
         mirror->at = now;
-        wake(s, now);
+        sourcing_wake(s, now);
     }
     if (!ok || !changed)
         return ok;
     s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
-    wake(s, now);
+    sourcing_wake(s, now);
     return track(s);
 }
 
@@ -368,7 +368,7 @@ static void restart(struct sourcing *s, int64_t now)
     s->search.begun = false;
     s->losses = stream_losses(s->options.stream);
     s->locating = true;
-    wake(s, now);
+    sourcing_wake(s, now);
 }
 
 struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
@@ -394,7 +394,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
 
 void sourcing_leave(struct sourcing *s)
 {
-    handovers_settle(s, true);
+    handovers_settle(s, true, 0);
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL)
             upstream_remove_consumer(s->slots[i], s->config);
@@ -448,7 +448,7 @@ static void locate(struct sourcing *s, int64_t now)
 {
     enum store_rc rc = now < s->locate_at ? STORE_AGAIN : locate_step(s, now);
     if (rc == STORE_MORE || now < s->locate_at)
-        wake(s, rc == STORE_MORE ? now : s->locate_at);
+        sourcing_wake(s, rc == STORE_MORE ? now : s->locate_at);
     if (rc != STORE_OK) /* after STORE_AGAIN the stream gets a turn when the read is complete */
         return;
     s->locating = false;
@@ -519,7 +519,7 @@ void sourcing_run(struct sourcing *s, int64_t now)
     if (s->locating)
         locate(s, now);
     if (s->handing_over)
-        handovers_settle(s, false);
+        handovers_settle(s, false, now);
     if (s->config != NULL && s->config->sealed) { /* for good: a stream cannot be unsealed */
         for (size_t i = 0; i < s->count; i++) {
             if (s->slots[i] != NULL)
@@ -537,11 +537,13 @@ void sourcing_run(struct sourcing *s, int64_t now)
             next = in->at;
     }
     if (next != STORE_TIME_NONE)
-        wake(s, next);
+        sourcing_wake(s, next);
 }
 
 bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t now)
 {
+    if (l->tag >= DELETE_TAGS)
+        handovers_on_reply(s, l);
     size_t slot = l->tag >> 16;
     struct upstream *in = slot < s->count ? s->slots[slot] : NULL;
     if (in == NULL || !in->placed)

@@ -133,6 +133,7 @@ struct sourcing {
     int64_t locate_at;      /* when that is tried again after a failed read */
     struct names handovers; /* origin -> struct handover */
     bool handing_over;      /* a successor has not caught up yet */
+    unsigned deletes;       /* numbers the requests that await a reply */
     struct copy_search search;
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
@@ -175,6 +176,11 @@ bool upstream_delete_subject(const struct upstream *, const struct stream_config
 /* Sends the request, and does not await its reply. */
 void source_send_delete(const struct sourcing *, slice subject);
 
+/* Sends it, and returns the subscription for its reply, or NULL on allocation failure and for tag 0. */
+void *source_request(const struct sourcing *, slice subject, uint32_t tag);
+/* Returns whether an API reply is a success, or an error that a repetition would get too. */
+bool source_reply_is_final(slice reply);
+
 /* ---- record.c ---- */
 
 /* The value of a FACT_ATTACHMENT. Its members are those of the upstream. */
@@ -199,9 +205,12 @@ bool handover_retire(const struct upstream *, const struct stream_config *config
 /* Erases the facts of a removed source. The result is that of stream_record. */
 bool source_erase_facts(const struct sourcing *, slice name);
 /* Finds the successors at the end of an update. */
-void handovers_begin(struct sourcing *);
+void handovers_begin(struct sourcing *, int64_t now);
 /* Deletes the old consumers that no successor needs any more, or all of them if `leaving`. */
-void handovers_settle(struct sourcing *, bool leaving);
+void handovers_settle(struct sourcing *, bool leaving, int64_t now);
+/* Handles the reply to such a delete. Its tag is at least DELETE_TAGS, which no upstream has. */
+#define DELETE_TAGS UINT32_C(0xffff0000)
+void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
 void handovers_free(struct sourcing *);
@@ -274,6 +283,8 @@ const char *upstream_problem(const struct upstream *, int64_t now);
 
 /* ---- source.c ---- */
 
+/* Requests a call of sourcing_run by that time. */
+void sourcing_wake(struct sourcing *, int64_t at);
 /* Unsubscribes and schedules a new consumer request. `failed` increases the exponential backoff. */
 void upstream_retry(struct upstream *, bool failed, int64_t now);
 /* Schedules a new consumer request, and until then only replies to flow control requests. */

@@ -389,7 +389,8 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64
 bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
-    bool proven = k->probed && (k->adjoins || !upstream_is_mirror(in));
+    bool stopped = known_identity(in).len < in->identity.len; /* Any origin passes that sequence one day. */
+    bool proven = k->probed && ((k->adjoins && !stopped) || !upstream_is_mirror(in));
     if (!proven && upstream_has_other_identity(in)) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);
         return false;
