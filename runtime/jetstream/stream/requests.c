@@ -5,6 +5,7 @@
 #include "base/turn_work.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/save_config.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include "store/absence.h"
@@ -260,6 +261,20 @@ static void warn_of_removed_settings(struct stream *s, const struct stream_confi
                    (const char *)p->key.ptr);
 }
 
+/* A consumer gets its stream's settings only when it is created or updated. */
+static void warn_of_unreached_consumers(struct stream *s, const struct stream_config *next)
+{
+    struct codec_json_pair room[2][CONSUMER_SETTINGS];
+    const struct consumer_config old = consumer_settings_of_stream(&s->config, room[0]),
+                                 now = consumer_settings_of_stream(next, room[1]);
+    if (stream_consumer_count(s) > 0 && !consumer_config_equal(&old, &now))
+        stream_log(s, 2,
+                   "JetStream stream '%.*s > %.*s': an update has changed the settings for its consumers. "
+                   "Existing consumers keep theirs: use `midge consumer edit`",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
+                   (const char *)s->config.name.ptr);
+}
+
 void stream_update(struct stream *s, const struct stream_config *next, slice meta, stream_done_fn done,
                    void *ctx, int64_t now)
 {
@@ -283,6 +298,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     if (config.duplicate_window > s->config.duplicate_window) /* The notes still have expired IDs. */
         history_log_invalidate(s);
     warn_of_removed_settings(s, &config);
+    warn_of_unreached_consumers(s, &config);
     bool other_retention = config.retention != s->config.retention;
     stream_config_free(&s->config);
     s->config = config;
