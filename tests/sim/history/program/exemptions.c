@@ -39,7 +39,7 @@ static const struct exemption exemptions[] = {
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
     /* The messages of two origins have no order among each other. */
-    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", "^(stream G|update G|event G recreate|tick|publish.*inconclusive)",
+    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", "^(stream G|update G|api G STREAM.(PURGE|MSG.DEL)|event G recreate|tick|publish.*inconclusive)",
      {"^stream T"}},
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
@@ -78,6 +78,9 @@ static const struct exemption exemptions[] = {
      {"midge.tier", EVICTS}},
     {"tier-enforces-limits-later", ALLOWED, "^[ST] state: /message", "^publish.*'Nats-Rollup':'sub'",
      {"<S> .*midge.tier", "<S> .*'max_(msgs|bytes)':[1-9]"}},
+    /* A replicated schedule samples the committed messages, and so not that of a schedule which fires with it. */
+    {"schedules-fire-together", ALLOWED, "^[ST] state: /message/data", "^tick",
+     {CLUSTER, "Schedule-Source", "Schedule-Target(.|\n)*Schedule-Target"}},
     /* Messages that expire together get their markers in any order. */
     {"order-of-markers", ALLOWED, "^[STR] state: /message/(subject|seq|Nats-Last-Sequence)",
      "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
@@ -116,6 +119,11 @@ static const struct exemption exemptions[] = {
     {"removal-races-with-a-pipeline", ALLOWED, "^[STR] state: /message",
      "^publish . (pipelined|fast).*\\[[ST] removed a new message]",
      {"^stream [MG]|midge.tier", "'(interest|workqueue)'|midge.tier", "republish|'max_(msgs|bytes)"}},
+    /* The direct consumer that a copy has abandoned counts as interest until it expires, within ten seconds. */
+    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
+     "^update <S> .*'interest'.*\\[subject has more]", {EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
+    {"abandoned-consumer-expires-later", ALLOWED, "^[SR] state: /message", "^publish.*\\[M stopped]",
+     {"^(stream|update) S .*'interest'", "'max_(msgs|bytes)':[1-9]|republish"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},

@@ -124,7 +124,7 @@ static bool was_consumed(const struct absence *a)
         bool beyond = json_u64(json_at(consumer, "delivered.stream_seq")) >= a->message->seq ||
                       json_u64(json_at(consumer, "config.opt_start_seq")) > a->message->seq;
         /* A mirror or source that attaches starts at its last copy, to compare it. */
-        beyond |= strncmp(consumer->key, "JS_", 3) == 0 && a->message->seq == a->stream->last_before &&
+        beyond |= strncmp(consumer->key, "JS_", 3) == 0 && a->message->seq <= a->stream->last_before &&
                   json_u64(json_at(consumer, "config.opt_start_seq")) == a->message->seq;
         passed |= beyond;
         awaited |= !beyond && !json_is_at(consumer, "config.deliver_policy", "last_per_subject") &&

@@ -142,6 +142,8 @@ static void perform_consumer(struct world *w, const struct step *step, struct js
 
 static void perform_edit(struct world *w, const struct step *step, struct json *replies)
 {
+    if (json_true_at(world_consumer(w, step->target), "config.sourcing")) /* The request resets it. */
+        forget_deliveries(w, step->target);
     save_consumer(w, step, json_copy(json_get(world_consumer(w, step->target), "config")), replies);
 }
 
