@@ -228,7 +228,9 @@ void upstream_confirm(struct upstream *in)
     const struct sourcing *s = in->all;
     char block[160];
     struct codec_out hdr = codec_out_on(block, sizeof block);
-    if (in->flow_reply.len == 0)
+    /* After a failed write the stream may have lost the copies that the reply would acknowledge. */
+    if (in->flow_reply.len == 0 || !stream_is_durable(s->options.stream, 0) ||
+        s->losses != stream_losses(s->options.stream))
         return;
     uint64_t coming =
         stream_last_proposed(s->options.stream); /* less than once thought, when something was refused */
