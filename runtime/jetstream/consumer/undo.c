@@ -10,6 +10,7 @@
 struct undo_record {
     uint64_t mark; /* the store's `written` after the removal */
     struct consumer_tracked message;
+    size_t size; /* with the message's remarks, which follow */
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)
@@ -105,7 +106,7 @@ void undo_trim(struct consumer *c)
     store_progress(c->stream->store, &p);
     while (at < c->undo.len && record_at(c, at).mark <= p.durable &&
            is_gone(c, record_at(c, at).message.sseq))
-        at += sizeof(struct undo_record);
+        at += record_at(c, at).size;
     c->undo.len -= at;
     if (c->undo.len == 0)
         buf_free(&c->undo);
@@ -113,24 +114,52 @@ void undo_trim(struct consumer *c)
         memmove(c->undo.ptr, c->undo.ptr + at, c->undo.len);
 }
 
+/* The remarks that end with the removal of their message. */
+static const enum remark_kind ending[] = {REMARK_QUEUED,   REMARK_DELAYED, REMARK_REASON,
+                                          REMARK_REDRIVEN, REMARK_WAITED,  REMARK_KEPT};
+
 void undo_note(struct consumer *c, uint64_t seq)
 {
     struct store_progress p;
     if (!may_roll_back(c))
         return;
     store_progress(c->stream->store, &p);
-    const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq)};
-    buf_bytes(&c->undo, &r, sizeof r);
+    struct byte_buf remarks = {0};
+    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++) {
+        const struct remark one = remark_on(c, ending[i], seq);
+        if (one.a != 0 || one.text.len > 0)
+            remark_write(&remarks, &one);
+    }
+    const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq),
+                                  sizeof r + remarks.len};
+    if (buf_room(&c->undo, r.size) != NULL) {
+        buf_bytes(&c->undo, &r, sizeof r);
+        buf_slice(&c->undo, buf_view(&remarks));
+    }
+    buf_free(&remarks);
+}
+
+/* Sets the remarks of the record at that offset again. An allocation failure may have cut off the last. */
+static void restore_remarks(struct consumer *c, size_t at, int64_t now)
+{
+    slice record = slice_make(c->undo.ptr + at, record_at(c, at).size);
+    struct byte_reader in = byte_reader_of(slice_from(record, sizeof(struct undo_record)));
+    while (!in.bad && reader_left(&in) > 0) {
+        const struct remark r = remark_read(&in);
+        if (!in.bad)
+            (void)remark(c, r, now); /* It logs a failure. */
+    }
 }
 
 void undo_removals(struct consumer *c, int64_t now)
 {
     bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
-    for (size_t at = 0; at < c->undo.len; at += sizeof(struct undo_record)) {
+    for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
             continue;
         complete &= consumer_store_track_again(c->store, &m);
+        restore_remarks(c, at, now);
         any = true;
     }
     buf_free(&c->undo);
