@@ -177,7 +177,7 @@ static void look_at_early(struct stream *s)
 }
 
 /* Removes the messages that consumers have settled, in that order. Returns true if more can be done at once.
- * A job whose block must be read first stays in the list, because a sweep may not know that it was
+ * One whose block must be read first stays in the list, because a sweep may not know that it was
  * acknowledged (position_counts). */
 static bool settle(struct stream *s)
 {
@@ -188,7 +188,7 @@ static bool settle(struct stream *s)
     for (size_t i = 0; i < SETTLE_STEP && !reading && reader_left(&r) > 0; i++) {
         uint64_t seq = take_u64(&r);
         enum store_rc rc = is_early(s, seq) ? STORE_OK : remove_settled(s, seq);
-        reading = rc == STORE_AGAIN && s->config.retention == RETENTION_WORKQUEUE;
+        reading = rc == STORE_AGAIN;
         if (reading)
             buf_u64(&s->consumer_registry.settled, seq);
         else if (rc != STORE_OK)
