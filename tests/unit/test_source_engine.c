@@ -13,6 +13,7 @@ struct world {
     uint32_t tag;       /* of the last subscription */
     unsigned listening; /* subscriptions */
     unsigned deletes;
+    uint32_t delete_tag; /* for the reply to the last one */
     unsigned requests;
     char request[STREAM_TEXT]; /* the last one: subject|headers|data */
     char sent[STREAM_TEXT];    /* the last answer to flow control */
@@ -22,7 +23,10 @@ struct world {
 static bool take_sent(void *ctx, const struct stream_message *m)
 {
     struct world *w = ctx;
-    w->deletes += memmem(slice_ptr(m->subject), m->subject.len, ".DELETE.", 8) != NULL;
+    if (memmem(slice_ptr(m->subject), m->subject.len, ".DELETE.", 8) != NULL) {
+        w->deletes++;
+        w->delete_tag = w->tag;
+    }
     bool request = slice_starts(m->subject, SLICE_LIT("$JS.API."));
     char *to = request ? w->request : w->sent;
     w->requests += request;
@@ -128,7 +132,7 @@ static void deliver(struct world *w, const char *name, unsigned count, unsigned 
     CU_ASSERT_TRUE(receive(w, "o.x", reply, "Nats-Expected-Stream: O\nA: b\nNats-Batch-Id: x\n", text));
 }
 
-static void begin_sourcing(struct world *w)
+static void open_sourcing(struct world *w)
 {
     const struct sourcing_options o = {.stream = w->rig.stream,
                                        .account = SLICE_LIT("A"),
@@ -141,6 +145,11 @@ static void begin_sourcing(struct world *w)
                                                 .log = take_log}};
     w->sourcing = sourcing_new(&o, w->rig.now);
     CU_ASSERT_PTR_NOT_NULL_FATAL(w->sourcing);
+}
+
+static void begin_sourcing(struct world *w)
+{
+    open_sourcing(w);
     await_request(w);
 }
 
@@ -384,6 +393,8 @@ static void test_a_restored_fact_deletes_only_a_source_consumer(void)
         w.deletes = 0;
         begin_sourcing(&w);
         CU_ASSERT_EQUAL(w.deletes, valid);
+        w.tag = w.delete_tag;
+        receive(&w, "answer", "", NULL, "{\"success\":true}");
         CU_ASSERT_PTR_NULL(facts_get(stream_facts(w.rig.stream), FACT_ATTACHMENT, SLICE_LIT("P > >")));
         stop(&w);
     }
@@ -470,6 +481,52 @@ static void test_mirror_obeys_its_stream(void)
     }
 }
 
+static void update(struct world *w, const char *members)
+{
+    rig_update(&w->rig, members);
+    CU_ASSERT(sourcing_update(w->sourcing, w->rig.now));
+}
+
+/* The stream drops its first message before the origin replies. */
+static void test_a_late_source_starts_as_it_was_configured(void)
+{
+    struct world w;
+    start(&w, SOURCES ",\"max_msgs\":1,\"subjects\":[\"own\"]", "memory");
+    for (int i = 0; i < 2; i++)
+        rig_publish(&w.rig, "own", NULL, "x");
+    state_is(&w, "1 2 2");
+    await_request(&w);
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
+    sourcing_free(w.sourcing);
+    begin_sourcing(&w);
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
+    update(&w, "\"sources\":[{\"name\":\"O\",\"filter_subject\":\"o.a\"}]");
+    await_request(&w);
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
+    update(&w, "\"sources\":[{\"name\":\"P\"}]");
+    await_request(&w);
+    CU_ASSERT(asks_for(&w, "\"by_start_time\""));
+    stop(&w);
+}
+
+/* A second source of the same origin changes the name of the first one's consumer. */
+static void test_a_renamed_consumer_is_deleted_after_a_restart(void)
+{
+    struct world w;
+    start(&w, SOURCES, "memory");
+    grant(&w, "c", 1);
+    sourcing_free(w.sourcing);
+    rig_update(&w.rig, "\"sources\":[{\"name\":\"O\",\"filter_subject\":\"b\"},{\"name\":\"O\"}]");
+    open_sourcing(&w);
+    turn(&w);
+    w.rig.now += SECOND;
+    turn(&w);
+    CU_ASSERT_EQUAL(w.deletes, 0);
+    grant(&w, "d", 1);
+    CU_ASSERT_EQUAL(w.deletes, 1);
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -478,6 +535,8 @@ int main(int argc, char **argv)
         UNIT_TEST(test_source_logs_a_gap_when_it_attaches),
         UNIT_TEST(test_flow_control_waits),
         UNIT_TEST(test_updates),
+        UNIT_TEST(test_a_late_source_starts_as_it_was_configured),
+        UNIT_TEST(test_a_renamed_consumer_is_deleted_after_a_restart),
         UNIT_TEST(test_mirror_trusts_a_backup_with_all_its_copies),
         UNIT_TEST(test_a_restored_fact_deletes_only_a_source_consumer),
         UNIT_TEST(test_mirror_verifies_its_origin),

@@ -25,6 +25,8 @@ struct predecessor {
     int64_t retry_at;
     const struct sourcing *all;
     bool has_position;
+    bool unattached; /* it never had a consumer, and `baseline` is valid */
+    struct baseline baseline;
     bool erased;         /* the history no longer has its facts */
     uint64_t start, seq; /* it has copied its messages after `start`, through `seq` */
     uint64_t finished;   /* the origin awaits no ack through this sequence */
@@ -142,6 +144,8 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
                               .deletes = {js_out(), js_out()},
                               .has_position = in->placed && s->losses == stream_losses(s->options.stream) &&
                                               (in->seq > 0 || in->last_received != STORE_TIME_NONE),
+                              .unattached = in->placed && in->start == UINT64_MAX && in->seq == 0,
+                              .baseline = in->baseline,
                               .durable = in->acknowledges,
                               .start = in->start,
                               .seq = in->seq,
@@ -166,6 +170,9 @@ static void locate(const struct sourcing *s, struct predecessor *p)
     if (!p->has_position)
         return;
     const struct attachment a = attachment_of(f);
+    p->unattached = a.start == UINT64_MAX && at.seq == 0;
+    p->has_position = !p->unattached;
+    p->baseline = a.baseline;
     p->durable |= a.acknowledges;
     p->start = a.start;
     p->seq = at.seq;
@@ -203,7 +210,7 @@ bool handovers_recover(struct sourcing *s)
             (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
             codec_out_put(&p->deletes[0], a.delete_subject);
         locate(s, p);
-        bool ok = p->has_position && codec_out_ok(&p->deletes[0]);
+        bool ok = (p->has_position || p->unattached) && codec_out_ok(&p->deletes[0]);
         if (!add_predecessor(s, p, ok) && !ok)
             return false;
     }
@@ -331,6 +338,15 @@ void handovers_locate(struct sourcing *s)
         const struct handover *h = s->handovers.items[i].value;
         for (struct predecessor *p = h->first; p != NULL; p = p->next)
             locate(s, p);
+    }
+}
+
+void handover_inherit(struct upstream *in)
+{
+    const struct handover *h = handover_of(in);
+    for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
+        if (p->unattached && p->baseline.newest <= in->baseline.newest)
+            in->baseline = p->baseline;
     }
 }
 

@@ -1,8 +1,8 @@
-/* Records in the stream's history what no stored copy shows: where an upstream's consumer began, a position
+/* Records in the stream's history what no stored copy shows: where an upstream's consumer begins, a position
  * that has moved without a copy, and the identity of a mirror's origin. */
 #include "jetstream/source/source_private.h"
 
-enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4 };
+enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4, TRIMMED = 8 };
 
 struct attachment attachment_of(const struct fact *f)
 {
@@ -11,6 +11,8 @@ struct attachment attachment_of(const struct fact *f)
     uint8_t flags = take_u8(&r);
     a.acknowledges = (flags & ACKNOWLEDGES) != 0;
     a.continues = (flags & CONTINUES) != 0;
+    if (a.start == UINT64_MAX)
+        a.baseline = (struct baseline){(int64_t)take_uv(&r), (flags & TRIMMED) != 0};
     a.stream = take_bytes(&r, (flags & NAMES_STREAM) != 0 ? take_uv(&r) : 0);
     a.delete_subject = take_bytes(&r, reader_left(&r));
     return a;
@@ -32,10 +34,13 @@ static bool record_attachment(const struct upstream *in)
 {
     struct byte_buf value = {0};
     struct codec_out to = js_out();
-    bool ok =
-        in->config->has_consumer || upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
+    bool ok = in->config->has_consumer ||
+              upstream_delete_subject(in, in->all->config, in->shares_origin != in->renamed, &to);
     buf_uv(&value, in->start);
-    buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) | NAMES_STREAM);
+    buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) |
+                       (in->baseline.trimmed ? TRIMMED : 0) | NAMES_STREAM);
+    if (in->start == UINT64_MAX)
+        buf_uv(&value, (uint64_t)in->baseline.newest);
     buf_uv(&value, in->all->config->name.len);
     buf_slice(&value, in->all->config->name);
     buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
@@ -64,8 +69,33 @@ void upstream_record(struct upstream *in)
         return;
     if (upstream_is_mirror(in))
         in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity));
-    else if (in->start != UINT64_MAX && (in->state == UPSTREAM_RUNNING || !in->recreated))
+    else if (in->start == UINT64_MAX)
+        in->unrecorded = !record_attachment(in);
+    else if (in->state == UPSTREAM_RUNNING || !in->recreated)
         in->unrecorded = !record_position(in) || !record_attachment(in);
+}
+
+static void take_baseline(struct upstream *in)
+{
+    struct stream *stream = in->all->options.stream;
+    struct store_state st;
+    store_state(stream_store(stream), &st);
+    int64_t newest = stream_last_time(stream);
+    if (st.last > 0 && st.last >= in->all->config->first_seq)
+        in->baseline = (struct baseline){newest > 0 ? newest : 0, st.first > 1};
+    handover_inherit(in);
+}
+
+/* Returns true if the recorded consumer has the name from before `shares_origin` changed. An allocation
+ * failure counts as that, which costs only a needless delete. */
+static bool was_renamed(const struct upstream *in, const struct attachment *a)
+{
+    struct codec_out old = js_out();
+    bool renamed = !in->config->has_consumer &&
+                   (!upstream_delete_subject(in, in->all->config, !in->shares_origin, &old) ||
+                    slice_eq(a->delete_subject, codec_out_slice(&old)));
+    free(old.ptr);
+    return renamed;
 }
 
 void upstream_locate(struct upstream *in)
@@ -88,10 +118,16 @@ void upstream_locate(struct upstream *in)
                                         .latest = p.times.latest,
                                         .copied = p.times.ts,
                                         .by_origin_clock = true};
-    if (attached == NULL)
+    if (attached == NULL) {
+        if (in->began == STORE_TIME_NONE)
+            take_baseline(in);
+        in->unrecorded |= in->start == UINT64_MAX;
         return;
+    }
     const struct attachment a = attachment_of(attached);
     in->start = a.start;
+    in->baseline = a.baseline;
+    in->renamed |= was_renamed(in, &a);
     in->acknowledges = a.acknowledges;
     in->continues = a.continues;
 }

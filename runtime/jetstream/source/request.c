@@ -63,28 +63,25 @@ static bool continue_predecessors(struct upstream *in, struct consumer_config *c
     return true;
 }
 
-/* Behind what is there; at the configured place when nothing ever was. */
+/* Starts after the position, or else at the configured start. As in the Go server, a source that was added
+ * to a stream in use may begin at the time of that stream's last message. */
 static void choose_start(struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
-    struct store_state st;
-    store_state(stream_store(in->all->options.stream), &st);
-    /* A source whose first consumer began at the origin's start still needs all of it. */
-    bool some = in->start > 0 && st.last > 0 && st.last_ts != STORE_TIME_NONE;
-    struct js_time newest = js_time_at(some ? st.last_ts : 0);
+    bool first = in->start == UINT64_MAX && !in->recreated;
+    const struct baseline b = first ? in->baseline : (struct baseline){0};
+    struct js_time newest = js_time_at(b.newest);
+    in->continues |= first && in->succeeds && in->seq > 0; /* An earlier filter has come back. */
     if (in->check.step == CHECK_PROBE)
         start_when(c, js_time_at(in->last.latest < INT64_MAX ? in->last.latest + 1 : INT64_MAX));
     else if (in->seq > 0)
         start_at(c, in->check.step == CHECK_REREAD ? in->seq : in->seq + 1);
     else if (o->opt_start_seq > 0)
         start_at(c, o->opt_start_seq);
-    else if (o->has_opt_start_time) /* a source that was added late does not bring what is older than all */
-        start_when(c, !upstream_is_mirror(in) && some && !in->recreated &&
-                              js_time_cmp(o->opt_start_time, newest) < 0
-                          ? newest
-                          : o->opt_start_time);
-    else if (!upstream_is_mirror(in) && some && st.first > 1 && !in->recreated &&
-             !continue_predecessors(in, c))
+    else if (o->has_opt_start_time)
+        start_when(c,
+                   b.newest > 0 && js_time_cmp(o->opt_start_time, newest) < 0 ? newest : o->opt_start_time);
+    else if (b.trimmed && !continue_predecessors(in, c) && b.newest > 0)
         start_when(c, newest);
 }
 

@@ -531,7 +531,7 @@ void sourcing_run(struct sourcing *s, int64_t now)
         struct upstream *in = s->slots[i];
         if (in == NULL || !in->placed)
             continue;
-        if (in->state != UPSTREAM_WAITING || in->at > now || asks++ < REQUESTS_PER_TURN)
+        if (in->state != UPSTREAM_WAITING || (in->at > now && !in->unrecorded) || asks++ < REQUESTS_PER_TURN)
             look_after(in, now);
         if (next == STORE_TIME_NONE || in->at < next)
             next = in->at;

@@ -65,6 +65,13 @@ struct copy_search {
     int64_t latest; /* no copy that is still sought was stored later */
 };
 
+/* The stream at the time when a source was configured. It decides where that source begins, however late
+ * it attaches. */
+struct baseline {
+    int64_t newest; /* the timestamp of its last message; 0: it had none, or the time is unknown */
+    bool trimmed;   /* it had stored messages, and no longer had sequence 1 */
+};
+
 struct upstream {
     struct sourcing *all;
     uint32_t slot;
@@ -95,9 +102,10 @@ struct upstream {
     unsigned unanswered;       /* consecutive requests that timed out */
 
     /* Progress. */
-    uint64_t seq;      /* the last origin sequence that was stored, proposed or skipped */
-    uint64_t start;    /* the lowest sequence after which one of its consumers began, or UINT64_MAX */
-    uint64_t delivery; /* the last consumer sequence */
+    struct baseline baseline; /* valid until it has attached for the first time */
+    uint64_t seq;             /* the last origin sequence that was stored, proposed or skipped */
+    uint64_t start;           /* the lowest sequence after which one of its consumers began, or UINT64_MAX */
+    uint64_t delivery;        /* the last consumer sequence */
     uint64_t lag;
     uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
     bool idle;                 /* a consumer of it has had nothing more to deliver */
@@ -186,6 +194,7 @@ bool source_reply_is_final(slice reply);
 /* The value of a FACT_ATTACHMENT. Its members are those of the upstream. */
 struct attachment {
     uint64_t start;
+    struct baseline baseline;
     bool acknowledges, continues;
     slice stream;         /* that owns the consumer, or empty; a backup can be restored under another name */
     slice delete_subject; /* of upstream_delete_subject, or empty */
@@ -211,6 +220,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
 /* Handles the reply to such a delete. Its tag is at least DELETE_TAGS, which no upstream has. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
+/* Takes the baseline of a predecessor that never attached, whose backlog is still due. */
+void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
 void handovers_free(struct sourcing *);

@@ -32,6 +32,8 @@ struct exemption {
 #define EVICTS     "'(max_msgs|max_bytes|max_msgs_per_subject|max_age)':[1-9]|Rollup|Schedule|TTL"
 
 /* clang-format off */
+#define TWO_AT_ONCE "^(stream G|update G|api G STREAM.(PURGE|MSG.DEL)|event G recreate|tick|publish.*inconclusive)"
+
 static const struct exemption exemptions[] = {
     /* A timer that is due while its server is away fires late, and perhaps after a later one. */
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
@@ -39,8 +41,9 @@ static const struct exemption exemptions[] = {
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
     /* The messages of two origins have no order among each other. */
-    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", "^(stream G|update G|api G STREAM.(PURGE|MSG.DEL)|event G recreate|tick|publish.*inconclusive)",
-     {"^stream T"}},
+    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
+    {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
+     {"^stream T", "^(stream|update) G .*('discard':'new'|counter)"}},
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
      "^event <S> restore"}},
@@ -72,6 +75,8 @@ static const struct exemption exemptions[] = {
      * consumer. */
     {"two-reasons-to-refuse", ALLOWED, "^. reply: .*err_code.*, not .*err_code",
      "^publish.*('Nats-.*'Nats-|Nats-Expected)|^publish.*'Nats-TTL':'x'", {CLUSTER}},
+    {"two-reasons-to-refuse", ALLOWED, "^. reply: [^}]*1016[56]", "^publish.*'Nats-TTL':'x'",
+     {CLUSTER, "<S> .*'interest'"}},
     {"consumer-replicas-match-the-stream", ALLOWED, " reply: .*10134", "", {"^consumer .*'num_replicas':1"}},
     /* A tiered stream enforces its limits just after a publish. */
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
@@ -98,6 +103,8 @@ static const struct exemption exemptions[] = {
     {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*" INACTIVITY, "^tick",
      "^fetch <C>|expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
+    {"inactivity-has-no-exact-end", ALLOWED, "^. state: ", "^tick",
+     {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>", "<S> .*'interest'"}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
     {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
     /* As in the Go server, it replies from what it holds, and learns nothing of its origin's removals. */

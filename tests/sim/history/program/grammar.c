@@ -138,6 +138,9 @@ const struct production program_grammar[] = {
     {"step", 4, "tier", "sleep S - {'ms':700}"},
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
+    {"step", 2, "second_origin !own_feeder", "delete G - {};stream G ~replicas {'subjects':['g.>'],&copy,&listener};~event;"
+                                             "update G - {'sources':[{'name':'S',~past},{'name':'T',~past}]}"},
+    {"past", 1, "", "(|'opt_start_time':'2020-01-01T00:00:00Z')"},
     {"step", 3, "", "~trouble;~change"},
     {"step", 6, "failing_disks", "event S failing_disk {~where};(~change|~change|publish ~inlet pipelined [~messages])"},
     {"step", 3, "ids !counter", "publish ~inlet (each|pipelined) [{'subject':'~subject','data':'r%','Nats-Msg-Id':'id%','times':2}]"},
