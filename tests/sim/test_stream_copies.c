@@ -238,7 +238,93 @@ ON_BOTH(a_mirror_follows_a_change_of_retention)
     CU_ASSERT(says(API "CONSUMER.NAMES.S", "", "JS_MIRROR_"));
 }
 
+ON_BOTH(a_redriven_job_is_copied_once)
+{
+    create('D', "");
+    create('S', QUEUE);
+    create('G', ",'sources':[{'name':'S'}]");
+    CU_ASSERT(consumer(DEAD, "num_pending") && says(API "CONSUMER.NAMES.S", "", "JS_SRC_"));
+    publish("s.a", "A: b");
+    answer_next("+TERM");
+    CU_ASSERT(says(INFO "S", "", "'messages':0,") && says(API "CONSUMER.REDRIVE.S.C", "", "'redriven':1,"));
+    rig_run(&rig, 3 * RIG_SECOND);
+    answer_next("+ACK");
+    CU_ASSERT(says(INFO "S", "", "'messages':0,") && says(INFO "G", "", "'messages':1,"));
+}
+
+ON_BOTH(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over)
+{
+    const char *config = DEAD ",'deliver_policy':'last_per_subject','filter_subject':'s.>'";
+    create('D', "");
+    create('S', "");
+    CU_ASSERT(consumer(config, "num_pending"));
+    publish("s.b", "A: b");
+    publish("s.a", "A: b");
+    answer_next("+ACK");
+    answer_next("+TERM");
+    publish("s.a", "A: c");
+    CU_ASSERT(says(INFO "D", "", "'messages':1,") && says(API "CONSUMER.DELETE.S.C", "", "success"));
+    CU_ASSERT(consumer(config, "num_pending") && says(API "CONSUMER.REDRIVE.S.C", "", "'left':1,"));
+    answer_next("+ACK");
+    answer_next("+ACK");
+    CU_ASSERT(says(API "CONSUMER.REDRIVE.S.C", "", "'redriven':1,"));
+    answer_next("+ACK");
+}
+
+static void change_filter(const char *filter)
+{
+    CU_ASSERT(
+        stream("UPDATE", 'G', text(",'sources':[{'name':'S','filter_subject':'%s'}]", filter), "'state'"));
+    rig_run(&rig, 3 * RIG_SECOND);
+}
+
+ON_BOTH(a_filter_that_comes_back_copies_nothing_twice)
+{
+    create('S', "");
+    create('G', "");
+    publish("g.a", "A: b");
+    CU_ASSERT(says(API "STREAM.PURGE.G", "", "'purged':1"));
+    for (unsigned n = 1; n <= 3; n++) {
+        change_filter(n == 2 ? "s.*" : "s.a");
+        publish("s.a", "A: b");
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(says(INFO "G", "", text("'messages':%u,", n)));
+    }
+}
+
+static void a_drained_stream_keeps_its_place_on_a_new_replica(void)
+{
+    rig_open(&rig, 1, 3, "");
+    create('S', "");
+    create('G', ",'num_replicas':1,'sources':[{'name':'S','filter_subject':'s.a'}]");
+    publish("s.a", "A: b");
+    CU_ASSERT(says(API "STREAM.PURGE.G", "", "'purged':1"));
+    change_filter("s.a");
+    CU_ASSERT(says(API "STREAM.LEADER.STEPDOWN.G", "", "success"));
+    change_filter("s.*");
+    CU_ASSERT(says(INFO "G", "", "'last_seq':1,"));
+    rig_close(&rig);
+}
+
+ON_BOTH(an_update_warns_that_consumers_keep_their_settings)
+{
+    static char log[1 << 16];
+    FILE *f = fmemopen(log, sizeof log, "w");
+    create('S', "");
+    sim_server_log(rig.servers[0], f);
+    CU_ASSERT(consumer("", "num_pending") && stream("UPDATE", 'S', DEAD, "'state'"));
+    rig_run(&rig, RIG_SECOND);
+    sim_server_log(rig.servers[0], NULL);
+    fclose(f);
+    CU_ASSERT_PTR_NOT_NULL(strstr(log, "Existing consumers keep theirs"));
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_redriven_job_is_copied_once),
+    UNIT_TEST(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over),
+    UNIT_TEST(a_filter_that_comes_back_copies_nothing_twice),
+    UNIT_TEST(a_drained_stream_keeps_its_place_on_a_new_replica),
+    UNIT_TEST(an_update_warns_that_consumers_keep_their_settings),
     UNIT_TEST(no_copy_keeps_a_condition_or_a_batch),
     UNIT_TEST(a_republished_part_of_a_batch_is_stored),
     UNIT_TEST(a_large_job_keeps_its_reason_and_is_redriven),

@@ -10,6 +10,7 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #define OURS "Midge-Dead-Letter-"
@@ -221,6 +222,15 @@ slice dead_copy_addressee(slice hdr)
     slice rest = slice_from(hdr, sizeof DEAD_REDRIVEN - 1);
     const uint8_t *end = rest.len == 0 ? NULL : memchr(rest.ptr, ' ', rest.len);
     return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
+}
+
+int64_t dead_copy_original_time(slice hdr)
+{
+    char id[1024], time[17];
+    slice value = value_of(hdr, "Nats-Msg-Id");
+    (void)snprintf(id, sizeof id, "%.*s", (int)value.len, (const char *)slice_ptr(value));
+    bool found = sscanf(id, "redrive.%*[^.].%*[^.].%*[^.].%*[0-9].%16[0-9a-f]", time) == 1;
+    return found ? strtoll(time, NULL, 16) : 0;
 }
 
 slice dead_copy_redriven_subject(slice hdr)

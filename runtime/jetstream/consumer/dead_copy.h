@@ -51,6 +51,8 @@ bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_let
 void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view *, slice hdr);
 /* Returns the consumer that a redriven message is for, or an empty slice for any other message. */
 slice dead_copy_addressee(slice hdr);
+/* Returns the timestamp of a redriven message's original, or 0 if its ID does not show one. */
+int64_t dead_copy_original_time(slice hdr);
 /* Returns the subject that a redriven message is to be stored under, or an empty slice. */
 slice dead_copy_redriven_subject(slice hdr);
 /* Writes the original's header block from that of a dead letter or a redriven message, or nothing if the

@@ -151,15 +151,17 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     return found_nothing(c, now);
 }
 
-/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one or that
- * of a mirror or source. */
+/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one. A
+ * mirror or source takes it only if it may have missed the original. */
 static bool is_for_another(const struct consumer *c, const struct store_msg *m)
 {
     slice consumer = dead_copy_addressee(m->hdr);
     if (consumer.len == 0 || c->config.direct)
         return consumer.len > 0;
-    return (c->config.sourcing || !slice_eq(consumer, name_of(c))) &&
-           c->stream->config->retention != RETENTION_WORKQUEUE;
+    if (c->stream->config->retention == RETENTION_WORKQUEUE)
+        return c->config.sourcing && !slice_eq(consumer, name_of(c)) &&
+               dead_copy_original_time(m->hdr) > c->created;
+    return c->config.sourcing || !slice_eq(consumer, name_of(c));
 }
 
 enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)

@@ -495,6 +495,14 @@ static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v,
     pass_letter(c, NULL, now);
 }
 
+/* Returns true if the message is still ahead of a last_per_subject consumer, which may never deliver it. */
+static bool will_pass_over(const struct consumer *c, const struct dead_letter_view *v)
+{
+    struct store_subject_state on;
+    return in_lasts(c) && v->seq >= c->next && v->seq <= state_of(c)->lasts_through &&
+           (store_subject_state(c->stream->store, v->subject, &on) != STORE_OK || on.last != v->seq);
+}
+
 static void redrive_letter(struct consumer *c, const struct dead_letter_view *v, const struct letter *l,
                            int64_t now)
 {
@@ -511,6 +519,8 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
         fail(c, slice_str(store_rc_text(rc)), now);
     } else if (!consumer_matches(c, v->subject)) {
         pass_letter(c, "the consumer's filters no longer match the message", now);
+    } else if (exists && e == NULL && will_pass_over(c, v)) {
+        pass_letter(c, "the consumer has yet to read the last message of each subject", now);
     } else if (exists && !given_up && (e != NULL || v->seq >= c->next)) {
         keep_or_delete(c, v, now); /* after a reset or a redrive the consumer delivers the message anyway */
     } else if (exists && v->seq <= state_of(c)->delivered.stream && (given_up || !keeps_interest(c))) {
