@@ -272,7 +272,7 @@ static bool may_be_evicted(const struct stream *s, uint64_t seq)
 static enum store_rc load_last(const struct incoming *d, struct store_msg *m)
 {
     const struct stream *s = d->s;
-    const struct inflight_subject *own = inflight_find(d->batch, d->subject);
+    const struct inflight_subject *own = d->batch != NULL ? inflight_find(d->batch, d->subject) : NULL;
     const struct inflight_subject *on = own != NULL ? own : inflight_find(&s->inflight, d->subject);
     if (s->options.log.is_removing != NULL && s->options.log.is_removing(s->options.log.ctx))
         return STORE_AGAIN;
@@ -280,6 +280,12 @@ static enum store_rc load_last(const struct incoming *d, struct store_msg *m)
         *m = (struct store_msg){.subject = d->subject, .hdr = on->hdr, .data = on->data};
     enum store_rc rc = on != NULL ? STORE_OK : store_load_last(s->store, d->subject, m);
     return rc == STORE_OK && own == NULL && may_be_evicted(s, m->seq) ? STORE_AGAIN : rc;
+}
+
+bool counter_must_wait(const struct incoming *d)
+{
+    struct store_msg last;
+    return d->s->config.allow_msg_counter && load_last(d, &last) == STORE_AGAIN;
 }
 
 slice counter_total(const struct incoming *d)

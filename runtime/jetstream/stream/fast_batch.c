@@ -456,11 +456,9 @@ static enum verdict find_or_open(struct incoming *d, const struct fast_position 
 bool fast_publish(struct incoming *d, const struct fast_position *p)
 {
     struct fast_batch **at = NULL;
-    struct store_msg last;
     if (!d->s->leads)
         return true;
-    /* Counters read the last message: it must be at hand before anything is changed or said. */
-    if (d->s->config.allow_msg_counter && store_load_last(d->s->store, d->subject, &last) == STORE_AGAIN)
+    if (counter_must_wait(d)) /* A message cannot be deferred after its batch has counted it. */
         return false;
     if (find_or_open(d, p, &at) != VERDICT_PASS) {
         reply_error(d->s, d->entry->message.reply, d->why, 0);

@@ -269,6 +269,8 @@ enum verdict rule_server_room(struct incoming *);
 enum verdict rule_ttl(struct incoming *);
 enum verdict rule_increment(struct incoming *); /* counter.c */
 enum verdict rule_counter(struct incoming *);
+/* Returns true if rule_counter would return VERDICT_LATER. */
+bool counter_must_wait(const struct incoming *);
 /* Returns the value in a counter message that was already summed, or an empty slice. */
 slice counter_total(const struct incoming *);
 enum verdict rule_schedule(struct incoming *); /* scheduler.c */
