@@ -48,7 +48,8 @@ bool positions_note(struct incoming *d)
     struct stream *s = d->s;
     struct source_header h;
     uint8_t room[VALUE_MAX];
-    if ((s->config.sources.count == 0 && s->source_names.len == 0) ||
+    /* A replica can apply a copy before the meta group brings it the source. The attachment is in its log. */
+    if ((s->config.sources.count == 0 && s->source_names.len == 0 && !s->facts.had_attachment) ||
         !source_header_read(header_value(&d->headers, HEADER_STREAM_SOURCE), &h))
         return true;
     struct codec_out *name = &s->source_name;
