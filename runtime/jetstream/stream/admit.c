@@ -100,7 +100,10 @@ static enum verdict admit_limits(struct incoming *d)
                count_in_flight(d->batch, d->subject) + 1;
         rc = msgs > (uint64_t)c->max_msgs_per_subject ? STORE_MAX_PER_SUBJECT : STORE_OK;
     }
-    return rc == STORE_OK ? VERDICT_PASS : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
+    if (rc == STORE_OK ||
+        (d->batch->msgs == 0 && !header_found(&d->headers, HEADER_BATCH_ID) && policy_skips(d)))
+        return VERDICT_PASS; /* A message without interest takes no room. */
+    return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
 enum {
