@@ -3,6 +3,7 @@
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/config/probe.h"
 
 #include <midge/headers.h>
 #include <stdio.h>
@@ -13,13 +14,11 @@
 #define ANSWER_WAIT_MAX (30 * SECOND)
 #define HEARTBEAT       SECOND
 #define INACTIVE        (10 * SECOND)
-#define PROBE_INACTIVE \
-    (SECOND / 2) /* it ends before the first ack, because the origin keeps messages for it */
-#define ACK_WAIT     (INT64_C(22) * 3600 * SECOND)
-#define API_CREATE   "$JS.API.CONSUMER.CREATE."
-#define API_RESET    "$JS.API.CONSUMER.RESET."
-#define API_DELETE   "$JS.API.CONSUMER.DELETE."
-#define METADATA_MAX 3
+#define ACK_WAIT        (INT64_C(22) * 3600 * SECOND)
+#define API_CREATE      "$JS.API.CONSUMER.CREATE."
+#define API_RESET       "$JS.API.CONSUMER.RESET."
+#define API_DELETE      "$JS.API.CONSUMER.DELETE."
+#define METADATA_MAX    3
 /* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
 #define UNREACHABLE_FAILS 2
 
@@ -591,7 +590,12 @@ static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t
     }
     if (in->check.step != CHECK_DONE) {
         (void)verify_note_clock(in, origin_time(a));
-        return start_of(a) < in->seq || verify_without_message(in, now);
+        if (start_of(a) < in->seq || verify_without_message(in, now))
+            return true;
+        /* The foreign origin would keep every message for the consumer that this check has created. */
+        if (upstream_is_mirror(in) && takes_acks(a) && a->config.opt_start_seq == in->seq)
+            remove_consumer(in, in->all->config, in->shares_origin);
+        return false;
     }
     if (upstream_has_other_identity(in) && !upstream_takes_any_origin(in)) {
         upstream_diverged(in, "is another stream", now);

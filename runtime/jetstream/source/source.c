@@ -202,7 +202,7 @@ static struct upstream *add(struct sourcing *s, const struct stream_source *c, s
 }
 
 /* The one of that name goes on, or there is a new one. Of two sources that are the same one counts. */
-static bool want(struct sourcing *s, const struct stream_source *c, bool mirror)
+static bool want(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
     struct codec_out name = js_out();
     if (!mirror)
@@ -213,6 +213,10 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror)
     if (ok && in == NULL)
         in = add(s, c, known);
     if (in != NULL && !in->wanted) {
+        /* A consumer that still waits for the old start is replaced, as it would be by a restart. */
+        if (in->state == UPSTREAM_RUNNING && in->seq < in->config->opt_start_seq &&
+            c->opt_start_seq < in->config->opt_start_seq)
+            upstream_renew(in, now);
         in->wanted = true;
         in->config = c;
     }
@@ -220,11 +224,11 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror)
     return ok && in != NULL;
 }
 
-static bool want_all(struct sourcing *s, const struct stream_config *c)
+static bool want_all(struct sourcing *s, const struct stream_config *c, int64_t now)
 {
-    bool ok = !c->has_mirror || want(s, &c->mirror, true);
+    bool ok = !c->has_mirror || want(s, &c->mirror, true, now);
     for (size_t i = 0; ok && i < c->sources.count; i++)
-        ok = want(s, stream_config_source(c, i), false);
+        ok = want(s, stream_config_source(c, i), false, now);
     return ok;
 }
 
@@ -331,7 +335,7 @@ bool sourcing_update(struct sourcing *s, int64_t now)
         if (s->slots[i] != NULL)
             s->slots[i]->wanted = false;
     }
-    bool ok = want_all(s, config);
+    bool ok = want_all(s, config, now);
     bool changed = ok && drop_unwanted(s, old);
     ok = ok && find_shared_origins(s, now) && (old != NULL || handovers_recover(s));
     for (size_t i = 0; !ok && i < s->count; i++)

@@ -1,6 +1,8 @@
 /* The registry of a stream's consumers, and their notifications. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/config/probe.h"
+
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/stream/purge_report_private.h"
 
@@ -326,11 +328,10 @@ void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
         note_all(&n);
 }
 
-static bool stop(void *ctx, void *who)
+static bool reads_nothing(void *ctx, void *who)
 {
     (void)ctx;
-    (void)who;
-    return false;
+    return consumer_is_probe(((const struct stream_consumer *)who)->config);
 }
 
 bool registry_has_interest(struct consumer_registry *m, slice subject)
@@ -338,7 +339,7 @@ bool registry_has_interest(struct consumer_registry *m, slice subject)
     bool failed = false;
     if (m->holder != NULL && m->holder->needs(m->holder, HOLDER_NEW_MESSAGE, subject))
         return true;
-    return m->count > 0 && (!filter_index_each(m->filters, subject, stop, NULL, &failed) || failed);
+    return m->count > 0 && (!filter_index_each(m->filters, subject, reads_nothing, NULL, &failed) || failed);
 }
 
 static void wake(struct consumer_registry *m, uint64_t visible)

@@ -2,10 +2,12 @@
  * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/config/probe.h"
+
 #define SWEEP_STEP   256               /* messages that one turn looks at */
 #define SETTLE_STEP  4096              /* acknowledged ones that one turn looks at */
 #define UNPROVEN_MAX ((size_t)1 << 20) /* bytes */
-#define SECOND       INT64_C(1000000000)
+#define FOLLOWED_MAX ((size_t)1 << 15) /* bytes */
 
 struct need {
     const struct stream *stream;
@@ -36,19 +38,11 @@ static bool is_superseded(const struct stream *s, const struct consumer_config *
            stream_consumer_find(s, slice_first(c->name, (size_t)(dash - c->name.ptr))) != NULL;
 }
 
-/* The probe of a mirror or source (source/verify.c) reads nothing, and is the only direct consumer that ends
- * within a second. */
-static bool is_probe_of_queue(const struct stream *s, const struct consumer_config *c)
-{
-    return c->direct && !c->sourcing && c->has_opt_start_time && c->inactive_threshold < SECOND &&
-           s->config.retention == RETENTION_WORKQUEUE;
-}
-
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
     const struct stream_consumer *m = who;
-    if (is_superseded(n->stream, m->config) || is_probe_of_queue(n->stream, m->config))
+    if (is_superseded(n->stream, m->config) || consumer_is_probe(m->config))
         return true;
     n->matched = true;
     n->reread |= m->config->sourcing && m->config->opt_start_seq == n->seq;
@@ -137,8 +131,24 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
+/* A follower keeps a work queue's newest acks, because its leader may fail before it has proposed their
+ * removals, and a sweep cannot prove every ack (position_counts). */
+static void follow_ack(struct byte_buf *acks, uint64_t seq)
+{
+    if (acks->failed)
+        buf_free(acks);
+    if (acks->len >= FOLLOWED_MAX) {
+        memmove(acks->ptr, acks->ptr + acks->len - FOLLOWED_MAX / 2, FOLLOWED_MAX / 2);
+        acks->len = FOLLOWED_MAX / 2;
+    }
+    buf_u64(acks, seq);
+}
+
 void stream_settled(struct stream *s, uint64_t seq)
 {
+    if (s->config.retention == RETENTION_WORKQUEUE && !s->leads && seq > 0 && s->ready &&
+        seq <= stream_last(s))
+        follow_ack(&s->consumer_registry.settled, seq);
     if (s->config.retention == RETENTION_LIMITS || !s->leads) /* a new leader looks at all of them */
         return;
     if (seq == 0)
@@ -267,7 +277,7 @@ bool retention_step(struct stream *s)
     if (s->consumer_registry.holds > 0)
         return false;
     absent_note_workers(s);
-    bool more = settle(s);
+    bool more = (s->leads || s->config.retention == RETENTION_INTEREST) && settle(s);
     look_at_early(s);
     return sweep(s) || more;
 }

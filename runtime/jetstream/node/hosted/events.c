@@ -1,4 +1,5 @@
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/config/probe.h"
 
 static void advise_abandoned(struct js_account *a, slice stream, const struct js_args *batch)
 {
@@ -34,19 +35,13 @@ static bool refuses_clients(const struct js_node *n)
     return n->ready != NULL || atomic_load(&n->lame_duck);
 }
 
-/* No client ever reads the probe of a mirror or source (source/verify.c). */
-static bool is_probe(const struct consumer_config *c)
-{
-    return c->direct && c->inactive_threshold > 0 && c->inactive_threshold < INT64_C(1000000000);
-}
-
 /* `consumer` has the name and the creation time. */
 static void expire(struct js_account *a, slice stream, const struct js_args *consumer)
 {
     const struct meta_stream *s = js_node_listed(a->node, a->account->name, stream);
     struct meta_consumer *c = s == NULL ? NULL : meta_consumer(s, consumer->name);
     if (c == NULL || c->created != consumer->number || names_get(&a->streams, stream) == NULL ||
-        (refuses_clients(a->node) && !is_probe(&c->config)))
+        (refuses_clients(a->node) && !consumer_is_probe(&c->config)))
         return;
     if (a->node->cluster != NULL && !c->config.direct)
         js_clustered_delete_consumer(a->node->clustered, a->account->name, stream, c->name, c->created);
