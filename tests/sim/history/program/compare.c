@@ -43,7 +43,7 @@ static size_t stable_length(const struct json *v)
 {
     if (v->key == NULL)
         return v->len;
-    if (strstr(v->key, "Nats-Msg-Id") != NULL && strncmp(v->text, "id", 2) != 0) /* of a dead letter */
+    if (strstr(v->key, "-Msg-Id") != NULL && strncmp(v->text, "id", 2) != 0) /* of a dead letter */
         return 0;
     if (strstr(v->key, "Nats-Stream-Source") == NULL)
         return v->len;

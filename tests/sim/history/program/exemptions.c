@@ -58,7 +58,7 @@ static const struct exemption exemptions[] = {
      "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
      {NULL}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
-    {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)", {NULL}},
+    {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|during.*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
      * removals. */
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
@@ -113,6 +113,11 @@ static const struct exemption exemptions[] = {
     /* A mirror need not have passed the sequences that it does not store, so its last one may differ. */
     {"last-sequence-of-a-mirror", ALLOWED, "^M" DIFFERS, "^(update|api|direct) M.*(last>|'mirror':null|INFO)",
      {NULL}},
+    {"last-sequence-of-a-mirror", ALLOWED, "^M.C." DIFFERS, "^consumer M.*(:'last'|last>)",
+     {"^stream M .*(filter_subject|transforms)"}},
+    /* A stored delivery time has only seconds, so a last ack wait may end before or after a schedule's rollup. */
+    {"timeout-races-with-a-schedule", ALLOWED, "^..C. state: /ack_floor", "^tick",
+     {"<C> .*max_deliver", "Schedule-Rollup", EVENT}},
     /* Core NATS may drop one of several replies. */
     {"reply-dropped-without-memory", ALLOWED, " reply: ",
      "^(direct.*(batch|multi_last)|fetch).*during failed_allocation", {NULL}},
@@ -121,16 +126,21 @@ static const struct exemption exemptions[] = {
      "^ack <C> \\+WPI", EVENT}},
     /* The hop of a trace is a header, which counts against max_bytes. */
     {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update)",
-     {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':1500"}},
+     {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':[1-9]"}},
     /* Removals by a copy's acks or by a tier's limits follow a publish, and race with the next one. */
     {"removal-races-with-a-pipeline", ALLOWED, "^[STR] state: /message",
      "^publish . (pipelined|fast).*\\[[ST] removed a new message]",
      {"^stream [MG]|midge.tier", "'(interest|workqueue)'|midge.tier", "republish|'max_(msgs|bytes)"}},
     /* The direct consumer that a copy has abandoned counts as interest until it expires, within ten seconds. */
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
-     "^update <S> .*'interest'.*\\[subject has more]", {EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
-    {"abandoned-consumer-expires-later", ALLOWED, "^[SR] state: /message", "^publish.*\\[M stopped]",
-     {"^(stream|update) S .*'interest'", "'max_(msgs|bytes)':[1-9]|republish"}},
+     "\\[subject has more]",
+     {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
+    /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
+    {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
+     {CLUSTER, "^consumer <C> .*'sourcing':true"}},
+    /* The removal of what a failed creation has left cannot be made durable either. */
+    {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
+     {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},

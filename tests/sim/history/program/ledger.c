@@ -68,11 +68,11 @@ static bool was_redriven(const struct absence *a)
     return json_get(a->message->shown, "Midge-Dead-Letter-Stream") != NULL && program_has(a, "REDRIVE");
 }
 
-/* Delete markers are rollups too. */
+/* Delete markers and schedules are rollups too. */
 static bool was_rolled_up(const struct absence *a)
 {
     return has_grown(a) && json_true_at(a->config, "allow_rollup_hdrs") &&
-           (program_has(a, "Rollup") || program_has(a, "marker_ttl"));
+           (program_has(a, "Rollup") || program_has(a, "marker_ttl") || matches(a, "*.t.*"));
 }
 
 static bool was_a_schedule(const struct absence *a)
@@ -86,7 +86,9 @@ static bool exceeded_a_limit(const struct absence *a)
     int64_t newer = last_seq(a) - (int64_t)a->message->seq, msgs = json_int_at(a->config, "max_msgs"),
             per_subject = json_int_at(a->config, "max_msgs_per_subject"),
             bytes = json_int_at(a->config, "max_bytes");
-    if (!has_grown(a) && !step_is(a, "update"))
+    /* A tier evicts only for a durable message, and an asynchronous stream replies before that. */
+    bool deferred = json_is_at(a->config, "persist_mode", "async") && program_has(a, "midge.tier");
+    if (!has_grown(a) && !step_is(a, "update") && !deferred)
         return false;
     return (msgs > 0 && newer >= msgs) || (per_subject > 0 && newer >= per_subject) ||
            (bytes > 0 && (newer + 1) * MESSAGE_OVERHEAD_MAX > bytes);

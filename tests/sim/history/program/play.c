@@ -35,15 +35,15 @@ void run_report(struct run *run, const char *target, const char *kind, const cha
         run->exemptions ? exemption_for(target, finding, text_append(&run->trace, "%s", "")) : NULL;
     if (run->log != NULL)
         fprintf(run->log, "%s: %s\n", exemption != NULL ? exemption : "FAILURE", finding);
+    run->ended = exemption == NULL || (strcmp(kind, "reply") != 0 && strcmp(kind, "state") != 0);
     if (exemption == NULL)
         snprintf(run->result.failure, sizeof run->result.failure, "%.1200s; at %s %s %s%.300s", finding,
                  run->step.verb, run->step.target, run->step.word,
                  text_append(&run->trace, "%s", "") + run->remarks_at);
-    else if (run->result.exemption == NULL)
+    else if (run->result.exemption == NULL || run->ended)
         run->result.exemption = exemption;
     forget_deliveries(&run->subject, target); /* the consumer may not know them any more */
     run->comparing = false;
-    run->ended = exemption == NULL || (strcmp(kind, "reply") != 0 && strcmp(kind, "state") != 0);
 }
 
 /* ---- time ---- */
@@ -89,11 +89,21 @@ static void note_overrun(struct run *run, int64_t ready)
         run_remark(run, "overran");
 }
 
+/* Returns a number that grows whenever a stream of either world stores a message. */
+static uint64_t progress_of(const struct run *run)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < STREAMS; i++)
+        sum += run->subject.streams[i].seen_through + run->reference.streams[i].seen_through;
+    return sum;
+}
+
 /* Waits until the worlds are at rest and agree. Returns false if they keep differing as *f says. */
 static bool await_agreement(struct run *run, struct finding *f)
 {
-    int64_t ready = world_now(&run->subject);
+    int64_t ready = world_now(&run->subject), stored_at = ready;
     for (int64_t pause = AFTERMATH; !run->ended; pause += pause < SECOND ? 3 * pause : 0) {
+        uint64_t progress = progress_of(run);
         run_sleep(run, pause);
         /* Work that only the subject has not done is a finding, unless a trouble has made it start again. */
         bool at_rest = await_rest(&run->subject, &ready) == AT_REST || !run->has_trouble;
@@ -102,7 +112,13 @@ static bool await_agreement(struct run *run, struct finding *f)
         note_overrun(run, ready);
         if (!run->comparing || !views_differ(&run->reference, &run->subject, f))
             break;
-        if (world_now(&run->subject) - ready > (at_rest ? DIFFERENCE_TIMEOUT : ATTACH_TIMEOUT))
+        /* A full copy that has got room goes on at its next attempt, and acknowledges a second later. */
+        int64_t now = world_now(&run->subject);
+        if (progress_of(run) != progress &&
+            strstr(text_append(&run->trace, "%s", ""), "\"discard\":\"new") != NULL)
+            stored_at = now;
+        if (now - ready > (at_rest ? DIFFERENCE_TIMEOUT : ATTACH_TIMEOUT) &&
+            now - stored_at > DIFFERENCE_TIMEOUT)
             return false;
     }
     return true;
