@@ -87,15 +87,33 @@ static void loop_stop(struct net_loop *l, void *ctx)
     if (s->leafs != NULL)
         leaf_nodes_stop(s->leafs);
     lame_duck_stop(&s->duck);
+    net_disarm(l, &s->handover_poll);
 }
 
 /* ---- lame duck mode ---- */
 
+#define HANDOVER_POLL_NS INT64_C(5000000)
+#define HANDOVER_MAX_NS  INT64_C(5000000000)
+
 static void finish(void *ctx)
 {
     struct server *s = ctx;
+    struct net_loop *l = &s->host.loops->loops[0];
+    if (s->jetstream != NULL && js_node_is_handing_over(s->jetstream) && l->now < s->handover_deadline &&
+        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, finish, s))
+        return;
     system_publish_shutdown(s->system);
     s->config.done(s->config.ctx, 0);
+}
+
+/* The leaders on this server pass their requests to their successors before the routes close. */
+static void hand_over_and_finish(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->jetstream != NULL)
+        js_node_prepare_stop(s->jetstream);
+    s->handover_deadline = s->host.loops->loops[0].now + HANDOVER_MAX_NS;
+    finish(s);
 }
 
 /* MQTT sessions and wills are saved while JetStream and the routes still work. Runs on the first loop. */
@@ -103,9 +121,9 @@ static void save_and_finish(void *ctx)
 {
     struct server *s = ctx;
     if (s->mqtt != NULL)
-        mqtt_host_end(mqtt_server_host(s->mqtt), &s->host.loops->loops[0], finish, s);
+        mqtt_host_end(mqtt_server_host(s->mqtt), &s->host.loops->loops[0], hand_over_and_finish, s);
     else
-        finish(s);
+        hand_over_and_finish(s);
 }
 
 static void run_lame_duck(struct net_task *task, struct net_loop *l)

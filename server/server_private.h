@@ -67,6 +67,8 @@ struct server {
     struct leaf_nodes *_Atomic leafs; /* NULL: no leaf node listener or remotes */
     struct gateways *gateways;        /* NULL: no gateways */
     struct lame_duck duck;
+    struct net_timer handover_poll; /* while the server waits for its handovers before it ends */
+    int64_t handover_deadline;
     struct control_task monitor_task, start_task, duck_task, end_task;
     atomic_bool ready, ending;
     atomic_int port;

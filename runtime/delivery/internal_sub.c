@@ -134,10 +134,8 @@ void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t 
     mailbox_init(&box->mail, owner->loop, max_count, max_bytes, run);
 }
 
-struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
-                                   uint32_t tag)
+static struct sub *insert(struct internal_sub *box, struct account *a, struct sub *sub, uint32_t tag)
 {
-    struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)box);
     if (sub == NULL)
         return NULL;
     sub->max = tag;
@@ -148,6 +146,24 @@ struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, 
         return NULL;
     }
     return sub;
+}
+
+struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
+                                   uint32_t tag)
+{
+    return insert(box, a, sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)box), tag);
+}
+
+struct sub *internal_sub_withdraw(struct internal_sub *box, struct account *a, struct sub *sub)
+{
+    assert(sub_has_queue(sub));
+    struct sub *hidden = sub_new(sub_subject(sub), sub_queue(sub), SLICE_EMPTY, (struct sub_target *)box);
+    if (hidden != NULL)
+        hidden->flags |= SUB_REMOTE;
+    if (insert(box, a, hidden, sub->max) == NULL)
+        return sub;
+    internal_sub_unsubscribe(box, a, sub);
+    return hidden;
 }
 
 bool internal_sub_follow(struct internal_sub *box, struct account *a, struct sub *sub)

@@ -328,6 +328,8 @@ static void prefetch_adverts(void *ctx, const slice *subjects, size_t count)
 static void remote_changed(void *ctx, struct epoch_reader *caller, const struct sub *sub, bool came,
                            uint64_t local)
 {
+    if (delivery_kind(sub) == DELIVERY_MAILBOX) /* internal_sub_withdraw */
+        return;
     struct account_link *link = ctx;
     leaf_remote_changed(link, caller, sub, came, local);
     /* Without a caller it is told of all once more: the first leaf nodes have come. */
@@ -339,6 +341,8 @@ static void remote_changed(void *ctx, struct epoch_reader *caller, const struct 
 static void remote_changed_for_gateways(void *ctx, struct epoch_reader *caller, const struct sub *sub,
                                         bool came, uint64_t local)
 {
+    if (delivery_kind(sub) == DELIVERY_MAILBOX) /* internal_sub_withdraw */
+        return;
     gateway_remote_changed(ctx, caller, sub, came, local);
 }
 

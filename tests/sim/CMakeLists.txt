@@ -340,3 +340,11 @@ target_compile_definitions(test_operator_sim PRIVATE OPERATOR_SIM_SEEDS=${share}
 foreach(function owner_admits owner_read_cluster_id set_aside announcements_have_stream)
     target_link_options(test_operator_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
+
+# Busy clients during step-downs, clean stops, scaling and moves.
+midge_warnings_for(test_handover.c)
+midge_test(test_handover test_handover.c)
+midge_warnings_for(test_planned_sim.c)
+midge_test(test_planned_sim test_planned_sim.c)
+target_compile_definitions(test_planned_sim PRIVATE PLANNED_SEEDS=${share})
+target_link_options(test_planned_sim PRIVATE -Wl,--wrap=handover_receive -Wl,--wrap=handover_take)

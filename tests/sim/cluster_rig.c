@@ -1,4 +1,5 @@
 #include "sim/cluster_rig.h"
+#include "sim/sim_server_private.h"
 
 #include "sim/events.h"
 
@@ -98,8 +99,10 @@ void rig_run(struct cluster_rig *r, int64_t ns)
 
 void rig_stop(struct cluster_rig *r, unsigned server)
 {
+    r->servers[server]->done = false;
     server_end(sim_server_core(r->servers[server]));
-    rig_run(r, 20 * RIG_MS);
+    for (unsigned i = 0; i < 300 && !r->servers[server]->done; i++)
+        rig_run(r, 20 * RIG_MS);
     sim_server_end(r->servers[server], SIM_END_STOP);
 }
 

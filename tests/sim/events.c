@@ -184,7 +184,7 @@ static enum event_result stop_after(struct event_site *s, struct event e, void (
 /* The server stops as on SIGTERM. */
 enum event_result event_apply_stop(struct event_site *s, struct event e)
 {
-    return stop_after(s, e, server_end, SECOND);
+    return stop_after(s, e, server_end, 6 * SECOND);
 }
 
 /* The server hands over what it leads, and is stopped within three seconds. */

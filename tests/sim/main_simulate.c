@@ -8,6 +8,7 @@
 #include "sim/mqtt_sim.h"
 #include "sim/operator_sim.h"
 #include "sim/pipeline_sim.h"
+#include "sim/planned_sim.h"
 #include "sim/repair_sim.h"
 #include "sim/resize_sim.h"
 #include "sim/share_sim.h"
@@ -24,7 +25,7 @@ static const struct {
     {"group", group_sim_run},   {"keys", keys_sim_run},       {"liveness", liveness_sim},
     {"mqtt", mqtt_sim},         {"operator", operator_sim},   {"pipeline", pipeline_sim},
     {"repair", repair_sim_run}, {"resize", resize_sim},       {"share", share_sim_run},
-    {"tier", tier_sim},
+    {"tier", tier_sim},         {"planned", planned_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

@@ -4,6 +4,7 @@
 #include "jetstream/node/view.h"
 #include "server/server_private.h"
 #include "sim/sim_disk.h"
+#include "sim/sim_server_private.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
@@ -82,8 +83,10 @@ static void begin(struct cluster *c, uint64_t seed, const char *limits)
 /* As at a signal: it says so, and goes. */
 static void stop(struct cluster *c, unsigned server)
 {
+    c->servers[server]->done = false;
     server_end(sim_server_core(c->servers[server]));
-    sim_server_run(c->servers[server], 20 * MS);
+    for (unsigned i = 0; i < 300 && !c->servers[server]->done; i++)
+        sim_server_run(c->servers[server], 20 * MS);
     sim_server_end(c->servers[server], SIM_END_STOP);
 }
 

@@ -148,7 +148,7 @@ static void a_new_meta_leader_serves_what_came_before_it_was_ready(void)
         replies += got;
     }
     CU_ASSERT(most >= 5); /* Those that it held came together. */
-    CU_ASSERT(replies < STEPS && replies > most);
+    CU_ASSERT(replies == STEPS && replies > most);
     rig_close(&rig);
 }
 

@@ -403,7 +403,8 @@ static void committed_publish_is_not_refused(void)
     sim_disk_fail(disk(0),
                   (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/streams/S/*", .error = -EMFILE});
     memset(body, 'x', SIZE);
-    CU_ASSERT_STRING_EQUAL(rig_request(&rig, 0, false, "s.a", body, 2 * RIG_SECOND), "");
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(rig_request(&rig, 0, false, "s.a", body, 2 * RIG_SECOND), "the result is unknown"));
     sim_disk_heal(disk(0));
     CU_ASSERT(rig_await_copy(&rig, 0, IN_A_BLOCK + 1));
     rig_close(&rig);

@@ -159,6 +159,9 @@ static void expels(void)
     IS("remove c", .assigned = "abd", .desired = "abd", .members = "ab", .raft = "ABC", .silent = "c",
        .replicas = 3);
     IS("remove c", .assigned = "ab", .desired = "ab", .members = "ab", .raft = "ABC", .replicas = 2);
+    /* A replica that has stopped on a running server goes first. */
+    IS("remove b", .assigned = "abc", .desired = "a", .members = "abc", .raft = "ABC", .silent = "b",
+       .replicas = 1);
     IS("yield b", .assigned = "bcd", .desired = "bcd", .members = "bc", .raft = "ABC", .replicas = 3);
 }
 

@@ -377,6 +377,7 @@ static void evacuated_servers_are_the_last_choice(void)
         cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":3}", false);
         for (size_t i = 0; i < 3; i++) {
             CU_ASSERT(meta_lead_leave_server(c.lead, cluster_id(&c, i), true, c.now, &f));
+            c.peers[i].evacuated = true;
             if (seed % 2 == 0 || i == 2)
                 cluster_settle(&c);
         }

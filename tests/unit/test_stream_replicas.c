@@ -88,7 +88,6 @@ static void test_propose(void)
     start(&g, "\"subjects\":[\"s.>\"]");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", "Nats-Msg-Id: x\n", "1"), "");
     SAYS(rig_publish(leader, "s.a", "Nats-Msg-Id: x\n", "1"), "10158");
-    SAYS(rig_publish(leader, "s.a", "Nats-Expected-Last-Subject-Sequence: 0\n", ""), "10164");
     SAYS(rig_publish(leader, "s.b", "Nats-Expected-Last-Sequence: 0\n", ""), "wrong last sequence: 1");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b", "Nats-Expected-Last-Sequence: 1\n", "2"), "");
     CU_ASSERT_EQUAL(g.proposed, 2);
@@ -110,16 +109,20 @@ static void test_expectation_sees_proposals(void)
     struct stream_rig *leader = &g.replica[0];
     start(&g, "\"subjects\":[\"s.>\"],\"allow_atomic\":true,\"allow_rollup_hdrs\":true");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.1", EXPECTS("0", "s.a.*"), ""), "");
-    SAYS(rig_publish(leader, "s.a.2", EXPECTS("0", "s.a.*"), ""), "10164");
+
     SAYS(rig_publish(leader, "s.a.2",
                      EXPECTS("0", "s.>") "Nats-Batch-Id: x\nNats-Batch-Sequence: 1\nNats-Batch-Commit: 1\n",
                      ""),
          "10164");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b.1", EXPECTS("0", "s.b.*"), ""), "");
-    SAYS(commit(&g), "\"seq\":2}");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.2", EXPECTS("0", "s.a.*"), ""), "");
+    CU_ASSERT_EQUAL(g.proposed, 2);
+    SAYS(commit(&g), "wrong last sequence: 1");
     rig_publish(leader, "s.c", "Nats-Rollup: ALL\n", "");
-    SAYS(rig_publish(leader, "s.a.1", EXPECTS("1", "s.a.1"), ""), "10164");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.1", EXPECTS("1", "s.a.1"), ""), "");
     stream_proposal_dropped(leader->stream, &g.log[--g.proposed].e);
+    stream_turn(leader->stream, leader->now);
+    SAYS(leader->answer, "10164");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.2", EXPECTS("1", "s.a.*"), ""), "");
     SAYS(commit(&g), "\"seq\":3}");
     stop(&g);

@@ -367,6 +367,11 @@ bool call_reserve_task(struct js_call *call, enum js_task_kind kind)
     return false;
 }
 
+const struct js_api_request *js_task_request(const struct js_task *task)
+{
+    return &task->call->r;
+}
+
 bool js_failure_is_memory(const struct js_failure *f)
 {
     return f->error == JS_ERR_INSUFFICIENT_RESOURCES ||

@@ -240,6 +240,8 @@ struct js_api_request {
     bool elsewhere; /* do not reply if the account has no JetStream here: a leaf node may have it */
 };
 
+/* [any thread] Returns the request that an unfinished task of the engine belongs to. */
+const struct js_api_request *js_task_request(const struct js_task *);
 /* [any thread] Returns true if the header Nats-Required-Api-Level is invalid or above this server's level. */
 bool js_api_level_too_high(slice hdr);
 /* [any thread] Returns true if the body has no bytes or is an empty JSON object. */

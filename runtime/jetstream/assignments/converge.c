@@ -62,14 +62,16 @@ static bool take_peer(struct plan *w, enum converge_act act, slice peer, const c
 
 /* ---- who is worth most ---- */
 
-/* The leader, then who is up, then who is known at all; among equals who is the least behind. */
+/* Ranks the leader first, then current members, then those whose server is online, then the other members.
+ * Among equals the lag decides. */
 static uint64_t worth(const struct converge_input *s, slice id, bool leader_first)
 {
     const struct converge_peer *p = find(s->view, id);
     uint64_t behind = p == NULL ? 0 : p->lag < UINT32_MAX ? p->lag : UINT32_MAX;
-    uint64_t tier = leader_first && slice_eq(id, s->self) ? 3
+    uint64_t tier = leader_first && slice_eq(id, s->self) ? 4
                     : p == NULL || !p->member             ? 0
                     : !peer_set_has(s->online, id)        ? 1
+                    : p->live && p->current               ? 3
                                                           : 2;
     return (tier << 32) + (UINT32_MAX - behind);
 }

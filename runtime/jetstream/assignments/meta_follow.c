@@ -217,3 +217,51 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
     a.group = *regroup_done(&d);
     return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
 }
+
+/* ---- the ephemeral consumers of a server that leaves ---- */
+
+const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stream *s,
+                                                         const struct asset_consumer *c, slice peer)
+{
+    const struct consumer_assignment *a = c->now;
+    if (a == NULL || s->stopped != NULL || c->stopped != NULL || a->config.durable_name.len > 0 ||
+        !asset_group_has(&a->group, peer) || group_target(&a->group)->count != 1)
+        return NULL;
+    return a->group.has_desired        ? &a->group.desired.peers
+           : s->now->group.has_desired ? NULL
+                                       : &s->now->group.peers;
+}
+
+static bool move_ephemeral(struct meta_lead *l, struct consumer_assignment a,
+                           const struct codec_json_strings *homes, int64_t now, struct js_failure *f)
+{
+    struct peer_set able = {0}, home = {0};
+    struct group_builder d;
+    for (size_t i = 0; i < homes->count; i++) {
+        const struct placement_member *m = placement_member(&l->placement_view, homes->items[i]);
+        if (m != NULL && js_peer_takes_handovers(m->peer) && !asset_group_has(&a.group, homes->items[i]))
+            peer_set_add(&able, homes->items[i]);
+    }
+    if (able.count == 0 || !regroup_begin(&d, &a.group))
+        return true;
+    peer_set_add(&home, able.ids[placement_random(&l->placement_view, able.count)]);
+    regroup_name(&d, 'C', 1, &l->placement_view);
+    regroup_target(&d, &(struct regroup_target){&home, a.group.cluster, SLICE_EMPTY, now},
+                   &l->placement_view);
+    a.group = *regroup_done(&d);
+    return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
+}
+
+bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+{
+    lead_refresh(l, false);
+    for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);) {
+        for (size_t i = 0; i < w.stream->consumers.count; i++) {
+            const struct asset_consumer *c = w.stream->consumers.items[i].value;
+            const struct codec_json_strings *homes = meta_homes_of_ephemeral(w.stream, c, peer);
+            if (homes != NULL && !c->now->group.has_desired && !move_ephemeral(l, *c->now, homes, now, f))
+                return false;
+        }
+    }
+    return true;
+}

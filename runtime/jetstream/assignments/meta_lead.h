@@ -97,6 +97,12 @@ bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t n
 /* Checks that call without proposing anything. Fails with JS_ERR_PEER_REMAP and a list of names if a stream
  * or durable consumer would lose its only copy or, with `wait`, if a stream would get no replacement. */
 bool meta_lead_check_leave(struct meta_lead *, slice peer, bool wait, struct js_failure *);
+/* [any server] Returns the servers to which an ephemeral consumer with one replica on `peer` can move, or the
+ * one that it is moving to. Returns NULL for any other consumer. */
+const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stream *,
+                                                         const struct asset_consumer *, slice peer);
+/* Moves each such consumer, with its state, to one of those servers that takes handovers. */
+bool meta_lead_move_ephemerals(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
 /* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
  * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */
 bool meta_lead_repair(struct meta_lead *, const struct peer_set *joined, int64_t now, struct js_failure *);

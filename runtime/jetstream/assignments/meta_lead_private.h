@@ -14,9 +14,6 @@ struct meta_lead {
     struct meta_lead_options options;
     struct meta_engine *ahead; /* the private table, which includes the proposals */
     struct placement_state placement_view;
-    /* The servers that this leader has evacuated. They are the last choice to replace another server. */
-    struct peer_set evacuated;
-    char evacuated_ids[PEER_SET_MAX][8];
 };
 
 /* ---- meta_lead.c ---- */

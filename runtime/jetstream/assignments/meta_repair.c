@@ -3,7 +3,6 @@
 #include "jetstream/assignments/meta_lead_private.h"
 #include "store/format/hash.h"
 
-#include <assert.h>
 #include <stdio.h>
 
 /* Who is to go, and how. */
@@ -46,7 +45,6 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
             .keep = stay,
             .avoid = &avoid,
             .only = w->only,
-            .last = &l->evacuated,
             .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
         if (placement_choose(&l->placement_view, &request, out, &why))
             return true;
@@ -251,23 +249,11 @@ static bool leave(struct meta_lead *l, const struct asset_stream *s, const struc
     return propose(l, s->now, &d, f);
 }
 
-static void note_evacuation(struct meta_lead *l, slice peer)
-{
-    assert(peer.len == sizeof l->evacuated_ids[0]);
-    if (l->evacuated.count == PEER_SET_MAX)
-        l->evacuated.count = 0;
-    char *id = l->evacuated_ids[l->evacuated.count];
-    memcpy(id, peer.ptr, peer.len);
-    peer_set_add(&l->evacuated, slice_make(id, peer.len));
-}
-
 bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t now, struct js_failure *f)
 {
     struct leaving w = {.wait = wait, .now = now};
     peer_set_add(&w.ids, peer);
     lead_refresh(l, true);
-    if (wait)
-        note_evacuation(l, peer);
     return each_stream(l, leave, &w, f);
 }
 

@@ -236,7 +236,7 @@ struct candidate {
     const struct placement_member *member;
     uint64_t room;
     size_t place; /* by chance */
-    int state;    /* 0: up and at hand, 1: behind, 2: ranks last by request, 3: down */
+    int state;    /* 0: up and at hand, 1: behind, 2: evacuated, 3: down */
     bool replicated;
 };
 
@@ -298,9 +298,9 @@ static size_t sift(struct placement_state *s, const struct placement_request *w,
         list[count] = (struct candidate){.member = m,
                                          .room = room_of(m, w->config->storage),
                                          .place = count,
-                                         .state = !up                               ? 3
-                                                  : is_in(w->last, placement_id(m)) ? 2
-                                                                                    : !m->caught_up,
+                                         .state = !up                  ? 3
+                                                  : m->peer->evacuated ? 2
+                                                                       : !m->caught_up,
                                          .replicated = w->config->num_replicas > 1};
         count++;
         *online += up;

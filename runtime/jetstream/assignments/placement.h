@@ -78,7 +78,6 @@ struct placement_request {
     const struct peer_set *keep;   /* current servers, which stay and come first; may be NULL */
     const struct peer_set *avoid;  /* servers that must not be added; may be NULL */
     const struct peer_set *only;   /* the only servers that may be added; NULL: any */
-    const struct peer_set *last;   /* servers that rank after all others that are online; may be NULL */
     uint64_t ha_cost;              /* HA assets that each added server gets; 0: ignore their limit */
     const struct asset_count *has; /* how many of those each server has already */
     size_t has_count;

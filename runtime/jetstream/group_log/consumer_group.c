@@ -100,21 +100,44 @@ void consumer_group_join(struct consumer_group *g, struct consumer *c)
     g->engine = c;
 }
 
+static bool copy_state(struct consumer_store *to, const struct consumer_store *from, int64_t wall)
+{
+    struct consumer_state copy = {0};
+    char why[64];
+    bool good = consumer_state_copy(&copy, consumer_store_state(from)) &&
+                consumer_store_update(to, &copy, true, wall, why) == STORE_OK;
+    consumer_state_free(&copy);
+    return good;
+}
+
+bool consumer_group_conclude(struct consumer_group *g, int64_t now)
+{
+    follow_wall_clock(g);
+    if (!group_leads(g) || group_lead_is_lost(&g->lead) || g->stopped || consumer_group_is_settled(g) ||
+        !copy_state(g->options.state, g->ahead, group_wall(g, now)))
+        return false;
+    if (g->options.keeps_interest)
+        g->sink.settled(g->sink.ctx, 0);
+    return true;
+}
+
+void consumer_group_confirm_all(struct consumer_group *g, int64_t now)
+{
+    g->committed = g->decided;
+    consumer_group_release(g, now);
+}
+
 /* A copy of the state, for the consumer to be ahead of it. */
 static bool open_ahead(struct consumer_group *g, int64_t now)
 {
     const struct consumer_store_options o = {.policy = g->options.policy};
-    struct consumer_state copy = {0};
     char why[64] = "";
     assert(group_leads(g) && g->ahead == NULL);
     if (consumer_store_open(&o, &g->ahead, why) != STORE_OK)
         return false;
     if (!consumer_store_has_state(g->options.state))
         return true; /* the consumer chooses where it starts */
-    bool good = consumer_state_copy(&copy, consumer_store_state(g->options.state)) &&
-                consumer_store_update(g->ahead, &copy, true, group_wall(g, now), why) == STORE_OK;
-    consumer_state_free(&copy);
-    return good;
+    return copy_state(g->ahead, g->options.state, group_wall(g, now));
 }
 
 static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
@@ -207,7 +230,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
         consumer_group_release(g, now);
         consumer_group_leave(g);
     }
-    if (group_lead_is_due(&g->lead))
+    if (group_lead_is_due(&g->lead) && (g->sink.may_lead == NULL || g->sink.may_lead(g->sink.ctx)))
         take_lead(g, now);
     assert(group_leads(g) == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
     if (group_leads(g)) {
@@ -222,6 +245,11 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
 int64_t consumer_group_deadline(const struct consumer_group *g)
 {
     return g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
+}
+
+bool consumer_group_is_settled(const struct consumer_group *g)
+{
+    return g->held == NULL && g->committed >= g->decided;
 }
 
 void consumer_group_status(const struct consumer_group *g, struct consumer_group_status *out)

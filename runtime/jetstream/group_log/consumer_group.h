@@ -32,7 +32,7 @@
 
 struct consumer_group;
 
-/* The callbacks of a group. Only `notes_requests` may be NULL. A callback must not call the group, except
+/* The callbacks of a group. Only the last two may be NULL. A callback must not call the group, except
  * as described above and in struct stream_group_sink. */
 struct consumer_group_sink {
     void *ctx;
@@ -54,6 +54,8 @@ struct consumer_group_sink {
     /* Returns true if waiting pull requests may be written to the log. Servers before 2.7.1 treat such
      * entries as corrupt. NULL means true. */
     bool (*notes_requests)(void *ctx);
+    /* Returns false while an elected replica must not start the consumer. NULL means true. */
+    bool (*may_lead)(void *ctx);
 };
 
 struct consumer_group_options {
@@ -112,6 +114,15 @@ bool consumer_group_when_committed(struct consumer_group *, void (*fn)(void *ctx
 /* The operations for stream_consumer_join, with the group as `consumer`. They decide retention from the
  * committed state, and pass notifications to the leader's consumer. */
 extern const struct stream_consumer_ops consumer_group_ops;
+
+/* Prepares for the end of the log, when this server goes on alone: a leader takes its uncommitted decisions
+ * into the state. Returns whether it has. */
+bool consumer_group_conclude(struct consumer_group *, int64_t now);
+/* Emits the effects of those decisions, after the owner has made the state durable. consumer_group_leave must
+ * follow. */
+void consumer_group_confirm_all(struct consumer_group *, int64_t now);
+/* Returns whether all decisions of the leader's consumer are committed, and their effects sent. */
+bool consumer_group_is_settled(const struct consumer_group *);
 
 struct consumer_group_status {
     bool leads, broken;

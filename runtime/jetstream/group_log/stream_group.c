@@ -75,6 +75,11 @@ bool stream_group_release(struct stream_group *g, int64_t now)
            stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
 }
 
+bool stream_group_has_proposals(const struct stream_group *g)
+{
+    return g->out_count > 0;
+}
+
 bool stream_group_is_leaving(const struct stream_group *g)
 {
     return g->leaving;

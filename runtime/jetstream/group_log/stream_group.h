@@ -115,6 +115,8 @@ void stream_group_adopt(struct stream_group *, struct stream *);
 bool stream_group_release(struct stream_group *, int64_t now);
 /* Returns whether stream_group_release has been called. */
 bool stream_group_is_leaving(const struct stream_group *);
+/* Returns whether the next turn has entries to give to Raft. */
+bool stream_group_has_proposals(const struct stream_group *);
 /* Suspends applying entries while `on` is true, as long as the stream's consumers are not all known. */
 void stream_group_hold(struct stream_group *, bool on);
 /* Ends all catch-ups and frees the group. Call it before the stream ends. */

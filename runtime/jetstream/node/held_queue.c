@@ -19,6 +19,7 @@ static const struct bound {
     [HELD_FOR_LEAD] = {.count = 10000, .bytes = 64 * MIB},
     [HELD_CONFLICTS] = {.count = SIZE_MAX, .bytes = 64 * MIB},
     [HELD_LATE] = {.count = SIZE_MAX, .bytes = 64 * MIB},
+    [HELD_HANDOVER] = {.count = SIZE_MAX, .bytes = 96 * MIB},
 };
 
 static void append(struct held_queue *q, struct held_request *r)

@@ -17,6 +17,7 @@ enum held_kind {
     HELD_FOR_LEAD,  /* API requests that wait until the elected meta leader is ready; clustered_deferred.c */
     HELD_CONFLICTS, /* one stream's refusals that wait for a quorum; leader_check.c */
     HELD_LATE,      /* API requests that wait for their origin's confirmation; clustered_late.c */
+    HELD_HANDOVER,  /* requests that wait for a group's next leader; handover/ */
 };
 
 struct held_budget {

@@ -1,3 +1,4 @@
+#include "jetstream/node/replica/replica.h"
 #include "account/mapping.h"
 #include "account/share.h"
 #include "base/arena.h"
@@ -268,14 +269,51 @@ void js_node_start_late(struct js_node *n, js_ready_fn ready, void *ctx)
 
 static void hand_over(struct net_loop *l, void *ctx)
 {
-    js_cluster_leave(((struct js_node *)ctx)->cluster, l->index);
+    struct js_node *n = ctx;
+    if (n->shards[l->index].stopped)
+        return;
+    group_members_hand_over(&n->shards[l->index]);
+    if (l == n->api_loop)
+        js_leaving_begin(n->clustered);
+}
+
+static void all_hand_over(void *ctx)
+{
+    atomic_fetch_sub(&((struct js_node *)ctx)->handovers, 1);
 }
 
 void js_node_lame_duck(struct js_node *n)
 {
     atomic_store(&n->lame_duck, true);
-    if (n->cluster != NULL && net_gather(n->options.loops, hand_over, NULL, n) < 0)
-        log_err(n->options.log, "out of memory: streams are led here until the server stops");
+    if (n->cluster == NULL)
+        return;
+    atomic_fetch_add(&n->handovers, 1);
+    if (net_gather(n->options.loops, hand_over, all_hand_over, n) == 0)
+        return;
+    all_hand_over(n);
+    log_err(n->options.log, "out of memory: streams are led here until the server stops");
+}
+
+static void withdraw_gets(struct net_loop *l, void *ctx)
+{
+    const struct js_node *n = ctx;
+    for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
+        if (h->replica != NULL)
+            hosted_stream_withdraw_gets(h, true);
+    }
+}
+
+void js_node_prepare_stop(struct js_node *n)
+{
+    if (n->cluster != NULL) /* After an allocation failure, the last direct gets time out. */
+        (void)net_gather(n->options.loops, withdraw_gets, NULL, n);
+    js_node_lame_duck(n);
+}
+
+bool js_node_is_handing_over(const struct js_node *n)
+{
+    return atomic_load(&n->handovers) > 0 ||
+           (n->clustered != NULL && atomic_load(&n->clustered->moves_consumers));
 }
 
 static void end_consumers(struct net_loop *l, void *ctx)

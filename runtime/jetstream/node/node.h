@@ -114,6 +114,10 @@ void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 /* [any] Enters lame duck mode: transfers the leadership of all Raft groups to other servers, and deletes no
  * consumer for inactivity any more. */
 void js_node_lame_duck(struct js_node *);
+/* [any] Does the same, also after that call, and makes other servers send direct gets to other replicas. */
+void js_node_prepare_stop(struct js_node *);
+/* [any] Returns whether this server still passes requests or consumers to other servers. */
+bool js_node_is_handing_over(const struct js_node *);
 /* Notifies the clients that wait for messages, transfers leadership, and then stops the connection loops.
  * Does not wait; net_loops_free has to follow. */
 void js_node_end(struct js_node *);

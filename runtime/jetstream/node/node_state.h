@@ -80,6 +80,7 @@ struct js_node {
     _Atomic uint64_t mqtt_dropped; /* by the queues of sessions, since the start */
 
     atomic_bool lame_duck; /* js_node_lame_duck was called */
+    atomic_uint handovers; /* groups whose lead it is handing over, plus one until all of them have begun */
 
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* bytes; -1: no limit */

@@ -199,10 +199,15 @@ static void delete_message(struct js_waiter *w)
 
 /* ---- who leads ---- */
 
-static void step_down(struct js_waiter *w, struct raft_group *g)
+static void step_down(struct js_waiter *w)
 {
+    struct group_member *m = group_member_find(w->stream, w->task->consumer);
+    raft_id next;
     /* The only replica would be elected again at once. */
-    finish_as(w, g == NULL || js_group_step_down_as(w->node->cluster, g, &w->task->step_down, &w->failure));
+    finish_as(w, m == NULL || m->group == NULL ||
+                     (js_group_choose_successor(w->node->cluster, m->group, &w->task->step_down, &next,
+                                                &w->failure) &&
+                      handover_begin(&m->handover, next)));
 }
 
 /* ---- consumers ---- */
@@ -210,6 +215,12 @@ static void step_down(struct js_waiter *w, struct raft_group *g)
 static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_consumer *c)
 {
     struct js_waiter *w = CONTAINER_OF(waiter, struct js_waiter, counted);
+    if (waiter->moved &&
+        !w->shard->stopped) { /* The task starts again, and finds the consumer's next engine. */
+        DLIST_UNLINK(w, next, link);
+        js_task_post(w, w->stream);
+        return;
+    }
     if (c != NULL && asks_for_info(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
         return;
     if (c != NULL)
@@ -247,11 +258,15 @@ static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
 static void ask_consumer(struct js_waiter *w)
 {
     struct hosted_consumer *c = hosted_consumer_find(w->stream, w->task->consumer);
-    if (c == NULL) {
-        w->elsewhere = consumer_replica_find(w->stream, w->task->consumer) != NULL;
+    struct consumer_replica *r = consumer_replica_find(w->stream, w->task->consumer);
+    if (r != NULL && r->suspended != NULL) {
+        DLIST_UNLINK(w, next, link);
+        js_waiters_add(&r->clients, w);
+    } else if (c == NULL) {
+        w->elsewhere = r != NULL;
         finish_as(w, w->elsewhere || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
     } else if (w->task->kind == JS_STEP_DOWN) {
-        step_down(w, c->replica != NULL ? c->replica->member.group : NULL);
+        step_down(w);
     } else if (w->task->kind == JS_CONSUMER_UNPIN) {
         consumer_unpin(c->engine, now_of(w));
         finish(w);
@@ -340,7 +355,7 @@ static void carry_out(struct js_waiter *w)
         if (w->task->consumer.len > 0)
             ask_consumer(w);
         else
-            step_down(w, replica_group(w->stream));
+            step_down(w);
         return;
     case JS_MSG_GET:
         replica_confirm(w->stream, get_if_current, w);
@@ -378,6 +393,16 @@ static bool only_reads(const struct js_waiter *w)
     return kind == JS_STREAM_INFO || kind == JS_CONSUMER_INFO || kind == JS_MSG_GET || configures(w->task);
 }
 
+/* Returns whether the task is a whole request that only the leader of its stream or consumer serves. */
+static bool is_for_leader(const struct js_waiter *w)
+{
+    enum js_task_kind kind = w->task->kind;
+    if (w->copied || w->task->call == NULL || configures(w->task))
+        return false;
+    return (kind != JS_STREAM_INFO && kind != JS_CONSUMER_INFO) || asks_for_info(w) ||
+           slice_starts(w->task->subject, SLICE_LIT("$JSC."));
+}
+
 /* [stream's loop] */
 static void run_task(struct net_task *t, struct net_loop *l)
 {
@@ -391,6 +416,9 @@ static void run_task(struct net_task *t, struct net_loop *l)
         /* The task runs again later. */
     } else if (h->engine == NULL) {
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
+    } else if (is_for_leader(w) && group_member_passes_on(h, w->task)) {
+        w->elsewhere = true;
+        finish(w);
     } else {
         DLIST_PUSH(&w->stream->running, w, next, link);
         carry_out(w);

@@ -118,10 +118,10 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
 /* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best one that is online. */
 enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
-/* [shard] Transfers leadership to a peer that matches the request's placement. Returns false with the failure
- * if there is no such peer, or Raft refuses. */
-bool js_group_step_down_as(struct js_cluster *, struct raft_group *, const struct js_step_down_request *,
-                           struct js_failure *);
+/* [shard] Sets *next to the peer that a step-down request asks for, or to 0 if it names no target. Returns
+ * false with the failure. */
+bool js_group_choose_successor(const struct js_cluster *, const struct raft_group *,
+                               const struct js_step_down_request *, raft_id *next, struct js_failure *);
 
 /* [shard] Writes the `replicas` array of an info reply, sorted by name, and returns its length. It omits
  * this server unless `all` is set or the group has no leader. */
@@ -162,6 +162,9 @@ int64_t js_cluster_clock_ahead(const struct js_cluster *);
 bool js_cluster_quorum_is_online(const struct js_cluster *, const struct raft_group *);
 /* [any] Returns the current table of servers. It is valid until the end of the loop's turn. */
 const struct js_peers *js_cluster_peers(const struct js_cluster *);
+enum js_peer_mark { JS_MARK_LEAVING, JS_MARK_EVACUATED };
+/* [API loop] Marks the process with that server ID. Returns its peer ID, or 0 if it is unknown. */
+raft_id js_cluster_mark_peer(struct js_cluster *, slice server_id, enum js_peer_mark);
 /* [any] Returns this server's id. */
 raft_id js_cluster_self(const struct js_cluster *);
 

@@ -167,6 +167,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     /* The Go server and release 0.3.0 announce lame duck mode only by their event. */
     peer.lame_duck |= k != NULL && k->peer.lame_duck && slice_eq(k->peer.server_id, peer.server_id);
+    peer.evacuated = k != NULL && k->peer.evacuated && slice_eq(k->peer.server_id, peer.server_id);
     bool news = k == NULL || k->peer.lame_duck != peer.lame_duck || k->peer.selectable != peer.selectable ||
                 !k->peer.online;
     bool other_traffic = k == NULL || k->peer.account_nrg != peer.account_nrg;
@@ -235,6 +236,20 @@ static void on_gone(struct peer_table *b, const struct internal_msg *l)
         set_offline(b, k);
     }
     peer_event_free(told);
+}
+
+raft_id js_cluster_mark_peer(struct js_cluster *c, slice server_id, enum js_peer_mark mark)
+{
+    struct peer_table *b = c->peers;
+    for (size_t i = 0; i < b->count && server_id.len > 0; i++) {
+        struct js_peer *p = &b->list[i].peer;
+        if (!slice_eq(p->server_id, server_id))
+            continue;
+        *(mark == JS_MARK_LEAVING ? &p->lame_duck : &p->evacuated) = true;
+        (void)show(b); /* Otherwise the next STATSZ publishes the change. */
+        return p->id;
+    }
+    return 0;
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)

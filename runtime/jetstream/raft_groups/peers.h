@@ -38,6 +38,7 @@ struct js_peer {
     const slice *tags;
     size_t tag_count;
     bool online, lame_duck;
+    bool evacuated;  /* this process was evacuated, and is the last choice for a new replica */
     bool jetstream;  /* it runs JetStream */
     bool selectable; /* it has reported its JetStream limits, so streams may be placed on it */
     bool binary_snapshots, account_nrg;
@@ -63,6 +64,13 @@ struct js_peer {
 static inline bool js_peer_is_available(const struct js_peer *p)
 {
     return p != NULL && p->online && !p->lame_duck;
+}
+
+/* Returns whether the server is available and knows the handover, which came in the release of
+ * JS_PEER_REPORTS_ABSENCE. */
+static inline bool js_peer_takes_handovers(const struct js_peer *p)
+{
+    return js_peer_is_available(p) && p->reports_absence;
 }
 
 /* One version of the table. This server is the first entry. */

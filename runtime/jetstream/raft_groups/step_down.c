@@ -49,13 +49,11 @@ static bool choose(const struct js_cluster *c, const struct raft_status *s,
                         *next == self ? "is already leader" : "not known");
 }
 
-bool js_group_step_down_as(struct js_cluster *c, struct raft_group *g, const struct js_step_down_request *r,
-                           struct js_failure *why)
+bool js_group_choose_successor(const struct js_cluster *c, const struct raft_group *g,
+                               const struct js_step_down_request *r, raft_id *next, struct js_failure *why)
 {
-    raft_id next;
     const struct raft_status s = js_group_state(g);
-    if (!choose(c, &s, r, &next, why))
-        return false;
-    enum raft_rc rc = js_group_step_down(c, g, next);
-    return rc == RAFT_OK || js_fail_text(why, JS_ERR_RAFT_GENERAL, "%s", raft_rc_text(rc));
+    return choose(c, &s, r, next, why) &&
+           (s.role == RAFT_LEADER ||
+            js_fail_text(why, JS_ERR_RAFT_GENERAL, "%s", raft_rc_text(RAFT_NOT_LEADER)));
 }

@@ -210,9 +210,11 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
     if (!is_limit(rc))
         stream_log(s, 3, "JetStream failed to store a msg on stream '%.*s': %s", (int)s->config.name.len,
                    (const char *)s->config.name.ptr, store_rc_text(rc));
-    /* The other replicas store a committed message, so an error would be false. The publisher times out. */
+    /* The other replicas store a committed message, so a refusal would be false. */
     if (is_limit(rc) || !is_replicated(s))
         refused(s, d);
+    else if (s->leads && s->inflight.msgs == 0) /* Otherwise owed_settle replies when the lead ends. */
+        stream_reply_unavailable(s, &d->entry->message, true);
     return is_limit(rc) ? STREAM_REFUSED : STREAM_BROKEN;
 }
 

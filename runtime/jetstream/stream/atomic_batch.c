@@ -108,6 +108,16 @@ void atomic_batches_drop(struct stream *s)
         drop(s, &s->atomic);
 }
 
+void stream_yield_batches(struct stream *s, void (*keep)(void *ctx, const struct stream_message *), void *ctx)
+{
+    for (; s->atomic != NULL; drop(s, &s->atomic)) {
+        for (struct byte_reader r = byte_reader_of(buf_view(&s->atomic->messages)); reader_left(&r) > 0;) {
+            const struct staged m = take_staged(&r);
+            keep(ctx, &(struct stream_message){.subject = m.subject, .hdr = m.hdr, .data = m.data});
+        }
+    }
+}
+
 void atomic_batches_expire(struct stream *s, int64_t now)
 {
     int64_t timeout = batch_timeout(s);
@@ -249,6 +259,8 @@ static void store_all(struct incoming *d, const struct atomic_batch *b, const st
             reply_error(s, reply, d->why, 0);
         return;
     }
+    if (is_replicated(s))
+        owed_note_proposal(s, reply);
     hide_until_durable(s, st.last + 1, st.last + b->count);
 }
 

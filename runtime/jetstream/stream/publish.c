@@ -22,7 +22,7 @@ static bool propose(struct incoming *d)
 {
     struct stream *s = d->s;
     slice reply = d->entry->message.reply;
-    if (!s->leads)
+    if (!s->leads) /* The next leader may have received it too, and an error would overtake its reply. */
         return true;
     enum verdict v = batch_check_first(d);
     if (v == VERDICT_PASS)
@@ -32,7 +32,7 @@ static bool propose(struct incoming *d)
         d->no_interest = policy_skips(d);
         trace_outcome(d);
     }
-    if (v == VERDICT_REFUSED)
+    if (v == VERDICT_REFUSED && !owed_postpone_refusal(d))
         reply_error(s, reply, d->why, 0);
     if (v == VERDICT_DUPLICATE)
         reply_puback(d, d->duplicate_of, true);
@@ -43,7 +43,10 @@ static bool propose(struct incoming *d)
     e.trace = NULL;
     e.message.hdr = d->hdr; /* its subject stays: each replica transforms it */
     e.message.data = d->data;
-    propose_message(d, &e);
+    if (propose_message(d, &e))
+        owed_note_proposal(s, reply);
+    else
+        stream_reply_unavailable(s, &e.message, true);
     return true;
 }
 
@@ -148,16 +151,20 @@ void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
     s->proposed_id.len =
         0; /* that of an earlier proposal is not kept: no expected id matches until it lands */
     fast_lost(&d);
+    char text[FAST_REPLY_MAX];
+    struct fast_position place;
+    if (!e->sourced && !fast_position_read(&e->message, text, &place)) /* A fast batch reports a gap. */
+        stream_reply_unavailable(s, &e->message, true);
 }
 
-void stream_set_leader(struct stream *s, bool leads, int64_t now)
+static void change_role(struct stream *s, bool leads, int64_t now)
 {
+    owed_settle(s, true);
     s->leads = leads;
     registry_interrupted(&s->consumer_registry);
     if (s->tier != NULL)
         tier_step_down(s->tier);
     inflight_free(&s->inflight);
-    atomic_batches_drop(s);
     fast_batches_lead(s, now);
     s->expire_at = stream_wall(s, now);
     if (leads)
@@ -165,6 +172,13 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
     if (s->schedules != NULL)
         schedule_table_reset(s->schedules);
     schedules_plan(s, now);
+}
+
+void stream_set_leader(struct stream *s, bool leads, int64_t now)
+{
+    if (!leads)
+        atomic_batches_drop(s);
+    change_role(s, leads, now);
 }
 
 /* Half of a purge would be in the log, and half not. */
@@ -178,12 +192,11 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
     s->options.log = log;
     stream_tier_hold_reads(s, false);
     s->policy.uninformed &= log.propose != NULL;
-    stream_set_leader(s, log.propose == NULL, now);
+    change_role(s, log.propose == NULL, now);
     return true;
 }
 
-/* The reply subject of an MQTT 5 request is its response topic, which is for the responder alone. */
-static struct stream_message without_response_topic(struct stream_message m)
+struct stream_message without_response_topic(struct stream_message m)
 {
     slice topic;
     if (slice_starts(m.hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")) &&

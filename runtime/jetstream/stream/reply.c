@@ -56,7 +56,7 @@ void reply_republish(struct stream *s, const struct stream_message *m, uint64_t 
 }
 
 /* {"error":{...},"stream":"S","seq":0} */
-static void write_failure(slice stream, const struct js_failure *f, struct codec_out *out)
+void reply_write_failure(slice stream, const struct js_failure *f, struct codec_out *out)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
     codec_json_object(&w);
@@ -89,7 +89,7 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    write_failure(s->config.name, f, &out);
+    reply_write_failure(s->config.name, f, &out);
     if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);
     else if (reply.len > 0 && s->leads && !s->config.no_ack)
@@ -102,7 +102,7 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
     struct js_failure why = {0};
     struct codec_out out = codec_out_on(text, STREAM_FAILURE_MAX);
     js_fail(&why, JS_ERR_STREAM_TOO_MANY_REQUESTS);
-    write_failure(stream, &why, &out);
+    reply_write_failure(stream, &why, &out);
     return (struct stream_message){.hdr = SLICE_LIT("NATS/1.0 429 Too Many Requests\r\n\r\n"),
                                    .data = codec_out_slice(&out)};
 }
@@ -122,7 +122,7 @@ static void emit_undone(struct stream *s, const struct reply_item *it)
     } else if (it->kind == REPLY_PUBACK) {
         uint8_t text[STREAM_FAILURE_MAX];
         struct codec_out out = codec_out_on(text, sizeof(text));
-        write_failure(s->config.name, &f, &out);
+        reply_write_failure(s->config.name, &f, &out);
         s->options.sink.answer(s->options.sink.ctx, &(struct stream_message){.subject = it->message.subject,
                                                                              .data = codec_out_slice(&out)});
     }
@@ -131,6 +131,7 @@ static void emit_undone(struct stream *s, const struct reply_item *it)
 void reply_send_due(struct stream *s)
 {
     struct reply_item it;
+    owed_settle(s, false);
     while (reply_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, it.mark))) {
         if (it.kind == REPLY_CALLBACK) { /* may call the stream, and so add to the queue */
             reply_queue_drop_first(&s->waiting);

@@ -297,6 +297,7 @@ void stream_free(struct stream *s)
     registry_free(&s->consumer_registry);
     msg_ids_free(&s->ids);
     reply_queue_free(&s->waiting);
+    reply_queue_free(&s->owed);
     stream_config_free(&s->config);
     free(s);
 }

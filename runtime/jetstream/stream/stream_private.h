@@ -21,6 +21,7 @@
 #include "store/files.h"
 #include "store/schedule_table.h"
 #include "store/source_table.h"
+#include "jetstream/stream/owed.h"
 #include "jetstream/stream/reply_queue.h"
 #include "jetstream/stream/tiering.h"
 
@@ -123,6 +124,7 @@ struct stream {
 
     struct consumer_registry consumer_registry;
     struct reply_queue waiting;
+    struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */
     struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
@@ -347,6 +349,11 @@ void fast_batches_drop(struct stream *);
 bool propose_message(const struct incoming *, const struct stream_entry *);
 /* Stops counting a message as in flight, because it was committed or dropped. */
 void inflight_resolved(struct incoming *);
+/* Returns the message without its reply subject if that is an MQTT 5 response topic, which is for the
+ * responder alone. */
+struct stream_message without_response_topic(struct stream_message);
+/* Writes the PubAck that reports a failure. */
+void reply_write_failure(slice stream, const struct js_failure *, struct codec_out *);
 
 /* ---- apply.c ---- */
 

@@ -21,6 +21,7 @@
  *   clustered_query.c     infos of other servers    clustered_stored.c     directories on disk
  *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
  *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
+ *   clustered_handover.c  a change of leader        clustered_leaving.c    a server that leaves
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
@@ -33,6 +34,8 @@
 #include "jetstream/assignments/meta_view.h"
 #include "jetstream/assignments/served.h"
 #include "jetstream/assignments/tombstones.h"
+#include "jetstream/node/handover/handover.h"
+#include "jetstream/node/handover/leader_wait.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -114,10 +117,21 @@ struct js_clustered {
     struct names unresolved; /* accounts that have assignments and are not loaded */
     struct net_timer resolve;
 
-    /* clustered_deferred.c */
-    struct held_queue for_lead;
-    struct held_budget for_lead_budget;
+    /* clustered_leaving.c */
+    struct net_timer leaving;
+    atomic_bool moves_consumers; /* any thread may read it; the server should not stop yet */
+
+    /* clustered_api.c */
+    struct leader_wait for_lead;
+    struct leader_wait for_commit;      /* infos of unknown assets, which the next commit may create */
+    bool needs_commit;                  /* the current request is one of those */
+    struct hosted_stream *needs_stream; /* the current request waits for this stream's leader; or NULL */
     bool needs_lead; /* js_clustered_responder has left the current request to this server's next role */
+
+    /* clustered_handover.c */
+    struct handover handover;
+    struct sub *handover_sub;
+    bool asks_handover; /* the current request goes to the handover if it needs the meta leader */
 
     /* clustered_late.c */
     struct names late_origins; /* the servers whose requests were checked, by peer ID */
@@ -173,6 +187,18 @@ bool js_clustered_has_all_commits(const struct js_clustered *);
  * keep the result across turns. */
 const struct meta_engine *js_clustered_table(const struct js_clustered *);
 
+/* ==== clustered_leaving.c: tells the cluster that a server is about to stop or was evacuated, so that it
+ * gets nothing new. The meta leader also moves the ephemeral consumers off a server that is about to stop. */
+
+/* Announces that this server leaves, and hands the meta group over. */
+void js_leaving_begin(struct js_clustered *);
+/* Announces that the server, which may be NULL, is evacuated. */
+void js_leaving_note_evacuation(struct js_clustered *, const struct js_peer *);
+/* Repeats that for this server, because the meta leader may have started since. */
+void js_leaving_on_new_leader(struct js_clustered *);
+/* Handles a message on $SYS.JSC.<what>. Returns false if it is none of these notices. */
+bool js_leaving_receive(struct js_clustered *, slice what, slice body);
+
 /* ==== clustered_api.c: receives API requests and the cluster's internal messages in the system account, and
  * decides whether this server is the one that replies (assignments/api_responder.h).
  *
@@ -183,9 +209,11 @@ const struct meta_engine *js_clustered_table(const struct js_clustered *);
 bool js_clustered_listen(struct js_clustered *);
 /* What a request has already waited for. */
 enum clustered_stage {
-    CLUSTERED_RECEIVED,  /* nothing */
-    CLUSTERED_FETCHED,   /* its account; clustered_accounts.c */
-    CLUSTERED_CONFIRMED, /* its account, and the server that it came from; clustered_late.c */
+    CLUSTERED_RECEIVED,    /* nothing */
+    CLUSTERED_FETCHED,     /* its account; clustered_accounts.c */
+    CLUSTERED_CONFIRMED,   /* its account, and the server that it came from; clustered_late.c */
+    CLUSTERED_HANDED_OVER, /* those, and the meta group's handover */
+    CLUSTERED_OVERDUE,     /* a leader, in vain: it gets error 10008 */
 };
 /* Serves an API request, or holds a copy until it has reached the next stage. */
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum clustered_stage);
@@ -243,24 +271,26 @@ bool js_clustered_late_on_reply(struct js_clustered *, const struct internal_msg
 /* Drops the held requests, when the API loop stops. */
 void js_clustered_drop_late(struct js_clustered *);
 
+/* ==== clustered_handover.c: on allocation failure these functions drop the request. */
+
+extern const struct handover_ops js_clustered_handover_ops;
+/* [that shard] Passes a request that was held to the API again. */
+void js_clustered_repeat(const struct js_shard *, const struct internal_msg *, enum clustered_stage);
+/* Passes a copy of the request to the stream's replica, where it waits for a leader. */
+void js_clustered_await_stream_leader(struct hosted_stream *, const struct internal_msg *);
+
 /* ==== clustered_deferred.c: holds requests that the meta leader cannot answer yet, for about four seconds at
  * most.
  *
- * An elected leader is ready only after it has applied its first entry. A new cluster has a leader as soon as
+ * A new cluster has a leader as soon as
  * a quorum is there, but can place little until the last server is. And the leader's table includes its
  * proposals, so an asset that it lacks can return after an election. */
-
-/* Returns whether this server has won the meta group's election, and is not ready to lead yet. */
-bool js_clustered_is_elected(const struct js_clustered *);
-/* Holds a copy of a request that arrives in that state. Beyond the bound of HELD_FOR_LEAD it logs and drops
- * it. */
-void js_clustered_await_lead(struct js_clustered *, const struct internal_msg *);
-/* Passes those requests to js_clustered_request again. Call it when the server is ready to lead. */
-void js_clustered_serve_as_leader(struct js_clustered *);
 
 /* Call it when a task has found no suitable peers. Returns true if more servers are expected; the task then
  * goes to js_clustered_task again after the next change. After false the caller must refuse the task. */
 bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
+/* Does the same, for two seconds, with the creation of a consumer whose stream is getting more replicas. */
+bool js_clustered_await_replicas(struct js_clustered *, struct js_task *);
 /* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */
 void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum js_error outcome);

@@ -7,7 +7,7 @@
 #define REQUESTS_MAX       100000
 #define REQUESTS_MAX_BYTES ((size_t)256 << 20)
 
-enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE };
+enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE, TAG_HANDOVER };
 
 /* ---- who answers ---- */
 
@@ -71,7 +71,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
         return API_LEADERLESS;
     if (a != NULL) /* on its loop it is known who leads: the others say nothing */
         return API_LEADS;
-    return h == NULL || hosted_stream_leads(h) ? API_LEADS : API_FOLLOWS;
+    return h == NULL || atomic_load(&h->hands_over) || hosted_stream_leads(h) ? API_LEADS : API_FOLLOWS;
 }
 
 /* After accounts were added, the server of a stream of the default account may bring it in one of them. It
@@ -103,12 +103,38 @@ static bool awaits_adoption(const struct js_clustered *c, const struct meta_engi
            (consumer.len > 0 && meta_engine_consumer(s, consumer) == NULL);
 }
 
+static bool has_asset(const struct meta_engine *table, const struct asset_name *name)
+{
+    const struct asset_stream *s = meta_engine_stream(table, name->account, name->stream);
+    return s != NULL && (name->consumer.len == 0 || meta_engine_consumer(s, name->consumer) != NULL);
+}
+
+/* Notes what a request must wait for if no other server may be able to serve it now. */
+static void note_needs(struct js_clustered *c, struct api_view view, enum js_request_scope asked,
+                       const struct asset_name *name)
+{
+    const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
+    struct js_failure unused = {0};
+    view.leader = true;
+    if (c->asks_handover || (c->lead == NULL && !c->failed && leader_wait_is_needed(c->node, meta.leader)))
+        c->needs_lead = api_responder(&view, asked, name->account, name->stream, name->consumer, &unused) !=
+                        JS_HANDLE_ELSEWHERE;
+    if (!has_asset(c->table, name)) {
+        c->needs_commit =
+            (asked == JS_SCOPE_STREAM_INFO || asked == JS_SCOPE_CONSUMER_INFO) && meta.pindex > c->applied;
+    } else if (asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO) {
+        struct hosted_stream *h = js_node_hosted(c->node, name->account, name->stream);
+        if (h != NULL && leader_wait_is_needed(c->node, atomic_load(&h->leader)) && !hosted_stream_leads(h))
+            c->needs_stream = h;
+    }
+}
+
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope asked, slice account,
                                            slice stream, slice consumer, struct js_failure *why)
 {
     struct js_clustered *c = ((struct js_node *)node)->clustered;
     struct api_view scene = {.table = js_clustered_table(c),
-                             .leader = c->lead != NULL,
+                             .leader = c->lead != NULL && !c->asks_handover,
                              .leaderless = is_leaderless(c),
                              .ctx = c,
                              .part = js_clustered_role,
@@ -118,11 +144,15 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
-    if (d == JS_HANDLE_ELSEWHERE && js_clustered_is_elected(c)) {
-        struct js_failure unused = {0};
-        scene.leader = true;
-        c->needs_lead = api_responder(&scene, asked, account, stream, consumer, &unused) != d;
+    const struct asset_name name = {account, stream,
+                                    asked == JS_SCOPE_CONSUMER_INFO ? consumer : SLICE_EMPTY};
+    if (scene.leader && (asked == JS_SCOPE_STREAM_INFO || asked == JS_SCOPE_CONSUMER_INFO) &&
+        !has_asset(c->table, &name) && has_asset(scene.table, &name)) {
+        js_fail(why, name.consumer.len > 0 ? JS_ERR_CONSUMER_NOT_FOUND : JS_ERR_STREAM_NOT_FOUND);
+        return JS_REFUSE_LATER; /* The creation is not committed, so its servers may not know of it. */
     }
+    if (d == JS_HANDLE_ELSEWHERE)
+        note_needs(c, scene, asked, &name);
     return d;
 }
 
@@ -198,16 +228,28 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         js_clustered_rescue(c, l);
         return;
     }
-    if (r.client.len == 0 && was_served(c, l, stage))
+    if (r.client.len == 0 && stage < CLUSTERED_HANDED_OVER && was_served(c, l, stage))
         return;
-    c->needs_lead = false;
-    if (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
-        !announcements_have_server(&c->announcements, info.server, c->node->api_loop->now))
+    bool asks = stage < CLUSTERED_HANDED_OVER &&
+                (handover_holds(&c->handover) || (c->lead != NULL && handover_is_active(&c->handover)));
+    c->asks_handover = asks;
+    c->needs_lead = c->needs_commit = false;
+    c->needs_stream = NULL;
+    if (stage == CLUSTERED_OVERDUE ||
+        (info.joining && c->lead != NULL && !slice_eq(r.account, c->system->name) &&
+         !announcements_have_server(&c->announcements, info.server, c->node->api_loop->now)))
         js_api_refuse(c->node->api, &r, JS_ERR_CLUSTER_NOT_AVAIL, js_node_wall(c->node));
     else
         js_api_request(c->node->api, &r, js_node_wall(c->node));
-    if (c->needs_lead)
-        js_clustered_await_lead(c, l);
+    c->asks_handover = false;
+    if (c->needs_lead && !asks)
+        leader_wait_add(&c->for_lead, c->node->api_shard, l);
+    else if (c->needs_lead && handover_take(&c->handover, l) == HANDOVER_SERVE)
+        js_api_request(c->node->api, &r, js_node_wall(c->node));
+    else if (!c->needs_lead && c->needs_commit && stage == CLUSTERED_RECEIVED)
+        leader_wait_add(&c->for_commit, c->node->api_shard, l);
+    else if (c->needs_stream != NULL)
+        js_clustered_await_stream_leader(c->needs_stream, l);
     tick(c);
 }
 
@@ -229,6 +271,9 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
             served_receive(&c->served, l->data, c->node->api_loop->now);
         else
             js_clustered_report(c, l->subject, l->data);
+        break;
+    case TAG_HANDOVER:
+        (void)handover_receive(&c->handover, l); /* A request beyond the bound is dropped. */
         break;
     case TAG_USAGE:
         js_clustered_usage_receive(c, l->subject, l->data);
@@ -292,6 +337,10 @@ bool js_clustered_listen(struct js_clustered *c)
     if (system == NULL)
         return false;
     c->system = account_ref(system);
+    c->handover = (struct handover){.ops = &js_clustered_handover_ops,
+                                    .ctx = c,
+                                    .shard = c->node->api_shard,
+                                    .channel = SLICE_LIT("_meta_")};
     env_random(c->node->options.env, &c->late_serial, sizeof c->late_serial);
     c->served = (struct served){
         .send = send_notice, .ctx = c, .since = c->node->api_loop->now, .last_id = c->late_serial};
@@ -308,7 +357,7 @@ bool js_clustered_listen(struct js_clustered *c)
             return false;
     }
     js_clustered_usage_tick(c);
-    return true;
+    return handover_subscribe(&c->handover, &c->box, c->system, &c->handover_sub, TAG_HANDOVER);
 }
 
 void js_clustered_stop(struct js_node *n, struct net_loop *l)
@@ -320,6 +369,9 @@ void js_clustered_stop(struct js_node *n, struct net_loop *l)
     c->ended = true;
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);
+    net_disarm(l, &c->leaving);
+    leader_wait_drop(&c->for_lead);
+    leader_wait_drop(&c->for_commit);
     js_stored_end(c);
     net_disarm(l, &c->resolve);
     js_clustered_close_table(c);
@@ -330,6 +382,8 @@ void js_clustered_stop(struct js_node *n, struct net_loop *l)
     js_converge_end(c);
     if (c->system == NULL)
         return;
+    handover_close(&c->handover);
+    js_unsubscribe(&c->box, c->system, &c->handover_sub, 1);
     js_unsubscribe(&c->box, c->system, c->subs, CLUSTERED_SUBS);
     internal_sub_close(&c->box, NULL);
     for (size_t i = 0; i < CLUSTERED_LANES; i++)

@@ -32,9 +32,10 @@ struct converging {
 
     /* The current step and its result. */
     struct converge_view view;
-    int act;        /* an enum converge_act, or one of the steps above */
-    bool absent;    /* the stream is open and idle, and has no such replica */
-    unsigned waits; /* consecutive steps that only waited */
+    int act;          /* an enum converge_act, or one of the steps above */
+    bool absent;      /* the stream is open and idle, and has no such replica */
+    unsigned waits;   /* consecutive steps that only waited */
+    unsigned reports; /* since the assignment last changed */
     const char *type;
     char text[160]; /* the description for js_converge_status */
     raft_id peers[PEER_SET_MAX];
@@ -100,13 +101,14 @@ static void look(struct converging *g, struct raft_group *group)
 
 static void act(const struct converging *g, struct raft_group *group)
 {
-    struct js_cluster *c = g->stream->shard->node->cluster;
+    if (member_of(g)->handover.in.state != HANDOVER_NONE) /* The old leader still relays requests. */
+        return;
     if (g->act == CONVERGE_ADD)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = g->peers[0]});
     else if (g->act == CONVERGE_REMOVE)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = g->peers[0]});
     else if (g->act == CONVERGE_STEP_DOWN)
-        js_group_step_down(c, group, g->peers[0]);
+        (void)handover_begin(&member_of(g)->handover, g->peers[0]); /* Otherwise it no longer leads. */
     else if (g->act == CONVERGE_HEARTBEAT)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
     else if (g->act == CONVERGE_EVICT)
@@ -277,8 +279,8 @@ static void take_step(struct converging *g, const struct converge_input *s, cons
     switch (step->act) {
     case CONVERGE_REPORT:
     case CONVERGE_BLOCKED:
-        report(g, s, step);
-        again(g, RETRY);
+        report(g, s, step); /* A change of the meta leader can lose it. */
+        again(g, g->reports < 4 ? (LATER / 2) << g->reports++ : RETRY);
         return;
     case CONVERGE_ADD:
     case CONVERGE_REMOVE:
@@ -349,7 +351,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     for (uint32_t i = 0; i < meta.peers.count && i < PEER_SET_MAX; i++) {
         slice id = slice_make(&meta.peers.ids[i], sizeof(raft_id));
         peer_set_add(&members, id);
-        if (js_clustered_is_online(c, id))
+        if (js_peer_is_available(js_node_peer(c->node, meta.peers.ids[i])))
             peer_set_add(&online, id);
     }
     if (migration_prepare(&g->migration, &in, a == NULL ? s : NULL, c->node->api_loop->now))
@@ -456,6 +458,8 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     struct converging **at = find(c, m->account, s->config.name, consumer);
     bool needed = here && converge_needed(g, replicas_of(s, m->consumer));
     bool ok = true;
+    if (*at != NULL)
+        (*at)->reports = 0;
     if (needed && *at == NULL)
         ok = add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)

@@ -122,6 +122,8 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         js_clustered_rebuild_view(c, js_clustered_table(c));
     if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_await_servers(c, t))
         return;
+    if (!ok && why.error == JS_ERR_INSUFFICIENT_RESOURCES && js_clustered_await_replicas(c, t))
+        return;
     if (removes &&
         ((ok && offline) || why.error == JS_ERR_STREAM_NOT_FOUND || why.error == JS_ERR_CONSUMER_NOT_FOUND)) {
         js_clustered_complete_delete(c, t, ok ? JS_OK : why.error);
@@ -160,7 +162,9 @@ static void step_down(struct js_clustered *c, struct js_task *t)
         return;
     }
     struct raft_group *meta = js_cluster_meta(c->node->cluster);
-    bool ok = js_group_step_down_as(c->node->cluster, meta, &t->step_down, &why);
+    raft_id next;
+    bool ok = js_group_choose_successor(c->node->cluster, meta, &t->step_down, &next, &why) &&
+              handover_begin(&c->handover, next);
     answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
@@ -187,7 +191,11 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_CONSUMER_CREATE:
     case JS_CONSUMER_UPDATE:
         if (t->consumer_config.direct) { /* they live as long as their stream is led here */
-            js_task_run(n, t);
+            struct hosted_stream *h = js_node_hosted(n, t->account, t->stream);
+            if (h != NULL && atomic_load(&h->hands_over) && !hosted_stream_leads(h))
+                js_task_end(n, t, JS_ERR_CLUSTER_NOT_AVAIL);
+            else
+                js_task_run(n, t);
             return;
         }
         request_index(c, t);
@@ -253,7 +261,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
     bool ok = true;
     if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) ||
-        js_converge_receive(c, what, body) || c->lead == NULL)
+        js_converge_receive(c, what, body) || js_leaving_receive(c, what, body) || c->lead == NULL)
         return;
     if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, false, body, now, &why);

@@ -2,44 +2,6 @@
 
 #define TIMEOUT (4 * NS_PER_SECOND) /* Clients usually wait five seconds. */
 
-/* ---- requests that wait until this server leads ---- */
-
-bool js_clustered_is_elected(const struct js_clustered *c)
-{
-    if (c->lead != NULL || c->failed)
-        return false;
-    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
-    return s.role == RAFT_LEADER;
-}
-
-static void drop_overdue(struct js_clustered *c)
-{
-    while (c->for_lead.first != NULL && c->node->api_loop->now - c->for_lead.first->msg.came >= TIMEOUT)
-        held_drop_first(&c->for_lead);
-}
-
-void js_clustered_await_lead(struct js_clustered *c, const struct internal_msg *m)
-{
-    drop_overdue(c);
-    if (held_add(&c->for_lead, &c->for_lead_budget, HELD_FOR_LEAD, sizeof(struct held_request), m) == NULL)
-        log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("requests for the leader"),
-                        "JetStream request dropped: too many wait for the new metadata leader");
-}
-
-static bool serve(void *ctx, struct held_request *r)
-{
-    js_clustered_request(ctx, &r->msg, CLUSTERED_FETCHED);
-    return true;
-}
-
-void js_clustered_serve_as_leader(struct js_clustered *c)
-{
-    drop_overdue(c);
-    held_release(&c->for_lead, serve, c);
-}
-
-/* ---- tasks that wait for servers or for a commit ---- */
-
 struct clustered_deferred {
     struct clustered_deferred *next;
     struct js_clustered *clustered;
@@ -126,6 +88,15 @@ bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
     return c->node->api_loop->now < deadline && expects_more_servers(c) && hold(c, t, deadline, JS_OK);
 }
 
+bool js_clustered_await_replicas(struct js_clustered *c, struct js_task *t)
+{
+    const struct asset_stream *s = meta_engine_stream(js_clustered_table(c), t->account, t->stream);
+    int64_t left = t->created + TIMEOUT / 2 - js_node_wall(c->node);
+    return t->kind == JS_CONSUMER_CREATE && s != NULL && s->now->group.has_desired &&
+           s->now->group.peers.count < (size_t)s->now->config.num_replicas && left > 0 && left <= TIMEOUT &&
+           hold(c, t, c->node->api_loop->now + left, JS_OK);
+}
+
 void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
     if (!has_target(c->table, t) || !hold(c, t, c->node->api_loop->now + TIMEOUT, outcome))
@@ -154,7 +125,6 @@ void js_clustered_wake_deferred(void *clustered)
 void js_clustered_drop_deferred(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    held_drop_all(&c->for_lead);
     while (c->deferred != NULL) { /* the API frees the tasks when it ends */
         struct clustered_deferred *e = c->deferred;
         c->deferred = e->next;

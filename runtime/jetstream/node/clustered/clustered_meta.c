@@ -149,7 +149,8 @@ static void lead(struct js_clustered *c)
     if (is_long(c))
         save_now(c, false);
     if (c->lead != NULL)
-        js_clustered_serve_as_leader(c);
+        leader_wait_serve(&c->for_lead);
+    handover_wake(&c->handover);
 }
 
 /* Drops the leader's state, and takes its uncommitted proposals out of the view. */
@@ -194,8 +195,10 @@ static void run_note(struct net_task *t, struct net_loop *l)
         }
         if (n->note == RAFT_NOTE_REMOVED)
             js_clustered_server_removed(c, n->peer, n->was_current);
-        if (n->note == RAFT_NOTE_NOT_LEADER)
+        if (n->note == RAFT_NOTE_NOT_LEADER) {
             js_clustered_server_removed(c, 0, n->was_current);
+            js_leaving_on_new_leader(c);
+        }
     }
     free(n);
 }
@@ -221,6 +224,8 @@ static void publish_index(struct js_clustered *c)
 {
     bool reported = c->settled && !c->staging && !c->failed;
     js_clustered_wake_deferred(c);
+    handover_wake(&c->handover);
+    leader_wait_serve_soon(&c->for_commit);
     if (reported)
         js_marks_report(c);
     atomic_store(&c->is_led, reported && c->leaderless == 0);
@@ -428,8 +433,10 @@ static void on_note(void *ctx, const struct raft_effect *note)
         later(c, RAFT_NOTE_LEADER, 0);
         break;
     case RAFT_NOTE_NOT_LEADER:
-        if (note->peer != 0)
+        if (note->peer != 0) {
             c->leaderless = 0;
+            leader_wait_drop(&c->for_lead);
+        }
         follow(c);
         later(c, RAFT_NOTE_NOT_LEADER, 0);
         break;

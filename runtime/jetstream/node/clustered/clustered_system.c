@@ -30,8 +30,8 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
         js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
     else if (id == 0)
         js_fail(&why, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
-    else
-        meta_lead_leave_server(c->lead, slice_str(text), true, js_node_wall(c->node), &why);
+    else if (meta_lead_leave_server(c->lead, slice_str(text), true, js_node_wall(c->node), &why))
+        js_leaving_note_evacuation(c, js_node_peer(c->node, id));
     answer(c, t, &why);
 }
 

@@ -43,6 +43,8 @@ void early_pulls_release(void *hosted_consumer)
 {
     struct hosted_consumer *c = hosted_consumer;
     struct early_pulls *e = &c->early;
+    if (c->engine == NULL) /* hosted_consumer_start calls this again. */
+        return;
     /* The watch precedes the check, so that no subscription is missed. Without one the timer ends the wait.
      */
     if (e->watch == NULL)

@@ -23,8 +23,9 @@ static void add_client(struct hosted_stream *h, struct js_waiter *client)
 {
     slice name = client->task->consumer;
     struct consumer_replica *r = name.len > 0 ? consumer_replica_find(h, name) : NULL;
-    const struct raft_group *group = r != NULL ? r->member.group : name.len == 0 ? replica_group(h) : NULL;
-    if (client->copied && group != NULL && js_group_is_led_elsewhere(group)) {
+    const struct group_member *m = group_member_find(h, name);
+    if (client->copied && m != NULL && js_group_is_led_elsewhere(m->group) &&
+        !handover_delays_lead(&m->handover)) {
         js_waiter_free(client); /* The leader replies. */
     } else if (r != NULL) {
         js_waiters_add(&r->clients, client);

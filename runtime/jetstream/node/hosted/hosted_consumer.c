@@ -1,3 +1,4 @@
+#include "jetstream/consumer/yield_pulls.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/group_log/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
@@ -36,8 +37,12 @@ static const struct js_state states[] = {
                                                            JS_TO(HOSTED_CONSUMER_RUNNING) |
                                                            JS_TO(HOSTED_CONSUMER_CLOSED)},
     [HOSTED_CONSUMER_AWAITING_STREAM] = {"waiting consumer",
-                                         JS_TO(HOSTED_CONSUMER_RUNNING) | JS_TO(HOSTED_CONSUMER_CLOSED)},
-    [HOSTED_CONSUMER_RUNNING] = {"running consumer", JS_TO(HOSTED_CONSUMER_CLOSED)},
+                                         JS_TO(HOSTED_CONSUMER_RUNNING) | JS_TO(HOSTED_CONSUMER_STARTING) |
+                                             JS_TO(HOSTED_CONSUMER_RETIRED) | JS_TO(HOSTED_CONSUMER_CLOSED)},
+    [HOSTED_CONSUMER_RUNNING] = {"running consumer", JS_TO(HOSTED_CONSUMER_STARTING) |
+                                                         JS_TO(HOSTED_CONSUMER_RETIRED) |
+                                                         JS_TO(HOSTED_CONSUMER_CLOSED)},
+    [HOSTED_CONSUMER_RETIRED] = {"retired consumer", JS_TO(HOSTED_CONSUMER_CLOSED)},
     [HOSTED_CONSUMER_CLOSED] = {"closed consumer", 0},
 };
 
@@ -196,6 +201,8 @@ static void run_engine(struct net_task *task, struct net_loop *l)
     c->run_queued = false;
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
+    if (c->replica != NULL && handover_holds(&c->replica->member.handover) && !consumer_counting(c->engine))
+        return; /* A delivery that the step-down overtakes would be repeated only after its ack wait. */
     consumer_run(c->engine, now_of(c), budget);
     call_waiters_if_counted(c);
 }
@@ -254,12 +261,56 @@ static void random_bytes(void *ctx, void *buf, size_t len)
     env_random(c->stream->shard->loop->env, buf, len);
 }
 
+void hosted_consumer_refuse(const struct hosted_stream *h, const struct internal_msg *l)
+{
+    const struct js_outgoing out = {.to = l->reply, .hdr = SLICE_LIT(CONSUMER_LEADER_LOST_STATUS)};
+    if (l->tag == TAG_PULL && l->reply.len > 0)
+        js_shard_send(h->shard, h->account, &out);
+}
+
+static struct internal_msg pull_of(slice reply, slice body)
+{
+    return (struct internal_msg){.tag = TAG_PULL, .from = FROM_ROUTE, .reply = reply, .data = body};
+}
+
+static bool keep_for_successor(void *handover, slice reply, slice body)
+{
+    const struct internal_msg l = pull_of(reply, body);
+    return handover_hold(handover, &l);
+}
+
+static bool keep_while_suspended(void *hosted_consumer, slice reply, slice body)
+{
+    struct early_pulls *e = &((struct hosted_consumer *)hosted_consumer)->early;
+    const struct internal_msg l = pull_of(reply, body);
+    return held_add(&e->queue, &e->budget, HELD_HANDOVER, sizeof(struct held_request), &l) != NULL;
+}
+
+void hosted_consumer_yield_pulls(struct hosted_consumer *c)
+{
+    struct handover *h = &c->replica->member.handover;
+    if (c->engine != NULL)
+        consumer_yield_pulls(c->engine, keep_for_successor, h, now_of(c));
+    while (c->early.queue.first != NULL && handover_hold(h, &c->early.queue.first->msg))
+        held_drop_first(&c->early.queue);
+}
+
 static void pull_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
-    const struct consumer_request r = {.reply = m->reply, .hdr = m->hdr, .data = m->data, .late = true};
-    if (c != NULL && c->engine != NULL)
-        consumer_pull(c->engine, &r, now);
+    struct consumer_replica *r = consumer_replica_find(h, m->subject);
+    const struct internal_msg l = pull_of(m->reply, m->data);
+    bool taken = c != NULL;
+    if (r != NULL && handover_holds(&r->member.handover))
+        taken = handover_hold(&r->member.handover, &l);
+    else if (r != NULL && r->suspended != NULL)
+        taken = keep_while_suspended(r->suspended, m->reply, m->data);
+    else if (c != NULL)
+        consumer_pull(
+            c->engine,
+            &(struct consumer_request){.reply = m->reply, .hdr = m->hdr, .data = m->data, .late = true}, now);
+    if (!taken)
+        hosted_consumer_refuse(h, &l);
 }
 
 static bool postpone(void *ctx, const struct consumer_request *r)
@@ -392,12 +443,11 @@ static void reset(struct hosted_consumer *c, const struct consumer_request *r, i
     hosted_consumer_when_counted(c, &w->waiter);
 }
 
-static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg *l)
 {
-    struct hosted_consumer *c = (struct hosted_consumer *)box;
     const struct consumer_request r = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
-    if (c->state == HOSTED_CONSUMER_CLOSED)
+    if (c->state == HOSTED_CONSUMER_CLOSED || c->state == HOSTED_CONSUMER_RETIRED)
         return true;
     if (c->state == HOSTED_CONSUMER_STARTING || !stream_ready(c->stream->engine))
         return false; /* hosted_consumer_start or the stream resumes the queue. */
@@ -417,6 +467,17 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     else
         consumer_flow(c->engine, &r, now);
     return true;
+}
+
+/* The replies to dead letters are for this leader alone. */
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+{
+    struct hosted_consumer *c = (struct hosted_consumer *)box;
+    enum handover_verdict verdict = HANDOVER_SERVE;
+    if (c->replica != NULL && c->state != HOSTED_CONSUMER_CLOSED && l->tag != TAG_DEAD_LETTER &&
+        l->tag != TAG_OVERDRAFT && handover_is_active(&c->replica->member.handover))
+        verdict = handover_take(&c->replica->member.handover, l);
+    return verdict == HANDOVER_SERVE ? hosted_consumer_serve(c, l) : verdict == HANDOVER_TAKEN;
 }
 
 static bool subscribe(struct hosted_consumer *c, slice name, enum tag tag, const char *prefix,
@@ -606,7 +667,8 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
                                               const struct consumer_origin *from, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
-    struct hosted_consumer *c = names_take(&s->prepared_consumers, name);
+    struct hosted_consumer *c =
+        from->suspended != NULL ? from->suspended : names_take(&s->prepared_consumers, name);
     if (c == NULL)
         c = allocate(s);
     if (c == NULL) {
@@ -628,22 +690,15 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
         start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
                      why) &&
         (names_put(&s->consumers, consumer_name(c->engine), c) ||
-         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)))
+         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES))) {
+        if (c->early.queue.first != NULL)
+            early_pulls_release(c);
         return c;
+    }
     if (existed)
         keep_messages_of(s, name, from);
     hosted_consumer_close(c, existed ? CONSUMER_SHUTDOWN : CONSUMER_DELETED);
     return NULL;
-}
-
-void hosted_consumer_detach(struct hosted_consumer *c, struct consumer_instance *to)
-{
-    JS_ASSERT_OWNER(c->stream->shard);
-    consumer_instance_leave(&c->instance, c->stream, false);
-    consumer_end(c->engine, CONSUMER_LEADER_LOST);
-    *to = c->instance;
-    c->instance = (struct consumer_instance){.state = NULL};
-    hosted_consumer_close(c, CONSUMER_LEADER_LOST);
 }
 
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *s, slice name)
@@ -699,7 +754,7 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     return ok;
 }
 
-enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
+static void stop_engine(struct hosted_consumer *c, enum consumer_end why)
 {
     JS_ASSERT_OWNER(c->stream->shard);
     struct hosted_stream *s = c->stream;
@@ -708,7 +763,6 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
         w->moved = why != CONSUMER_DELETED;
     call_waiters(c, NULL);
     unwatch(c);
-    js_unsubscribe(&c->box, s->account, c->subs, sizeof c->subs / sizeof c->subs[0]);
     consumer_instance_leave(&c->instance, s, why == CONSUMER_DELETED);
     if (c->engine != NULL) {
         names_take(&s->consumers, consumer_name(c->engine));
@@ -717,12 +771,40 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end
         consumer_free(c->engine);
         c->engine = NULL;
     }
+    net_disarm(l, &c->timer);
+    net_disarm(l, &c->retry);
+}
+
+void hosted_consumer_suspend(struct hosted_consumer *c, struct consumer_instance *to)
+{
+    consumer_yield_pulls(c->engine, keep_while_suspended, c, now_of(c));
+    stop_engine(c, CONSUMER_LEADER_LOST);
+    if (c->replica == NULL)
+        *to = c->instance;
+    c->instance = (struct consumer_instance){.state = NULL};
+    c->group = (struct hosted_group){0};
+    c->replica = NULL;
+    set_state(c, HOSTED_CONSUMER_STARTING);
+}
+
+void hosted_consumer_retire(struct hosted_consumer *c)
+{
+    stop_engine(c, CONSUMER_LEADER_LOST);
+    set_state(c, HOSTED_CONSUMER_RETIRED);
+}
+
+enum store_rc hosted_consumer_close(struct hosted_consumer *c, enum consumer_end why)
+{
+    struct hosted_stream *s = c->stream;
+    js_unsubscribe(&c->box, s->account, c->subs, sizeof c->subs / sizeof c->subs[0]);
+    if (c->state != HOSTED_CONSUMER_RETIRED)
+        stop_engine(c, why);
+    for (const struct held_request *p = c->early.queue.first; p != NULL; p = p->next)
+        hosted_consumer_refuse(s, &p->msg);
+    early_pulls_close(c);
     set_state(c, HOSTED_CONSUMER_CLOSED);
     enum store_rc rc =
         consumer_instance_close(&c->instance, why == CONSUMER_DELETED, js_shard_wall(s->shard));
-    net_disarm(l, &c->timer);
-    net_disarm(l, &c->retry);
-    early_pulls_close(c);
     internal_sub_free(&c->box, &c->run_queued); /* This also waits for a `heard` that is in flight. */
     return rc;
 }

@@ -4,7 +4,7 @@
  * An R1 consumer owns its instance (consumer_instance.c). A replicated consumer has a hosted consumer only on
  * its leader, and its consumer replica owns the instance. The stream owns all of its hosted consumers.
  *
- *     STARTING --> [AWAITING_STREAM -->] RUNNING --> CLOSED
+ *     STARTING --> [AWAITING_STREAM -->] RUNNING --> [RETIRED -->] CLOSED
  *
  * It can close in any state. Functions that create one need an open stream and copy the name and the
  * configuration. They return NULL with the failure, after deleting the store that the consumer owned.
@@ -64,7 +64,8 @@ enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, 
  * a request whose reply subject has no interest, so such a request waits here until the interest arrives, for
  * two seconds at most. The Go server grants the same time. Requests from clients of this cluster never wait.
  *
- * Requests beyond the bound of HELD_EARLY_PULLS go on at once. */
+ * Requests beyond the bound of HELD_EARLY_PULLS go on at once. The queue also keeps the pulls of a suspended
+ * consumer. */
 
 /* Part of a hosted consumer; zeroed at first. */
 struct early_pulls {
@@ -90,7 +91,8 @@ enum hosted_consumer_state {
     /* It is new, and delivers nothing until the local replica of the stream is current. */
     HOSTED_CONSUMER_AWAITING_STREAM,
     HOSTED_CONSUMER_RUNNING,
-    HOSTED_CONSUMER_CLOSED, /* It has no engine any more, and will be freed. */
+    HOSTED_CONSUMER_RETIRED, /* It has no engine, and gives its requests to a handover. */
+    HOSTED_CONSUMER_CLOSED,  /* It has no engine any more, and will be freed. */
 };
 
 /* A request that waits for a consumer's count of pending messages. The caller owns it and sets `fn`. */
@@ -106,7 +108,7 @@ struct hosted_consumer {
     struct internal_sub box; /* must be first; the queue of pull requests, acks and flow control replies */
     struct hosted_stream *stream;
     struct consumer_replica *replica;  /* NULL for an R1 consumer */
-    struct consumer *engine;           /* NULL while it is STARTING or CLOSED */
+    struct consumer *engine;           /* NULL while it is STARTING, RETIRED or CLOSED */
     struct consumer_instance instance; /* empty if it has a replica */
     struct hosted_group group;
     struct sub *subs[10]; /* indexed by the tag of their messages */
@@ -139,13 +141,15 @@ struct consumer_origin {
     struct consumer_replica *replica; /* has become the leader, and lends `state` until the consumer closes */
     struct consumer_store *state;
     struct consumer_instance *instance; /* is open and has not joined the stream; the R1 consumer takes it */
+    struct hosted_consumer *suspended;  /* continues with its requests; a failure closes it */
 };
 struct hosted_consumer *hosted_consumer_start(struct hosted_stream *, slice name,
                                               const struct consumer_config *, int64_t created,
                                               const struct consumer_origin *, struct js_failure *);
-/* Closes an R1 consumer that is to be replicated, and moves its instance, with the store still open, to `to`.
- */
-void hosted_consumer_detach(struct hosted_consumer *, struct consumer_instance *to);
+/* Stops the engine of a consumer that enters or leaves a Raft group. The consumer is STARTING again, so its
+ * pulls and acks wait until the caller starts or closes it. An R1 consumer moves its instance, with the store
+ * still open, to `to`. */
+void hosted_consumer_suspend(struct hosted_consumer *, struct consumer_instance *to);
 /* Returns the consumer of that name if this server delivers its messages, and otherwise NULL. */
 struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice name);
 /* [any] Reports a change of the account's subscriptions. It is a sublist_watch_fn. */
@@ -165,6 +169,15 @@ void hosted_consumer_when_counted(struct hosted_consumer *, struct consumer_wait
 bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, struct codec_out *);
 /* Publishes the DELETED advisory of each consumer that this server leads, before their stream is deleted. */
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
+/* Serves a request that a handover has held. Returns false if it has to be offered again. */
+bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
+/* Ends a pull that no leader has taken over. Acks have no negative reply, so their clients time out. */
+void hosted_consumer_refuse(const struct hosted_stream *, const struct internal_msg *);
+/* Gives the waiting pulls to the handover of the consumer's replica, which must hold requests. */
+void hosted_consumer_yield_pulls(struct hosted_consumer *);
+/* Stops a consumer whose replica has stepped down, but keeps its subscriptions until hosted_consumer_close.
+ */
+void hosted_consumer_retire(struct hosted_consumer *);
 /* Stops the consumer, calls its waiters and frees it later; the caller must not use it again. For
  * CONSUMER_DELETED it deletes the store that it owns. Returns the result of closing that store. */
 enum store_rc hosted_consumer_close(struct hosted_consumer *, enum consumer_end why);

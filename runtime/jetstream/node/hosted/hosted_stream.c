@@ -4,6 +4,7 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/batch_limits.h"
+#include "jetstream/stream/owed.h"
 #include "store/format/hash.h"
 #include "store/mem_store.h"
 #include "store/prefetch.h"
@@ -220,16 +221,8 @@ bool hosted_stream_holds_messages(struct hosted_stream *h)
            (h->prepared_consumers.count > 0 && stream_config(h->engine)->retention == RETENTION_INTEREST);
 }
 
-static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
 {
-    struct hosted_stream *h = (struct hosted_stream *)box;
-    if (h->engine == NULL) {
-        if (l->tag == TAG_PUBLISH)
-            js_ingest_dequeued(h, l);
-        if (l->traced != NULL)
-            msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
-        return true;
-    }
     if (!stream_ready(h->engine) || replica_is_leaving(h) || h->awaits_table ||
         (l->tag != TAG_DIRECT && hosted_stream_holds_messages(h)))
         return false; /* resume_waiting offers the message again, also after the other refusals below. */
@@ -254,15 +247,47 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         return false;
     } else {
         struct stream_publish p = {.message = m};
-        const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&box->mail, 0) : NULL;
+        const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&h->box.mail, 0) : NULL;
         if (next != NULL)
             stream_prefetch_id(h->engine, next->hdr);
         if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
                               : !stream_publish(h->engine, &p, now))
             return false;
-        js_ingest_dequeued(h, l);
     }
     queue_turn(h);
+    return true;
+}
+
+static void keep_staged(void *handover, const struct stream_message *m)
+{
+    const struct internal_msg l = {.tag = TAG_PUBLISH, .subject = m->subject, .hdr = m->hdr, .data = m->data};
+    (void)handover_hold(handover, &l); /* Otherwise the batch is refused. */
+}
+
+void hosted_stream_yield_batches(struct hosted_stream *h)
+{
+    stream_yield_batches(h->engine, keep_staged, &replica_member(h)->handover);
+}
+
+/* A message that is only traced must not be stored, which its copy would not show. */
+static enum handover_verdict ask_handover(struct hosted_stream *h, const struct internal_msg *l)
+{
+    if (h->replica == NULL || l->tag == TAG_DIRECT || !handover_is_active(&replica_member(h)->handover) ||
+        (l->traced != NULL && msg_trace_part_only(l->traced)))
+        return HANDOVER_SERVE;
+    return handover_take(&replica_member(h)->handover, l);
+}
+
+static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
+{
+    struct hosted_stream *h = (struct hosted_stream *)box;
+    enum handover_verdict verdict = h->engine == NULL ? HANDOVER_TAKEN : ask_handover(h, l);
+    if (verdict == HANDOVER_FULL || (verdict == HANDOVER_SERVE && !hosted_stream_serve(h, l)))
+        return false;
+    if (verdict == HANDOVER_TAKEN && l->traced != NULL)
+        msg_trace_part_end(l->traced, h->shard->delivery, SLICE_EMPTY);
+    if (l->tag == TAG_PUBLISH)
+        js_ingest_dequeued(h, l);
     return true;
 }
 
@@ -323,7 +348,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct stream_config *c = stream_config(h->engine);
-    bool leads = hosted_stream_leads(h);
+    bool leads = hosted_stream_leads(h) || atomic_load(&h->hands_over);
     size_t count = leads ? c->subjects.count : 0;
     size_t known_count;
     struct known_sub *known = sort_known(h, &known_count);
@@ -361,6 +386,18 @@ void hosted_stream_resubscribe(struct hosted_stream *h)
         return;
     h->lacks_memory = true;
     log_err(h->shard->node->options.log, "out of memory: stream %s misses messages", h->name);
+}
+
+void hosted_stream_withdraw_gets(struct hosted_stream *h, bool on)
+{
+    if (h->direct[0] == NULL || h->direct[1] == NULL || on == ((h->direct[0]->flags & SUB_REMOTE) != 0))
+        return;
+    for (size_t i = 0; on && i < 2; i++)
+        h->direct[i] = internal_sub_withdraw(&h->box, h->account, h->direct[i]);
+    if (on)
+        return;
+    js_unsubscribe(&h->box, h->account, h->direct, 2);
+    hosted_stream_resubscribe(h);
 }
 
 static struct stream_batch_limits batch_limits(const struct js_node *n)
@@ -426,6 +463,8 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->requester.tell = describe_requester;
     atomic_init(&h->led_since, s->node->api_loop->now);
     h->turn.fn = run_turn;
+    hash_name8(h->account->name, h->channel);
+    hash_name8(name, h->channel + sizeof h->channel / 2);
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
     const struct js_node_options *o = &s->node->options;
     internal_sub_init(&h->box, s->delivery, o->max_buffered_msgs + GETS_MSGS,

@@ -58,6 +58,9 @@ struct hosted_stream {
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
+    _Atomic uint64_t leader; /* the peer that its replica follows, or 0 */
+    atomic_bool hands_over;  /* its replica's handover takes the requests, also after the step-down */
+    char channel[16];        /* of its handovers: the hashes of the account's name and its own */
     /* Any loop may read these two. */
     _Atomic int64_t led_since;  /* since when (monotonic) it serves clients here; 0: it follows */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */
@@ -201,6 +204,12 @@ void hosted_stream_unpin(struct hosted_stream *);
 bool hosted_stream_subscribe(struct hosted_stream *);
 /* Does the same, and logs a failure. */
 void hosted_stream_resubscribe(struct hosted_stream *);
+/* Makes other servers send direct gets to other replicas, or to this one again. */
+void hosted_stream_withdraw_gets(struct hosted_stream *, bool on);
+/* Gives the open atomic batches to the handover of the stream's replica, which must hold requests. */
+void hosted_stream_yield_batches(struct hosted_stream *);
+/* Serves a message that a handover has held. Returns false if it has to be offered again. */
+bool hosted_stream_serve(struct hosted_stream *, const struct internal_msg *);
 /* Replies to a direct get from the local store, without a check that this replica is current. */
 void hosted_stream_get(struct hosted_stream *, const struct stream_message *, int64_t now);
 /* Does the same, but can mark the reply as stale or refuse the get. */

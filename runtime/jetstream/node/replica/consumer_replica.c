@@ -51,9 +51,10 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
 {
     struct js_failure why = {0};
     bool is_new = !consumer_store_has_state(r->instance.state);
-    struct hosted_consumer *c =
-        hosted_consumer_start(r->member.stream, slice_str(r->name), &r->config, r->created,
-                              &(struct consumer_origin){.replica = r, .state = state}, &why);
+    struct hosted_consumer *c = hosted_consumer_start(
+        r->member.stream, slice_str(r->name), &r->config, r->created,
+        &(struct consumer_origin){.replica = r, .state = state, .suspended = r->suspended}, &why);
+    r->suspended = NULL;
     if (c == NULL) {
         complain(r, why.text);
         return false;
@@ -65,6 +66,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
     if (is_new && r->clients.count > 0)
         consumer_advise_action(c->engine, true, js_shard_now(r->shard));
     consumer_replica_reply(r);
+    leader_wait_serve(&r->member.unled);
     return true;
 }
 
@@ -74,9 +76,33 @@ static bool on_lead(void *ctx, struct consumer_store *state)
     struct hosted_consumer *c = hosted_consumer_find(r->member.stream, slice_str(r->name));
     if (state != NULL)
         return begin_to_lead(r, state);
-    if (c != NULL)
+    if (c != NULL && r->goes_alone)
+        hosted_consumer_suspend(r->suspended = c, NULL);
+    else if (c != NULL && handover_holds(&r->member.handover))
+        hosted_consumer_retire(r->retired = c);
+    else if (c != NULL)
         hosted_consumer_close(c, r->end);
     return true;
+}
+
+static bool may_lead(void *ctx)
+{
+    const struct consumer_replica *r = ctx;
+    return r->retired == NULL && !handover_delays_lead(&r->member.handover);
+}
+
+void consumer_replica_stop_listening(struct consumer_replica *r)
+{
+    if (r->retired != NULL)
+        hosted_consumer_close(r->retired, CONSUMER_LEADER_LOST);
+    r->retired = NULL;
+}
+
+static void close_suspended(struct consumer_replica *r)
+{
+    if (r->suspended != NULL)
+        hosted_consumer_close(r->suspended, CONSUMER_LEADER_LOST);
+    r->suspended = NULL;
 }
 
 /* ---- the engine's callbacks ---- */
@@ -119,8 +145,11 @@ static void on_note(void *ctx, const struct raft_effect *note)
     struct consumer_replica *r = ctx;
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER)
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
-    if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0)
-        js_waiters_drop(&r->clients); /* the leader replies */
+    if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0) { /* The leader replies. */
+        js_waiters_drop(&r->clients);
+        leader_wait_drop(&r->member.unled);
+        close_suspended(r);
+    }
     if (note->note == RAFT_NOTE_LEADER)
         group_member_check_peers(&r->member);
     if (note->note == RAFT_NOTE_DIVERGED) {
@@ -177,6 +206,7 @@ static void run_turn(struct net_task *task, struct net_loop *l)
         /* A stream that is not ready wakes its consumers later. */
         consumer_group_turn(r->engine, js_shard_now(r->shard));
         js_shard_arm(r->shard, &r->timer, consumer_group_deadline(r->engine), consumer_replica_wake, r);
+        handover_wake(&r->member.handover);
         if (r->shard->checked)
             check_role(r);
     }
@@ -210,7 +240,8 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .wake = consumer_replica_wake,
                  .lead = on_lead,
                  .settled = on_settled,
-                 .notes_requests = notes_requests},
+                 .notes_requests = notes_requests,
+                 .may_lead = may_lead},
         .stream = stream_for_consumers(r->member.stream->engine),
         .state = r->instance.state,
         .policy = consumer_policy_of(c, stream_config(r->member.stream->engine)),
@@ -239,6 +270,8 @@ static void free_parts(struct consumer_replica *r, bool destroy)
     enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_wall(r->shard));
     if (rc != STORE_OK)
         complain(r, store_rc_text(rc));
+    leader_wait_drop(&r->member.unled);
+    close_suspended(r);
     js_waiters_drop(&r->clients);
     consumer_config_free(&r->config);
 }
@@ -261,9 +294,11 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
     memcpy(r->name, slice_ptr(name), name.len);
+    r->member.handover.ops = &consumer_handover_ops;
+    r->member.handover.name = slice_str(r->name);
     struct hosted_consumer *alone = hosted_consumer_find(h, name);
     if (alone != NULL)
-        hosted_consumer_detach(alone, &r->instance);
+        hosted_consumer_suspend(r->suspended = alone, &r->instance);
     r->instance.logged = true;
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
         !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_wall(h->shard), why) ||
@@ -340,6 +375,8 @@ void consumer_replica_close(struct consumer_replica *r, bool destroy)
     SLIST_UNLINK(&h->consumer_replicas, r, next);
     (void)names_take(&h->consumer_replica_names, slice_str(r->name));
     leader_check_close(&r->member);
+    handover_close(&r->member.handover);
+    consumer_replica_stop_listening(r);
     r->end = destroy ? CONSUMER_DELETED : CONSUMER_SHUTDOWN;
     consumer_group_leave(r->engine);
     if (destroy) /* The peers then elect a leader without waiting for a timeout. */
@@ -362,17 +399,23 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     if (!consumer_config_copy(&config, &r->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     memcpy(name, r->name, sizeof name);
-    consumer_group_leave(r->engine);
-    consumer_instance_leave(&r->instance, h, false);
+    r->goes_alone = true;
+    bool concluded = consumer_group_conclude(r->engine, js_shard_now(h->shard));
     enum store_rc rc = consumer_instance_drop_log(&r->instance, js_shard_wall(h->shard));
     if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
         complain(r, store_rc_text(rc));
+    else if (concluded)
+        consumer_group_confirm_all(r->engine, js_shard_now(h->shard));
+    consumer_group_leave(r->engine);
+    consumer_instance_leave(&r->instance, h, false);
+    leader_wait_serve(&r->member.unled);
     struct consumer_instance instance = r->instance;
+    const struct consumer_origin from = {.instance = &instance, .suspended = r->suspended};
+    r->suspended = NULL;
     r->instance = (struct consumer_instance){.state = NULL};
     raft_group_sync_removal(r->member.group);
     consumer_replica_close(r, true);
-    bool ok = hosted_consumer_start(h, slice_str(name), &config, created,
-                                    &(struct consumer_origin){.instance = &instance}, why) != NULL;
+    bool ok = hosted_consumer_start(h, slice_str(name), &config, created, &from, why) != NULL;
     consumer_config_free(&config);
     return ok;
 }

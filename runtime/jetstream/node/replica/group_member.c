@@ -27,12 +27,17 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.account = h->account->name;
     m->config.ctx = m;
     m->assigned = sum_of(c->group.peers, c->group.peer_count);
+    m->handover =
+        (struct handover){.ctx = m, .shard = h->shard, .channel = slice_make(h->channel, sizeof h->channel)};
 }
 
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;
-    return js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
+    int rc = js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
+    if (rc == 0 && atomic_load(&m->node->lame_duck))
+        handover_leave(&m->handover, m->config.preferred);
+    return rc;
 }
 
 bool group_member_stays(struct group_member *m, const struct replica_config *wanted)

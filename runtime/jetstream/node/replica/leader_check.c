@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/stream/owed.h"
 
 #define REPLIES_MAX   4096
 #define REPLIES_BYTES ((size_t)1 << 20)
@@ -141,8 +142,10 @@ static void on_verdict(struct leader_waiter *w, enum leader_verdict verdict)
 {
     struct conflict *c = CONTAINER_OF(w, struct conflict, waiter);
     const struct js_outgoing reply = {.to = c->held.msg.subject, .data = c->held.msg.data};
-    if (verdict == LEADER_CONFIRMED)
+    if (verdict == LEADER_CONFIRMED || (verdict == LEADER_CLOSED && replica_is_leaving(c->stream)))
         js_shard_send(c->stream->shard, c->stream->account, &reply);
+    else if (verdict == LEADER_UNCONFIRMED)
+        stream_reply_unavailable(c->stream->engine, &(struct stream_message){.reply = reply.to}, false);
     held_free(&c->held);
 }
 

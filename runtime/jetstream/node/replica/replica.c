@@ -3,6 +3,8 @@
 #include "jetstream/stream/holder.h"
 #include "tier/members.h"
 
+#include <errno.h>
+
 #define QUEUED_MSGS  ((size_t)1 << 20)
 #define QUEUED_BYTES ((size_t)512 << 20)
 
@@ -11,6 +13,7 @@ struct replica {
     struct internal_sub box;    /* the queue of messages from the system account */
     struct account *system;
     struct names subs; /* of the catch-ups, by subject */
+    struct sub *handovers;
     struct stream_group *engine;
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
@@ -81,6 +84,11 @@ static void link_log(void *ctx, int level, const char *line)
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct replica *r = CONTAINER_OF(box, struct replica, box);
+    if (l->tag == HANDOVER_TAG) {
+        struct group_member *m =
+            r->engine != NULL ? group_member_find(r->member.stream, handover_addressee(l)) : NULL;
+        return m == NULL || handover_receive(&m->handover, l);
+    }
     if (l->tag == REPAIR_TAG)
         replica_repair_receive(&r->repair, l);
     else if (l->tag >= READS_TERM_TAG)
@@ -265,12 +273,15 @@ static void on_note(void *ctx, const struct raft_effect *note)
     struct log *log = r->member.node->options.log;
     switch (note->note) {
     case RAFT_NOTE_LEADER:
+        atomic_store(&h->leader, 0);
         atomic_store(&h->leaderless, 0);
         stream_group_on_leader_change(r->engine, true, note->term);
         group_member_check_peers(&r->member);
         return;
     case RAFT_NOTE_NOT_LEADER:
+        atomic_store(&h->leader, note->peer);
         if (note->peer != 0) {
+            leader_wait_drop(&r->member.unled);
             atomic_store(&h->leaderless, 0);
             r->unrestored = false;
             js_waiters_drop(&h->clients); /* the leader replies */
@@ -279,6 +290,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
         stream_group_on_leader_change(r->engine, false, note->term);
         return;
     case RAFT_NOTE_LEADER_LOST:
+        atomic_store(&h->leader, 0);
         if (atomic_load(&h->leaderless) == 0)
             atomic_store(&h->leaderless, h->shard->loop->now);
         return;
@@ -339,6 +351,7 @@ static void start_serving(struct replica *r, int64_t now)
     log_inf(r->member.node->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
             LOG_SLICE(h->account->name), h->name);
     group_advise(&r->member, NULL, GROUP_LEADER_ELECTED);
+    leader_wait_serve(&r->member.unled);
 }
 
 /* Makes the host follow the role, which was `before` when the group's turn began. A stream that was alone
@@ -348,7 +361,8 @@ static void follow_role(struct replica *r, enum group_role before, int64_t now)
     struct hosted_stream *h = r->member.stream;
     struct stream_group_status s;
     stream_group_status(r->engine, &s);
-    bool starts = role_of(r) == GROUP_ELECTED && !s.broken && !stream_group_lags_meta(r->engine);
+    bool starts = role_of(r) == GROUP_ELECTED && !s.broken && !stream_group_lags_meta(r->engine) &&
+                  !handover_delays_lead(&r->member.handover);
     if (role_of(r) != before && (before == GROUP_LEADER || (before == GROUP_ALONE && !starts)))
         stop_serving(r);
     if (starts)
@@ -364,7 +378,7 @@ void replica_check_role(const struct hosted_stream *h)
     assert(stream_leads(h->engine) == (r == NULL || role_of(r) != GROUP_FOLLOWER));
     assert(hosted_stream_leads(h) == serves);
     assert(serves || h->source == NULL);
-    assert(h->lacks_memory || atomic_load(&h->accepts_publishes) == serves);
+    assert(h->lacks_memory || atomic_load(&h->accepts_publishes) == (serves || atomic_load(&h->hands_over)));
     if (replica_group(h) == NULL)
         return;
     group_member_check(&r->member, stream_group_lead(r->engine));
@@ -380,6 +394,10 @@ static void follow_members(struct replica *r)
     if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
     r->regrouped = false;
+    bool is_member = false;
+    for (uint32_t i = 0; i < s.peers.count; i++)
+        is_member |= s.peers.ids[i] == js_cluster_self(r->member.node->cluster);
+    hosted_stream_withdraw_gets(r->member.stream, !is_member && s.leader != 0); /* It closes next. */
     stream_log_may_end(r->member.stream->engine, s.peers.count == 1);
 }
 
@@ -405,6 +423,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     replica_repair_after(&r->repair);
     follow_role(r, before, now);
     reads_turn(&r->reads, now);
+    handover_wake(&r->member.handover);
     internal_sub_resume(&r->box);
     int64_t at = waits ? STORE_TIME_NONE : stream_group_deadline(r->engine);
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
@@ -493,6 +512,11 @@ void replica_check_lead(struct hosted_stream *h, struct leader_waiter *w)
         w->fn(w, LEADER_UNCONFIRMED);
     else
         leader_check_wait(&r->member, w);
+}
+
+bool replica_has_proposals(const struct replica *r)
+{
+    return stream_group_has_proposals(r->engine);
 }
 
 bool replica_leads(const struct replica *r)
@@ -604,6 +628,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
         memcpy(r->reads.name, c->sync.ptr + c->sync.len - sizeof r->reads.name, sizeof r->reads.name);
     replica_repair_init(&r->repair, &r->reads, c->sync);
     r->member.creates = c->creates;
+    r->member.handover.ops = &stream_handover_ops;
     r->regrouped = true;
     r->unrestored = c->unrestored;
     r->awaits_consumers = c->awaits_consumers;
@@ -617,7 +642,9 @@ static bool join(struct hosted_stream *h)
     struct replica *r = h->replica;
     atomic_store(&h->leaderless, h->shard->loop->now);
     stream_epochs_reset(h->engine, r->member.config.name);
-    int rc = group_member_join(&r->member, &upper);
+    int rc = handover_subscribe(&r->member.handover, &r->box, r->system, &r->handovers, HANDOVER_TAG)
+                 ? group_member_join(&r->member, &upper)
+                 : -ENOMEM;
     if (rc == 0) {
         const struct raft_status s = js_group_state(r->member.group);
         r->opened = (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last};
@@ -661,6 +688,7 @@ bool replica_release(struct hosted_stream *h)
     stream_epochs_reset(h->engine, SLICE_EMPTY);
     atomic_store(&h->leaderless, 0);
     hosted_stream_publish_role(h);
+    hosted_stream_withdraw_gets(h, false);
     hosted_stream_resubscribe(h);
     return true;
 }
@@ -712,6 +740,11 @@ void replica_close(struct hosted_stream *h, bool destroy)
         js_waiters_drop(&h->clients);
     js_marks_watch(&r->watch.watcher, NULL);
     leader_check_close(&r->member);
+    handover_close(&r->member.handover);
+    leader_wait_drop(&r->member.unled);
+    atomic_store(&h->hands_over, false);
+    atomic_store(&h->leader, 0);
+    js_unsubscribe(&r->box, r->system, &r->handovers, 1);
     replica_repair_close(&r->repair);
     reads_close(&r->reads, replica_is_leaving(h));
     stream_group_free(r->engine);

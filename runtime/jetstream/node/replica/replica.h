@@ -11,6 +11,7 @@
  *   leader_check.c      is this still the leader  term_probe.c      the terms of the members
  *   group_advise.c      advisories                config_watch.c    the meta group's configuration
  *   group_member.c      what both replicas share  replica_room.c    notices of a full disk
+ *   replica_handover.c  a planned change of leader
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_REPLICA_H
@@ -54,6 +55,8 @@ struct group_member {
     struct leader_check *check;
     uint64_t assigned;    /* the sum of the assigned peers' IDs */
     const char *consumer; /* its name, or NULL for a stream */
+    struct handover handover;
+    struct leader_wait unled;
 };
 
 /* Returns the stream's member, or NULL for an R1 stream. */
@@ -71,6 +74,18 @@ static inline struct raft_group *replica_group(const struct hosted_stream *h)
 bool group_member_stays(struct group_member *, const struct replica_config *wanted);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
+
+/* ==== replica_handover.c */
+
+/* Returns the member of the consumer, or of the stream if that name is empty, or NULL. */
+struct group_member *group_member_find(const struct hosted_stream *, slice consumer);
+/* Returns true if the task's request is not to be served here and now, because the leader changes or has
+ * changed. */
+bool group_member_passes_on(struct hosted_stream *, const struct js_task *);
+/* Holds an API request until the group has a leader, unless another server takes care of it. */
+void group_member_await_leader(struct group_member *, const struct internal_msg *);
+/* Begins the handover of every stream and consumer that the shard leads. */
+void group_members_hand_over(struct js_shard *);
 
 /* ==== replica.c */
 
@@ -179,12 +194,15 @@ struct consumer_replica {
     struct js_shard *shard;
     struct consumer_replica *next; /* in hosted_stream.consumer_replicas */
     struct consumer_group *engine;
+    struct hosted_consumer *retired;   /* the former leader, which receives for the handover; or NULL */
+    struct hosted_consumer *suspended; /* see hosted_consumer_suspend; or NULL */
     struct consumer_instance instance;
     struct consumer_config config;
     int64_t created;
     int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
     struct net_task turn; /* runs what the group's callbacks may not do */
     bool turn_queued;
+    bool goes_alone;   /* it scales down to one replica */
     bool turn_yielded; /* the queued turn has let the consumer's run go first */
     enum consumer_replica_state state;
     enum consumer_end end;     /* why it leads no longer */

@@ -37,6 +37,16 @@ enum raft_rc group_member_propose(void *, uint64_t term, const struct raft_entry
 void group_member_applied(void *, uint64_t processed, uint64_t applied);
 void group_member_step_down(void *);
 
+/* ==== replica_handover.c */
+
+enum { HANDOVER_TAG = 17 }; /* of a stream replica's subscription to its channel */
+
+extern const struct handover_ops stream_handover_ops, consumer_handover_ops;
+/* Returns whether the stream has made proposals that are not in the log yet. */
+bool replica_has_proposals(const struct replica *);
+/* Closes `retired`, if there is one. */
+void consumer_replica_stop_listening(struct consumer_replica *);
+
 /* ==== term_probe.c: asks the members of a Raft group for their terms.
  *
  * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
@@ -117,7 +127,7 @@ void reads_receive(struct replica_reads *, const struct internal_msg *);
 /* Starts or stops serving the ReadIndex requests of followers, when this server gains or loses leadership. */
 void reads_lead(struct replica_reads *, bool on);
 /* Unsubscribes and empties the queue. With `answer`, for a stream that continues as R1, it serves the reads;
- * otherwise it drops them. */
+ * otherwise it passes direct gets to other replicas, and drops the rest. */
 void reads_close(struct replica_reads *, bool answer);
 
 /* ==== replica_repair.c: connects a replica with its repair engine (group_log/repair.h), and paces

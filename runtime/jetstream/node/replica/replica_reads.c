@@ -309,6 +309,9 @@ void reads_close(struct replica_reads *r, bool answer)
     if (answer) {
         answer_some(r, &r->asked, SIZE_MAX, now);
         answer_some(r, &r->later, SIZE_MAX, now);
+    } else if (r->stream->direct[0] == NULL && !r->stream->shard->stopped) {
+        held_release(&r->asked, pass_to_peer, r);
+        held_release(&r->later, pass_to_peer, r);
     }
     held_drop_all(&r->asked);
     held_drop_all(&r->later);

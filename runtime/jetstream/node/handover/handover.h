@@ -1,0 +1,148 @@
+/* handover.h: a planned change of leader in which every request is served once, in its publisher's order.
+ *
+ *     old leader                                         successor
+ *     holds new requests            -- OFFER -->         (every member expects a handover)
+ *     replies to the accepted ones
+ *     steps down                    <-- ACCEPT --        is elected, and does not subscribe yet
+ *     relays the held requests      -- GO -->            subscribes
+ *     relays what still arrives     <-- LISTENING --     serves the relayed requests, and holds its own
+ *     unsubscribes after 150 ms     -- END -->           serves those of its own that were not relayed
+ *
+ * While both are subscribed, a request reaches the successor twice. It recognizes the *twin* by its contents.
+ * Every wait has a timeout, after which the held requests get an error. The leader steps
+ * down at once if a member does not know this protocol, or if no member can succeed it.
+ *
+ * A handover is part of its host, which is a stream's or a consumer's replica, or the meta group's. The host
+ * zeroes it and sets the fields up to `name`. It holds at most the bytes of HELD_HANDOVER in each direction.
+ * Owner thread: the loop of the host's Raft group. */
+#ifndef JETSTREAM_NODE_HANDOVER_H
+#define JETSTREAM_NODE_HANDOVER_H
+
+#include "base/table.h"
+#include "jetstream/node/held_queue.h"
+#include "raft/shard.h"
+
+struct js_shard;
+
+/* The tag of an API request about a stream or consumer. */
+enum { HANDOVER_API_TAG = 255 };
+
+struct handover_ops {
+    /* Returns the Raft group, or NULL. */
+    struct raft_group *(*group)(void *ctx);
+    /* Returns whether the host leads and is subscribed. */
+    bool (*serves)(void *ctx);
+    /* Returns whether the host owes no reply, apart from those for entries that are in the log. */
+    bool (*is_drained)(void *ctx);
+    /* Serves a request. Returns false if it has to be offered again. */
+    bool (*serve)(void *ctx, const struct internal_msg *);
+    /* Replies to a request that no leader has taken over. */
+    void (*refuse)(void *ctx, const struct internal_msg *);
+    /* Reports that the result of a query below may have changed, or that a full queue has room. */
+    void (*changed)(void *ctx);
+    /* Every member receives the requests, whether or not it leads. */
+    bool broadcast;
+};
+
+enum handover_out {
+    HANDOVER_STAYS,
+    HANDOVER_WANTED,   /* It waits until it serves, and the handover that made it the leader has ended. */
+    HANDOVER_DRAINING, /* It has sent OFFER. */
+    HANDOVER_ELECTION, /* It has stepped down. */
+    HANDOVER_BACKLOG,  /* It has received ACCEPT. */
+    HANDOVER_RELAYING, /* It has sent GO. */
+};
+
+enum handover_in {
+    HANDOVER_NONE,
+    HANDOVER_OFFERED,
+    HANDOVER_ACCEPTED,
+    HANDOVER_STARTING, /* It has received GO. */
+    HANDOVER_LISTENING,
+};
+
+struct handover {
+    const struct handover_ops *ops;
+    void *ctx;
+    struct js_shard *shard;
+    slice channel; /* a subject token that is the same on all members */
+    slice name;    /* of a consumer, which uses the channel of its stream */
+
+    struct net_timer timer;
+    struct {
+        enum handover_out state;
+        int64_t deadline;
+        uint64_t term;
+        uint64_t index;      /* the end of the log when the host was first drained; 0: it was not */
+        raft_id peer;        /* the preferred successor, and after ACCEPT the real one */
+        unsigned candidates; /* members that have not declined */
+        struct held_queue held;
+        struct held_budget budget;
+    } out;
+    struct {
+        enum handover_in state;
+        int64_t deadline;  /* in HANDOVER_NONE: when `twins` is emptied */
+        int64_t api_until; /* until then, an API request may have a twin */
+        uint64_t term;
+        raft_id peer;
+        struct held_queue relayed, own;
+        struct held_budget relayed_budget, own_budget;
+        struct table twins;
+    } in;
+};
+
+/* ---- messages between the members ---- */
+
+/* Subscribes to the channel in the system account. Returns false on allocation failure. */
+bool handover_subscribe(const struct handover *, struct internal_sub *, struct account *, struct sub **,
+                        uint32_t tag);
+/* Returns the `name` of the handover that a message of the channel is for. */
+slice handover_addressee(const struct internal_msg *);
+/* Handles such a message. Returns false if it has to be offered again after `changed`. */
+bool handover_receive(struct handover *, const struct internal_msg *);
+
+/* ---- events of the host ---- */
+
+/* Begins to hand over, unless that has begun. `preferred` may be 0. Returns false if this member does not
+ * lead. */
+bool handover_begin(struct handover *, raft_id preferred);
+/* Hands over if this member leads, and keeps it from being elected. The `chosen` first leader of a new group
+ * is elected first, because the others would wait for it. A group's only member goes on. */
+void handover_leave(struct handover *, bool chosen);
+/* Call it after each turn of the host. */
+void handover_wake(struct handover *);
+/* Relays what it can, and refuses the other requests. */
+void handover_close(struct handover *);
+
+enum handover_verdict {
+    HANDOVER_SERVE, /* The host serves the request now. */
+    HANDOVER_TAKEN,
+    HANDOVER_FULL, /* The host offers the request again after `changed`, or drops it. */
+};
+/* Takes a request that only the leader may serve. It is needed only while handover_is_active. */
+enum handover_verdict handover_take(struct handover *, const struct internal_msg *);
+/* Does the same for a request with HANDOVER_API_TAG. After `serve`, such a request passes the API and comes
+ * here again, so the first of two twins is served. */
+enum handover_verdict handover_take_api(struct handover *, const struct internal_msg *);
+/* Gives back a request that the host has postponed, while handover_holds. Returns false if it is dropped. */
+bool handover_hold(struct handover *, const struct internal_msg *);
+
+/* ---- queries ---- */
+
+static inline bool handover_is_active(const struct handover *h)
+{
+    return h->out.state != HANDOVER_STAYS || h->in.state != HANDOVER_NONE || h->in.twins.count > 0 ||
+           h->in.relayed.first != NULL || h->in.own.first != NULL;
+}
+/* Returns whether the host must stay subscribed, and begin no work of its own. */
+static inline bool handover_holds(const struct handover *h)
+{
+    return h->out.state >= HANDOVER_DRAINING;
+}
+/* Returns whether the host must not subscribe yet if it is elected. */
+static inline bool handover_delays_lead(const struct handover *h)
+{
+    return h->in.state == HANDOVER_OFFERED || h->in.state == HANDOVER_ACCEPTED;
+}
+
+#endif

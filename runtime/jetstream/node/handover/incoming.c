@@ -1,0 +1,215 @@
+/* The successor's side of a handover. */
+#include "delivery/mapped_reply.h"
+#include "jetstream/node/handover/handover_private.h"
+
+#define TWINS_KEPT (10 * NS_PER_SECOND) /* after END, for a route that is slow */
+
+enum { TWINS_MAX = 1 << 20 };
+
+/* ---- twins ---- */
+
+/* The requests with the same contents. */
+struct twin {
+    struct table_link link; /* first */
+    uint32_t relayed, dropped;
+    int64_t relayed_at;
+};
+
+/* The two copies of a request may differ in the hop of a trace, and in the prefix that a gateway gives its
+ * reply subject. */
+static uint64_t hash_of(const struct handover *h, const struct internal_msg *m)
+{
+    slice reply = is_mapped_reply(m->reply) ? slice_from(m->reply, MAPPED_REPLY_LEN) : m->reply;
+    uint64_t hash = hash_bytes(m->data, hash_bytes(reply, table_hash(&h->in.twins, m->subject)));
+    bool traced =
+        m->hdr.len > 0 && memmem(m->hdr.ptr, m->hdr.len, "Nats-Trace-", sizeof "Nats-Trace-" - 1) != NULL;
+    return traced || m->tag == HANDOVER_API_TAG || h->ops->broadcast ? hash : hash_bytes(m->hdr, hash);
+}
+
+static struct twin *find_twin(const struct handover *h, const struct internal_msg *m)
+{
+    return h->in.twins.count == 0 ? NULL : (struct twin *)table_first(&h->in.twins, hash_of(h, m));
+}
+
+/* Returns NULL if there is no room. */
+static struct twin *open_twin(struct handover *h, const struct internal_msg *m)
+{
+    struct twin *t = find_twin(h, m);
+    if (t == NULL && h->in.twins.count < TWINS_MAX && (t = calloc(1, sizeof *t)) != NULL)
+        table_add(&h->in.twins, &t->link, hash_of(h, m));
+    return t;
+}
+
+/* Returns whether the old leader has relayed this request, and counts it if so.
+ *
+ * Just after GO, a request reaches only the old leader. A worker repeats the same pull, and would stall if a
+ * later one were taken for its twin. So a pull is served in doubt, which costs one batch too many. */
+static bool drop_if_relayed(struct handover *h, const struct internal_msg *m)
+{
+    struct twin *t = find_twin(h, m);
+    if (t == NULL || t->dropped == t->relayed)
+        return false;
+    if (slice_starts(m->subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")) &&
+        (m->came - t->relayed_at > HANDOVER_OVERLAP / 2 || (t->relayed > 1 && t->dropped + 1 == t->relayed)))
+        return false;
+    t->dropped++;
+    return true;
+}
+
+/* ---- requests ---- */
+
+static enum handover_verdict hold_if(struct handover *h, bool leaves, const struct internal_msg *m)
+{
+    return !leaves ? HANDOVER_SERVE : handover_hold(h, m) ? HANDOVER_TAKEN : HANDOVER_FULL;
+}
+
+/* The reply to a step-down has been sent, so the successor has to serve later API requests. */
+static bool leaves(const struct handover *h)
+{
+    return handover_holds(h) || (h->ops->broadcast && h->out.state == HANDOVER_WANTED);
+}
+
+enum handover_verdict handover_take(struct handover *h, const struct internal_msg *m)
+{
+    bool waits = (h->in.state != HANDOVER_NONE && h->ops->serves(h->ctx)) || h->in.relayed.first != NULL ||
+                 h->in.own.first != NULL;
+    if (!waits)
+        return drop_if_relayed(h, m) ? HANDOVER_TAKEN : hold_if(h, leaves(h), m);
+    if (held_add(&h->in.own, &h->in.own_budget, HELD_HANDOVER, sizeof(struct held_request), m) == NULL)
+        return HANDOVER_FULL;
+    handover_wake(h);
+    return HANDOVER_TAKEN;
+}
+
+enum handover_verdict handover_take_api(struct handover *h, const struct internal_msg *m)
+{
+    bool holds = h->out.state != HANDOVER_STAYS;
+    struct twin *t = find_twin(h, m);
+    if (t != NULL && t->dropped++ == 0)
+        return HANDOVER_TAKEN;
+    if (!holds && h->ops->serves(h->ctx) && handover_now(h) < h->in.api_until && open_twin(h, m) == NULL)
+        return HANDOVER_FULL;
+    handover_wake(h);
+    return hold_if(h, holds, m);
+}
+
+bool incoming_add(struct handover *h, const struct internal_msg *m)
+{
+    return held_add(&h->in.relayed, &h->in.relayed_budget, HELD_HANDOVER, sizeof(struct held_request), m) !=
+           NULL;
+}
+
+/* A request whose twin could not be recognized is dropped, so that none is served twice. */
+static bool take_relayed(struct handover *h, const struct internal_msg *m)
+{
+    bool may_have_twin =
+        m->tag != HANDOVER_API_TAG && (h->in.state != HANDOVER_ACCEPTED || h->ops->broadcast);
+    struct twin *t = may_have_twin ? open_twin(h, m) : NULL;
+    if (may_have_twin && t == NULL)
+        return true;
+    if (!incoming_add(h, m))
+        return h->in.relayed.first == NULL || !h->ops->serves(h->ctx);
+    if (t != NULL) {
+        t->relayed++;
+        t->relayed_at = m->came;
+    }
+    return true;
+}
+
+/* Returns false if the request has to wait. */
+static bool dispatch(struct handover *h, const struct internal_msg *m)
+{
+    if (m->tag == HANDOVER_API_TAG)
+        h->in.api_until = handover_now(h) + HANDOVER_TIMEOUT;
+    if (leaves(h) && m->tag != HANDOVER_API_TAG)
+        return handover_hold(h, m);
+    return (h->ops->serves(h->ctx) || handover_holds(h)) && h->ops->serve(h->ctx, m);
+}
+
+static void serve_queues(struct handover *h)
+{
+    unsigned relayed = 0, own = 0;
+    for (; relayed < HANDOVER_STEP && h->in.relayed.first != NULL && dispatch(h, &h->in.relayed.first->msg);
+         relayed++)
+        held_drop_first(&h->in.relayed);
+    bool follows = h->in.state == HANDOVER_NONE && h->in.relayed.first == NULL;
+    for (; own < 2 * HANDOVER_STEP && h->in.own.first != NULL; own++) {
+        const struct internal_msg *m = &h->in.own.first->msg;
+        if (!drop_if_relayed(h, m) && !(follows && dispatch(h, m)))
+            break;
+        held_drop_first(&h->in.own);
+    }
+    if (relayed + own > 0) {
+        h->ops->changed(h->ctx);
+        handover_wake(h);
+    }
+}
+
+/* ---- the protocol ---- */
+
+static void enter(struct handover *h, enum handover_in state)
+{
+    h->in.state = state;
+    h->in.deadline = handover_now(h) + (state == HANDOVER_NONE      ? TWINS_KEPT
+                                        : state == HANDOVER_OFFERED ? 2 * HANDOVER_TIMEOUT
+                                                                    : HANDOVER_TIMEOUT);
+    h->in.api_until = handover_now(h) + HANDOVER_TIMEOUT;
+    h->ops->changed(h->ctx);
+}
+
+/* Sends a message to the old leader and enters a state, or gives up if that leader has gone. */
+static void reply(struct handover *h, enum handover_kind kind, enum handover_in state)
+{
+    bool sent = handover_send(h, (struct handover_msg){kind, h->in.peer, h->in.term, NULL}) == DELIVERY_YES;
+    enter(h, sent ? state : HANDOVER_NONE);
+}
+
+bool incoming_receive(struct handover *h, const struct handover_msg *m)
+{
+    if (m->kind == KIND_OFFER && h->in.state <= HANDOVER_OFFERED && !h->ops->serves(h->ctx)) {
+        if (h->in.twins.count == 0)
+            env_random(h->shard->loop->env, &h->in.twins.seed, sizeof h->in.twins.seed);
+        h->in.peer = m->peer;
+        h->in.term = m->term;
+        enter(h, HANDOVER_OFFERED);
+    }
+    if (h->in.state == HANDOVER_NONE || m->peer != h->in.peer || m->term != h->in.term)
+        return true;
+    if (m->kind == KIND_GO && h->in.state == HANDOVER_ACCEPTED)
+        enter(h, HANDOVER_STARTING);
+    if (m->kind == KIND_END)
+        enter(h, HANDOVER_NONE);
+    if (m->kind != KIND_REQUEST || h->in.state < HANDOVER_ACCEPTED)
+        return true;
+    h->in.deadline = handover_now(h) + HANDOVER_TIMEOUT;
+    return take_relayed(h, m->request);
+}
+
+void incoming_turn(struct handover *h, const struct raft_status *s)
+{
+    bool overdue = handover_now(h) >= h->in.deadline, elected = s->role == RAFT_LEADER;
+    bool other_leads = !elected && s->term > h->in.term && s->leader != 0;
+    if (h->in.state != HANDOVER_NONE && (overdue || other_leads))
+        enter(h, HANDOVER_NONE);
+    else if (h->in.state == HANDOVER_OFFERED && s->leading)
+        reply(h, KIND_ACCEPT, HANDOVER_ACCEPTED);
+    else if (h->in.state == HANDOVER_OFFERED && s->observer)
+        reply(h, KIND_DECLINE, HANDOVER_NONE);
+    else if (h->in.state == HANDOVER_STARTING && h->ops->serves(h->ctx))
+        reply(h, KIND_LISTENING, HANDOVER_LISTENING);
+    else if (h->in.state == HANDOVER_NONE && overdue && h->in.own.first == NULL)
+        table_free_items(&h->in.twins);
+    if (elected || handover_holds(h)) {
+        serve_queues(h);
+    } else if (h->in.relayed.first != NULL || h->in.own.first != NULL || h->in.twins.count > 0) {
+        incoming_close(h);
+        h->ops->changed(h->ctx);
+    }
+}
+
+void incoming_close(struct handover *h)
+{
+    held_drop_all(&h->in.relayed);
+    held_drop_all(&h->in.own);
+    table_free_items(&h->in.twins);
+}

@@ -1,0 +1,163 @@
+/* Requests get a reply when a change of leader is not planned or cannot finish, and a server that leaves gets
+ * nothing new. planned_sim.h covers the handovers that succeed. All times are virtual. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_server_private.h"
+#include "unit.h"
+
+#define INFO "$JS.API.STREAM.INFO.S"
+#define NEXT "$JS.API.CONSUMER.MSG.NEXT.S.C"
+
+static struct cluster_rig rig;
+
+/* Server 0 leads the meta group, the stream S and its consumer C. */
+static void start(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                               "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 0) && rig_lead(&rig, 0) && rig_lead_consumer(&rig, 0, "C"));
+    rig_run(&rig, 3 * RIG_SECOND);
+}
+
+static void ask(struct sim_client *c, const char *subject, const char *body)
+{
+    sim_client_send(c, "PUB %s _A.1 %zu\r\n%s\r\n", subject, strlen(body), body);
+}
+
+/* Kills the leader and sends a request for each group. With `stalls` no election can succeed. */
+static struct sim_client *ask_without_a_leader(bool stalls)
+{
+    start();
+    struct sim_client *c = rig_client(&rig, 1, false);
+    rig_stall(&rig, 2, 1, stalls);
+    rig_kill(&rig, 0);
+    rig_run(&rig, 10 * RIG_MS);
+    ask(c, INFO, "");
+    ask(c, "$JS.API.CONSUMER.INFO.S.C", "");
+    ask(c, "$JS.API.STREAM.NAMES", "");
+    rig_run(&rig, 100 * RIG_MS);
+    return c;
+}
+
+static void requests_wait_for_an_election(void)
+{
+    struct sim_client *c = ask_without_a_leader(false);
+    rig_run(&rig, 6 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "err_code"));
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG _A.1 "), 3);
+    rig_close(&rig);
+}
+
+static void requests_fail_before_their_clients_give_up(void)
+{
+    struct sim_client *c = ask_without_a_leader(true);
+    rig_run(&rig, 4200 * RIG_MS);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"err_code\":10008"), 3);
+    rig_close(&rig);
+}
+
+static void an_info_that_meets_the_creation_gets_a_reply(void)
+{
+    rig_open(&rig, 1, 3, "");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    ask(c, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"num_replicas\":3}");
+    for (unsigned i = 0; i < 60; i++) {
+        sim_client_send(c, "PUB " INFO " _A.i%u 0\r\n\r\n", i);
+        rig_run(&rig, i < 40 ? RIG_MS / 4 : 5 * RIG_MS);
+    }
+    rig_run(&rig, RIG_SECOND);
+    for (unsigned i = 0; i < 60; i++) {
+        char line[32];
+        snprintf(line, sizeof line, "MSG _A.i%u ", i);
+        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), line));
+    }
+    rig_close(&rig);
+}
+
+static void a_leader_without_a_quorum_says_that_the_result_is_unknown(void)
+{
+    start();
+    rig_isolate(&rig, 0, true);
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(rig_request(&rig, 0, false, "s.a", "", 30 * RIG_SECOND), "the result is unknown"));
+    rig_close(&rig);
+}
+
+/* The successors' messages never arrive. */
+static void a_handover_that_cannot_finish_ends(void)
+{
+    start();
+    struct sim_client *c = rig_client(&rig, 0, false);
+    ask(c, NEXT, "{\"batch\":5,\"expires\":60000000000}");
+    rig_run(&rig, 100 * RIG_MS);
+    rig_isolate(&rig, 0, true);
+    server_end(sim_server_core(rig.servers[0]));
+    rig_run(&rig, 100 * RIG_MS);
+    ask(c, "s.a", "");
+    ask(c, "$JS.API.STREAM.NAMES", "");
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT(rig.servers[0]->done);
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "409 Leadership Change"));
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"err_code\":10008"), 2);
+    rig_close(&rig);
+}
+
+static void a_pull_keeps_its_remaining_batch_and_time(void)
+{
+    start();
+    struct sim_client *c = rig_client(&rig, 1, false);
+    ask(c, NEXT, "{\"batch\":5,\"expires\":10000000000,\"idle_heartbeat\":5000000000}");
+    CU_ASSERT(rig_publish(&rig, 1, 1, 2, 1, 20));
+    rig_run(&rig, 4 * RIG_SECOND);
+    rig_stop(&rig, 0);
+    CU_ASSERT(rig_publish(&rig, 1, 3, 3, 1, 20));
+    rig_run(&rig, 7 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "408 Request Timeout\r\nNats-Pending-Messages: 2\r\n"), 1);
+    rig_close(&rig);
+}
+
+/* Creates six streams with one replica, and returns how many of them s3 got. */
+static unsigned count_placed_on_s3(char prefix)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < 6; i++) {
+        char subject[64], body[64];
+        snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.%c%u", prefix, i);
+        snprintf(body, sizeof body, "{\"name\":\"%c%u\"}", prefix, i);
+        CU_ASSERT(rig_expect(&rig, 0, subject, body, "did_create"));
+        count += strstr(rig.reply, "\"leader\":\"s3\"") != NULL;
+    }
+    return count;
+}
+
+static void restart(unsigned server)
+{
+    rig_stop(&rig, server);
+    rig_start(&rig, server);
+    rig_run(&rig, 5 * RIG_SECOND);
+}
+
+static void an_evacuated_server_gets_nothing_until_it_restarts(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT(rig_await_system(&rig, 0, "$JS.API.SERVER.EVACUATE", "{\"peer\":\"s3\"}", "\"success\":true"));
+    CU_ASSERT_EQUAL(count_placed_on_s3('A'), 0);
+    restart(1);
+    CU_ASSERT(rig_lead_meta(&rig, 1));
+    CU_ASSERT_EQUAL(count_placed_on_s3('B'), 0);
+    restart(2);
+    CU_ASSERT(count_placed_on_s3('C') > 0);
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(requests_wait_for_an_election),
+    UNIT_TEST(requests_fail_before_their_clients_give_up),
+    UNIT_TEST(an_info_that_meets_the_creation_gets_a_reply),
+    UNIT_TEST(a_leader_without_a_quorum_says_that_the_result_is_unknown),
+    UNIT_TEST(a_handover_that_cannot_finish_ends),
+    UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
+    UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
+};
+UNIT_MAIN("changes of leader", tests)
