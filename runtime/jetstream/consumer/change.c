@@ -49,11 +49,19 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     consumer_bound(c, false, now);
 }
 
+static void note_refiltered(struct consumer *c, int64_t now)
+{
+    if (state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
+        (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = stored_cursor(c) - 1}, now);
+}
+
 void record_filters(struct consumer *c, int64_t now)
 {
     uint64_t digest = consumer_config_filter_digest(&c->config), recorded = state_of(c)->filters;
     if (c->stream->config->retention != RETENTION_WORKQUEUE || digest == recorded)
         return;
+    if (recorded != 0) /* The previous leader may have failed during the update. */
+        note_refiltered(c, now);
     /* A state without a digest is taken to have had these filters, so its entry skips nothing. */
     const struct consumer_entry e = {
         .kind = CONSUMER_ENTRY_SKIPPED, .consumer = digest, .stream = recorded == 0 ? 1 : c->next};
@@ -93,9 +101,8 @@ static void rewind_source(struct consumer *c, int64_t now)
 
 void consumer_prepare_update(struct consumer *c, const struct consumer_config *next, int64_t now)
 {
-    if (!consumer_config_same_filters(&c->config, next) &&
-        state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
-        (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = stored_cursor(c) - 1}, now);
+    if (!consumer_config_same_filters(&c->config, next))
+        note_refiltered(c, now);
 }
 
 /* New filters apply from the stored cursor on. How far this leader has looked beyond it depends on timing. */

@@ -7,7 +7,6 @@
 #define SWEEP_STEP   256               /* messages that one turn looks at */
 #define SETTLE_STEP  4096              /* acknowledged ones that one turn looks at */
 #define UNPROVEN_MAX ((size_t)1 << 20) /* bytes */
-#define FOLLOWED_MAX ((size_t)1 << 15) /* bytes */
 
 struct need {
     const struct stream *stream;
@@ -108,6 +107,16 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
     return rc;
 }
 
+static void settle_unproven(struct stream *s)
+{
+    struct byte_buf *list = &s->consumer_registry.unproven;
+    if (!s->leads)
+        return;
+    for (struct byte_reader r = byte_reader_of(buf_view(list)); reader_left(&r) > 0;)
+        stream_settled(s, take_u64(&r));
+    buf_free(list);
+}
+
 void retention_retry(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -115,9 +124,9 @@ void retention_retry(struct stream *s)
     store_progress(s->store, &p);
     if (m->owes_sweep && m->released_from > 0)
         retention_sweep(s, m->released_from);
-    for (struct byte_reader r = byte_reader_of(buf_view(&m->unproven)); m->owes_sweep && reader_left(&r) > 0;)
-        stream_settled(s, take_u64(&r));
-    if (m->owes_sweep || p.durable == p.written || m->unproven.len > UNPROVEN_MAX)
+    if (m->owes_sweep)
+        settle_unproven(s);
+    if ((s->leads && p.durable == p.written) || m->unproven.len > UNPROVEN_MAX)
         buf_free(&m->unproven);
     m->owes_sweep = false;
 }
@@ -131,24 +140,27 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
-/* A follower keeps a work queue's newest acks, because its leader may fail before it has proposed their
- * removals, and a sweep cannot prove every ack (position_counts). */
-static void follow_ack(struct byte_buf *acks, uint64_t seq)
+/* A follower notes a finished job that no sweep could find (position_counts), because its leader may fail
+ * before it has proposed the removal. It judges at once, since the consumers may change. */
+static void follow_ack(struct stream *s, uint64_t seq)
 {
-    if (acks->failed)
-        buf_free(acks);
-    if (acks->len >= FOLLOWED_MAX) {
-        memmove(acks->ptr, acks->ptr + acks->len - FOLLOWED_MAX / 2, FOLLOWED_MAX / 2);
-        acks->len = FOLLOWED_MAX / 2;
-    }
-    buf_u64(acks, seq);
+    struct consumer_registry *m = &s->consumer_registry;
+    slice subject;
+    bool provable = true;
+    for (size_t i = 0; provable && i < m->count; i++)
+        provable = position_counts(m->list[i], seq);
+    if (provable || store_subject_at(s->store, seq, &subject) != STORE_OK || is_needed(s, seq, subject, true))
+        return;
+    if (m->unproven.failed || m->unproven.len >= UNPROVEN_MAX)
+        buf_free(&m->unproven);
+    buf_u64(&m->unproven, seq);
 }
 
 void stream_settled(struct stream *s, uint64_t seq)
 {
     if (s->config.retention == RETENTION_WORKQUEUE && !s->leads && seq > 0 && s->ready &&
         seq <= stream_last(s))
-        follow_ack(&s->consumer_registry.settled, seq);
+        follow_ack(s, seq);
     if (s->config.retention == RETENTION_LIMITS || !s->leads) /* a new leader looks at all of them */
         return;
     if (seq == 0)
@@ -246,6 +258,8 @@ static bool sweep(struct stream *s)
 
 void stream_check_interest(struct stream *s)
 {
+    if (is_replicated(s))
+        settle_unproven(s);
     if (s->config.retention == RETENTION_INTEREST)
         absent_find_lost(s);
     if (s->config.retention != RETENTION_LIMITS)
@@ -277,7 +291,7 @@ bool retention_step(struct stream *s)
     if (s->consumer_registry.holds > 0)
         return false;
     absent_note_workers(s);
-    bool more = (s->leads || s->config.retention == RETENTION_INTEREST) && settle(s);
+    bool more = settle(s);
     look_at_early(s);
     return sweep(s) || more;
 }

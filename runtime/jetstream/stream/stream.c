@@ -426,7 +426,7 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
     enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
     s->rewound = s->schedules_void = true;
     if (!s->leads) /* The acknowledged sequences may be used again. */
-        buf_free(&s->consumer_registry.settled);
+        buf_free(&s->consumer_registry.unproven);
     if (rc != STORE_OK || !stream_roll_back(s, now))
         return rc != STORE_OK ? rc : STORE_NO_MEMORY;
     registry_rewound(s, last, now);

@@ -141,6 +141,9 @@ static const struct exemption exemptions[] = {
     /* The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
      {"^stream <S> .*during failing_disk.*inconclusive"}},
+    /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
+    {"wider-filter-meets-kept-messages", ALLOWED, "^G state: /message.*Nats-Schedule", "^update G .*'sources'",
+     {"S .*'interest'", "^stream G .*(filter_subject|transforms)", EVENT}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
