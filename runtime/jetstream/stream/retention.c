@@ -140,16 +140,21 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
+static bool is_provable(const struct stream *s, uint64_t seq)
+{
+    bool provable = true;
+    for (size_t i = 0; provable && i < s->consumer_registry.count; i++)
+        provable = position_counts(s->consumer_registry.list[i], seq);
+    return provable;
+}
+
 /* A follower notes a finished job that no sweep could find (position_counts), because its leader may fail
  * before it has proposed the removal. It judges at once, since the consumers may change. */
 static void follow_ack(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
     slice subject;
-    bool provable = true;
-    for (size_t i = 0; provable && i < m->count; i++)
-        provable = position_counts(m->list[i], seq);
-    if (provable || store_subject_at(s->store, seq, &subject) != STORE_OK || is_needed(s, seq, subject, true))
+    if (store_subject_at(s->store, seq, &subject) != STORE_OK || is_needed(s, seq, subject, true))
         return;
     if (m->unproven.failed || m->unproven.len >= UNPROVEN_MAX)
         buf_free(&m->unproven);
@@ -158,10 +163,9 @@ static void follow_ack(struct stream *s, uint64_t seq)
 
 void stream_settled(struct stream *s, uint64_t seq)
 {
-    if (s->config.retention == RETENTION_WORKQUEUE && !s->leads && seq > 0 && s->ready &&
-        seq <= stream_last(s))
-        follow_ack(s, seq);
-    if (s->config.retention == RETENTION_LIMITS || !s->leads) /* a new leader looks at all of them */
+    bool follows = !s->leads && s->config.retention == RETENTION_WORKQUEUE && seq > 0 && s->ready &&
+                   !is_provable(s, seq);
+    if (s->config.retention == RETENTION_LIMITS || (!s->leads && !follows)) /* A new leader sweeps. */
         return;
     if (seq == 0)
         retention_sweep(s, 1);
@@ -209,6 +213,10 @@ static bool settle(struct stream *s)
     bool reading = false;
     for (size_t i = 0; i < SETTLE_STEP && !reading && reader_left(&r) > 0; i++) {
         uint64_t seq = take_u64(&r);
+        if (!s->leads && s->config.retention == RETENTION_WORKQUEUE) {
+            follow_ack(s, seq);
+            continue;
+        }
         enum store_rc rc = is_early(s, seq) ? STORE_OK : remove_settled(s, seq);
         reading = rc == STORE_AGAIN;
         if (reading)
