@@ -4,6 +4,10 @@
  * with the same fsync. So a crash can keep a note without the message that followed it, but never the
  * reverse. With a sync interval that holds for a kill, and a power cut can take the last interval's notes.
  *
+ * A note that the owner can derive from a stored message is *deferrable*. Large commits leave such notes out,
+ * and so need no journal. The notes are written, in their order, with the next note of the other kind, before
+ * the removal of one of their messages, or by the next maintenance.
+ *
  * The owner shortens the log by starting a new file with a checkpoint. The log has at most two files.
  * docs/internals/file-formats.md has the bytes.
  *
@@ -26,6 +30,7 @@ struct notes_status {
     enum notes_state state;
     uint64_t bytes;          /* of the newest file, with the notes that wait for a commit */
     uint64_t previous_bytes; /* of the file before it, or 0 */
+    bool lags;               /* the files may lack deferrable notes of durable messages */
 };
 struct notes_status store_notes_status(struct store *);
 
@@ -39,6 +44,8 @@ enum store_rc store_notes_read(struct store *, store_notes_fn fn, void *ctx);
 bool store_notes_start(struct store *, slice checkpoint, bool continues);
 /* Copies a note into an open log. Returns false and changes nothing on allocation failure. */
 bool store_note(struct store *, slice note);
+/* The same for a deferrable note of the message `seq`, which is stored or is the next one. */
+bool store_note_deferrable(struct store *, slice note, uint64_t seq);
 /* Takes back the notes since notes_status.bytes was `bytes`. If a commit has them, the log becomes stale. */
 void store_notes_retract(struct store *, uint64_t bytes);
 /* Counts the waiting notes as a change of the store, so that a commit writes them even without a record. */

@@ -171,7 +171,7 @@ static void test_a_checkpoint_ahead_of_the_store_is_removed(void)
 
 static void test_a_large_window_spans_two_files_and_frees_them(void)
 {
-    enum { STEP = 5000, STEPS = 9 };
+    enum { STEP = 5000, STEPS = 16 };
     struct world w;
     begin(&w, 1, CONFIG, 60);
     for (unsigned i = 0; i < STEPS; i++)
@@ -223,6 +223,85 @@ static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void
     sim_server_free(w.server);
 }
 
+enum { LARGE = 20000 };
+
+/* Leaves a stream of five messages, of which the last four have deferred notes. */
+static void begin_deferring(struct world *w, uint64_t seed, const char *config, const char *json)
+{
+    *w = (struct world){.server = sim_server_with_disk(seed, 2, config), .config = config};
+    connect_client(w);
+    CU_ASSERT_FATAL(says(w, "$JS.API.STREAM.CREATE.S", json, "\"created\""));
+    sim_client_sync(w->client);
+    sim_server_run(w->server, 3 * SECOND / 2);
+    CU_ASSERT_FALSE(is_duplicate(w, 1));
+    uint64_t noted = size_of(w, DIR "notes.1");
+    for (unsigned id = 2; id <= 5; id++) {
+        sim_client_send(w->client, "HPUB S _A.1 32 %d\r\nNATS/1.0\r\nNats-Msg-Id: %05u\r\n\r\n%*s\r\n",
+                        32 + LARGE, id, LARGE, "");
+        sim_client_expect(w->client, "}\r\n");
+    }
+    CU_ASSERT_EQUAL(size_of(w, DIR "notes.1"), noted);
+}
+
+static void test_large_commits_defer_their_notes(void)
+{
+    struct world w;
+    begin_deferring(&w, 1, CONFIG, "{\"name\":\"S\"}");
+    uint64_t noted = size_of(&w, DIR "notes.1");
+    sim_server_run(w.server, 2 * SECOND);
+    CU_ASSERT(size_of(&w, DIR "notes.1") > noted);
+    sim_server_free(w.server);
+}
+
+static void fail_one_write(struct world *w)
+{
+    sim_disk_fail(
+        sim_server_disk(w->server),
+        (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*.blk", .times = 1, .error = -EIO});
+    CU_ASSERT(says(w, "S", "x", "10077"));
+}
+
+/* The removal follows the publishes directly, after a crash, or after a failed write. */
+static void test_deferred_ids_survive_a_crash_during_any_removal(void)
+{
+    static const char *const removals[][2] = {
+        {"PURGE", "{}"}, {"MSG.DELETE", "{\"seq\":3}"}, {"UPDATE", "{\"name\":\"S\",\"max_msgs\":1}"}};
+    for (unsigned i = 0; i < 9 * 14; i++) {
+        struct world w;
+        const char *const *removal = removals[i % 3];
+        enum sim_end how = i % 2 == 0 ? SIM_END_POWER : SIM_END_KILL;
+        begin_deferring(&w, i + 1, i % 4 == 1 ? CONFIG_WITH(", sync_interval: 2m") : CONFIG,
+                        "{\"name\":\"S\"}");
+        if (i / 3 % 3 == 1)
+            restart(&w, how);
+        else if (i / 3 % 3 == 2)
+            fail_one_write(&w);
+        sim_server_end_at(w.server, how, 1 + i / 9 * 3);
+        sim_client_send(w.client, "PUB $JS.API.STREAM.%s.S _A.1 %zu\r\n%s\r\n", removal[0],
+                        strlen(removal[1]), removal[1]);
+        sim_server_run(w.server, SECOND / 10);
+        restart(&w, how);
+        restart(&w, how);
+        for (unsigned id = 1; id <= 5; id++)
+            CU_ASSERT(is_duplicate(&w, id));
+        sim_server_free(w.server);
+    }
+}
+
+static void test_a_deferred_last_id_survives_its_expiry_before_the_start(void)
+{
+    struct world w;
+    begin_deferring(&w, 1, CONFIG, "{\"name\":\"S\",\"max_age\":5000000000}");
+    sim_server_end(w.server, SIM_END_POWER);
+    sim_server_run(w.server, 10 * SECOND);
+    sim_server_again(w.server, CONFIG);
+    sim_server_run(w.server, SECOND);
+    CU_ASSERT(restart_with(&w, SIM_END_POWER, "\"messages\":0,"));
+    sim_client_send(w.client, "HPUB S _A.1 42 42\r\nNATS/1.0\r\nNats-Expected-Last-Msg-Id: x\r\n\r\n\r\n");
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_expect(w.client, "}\r\n"), "wrong last msg ID: 00005"));
+    sim_server_free(w.server);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_clean_stop_spares_the_start_reading_messages_without_ids),
     UNIT_TEST(test_a_crash_at_each_call_keeps_ids_and_messages_together),
@@ -231,5 +310,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_store_that_cannot_be_reloaded_keeps_its_ids),
     UNIT_TEST(test_a_checkpoint_ahead_of_the_store_is_removed),
     UNIT_TEST(test_a_large_window_spans_two_files_and_frees_them),
+    UNIT_TEST(test_large_commits_defer_their_notes),
+    UNIT_TEST(test_deferred_ids_survive_a_crash_during_any_removal),
+    UNIT_TEST(test_a_deferred_last_id_survives_its_expiry_before_the_start),
 };
 UNIT_MAIN("JetStream message ids", tests)

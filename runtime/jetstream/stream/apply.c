@@ -424,6 +424,7 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     case STREAM_STORE:
         return apply_store(s, e, now, seq);
     case STREAM_SKIP:
+        s->history.deferrable = 0; /* A start does not search beyond a long gap. */
         return changed(history_log_prepare(s) ? store_skip(s->store, e->seq, e->count, stream_wall(s, now))
                                               : STORE_NO_MEMORY);
     case STREAM_FACT:

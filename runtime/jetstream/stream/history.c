@@ -8,7 +8,6 @@
 
 #define FACTS_VERSION 1
 #define PRUNE_MIN     1024 /* facts */
-#define LAST_ID_MAX   512  /* bytes; a longer ID is known only while its message is stored */
 #define IDS_FILE_MAX  2000000
 #define WORTH_A_FILE  (UINT64_C(1) << 20) /* bytes of messages that a start would otherwise read */
 
@@ -75,6 +74,7 @@ bool history_begin(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (!d->replayed && !history_log_prepare(s))
         return false;
+    history_log_count(d);
     if (d->hdr.len == 0 && !s->config.allow_msg_schedules)
         return true;
     if (!d->replayed)
@@ -293,7 +293,6 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
     enum store_rc rc = s->history.store != NULL ? history_log_read(s, st.last, now) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    s->ids_through = s->history.through;
     if (id_window(s) > 0 && msg_ids_file_through(files[CHECKPOINT_IDS]) > s->ids_through) {
         rc = msg_ids_read(&s->ids, files[CHECKPOINT_IDS], &s->ids_through);
         history_log_invalidate(s);
@@ -302,8 +301,9 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
     if (rc != STORE_NO_MEMORY && facts.len > 0)
         rc = stream_facts_read(s, facts, st.last);
     schedules_read(s, files[CHECKPOINT_SCHEDULES]);
-    return rc != STORE_NO_MEMORY && positions_open(s, files[CHECKPOINT_SOURCES], st.last) ? STORE_OK
-                                                                                          : STORE_NO_MEMORY;
+    return rc != STORE_NO_MEMORY && positions_open(s, files[CHECKPOINT_SOURCES], st.last)
+               ? history_log_find_deferred(s, now)
+               : STORE_NO_MEMORY;
 }
 
 /* A file without IDs records that the messages have none, which spares the next start reading them. */

@@ -2,12 +2,19 @@
  *
  * The notes of a message are added before the message, and taken back if the store refuses it. A message
  * that changes no history has none. A start drops the notes after the store's last sequence.
+ *
+ * The note of a stored message's ID is deferrable, because the message has that ID too. A start reads the
+ * messages whose notes can be missing before anything removes one.
  * docs/internals/file-formats.md has the bytes. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/turn_work.h"
+#include "store/msg_ttl.h"
 #include "store/notes.h"
 #include "store/room.h"
 #include "store/tail.h"
+
+#include <assert.h>
 
 /* A note begins with one of these bytes, or else is a fact. */
 enum note_type {
@@ -15,7 +22,14 @@ enum note_type {
     NOTE_MESSAGE,        /* the sequence and timestamp of the message whose notes follow */
     NOTE_ID,             /* that message's ID */
     NOTE_CLOSED,         /* the stream was closed at this sequence */
+    NOTE_FOUND,   /* a start has derived the next note from a message, whose other history may be missing */
+    NOTE_NEXT_ID, /* stands for a NOTE_MESSAGE of the next sequence, and its NOTE_ID */
 };
+
+/* So many bytes of messages may follow a note that was not deferrable. It bounds what a start reads at once.
+ */
+#define DEFERRED_MAX   (UINT64_C(16) << 20)
+#define MESSAGE_WEIGHT 128 /* bytes that each message counts besides its own */
 
 /* A checkpoint is due when the log exceeds the sum of these. IDs weigh much, because copying many would hold
  * the thread. A large window instead stays in the previous file until it has expired. */
@@ -57,6 +71,7 @@ static bool write_checkpoint(struct stream *s, bool with_ids)
     if (with_ids)
         msg_ids_write(&s->ids, UINT64_MAX, &ids);
     s->history.file_after = stream_last(s);
+    s->history.noted_seq = s->history.deferrable = 0;
     buf_u8(&bytes, NOTE_CHECKPOINT);
     buf_uv(&bytes, s->history.file_after);
     buf_uv(&bytes, ids.len);
@@ -76,9 +91,42 @@ static struct byte_buf *begin_note(struct stream *s)
     return &s->history.note;
 }
 
-static bool end_note(struct stream *s)
+/* `shown_by` is the message from which a start can derive the note, or 0. */
+static bool end_note(struct stream *s, uint64_t shown_by)
 {
-    return !s->history.note.failed && store_note(s->history.store, buf_view(&s->history.note));
+    const slice note = buf_view(&s->history.note);
+    return !s->history.note.failed && (shown_by != 0 ? store_note_deferrable(s->history.store, note, shown_by)
+                                                     : store_note(s->history.store, note));
+}
+
+/* A tier, and max_age without a duplicate window, remove messages before a start can read their IDs. */
+static bool may_defer(const struct stream *s)
+{
+    return !is_replicated(s) && s->tier == NULL && s->config.duplicate_window > 0;
+}
+
+static uint64_t weight_of(slice subject, slice hdr, slice data)
+{
+    return MESSAGE_WEIGHT + subject.len + hdr.len + data.len;
+}
+
+void history_log_count(const struct incoming *d)
+{
+    uint64_t weight = weight_of(d->subject, d->hdr, d->data), *left = &d->s->history.deferrable;
+    *left -= weight < *left ? weight : *left;
+}
+
+static void put_message(struct stream *s, uint64_t seq, int64_t ts)
+{
+    buf_u8(&s->history.note, NOTE_MESSAGE);
+    buf_uv(&s->history.note, seq);
+    buf_u64(&s->history.note, (uint64_t)ts);
+}
+
+static void put_key(struct stream *s, struct msg_id_key key)
+{
+    buf_u64(&s->history.note, key.hash);
+    buf_u32(&s->history.note, key.more);
 }
 
 /* Returns true if the log takes notes. One that misses a note becomes stale. */
@@ -95,35 +143,59 @@ bool history_log_prepare(struct stream *s)
     return !history_log_is_used(s) || status_of(s).state != NOTES_STALE || write_checkpoint(s, true);
 }
 
-bool history_log_message(struct incoming *d)
+/* Sets d->notes_from, unless the stream writes no notes. */
+static bool begin_message(struct incoming *d)
 {
     struct stream *s = d->s;
+    if (!history_log_is_used(s)) {
+        history_log_invalidate(s);
+        return true;
+    }
+    const struct notes_status st = status_of(s);
+    if (st.state != NOTES_OPEN && !write_checkpoint(s, true))
+        return false;
+    d->notes_from = st.state == NOTES_OPEN ? st.bytes : status_of(s).bytes;
+    (void)begin_note(s);
+    return true;
+}
+
+static bool end_message(const struct incoming *d, bool is_deferrable)
+{
+    struct history_state *h = &d->s->history;
+    h->noted_seq = d->seq;
+    h->noted_ts = d->ts;
+    h->deferrable = is_deferrable ? h->deferrable : DEFERRED_MAX;
+    return end_note(d->s, is_deferrable ? d->seq : 0);
+}
+
+bool history_log_message(struct incoming *d)
+{
     if (d->notes_from > 0)
         return true;
-    if (!is_open(s) && history_log_is_used(s) && !write_checkpoint(s, true))
-        return false;
-    if (!is_open(s))
-        return true;
-    d->notes_from = status_of(s).bytes;
-    struct byte_buf *note = begin_note(s);
-    buf_u8(note, NOTE_MESSAGE);
-    buf_uv(note, d->seq);
-    buf_u64(note, (uint64_t)d->ts);
-    return end_note(s);
+    bool ok = begin_message(d);
+    if (d->notes_from == 0)
+        return ok;
+    put_message(d->s, d->seq, d->ts);
+    return end_message(d, false);
 }
 
 bool history_log_id(struct incoming *d, slice id)
 {
-    if (!history_log_message(d))
-        return false;
+    struct stream *s = d->s;
+    struct history_state *h = &s->history;
+    assert(d->notes_from == 0);
+    bool ok = begin_message(d);
     if (d->notes_from == 0)
-        return true;
-    struct msg_id_key key = msg_ids_key(&d->s->ids, id);
-    struct byte_buf *note = begin_note(d->s);
-    buf_u8(note, NOTE_ID);
-    buf_u64(note, key.hash);
-    buf_u32(note, key.more);
-    return end_note(d->s);
+        return ok;
+    if (h->noted_seq != 0 && d->seq == h->noted_seq + 1) {
+        buf_u8(&h->note, NOTE_NEXT_ID);
+        buf_sv(&h->note, wrap_sub(d->ts, h->noted_ts));
+    } else {
+        put_message(s, d->seq, d->ts);
+        buf_u8(&h->note, NOTE_ID);
+    }
+    put_key(s, msg_ids_key(&s->ids, id));
+    return end_message(d, may_defer(s) && !d->no_interest && h->deferrable > 0);
 }
 
 /* A start trusts the log through its highest sequence, so that must not rise before recovery has ended. */
@@ -134,7 +206,7 @@ bool history_log_fact(struct stream *s, const struct fact *f)
     if (!is_open(s))
         return true;
     fact_write(begin_note(s), f);
-    if (end_note(s))
+    if (end_note(s, f->kind == FACT_LAST_ID && may_defer(s) ? f->as_of : 0))
         return true;
     history_log_invalidate(s);
     return false;
@@ -142,8 +214,20 @@ bool history_log_fact(struct stream *s, const struct fact *f)
 
 void history_log_retract(const struct incoming *d)
 {
-    if (d->notes_from > 0)
-        store_notes_retract(d->s->history.store, d->notes_from);
+    if (d->notes_from == 0)
+        return;
+    store_notes_retract(d->s->history.store, d->notes_from);
+    d->s->history.noted_seq = d->s->history.deferrable = 0;
+}
+
+/* On a full disk the removal comes first, because it may be the only way to free space. */
+bool history_log_after_failure(struct stream *s)
+{
+    struct store_status status;
+    if (!history_log_is_used(s) || !s->ready || !status_of(s).lags)
+        return true;
+    store_status(s->history.store, &status);
+    return files_full(status.failure) || history_log_prepare(s);
 }
 
 /* Notes would make every commit need the journal, also those that free a full disk. */
@@ -182,7 +266,7 @@ void history_log_close(struct stream *s)
     struct byte_buf *note = begin_note(s);
     buf_u8(note, NOTE_CLOSED);
     buf_uv(note, stream_visible(s));
-    if (end_note(s)) /* Otherwise the next start reads more messages. */
+    if (end_note(s, 0)) /* Otherwise the next start reads more messages. */
         store_notes_flush(s->history.store);
 }
 
@@ -208,11 +292,30 @@ static enum store_rc load_checkpoint(struct loading *l, struct byte_reader *r)
     return ids.len > 0 ? msg_ids_read(&s->ids, ids, &through) : STORE_OK;
 }
 
+static uint64_t load_message(struct loading *l, uint64_t seq, int64_t ts)
+{
+    l->seq = seq;
+    l->ts = ts;
+    if (seq <= l->last) {
+        l->check_seq = seq;
+        l->check_ts = ts;
+    }
+    return seq;
+}
+
+static enum store_rc load_id(struct loading *l, struct byte_reader *r)
+{
+    struct msg_id_key key = {.hash = take_u64(r)};
+    key.more = take_u32(r);
+    bool counts = l->seq > 0 && l->seq <= l->last && l->ts > l->expired;
+    return !counts || msg_ids_add_key(&l->s->ids, key, l->seq, l->ts) ? STORE_OK : STORE_NO_MEMORY;
+}
+
 /* Sets *seq to the sequence that the note speaks of. */
 static enum store_rc load_note(struct loading *l, struct byte_reader *r, uint64_t *seq)
 {
     struct stream *s = l->s;
-    if (r->p[0] > NOTE_CLOSED) {
+    if (r->p[0] > NOTE_NEXT_ID) {
         const struct fact f = fact_read(r);
         *seq = f.as_of;
         return r->bad || f.as_of > l->last || facts_set(&s->facts, &f) ? STORE_OK : STORE_NO_MEMORY;
@@ -224,19 +327,14 @@ static enum store_rc load_note(struct loading *l, struct byte_reader *r, uint64_
         return rc;
     }
     case NOTE_MESSAGE:
-        *seq = l->seq = take_uv(r);
-        l->ts = (int64_t)take_u64(r);
-        if (l->seq <= l->last) {
-            l->check_seq = l->seq;
-            l->check_ts = l->ts;
-        }
+        *seq = take_uv(r);
+        (void)load_message(l, *seq, (int64_t)take_u64(r));
         return STORE_OK;
-    case NOTE_ID: {
-        struct msg_id_key key = {.hash = take_u64(r)};
-        key.more = take_u32(r);
-        bool counts = l->seq > 0 && l->seq <= l->last && l->ts > l->expired;
-        return !counts || msg_ids_add_key(&s->ids, key, l->seq, l->ts) ? STORE_OK : STORE_NO_MEMORY;
-    }
+    case NOTE_NEXT_ID:
+        *seq = load_message(l, l->seq + 1, wrap_add(l->ts, take_sv(r)));
+        return load_id(l, r);
+    case NOTE_ID:
+        return load_id(l, r);
     case NOTE_CLOSED:
         *seq = s->history.closed_at = take_uv(r);
         return STORE_OK;
@@ -253,8 +351,11 @@ static enum store_rc load_notes(void *ctx, slice notes)
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && reader_left(&r) > 0) {
         uint64_t seq = 0;
+        bool was_found = r.p[0] == NOTE_FOUND && reader_left(&r) > 1;
+        (void)take_bytes(&r, was_found);
         rc = load_note(l, &r, &seq);
-        s->history.through = seq > s->history.through ? seq : s->history.through;
+        if (seq > s->history.through && (!was_found || seq > l->last))
+            s->history.through = seq;
     }
     const struct batch_range batch = history_last_batch(s);
     facts_settle(&s->facts, batch.last > l->last ? batch.first - 1 : l->last);
@@ -286,10 +387,69 @@ enum store_rc history_log_read(struct stream *s, uint64_t last, int64_t now)
                    (int)s->config.name.len, (const char *)s->config.name.ptr, store_rc_text(rc));
         msg_ids_free(&s->ids);
         facts_free(&s->facts);
-        s->history.through = 0;
+        s->history.through = l.check_seq = 0;
     }
     if (rc != STORE_OK || s->history.through > last)
         history_log_invalidate(s);
     s->history.through = s->history.through < last ? s->history.through : last;
+    s->ids_through = l.check_seq > s->history.through ? l.check_seq : s->history.through;
     return STORE_OK;
+}
+
+/* ---- the notes that a crash has taken ---- */
+
+static bool end_found(struct stream *s, uint64_t seq)
+{
+    return status_of(s).state != NOTES_OPEN || end_note(s, seq);
+}
+
+static bool find_id(struct stream *s, const struct store_msg *m)
+{
+    const slice id = msg_header(m->hdr, header_name(HEADER_MSG_ID));
+    if (id.len == 0 || !keeps_id(s, m->hdr))
+        return true;
+    const struct msg_id_key key = msg_ids_key(&s->ids, id);
+    buf_u8(begin_note(s), NOTE_FOUND);
+    put_message(s, m->seq, m->ts);
+    buf_u8(&s->history.note, NOTE_ID);
+    put_key(s, key);
+    return msg_ids_add_key(&s->ids, key, m->seq, m->ts) && end_found(s, m->seq);
+}
+
+static bool find_last_id(struct stream *s, const struct store_msg *m)
+{
+    const struct fact f = {FACT_LAST_ID, SLICE_EMPTY, msg_header(m->hdr, header_name(HEADER_MSG_ID)), m->seq};
+    if (f.value.len == 0 || f.value.len > LAST_ID_MAX || s->config.has_mirror)
+        return true;
+    buf_u8(begin_note(s), NOTE_FOUND);
+    fact_write(&s->history.note, &f);
+    return facts_set(&s->facts, &f) && end_found(s, m->seq);
+}
+
+enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
+{
+    TURN_EXEMPT(); /* DEFERRED_MAX bounds it, and no removal may come first. */
+    struct store_state st;
+    struct store_msg m;
+    if (s->history.through == 0 || is_replicated(s))
+        return STORE_OK;
+    store_state(s->history.store, &st);
+    const int64_t expired = stream_wall(s, now) - id_window(s);
+    uint64_t seq = s->ids_through < st.first ? st.first : s->ids_through + 1;
+    for (uint64_t read = 0; st.last_ts > expired && seq <= st.last && read < DEFERRED_MAX; seq++) {
+        enum store_rc rc = store_load_now(s->history.store, seq, &m);
+        if (rc == STORE_OK && m.ts > expired && !find_id(s, &m))
+            rc = STORE_NO_MEMORY;
+        if (store_error_is_transient(rc))
+            return rc;
+        read += rc == STORE_OK ? weight_of(m.subject, m.hdr, m.data) : MESSAGE_WEIGHT;
+        s->ids_through = seq;
+    }
+    const struct fact *known = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
+    if (st.last == s->history.closed_at || (known != NULL && known->as_of == st.last))
+        return STORE_OK;
+    enum store_rc rc = store_load_now(s->history.store, st.last, &m);
+    if (rc == STORE_OK && !find_last_id(s, &m))
+        rc = STORE_NO_MEMORY;
+    return store_error_is_transient(rc) ? rc : STORE_OK;
 }

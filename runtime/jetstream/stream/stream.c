@@ -386,7 +386,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
-    if (!is_replicated(s) && recover_rollups(s) != STORE_OK)
+    if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
     enum store_rc rc = schedules_recover(s, now);

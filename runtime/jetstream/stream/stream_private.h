@@ -25,7 +25,8 @@
 #include "jetstream/stream/reply_queue.h"
 #include "jetstream/stream/tiering.h"
 
-#define BATCH_ID_MAX 64 /* bytes of an atomic batch's ID */
+#define BATCH_ID_MAX 64  /* bytes of an atomic batch's ID */
+#define LAST_ID_MAX  512 /* bytes; a longer last message ID is known only while its message is stored */
 
 /* The stream's subject transforms. Each is NULL if it is not configured. */
 struct mappings {
@@ -81,6 +82,9 @@ struct history_state {
     uint64_t file_after; /* the newest file has the IDs of the messages after this one */
     uint64_t settled;    /* the sequence of the last facts_settle */
     size_t pruned_to;    /* the number of facts after the last pruning */
+    uint64_t deferrable; /* bytes of further messages whose notes may be deferred */
+    uint64_t noted_seq;  /* of the last message with notes in the newest file, like `noted_ts`; or 0 */
+    int64_t noted_ts;
     struct byte_buf note;
 };
 
@@ -541,10 +545,17 @@ struct batch_range history_last_batch(const struct stream *);
 bool history_log_is_used(const struct stream *);
 /* Loads the notes of a store that ends at `last`. Logs and ignores unusable ones. */
 enum store_rc history_log_read(struct stream *, uint64_t last, int64_t now);
+/* Reads the IDs whose notes were deferred at a crash. Blocks on the disk. */
+enum store_rc history_log_find_deferred(struct stream *, int64_t now);
+/* Replaces a log that has lost deferred notes by a failed write, before a removal can follow. */
+bool history_log_after_failure(struct stream *);
+/* Counts a message that is about to be stored. */
+void history_log_count(const struct incoming *);
 /* Replaces a stale log. Call it before the store uses another sequence. */
 bool history_log_prepare(struct stream *);
 /* Begins the message's notes, unless that is done. */
 bool history_log_message(struct incoming *);
+/* Begins them with its ID instead. */
 bool history_log_id(struct incoming *, slice id);
 bool history_log_fact(struct stream *, const struct fact *);
 void history_log_retract(const struct incoming *);

@@ -590,7 +590,7 @@ static bool submit_one(struct file_store *fs)
         fill_write(c, b, b->handed, c->end) && take_unlinks(fs, c) ? STORE_OK : STORE_NO_MEMORY;
     c->job.new_names = c->job.sync && b->new_name ? fs->msgs : NULL;
     if (rc == STORE_OK)
-        rc = notes_take(fs, &c->job.ahead);
+        rc = notes_take(fs, c->write.len, &c->job.ahead);
     c->job.direct &= c->job.ahead.count == 0 || c->unlink_count == 0;
     if (rc == STORE_OK)
         rc = name_by_journal(fs, c);
@@ -628,7 +628,8 @@ static void extend_job(struct file_store *fs)
         return;
     struct commit longer = {0};
     struct storage_edits notes = {0};
-    if (!fill_write(&longer, b, c->write.at, b->raw) || notes_take(fs, &notes) != STORE_OK ||
+    if (!fill_write(&longer, b, c->write.at, b->raw) ||
+        notes_take(fs, longer.write.len, &notes) != STORE_OK ||
         !storage_extend(&c->job, &c->write, &longer.write, &notes)) {
         notes_put_back(fs, &notes);
         release_bytes(&longer);

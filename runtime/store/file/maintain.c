@@ -263,6 +263,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     enum store_rc recorded = rc == STORE_OK ? fs_record_removals(fs) : STORE_OK;
     if (rc == STORE_OK && recorded == STORE_OK)
         recorded = fs_settle_meta(fs);
+    notes_catch_up(fs, now);
     if (rc == STORE_OK)
         rc = sync_by_timer(fs, now);
     if (rc == STORE_OK && fs->written == fs->idle_mark && now - fs->idle_since >= IDLE_CLOSE)

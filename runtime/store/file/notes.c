@@ -16,6 +16,8 @@
 #define FILES_MAX    16           /* that a start considers; crashes can leave more than two */
 #define READ_AHEAD   (256u << 10) /* bytes */
 #define UNSYNCED_MAX (256u << 10) /* bytes that a sync interval keeps in memory */
+#define DEFER_FROM   (16u << 10)  /* bytes of a commit; the journal is faster for a smaller one */
+#define NS_PER_S     INT64_C(1000000000)
 #define KEY_CONTEXT  SLICE_LIT(".notes")
 
 struct notes {
@@ -34,6 +36,14 @@ struct notes {
      */
     uint64_t safe_number, safe_oldest;
     bool due;
+    /* If not 0, only deferrable notes wait, and this is their first message. */
+    uint64_t deferrable_from;
+    enum {
+        LAG_NONE,
+        LAG_WAITING, /* a commit has left notes out, or has lost such notes */
+        LAG_TAKEN,   /* the commit that is out has them */
+    } lag;
+    int64_t caught_up_s;
 };
 
 static void name_file(const struct file_store *fs, uint64_t number, char path[DISK_PATH_MAX])
@@ -55,6 +65,7 @@ static void drop_unwritten(struct notes *n)
     storage_edits_free(&n->edits);
     n->written = 0;
     n->due = false;
+    n->deferrable_from = 0;
     n->state = NOTES_STALE;
 }
 
@@ -86,6 +97,7 @@ static void frame_waiting(struct file_store *fs)
     struct notes *n = fs->notes;
     struct byte_buf sealed = {0};
     uint8_t nonce[CRYPT_NONCE_MAX];
+    n->deferrable_from = 0;
     if (n->waiting.len == 0)
         return;
     if (fs->encrypted) {
@@ -169,11 +181,43 @@ bool notes_are_due(const struct file_store *fs)
     return fs->notes != NULL && fs->notes->due;
 }
 
-enum store_rc notes_take(struct file_store *fs, struct storage_edits *ahead)
+/* On a disk that is filling up, a purge must not depend on the journal. */
+static bool may_defer(const struct file_store *fs, size_t bytes)
+{
+    const struct notes *n = fs->notes;
+    return n->deferrable_from != 0 && !n->due && n->edits.count == 0 &&
+           (bytes >= DEFER_FROM || n->lag == LAG_WAITING) && !storage_is_scarce(storage_of(fs->host.port));
+}
+
+void notes_precede_removal(struct file_store *fs, uint64_t seq)
 {
     struct notes *n = fs->notes;
-    enum store_rc rc = n != NULL ? pass_on(fs) : STORE_OK;
-    if (n == NULL || rc != STORE_OK)
+    if (n != NULL && n->waiting.len > 0 && (seq == 0 || seq >= n->deferrable_from))
+        n->due = true;
+}
+
+void notes_catch_up(struct file_store *fs, int64_t now)
+{
+    struct notes *n = fs->notes;
+    if (n == NULL || n->lag != LAG_WAITING || fs->failure != STORE_OK || n->caught_up_s == now / NS_PER_S)
+        return;
+    n->caught_up_s = now / NS_PER_S;
+    store_notes_flush(&fs->base);
+}
+
+enum store_rc notes_take(struct file_store *fs, size_t bytes, struct storage_edits *ahead)
+{
+    struct notes *n = fs->notes;
+    if (n == NULL)
+        return STORE_OK;
+    if (may_defer(fs, bytes)) {
+        n->lag = LAG_WAITING;
+        return STORE_OK;
+    }
+    if (n->lag == LAG_WAITING && n->state == NOTES_OPEN)
+        n->lag = LAG_TAKEN;
+    enum store_rc rc = pass_on(fs);
+    if (rc != STORE_OK)
         return rc;
     *ahead = n->edits;
     n->edits = (struct storage_edits){0};
@@ -193,6 +237,8 @@ void notes_committed(struct file_store *fs, bool succeeded)
     struct notes *n = fs->notes;
     if (n == NULL)
         return;
+    if (n->lag == LAG_TAKEN)
+        n->lag = succeeded && n->edits.count == 0 ? LAG_NONE : LAG_WAITING;
     if (succeeded) {
         n->safe_number = n->number;
         n->safe_oldest = n->edits.count == 0 ? n->oldest : n->safe_oldest;
@@ -212,7 +258,8 @@ struct notes_status store_notes_status(struct store *s)
 {
     const struct notes *n = fs_of(s)->notes;
     return n == NULL ? (struct notes_status){.state = NOTES_NONE}
-                     : (struct notes_status){n->state, n->size + n->waiting.len, n->previous_size};
+                     : (struct notes_status){n->state, n->size + n->waiting.len, n->previous_size,
+                                             n->lag != LAG_NONE};
 }
 
 /* The salt keeps the frames of an earlier file with this number from fitting. */
@@ -274,7 +321,23 @@ bool store_note(struct store *s, slice note)
     buf_slice(&n->waiting, note);
     bool added = !n->waiting.failed;
     n->waiting.failed = false;
+    n->deferrable_from = 0;
     return added;
+}
+
+bool store_note_deferrable(struct store *s, slice note, uint64_t seq)
+{
+    struct file_store *fs = fs_of(s);
+    struct notes *n = fs->notes;
+    uint64_t from = n->waiting.len == 0 ? seq : n->deferrable_from;
+    if (!store_note(s, note))
+        return false;
+    const struct block *b = seq <= fs->last ? block_of(fs, seq) : NULL;
+    if (seq > fs->last || (b != NULL && block_is_live(b, seq)))
+        n->deferrable_from = from;
+    if (seq <= fs->durable_seq)
+        n->lag = LAG_WAITING;
+    return true;
 }
 
 void store_notes_retract(struct store *s, uint64_t bytes)
@@ -453,6 +516,13 @@ static enum store_rc find_files(struct file_store *fs)
     n->number = n->safe_number = highest;
     n->oldest = n->safe_oldest = highest - lowest > FILES_MAX ? highest - FILES_MAX : lowest;
     return STORE_OK;
+}
+
+bool notes_may_exist(struct file_store *fs)
+{
+    bool may = find_files(fs) != STORE_OK || fs->notes != NULL;
+    notes_free(fs);
+    return may;
 }
 
 enum store_rc store_notes_read(struct store *s, store_notes_fn fn, void *ctx)

@@ -2,6 +2,7 @@
 #include "store/file/summaries.h"
 
 #include "store/file/doubt.h"
+#include "store/file/notes_private.h"
 #include "store/file/salvage.h"
 #include "store/file/unreadable.h"
 
@@ -208,13 +209,22 @@ static enum store_rc restore_last(struct file_store *fs, const struct store_stat
     return rc;
 }
 
+/* Returns the time for a recovery's expiry. After a crash the last message may lack its deferrable notes
+ * (store/notes.h), so it stays until the owner has read it and sets the limits. */
+static int64_t expiry_time(struct file_store *fs, int64_t now)
+{
+    bool spares_last = fs->generation == 0 && !fs->from_index && fs->msg_count > 0 &&
+                       fs->last_ts <= now - fs->limits.max_age_ns && notes_may_exist(fs);
+    return spares_last ? fs->last_ts + fs->limits.max_age_ns - 1 : now;
+}
+
 /* Repeats the removals by limits that are not recorded (tombstones.c). Age and the limit per subject come
  * first: messages that exceed them may lie anywhere, and must not evict older ones. */
 static enum store_rc enforce_limits(struct file_store *fs, int64_t now)
 {
     enum store_rc rc = STORE_OK;
     if (fs->limits.max_age_ns > 0 && fs->limits.marker_ttl_ns <= 0)
-        rc = fs_expire_old(fs, now);
+        rc = fs_expire_old(fs, expiry_time(fs, now));
     if (rc == STORE_OK)
         rc = fs_enforce_all(fs);
     fs_suspect_front(fs);

@@ -2,6 +2,7 @@
 #include "store/file/summaries.h"
 
 #include "base/turn_work.h"
+#include "store/file/notes_private.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -10,8 +11,10 @@
 
 void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
-    if (msgs < 0)
+    if (msgs < 0) {
         fs_note_removal(fs, seq, subject);
+        notes_precede_removal(fs, seq);
+    }
     if (fs->hooks.changed != NULL && !fs->quiet)
         fs->hooks.changed(fs->hooks.ctx, msgs, bytes, seq, subject);
 }
