@@ -92,15 +92,16 @@ static void test_former_failures(void)
 }
 
 /* Damage of the journal once hid a void entry, and once made a block look torn at its first byte. In the
- * third seed five reads of one block are wrong. In the last two only the inventory knows the last sequence.
+ * third seed five reads of one block are wrong. In the last four only the inventory knows the last sequence.
  */
 static void test_former_bit_rot(void)
 {
-    static const uint64_t seeds[] = {882872, 884178, 1280882, 7101947, 7401117};
+    static const uint64_t seeds[] = {882872, 884178, 1280882, 7101947, 7401117, 7502897, 7601427};
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct rot_model_counts c = {0};
-        const struct rot_model_options o = {.seed = seeds[i], .rounds = ROT_ROUNDS, .summaries = i == 3};
+        const struct rot_model_options o = {
+            .seed = seeds[i], .rounds = ROT_ROUNDS, .summaries = i == 3 || i == 6};
         if (!rot_model_run(&o, &c, report, sizeof report)) {
             printf("seed %llu: %s\n", (unsigned long long)o.seed, report);
             CU_FAIL("a former failure is back");

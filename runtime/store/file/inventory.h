@@ -50,8 +50,9 @@ struct inventory {
     uint32_t direct_block;
     uint64_t direct_at;
     /* Of the present recovery. */
-    uint64_t indexed;   /* the last sequence in index.db */
-    uint64_t unread;    /* the last sequence of the listed blocks without an intact record */
+    struct listed_block former_last; /* the last entry of a list that does not count, or zeros */
+    uint64_t indexed;                /* the last sequence in index.db */
+    uint64_t unread;                 /* the last sequence of the listed blocks without an intact record */
     uint32_t lost_last; /* 0, or the number of the last block, which a store without peers has lost */
 };
 

@@ -54,8 +54,10 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
         rc = STORE_OK;
     }
     buf_free(&file);
-    if (!v->complete)
+    if (!v->complete && v->listed.count > 0) {
+        v->former_last = v->listed.items[v->listed.count - 1];
         v->listed.count = 0;
+    }
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
@@ -114,8 +116,9 @@ static uint64_t end_of_last(const struct file_store *fs, const struct listed_blo
 static void note_damage(struct file_store *fs, const struct listed_block *e)
 {
     struct inventory *v = &fs->inventory;
-    bool is_end =
-        e->number == v->listed.items[v->listed.count - 1].number && !fs->from_index && !fs->repair.has_peers;
+    const struct listed_block *last =
+        v->listed.count > 0 ? &v->listed.items[v->listed.count - 1] : &v->former_last;
+    bool is_end = e->number == last->number && !fs->from_index && !fs->repair.has_peers;
     fs_note_lost_file(fs, e->first, is_end && !e->sealed ? end_of_last(fs, e) : e->last);
     v->state = INVENTORY_OUTDATED;
     v->lost_last = is_end && e->number > v->lost_last ? e->number : v->lost_last;

@@ -426,6 +426,9 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
     }
     if (rc == STORE_OK && keep)
         rc = STORE_NO_MEMORY;
+    /* No other server has deleted a file that is still there, so even a list without its witness applies. */
+    if (rb->set_aside && number == fs->inventory.former_last.number && has_last_write(rb, b))
+        rb->listed = fs->inventory.former_last;
     if (rc == STORE_OK && rb->listed.number != 0 && (rb->damaged || rb->torn || rb->set_aside))
         inventory_note_unreadable(fs, rb->listed, !rb->set_aside);
     if (rc == STORE_OK)

@@ -333,7 +333,7 @@ enum store_rc fs_recover(struct file_store *fs, int64_t now)
         if (fs->recount)
             fs_forget_all(fs);
     } while (fs->recount && ++tries < RECOVER_MAX);
-    fs->inventory.lost_last = 0;
+    fs->inventory.lost_last = fs->inventory.former_last.number = 0;
     fs->repair.unverified &= !(gaps_are_known && fs->inventory.complete);
     if (rc == STORE_OK)
         fs_restore_losses(fs, &losses);
