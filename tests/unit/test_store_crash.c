@@ -78,12 +78,14 @@ static void test_bad_summaries(void)
 /* Histories that once lost or revived a message, or raised a false alarm. */
 static void test_former_failures(void)
 {
-    static const uint64_t seeds[] = {248,     874,     1313,    1377,    2435,    881045,  881378,  883341,
-                                     7100014, 7100862, 7301535, 7402345, 7500406, 7404895, 7503068, 7800618};
-    for (size_t i = 0; i < 2 * sizeof seeds / sizeof seeds[0]; i++) {
+    static const uint64_t seeds[] = {248,     874,     1313,    1377,    2435,    881045,
+                                     881378,  883341,  7100014, 7100862, 7301535, 7402345,
+                                     7500406, 7404895, 7503068, 7800618, 7700338};
+    for (size_t i = 0; i < 3 * sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct crash_model_counts c = {0};
-        struct crash_model_options o = {.seed = seeds[i / 2], .ops = OPS_DEFAULT, .faults = i % 2 == 1};
+        struct crash_model_options o = {
+            .seed = seeds[i / 3], .ops = OPS_DEFAULT, .faults = i % 3 > 0, .summaries = i % 3 == 2};
         if (!crash_model_run(&o, &c, report, sizeof report)) {
             printf("seed %llu: %s\n", (unsigned long long)o.seed, report);
             CU_FAIL("a former failure is back");

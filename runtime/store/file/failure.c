@@ -24,6 +24,12 @@ bool store_has_room(struct store *s, uint64_t bytes)
     return false;
 }
 
+void fs_retry_full_disk(struct file_store *fs)
+{
+    if (files_full(fs->failed) && fs->loaded && !fs->closed)
+        (void)fs_reload(fs); /* The caller's write reports a failure. */
+}
+
 enum store_rc fs_rollback_cause(const struct file_store *fs)
 {
     return fs->last_failure != STORE_OK ? fs->last_failure : STORE_IO;

@@ -471,6 +471,19 @@ static void fs_abandon(struct store *s, struct store_cursor *c)
     *c = (struct store_cursor){0};
 }
 
+/* A store that waits for space has rolled back and reported its changes, and so has nothing to commit. */
+static enum store_rc commit_changes(struct store *s)
+{
+    const struct file_store *fs = fs_of(s);
+    return files_full(fs->failed) && fs->loaded && fs->durable == fs->written ? STORE_OK : fs_commit(s);
+}
+
+static enum store_rc sync_changes(struct store *s)
+{
+    fs_retry_full_disk(fs_of(s));
+    return fs_sync_now(s);
+}
+
 static const struct store_ops file_ops = {
     .append = fs_append,
     .skip = fs_skip,
@@ -504,8 +517,8 @@ static const struct store_ops file_ops = {
     .abandon = fs_abandon,
     .encode_state = fs_encode_state,
     .lost = fs_lost_data,
-    .commit = fs_commit,
-    .sync = fs_sync_now,
+    .commit = commit_changes,
+    .sync = sync_changes,
     .progress = fs_progress,
     .status = fs_status,
     .maintain = fs_maintain,

@@ -909,6 +909,8 @@ void fs_age_searches(struct file_store *, int64_t now);
 /* failure.c */
 /* Records that a write has failed. `refused` is the size of the record that found no space, or 0. */
 void fs_note_failure(struct file_store *, enum store_rc, size_t refused);
+/* Lets a request find out that a full disk has room again, before the next maintenance does. */
+void fs_retry_full_disk(struct file_store *);
 /* Returns the error for an operation that a reload has rolled back. */
 enum store_rc fs_rollback_cause(const struct file_store *);
 /* After a failure: tests whether the disk accepts writes again, and if so clears the failure. */

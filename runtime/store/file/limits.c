@@ -266,6 +266,8 @@ void fs_suspect_front(struct file_store *fs)
 
 static enum store_rc set_limits(struct file_store *fs, const struct store_limits *l, slice meta)
 {
+    if (meta.len > 0)
+        fs_retry_full_disk(fs);
     fs_finish_limits(fs);
     /* The new limits would not repeat the removals that the old ones made. Once they are on disk, they must
      * find the messages that they were applied to, or they would remove too many. */

@@ -63,6 +63,7 @@ enum store_rc store_save_meta(struct store *s, slice meta)
     struct file_store *fs = fs_of(s);
     const struct meta_save *m = fs->meta_save;
     if (m == NULL) {
+        fs_retry_full_disk(fs);
         fs_finish_limits(fs);
         enum store_rc rc = fs_record_removals(fs); /* The new limits would not repeat them. */
         return rc != STORE_OK ? rc : fs_is_async(fs) ? begin(fs, meta) : fs_write_meta(fs, meta);
