@@ -509,6 +509,8 @@ uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);
 /* load.c */
 /* The block's whole content as an image; recently used afterwards. Damage is reported. */
 enum store_rc block_load(struct block *, struct image **);
+/* The same into the caller's buffer, which must have an allocation. The cache gets nothing. */
+enum store_rc block_load_into(struct block *, struct byte_buf *);
 /* No block file is larger: a block of full size and one oversize record. */
 #define BLOCK_FILE_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX + (1u << 20))
 /* Plain content of the file (decrypted, decompressed), whatever it holds. */
@@ -926,6 +928,8 @@ enum store_rc fs_void_claims(struct file_store *);
 /* rewrite.c */
 /* All bytes of the block must be in the file and synced (fs_settle). `plain` may be its image's own bytes. */
 enum store_rc block_rewrite(struct block *, slice plain, bool compress);
+/* The same without a copy of the content, which is the caller's again afterwards. */
+enum store_rc block_rewrite_in_place(struct block *, struct byte_buf *plain);
 /* The same for content that should end up compressed. If that needs a job, this writes the content plain and
  * leaves the rest to maintenance, unless the disk is too full for that. `plain` is not the block's image. */
 enum store_rc block_rewrite_compressible(struct block *, slice plain);

@@ -261,6 +261,22 @@ enum store_rc block_take_plain(struct block *b, struct byte_buf *plain)
     return rc;
 }
 
+/* Reads the whole content. What is gone for good is left out, so that index_records reports it, once. */
+static enum store_rc read_content(struct block *b, struct byte_buf *plain)
+{
+    enum store_rc rc = block_read_plain(b, plain);
+    bool is_short = rc == STORE_OK && !b->compressed && plain->len < b->durable;
+    if (!b->damaged && (rc == STORE_NOT_FOUND || is_short) && b->msgs > 0)
+        fs_note_lost_file(b->fs, b->first, b->last);
+    if (rc == STORE_NOT_FOUND || rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
+        if (!b->damaged)
+            fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, store_rc_text(rc));
+        plain->len = 0;
+        rc = STORE_OK;
+    }
+    return rc == STORE_OK ? join_partial(b, plain) : rc;
+}
+
 enum store_rc block_load(struct block *b, struct image **out)
 {
     if (b->image != NULL && b->image->base == 0) {
@@ -269,23 +285,24 @@ enum store_rc block_load(struct block *b, struct image **out)
         return STORE_OK;
     }
     struct byte_buf plain = {0};
-    enum store_rc rc = block_read_plain(b, &plain);
-    if (rc == STORE_NOT_FOUND || rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
-        /* The content is gone for good: an image without it says so, and reports it once. */
-        if (!b->damaged)
-            fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, store_rc_text(rc));
-        if (!b->damaged && rc == STORE_NOT_FOUND && b->msgs > 0)
-            fs_note_lost_file(b->fs, b->first, b->last);
-        plain.len = 0;
-        rc = STORE_OK;
-    }
-    if (rc == STORE_OK)
-        rc = join_partial(b, &plain);
+    enum store_rc rc = read_content(b, &plain);
     if (rc == STORE_OK)
         rc = adopt(b, &plain, out);
     if (rc == STORE_OK)
         image_touch(b->fs->host.cache, *out);
     buf_free(&plain);
+    return rc;
+}
+
+enum store_rc block_load_into(struct block *b, struct byte_buf *plain)
+{
+    plain->len = 0;
+    enum store_rc rc =
+        b->image != NULL && b->image->base == 0 ? join_partial(b, plain) : read_content(b, plain);
+    struct image m = {.buf = &(struct image_buf){.bytes = plain->ptr}, .len = plain->len};
+    if (rc == STORE_OK)
+        rc = index_records(b, &m);
+    free(m.offsets);
     return rc;
 }
 

@@ -1,7 +1,10 @@
 /* Messages from a peer go back into the blocks, in the order of their sequences (store/repair.h).
  *
  * A block is rewritten beside itself and renamed, so a crash leaves it with or without the messages. index.db
- * is removed first. The counts in memory are adjusted; nothing else is read again. */
+ * is removed first. The counts in memory are adjusted; nothing else is read again.
+ *
+ * Each call reads and changes its blocks in one buffer, outside the cache, so that a repair needs the memory
+ * of one block. */
 #include "store/file/fs_private.h"
 
 #include "store/msg_ttl.h"
@@ -22,7 +25,8 @@ struct batch {
     const struct store_msg *msgs;
     size_t count;
     uint64_t bytes;
-    bool prepends; /* the next batch will lie before this one */
+    bool prepends;            /* the next batch will lie before this one */
+    struct byte_buf *content; /* from content_new */
 };
 
 static uint64_t size_of(const struct store_msg *m)
@@ -43,31 +47,47 @@ static bool batch_has(const struct batch *batch, uint64_t seq)
 
 /* ---- files ---- */
 
-static void put_message(struct byte_buf *out, const struct block *b, const struct store_msg *m)
+/* The buffer always has the same size, so that the allocator reuses its pages. */
+static enum store_rc content_new(struct byte_buf *content)
 {
-    uint8_t *to = buf_room(out, (size_t)size_of(m));
-    if (to != NULL)
-        out->len += record_encode_message(to, &b->hash, m->seq, m->ts, m->subject, m->hdr, m->data);
+    return buf_room(content, FILL_MAX + 1) != NULL ? STORE_OK : STORE_NO_MEMORY;
 }
 
-/* Writes the image's intact records and the first `inserted` messages of the batch to `out`. Records that
- * name a sequence of the batch are left out: a tombstone or skip that only remembered it would delete it
- * again. */
-static void merge(const struct block *b, const struct image *m, const struct batch *batch, size_t inserted,
-                  struct byte_buf *out)
+static bool record_at(const struct byte_buf *content, size_t at, struct record *r)
 {
+    return record_peek(content->ptr + at, content->len - at, r) == RECORD_GOOD;
+}
+
+static size_t put_message(uint8_t *to, const struct block *b, const struct store_msg *m)
+{
+    return record_encode_message(to, &b->hash, m->seq, m->ts, m->subject, m->hdr, m->data);
+}
+
+/* Keeps the content's intact records, and adds the first `inserted` messages of the batch. Records that name
+ * a sequence of the batch are left out: a tombstone or skip that only remembered it would delete it again.
+ * The records first move up by the batch's size, so the result never overtakes them. */
+static void merge(const struct block *b, const struct batch *batch, size_t inserted)
+{
+    struct byte_buf *c = batch->content;
     struct record r;
-    size_t next = 0;
-    for (size_t at = 0; m != NULL && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
-         at += r.size) {
+    size_t next = 0, len = 0, shift = inserted > 0 ? (size_t)batch->bytes : 0;
+    if (buf_room(c, shift) == NULL)
+        return;
+    memmove(c->ptr + shift, c->ptr, c->len);
+    c->len += shift;
+    for (size_t at = shift; record_at(c, at, &r); at += r.size) {
         while (next < inserted && batch->msgs[next].seq <= r.seq)
-            put_message(out, b, &batch->msgs[next++]);
+            len += put_message(c->ptr + len, b, &batch->msgs[next++]);
+        assert(len <= at);
         bool blanked = r.seq == 0 && r.kind == RECORD_ERASED; /* load.c has put it in place of damage */
-        if (!blanked && !batch_has(batch, r.seq))
-            buf_bytes(out, m->buf->bytes + at, r.size);
+        if (blanked || batch_has(batch, r.seq))
+            continue;
+        memmove(c->ptr + len, c->ptr + at, r.size);
+        len += r.size;
     }
     while (next < inserted)
-        put_message(out, b, &batch->msgs[next++]);
+        len += put_message(c->ptr + len, b, &batch->msgs[next++]);
+    c->len = len;
 }
 
 static enum store_rc replace(struct block *b, struct byte_buf *content)
@@ -78,56 +98,60 @@ static enum store_rc replace(struct block *b, struct byte_buf *content)
     if (rc == STORE_OK)
         rc = fs_drop_index_now(b->fs);
     if (rc == STORE_OK)
-        rc = block_rewrite(b, buf_view(content), b->compressed && !is_last(b));
+        rc = b->compressed && !is_last(b) ? block_rewrite(b, buf_view(content), true)
+                                          : block_rewrite_in_place(b, content);
     b->fs->index_stale = true;
-    buf_free(content);
     return rc;
+}
+
+static uint64_t count_live(const struct block *b, const struct byte_buf *content)
+{
+    struct record r;
+    uint64_t live = 0, last = 0;
+    for (size_t at = 0; record_at(content, at, &r); at += r.size) {
+        if (r.kind != RECORD_MESSAGE || r.seq <= last)
+            continue;
+        live += block_is_live(b, r.seq);
+        last = r.seq;
+    }
+    return live;
 }
 
 enum store_rc fs_repair_clean_block(struct block *b, bool *whole)
 {
-    struct image *m;
     struct byte_buf content = {0};
-    uint64_t live = 0;
-    enum store_rc rc = block_load(b, &m);
-    if (rc != STORE_OK)
-        return rc;
-    for (size_t i = 0; i < m->count; i++)
-        live += block_is_live(b, image_seq(m, i));
-    *whole = live == b->msgs;
-    merge(b, m, &(struct batch){0}, 0, &content);
-    rc = replace(b, &content);
-    b->damaged = rc != STORE_OK || !*whole;
+    enum store_rc rc = content_new(&content);
+    if (rc == STORE_OK)
+        rc = block_load_into(b, &content);
+    if (rc == STORE_OK) {
+        *whole = count_live(b, &content) == b->msgs;
+        merge(b, &(struct batch){.content = &content}, 0);
+        rc = replace(b, &content);
+        b->damaged = rc != STORE_OK || !*whole;
+    }
+    buf_free(&content);
     return rc;
+}
+
+/* Returns true if the content has a record, or only a message, with a sequence of the batch. */
+static bool content_overlaps(const struct batch *batch, bool only_messages)
+{
+    struct record r;
+    for (size_t at = 0; record_at(batch->content, at, &r); at += r.size) {
+        if ((r.kind == RECORD_MESSAGE || !only_messages) && batch_has(batch, r.seq))
+            return true;
+    }
+    return false;
 }
 
 /* After a lost tail, the next block remembers the last sequence by a tombstone. */
 static enum store_rc drop_tombstones(struct block *b, const struct batch *batch)
 {
-    struct image *m;
-    struct record r;
-    struct byte_buf content = {0};
-    bool any = false;
-    enum store_rc rc = block_load(b, &m);
-    if (rc != STORE_OK)
+    enum store_rc rc = block_load_into(b, batch->content);
+    if (rc != STORE_OK || !content_overlaps(batch, false))
         return rc;
-    for (size_t at = 0; !any && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD; at += r.size)
-        any = batch_has(batch, r.seq);
-    if (!any)
-        return STORE_OK;
-    merge(b, m, batch, 0, &content);
-    return replace(b, &content);
-}
-
-/* Returns whether the image still has the record of a message that the batch brings back. Then the message
- * was removed here by mistake, and its tombstone can be in any later block. */
-static bool was_removed(const struct image *m, const struct batch *batch)
-{
-    for (size_t i = 0; m != NULL && i < m->count; i++) {
-        if (batch_has(batch, image_seq(m, i)))
-            return true;
-    }
-    return false;
+    merge(b, batch, 0);
+    return replace(b, batch->content);
 }
 
 static enum store_rc drop_later_tombstones(struct file_store *fs, const struct block *b,
@@ -243,14 +267,14 @@ static size_t position_of(const struct file_store *fs, uint64_t seq)
 
 /* Sets *start to the lowest sequence that the block counts or has a record for; UINT64_MAX when there is
  * none. */
-static enum store_rc start_of(struct block *b, uint64_t *start)
+static enum store_rc start_of(struct block *b, struct byte_buf *content, uint64_t *start)
 {
-    struct image *m;
     struct record r;
-    enum store_rc rc = block_load(b, &m);
     *start = b->msgs > 0 ? b->first : UINT64_MAX;
-    for (size_t at = 0; rc == STORE_OK && record_peek(m->buf->bytes + at, m->len - at, &r) == RECORD_GOOD;
-         at += r.size) {
+    if (b->msgs > 0 && b->base == b->first)
+        return STORE_OK;
+    enum store_rc rc = block_load_into(b, content);
+    for (size_t at = 0; rc == STORE_OK && record_at(content, at, &r); at += r.size) {
         /* A skip names the end of what it covers, and the messages before that may go into another block. */
         if (r.kind == RECORD_MESSAGE && r.seq < *start)
             *start = r.seq;
@@ -309,11 +333,9 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
 {
     size_t at = position_of(fs, batch->msgs[0].seq);
     struct block *next = fs->blocks[at], *b = next;
-    struct image *m = NULL;
-    struct byte_buf content = {0};
     uint64_t start;
     bool is_new = false;
-    enum store_rc rc = start_of(next, &start);
+    enum store_rc rc = start_of(next, batch->content, &start);
     bool in_gap = batch->msgs[0].seq < start;
     uint64_t end = is_last(next) ? fs->last : next->last;
     end = in_gap && start - 1 < end ? start - 1 : end;
@@ -322,13 +344,16 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
     assert(batch->count > 0);
     if (rc == STORE_OK && in_gap && (b = block_for_gap(fs, at, batch, &is_new)) == NULL)
         return STORE_NO_MEMORY;
+    batch->content->len = 0;
     if (rc == STORE_OK && !is_new)
-        rc = block_load(b, &m);
+        rc = block_load_into(b, batch->content);
     if (rc != STORE_OK)
         return rc;
-    bool removed = was_removed(m, batch) || (batch->prepends && batch_has(batch, fs->last));
-    merge(b, m, batch, batch->count, &content);
-    rc = replace(b, &content);
+    /* A message that still has its record was removed by mistake, and its tombstone can be in any later
+     * block. */
+    bool removed = content_overlaps(batch, true) || (batch->prepends && batch_has(batch, fs->last));
+    merge(b, batch, batch->count);
+    rc = replace(b, batch->content);
     if (rc == STORE_OK && !count_batch(b, batch))
         rc = STORE_NO_MEMORY;
     if (rc != STORE_OK) { /* the file may have changed: it says what is true */
@@ -338,6 +363,22 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
     }
     forget_lost(fs, batch);
     return drop_later_tombstones(fs, b, batch, removed);
+}
+
+/* Adds the number of stored messages to *inserted. */
+static enum store_rc insert_all(struct file_store *fs, const struct store_msg *msgs, size_t count,
+                                bool prepends, uint64_t *inserted)
+{
+    struct byte_buf content = {0};
+    enum store_rc rc = count > 0 ? content_new(&content) : STORE_OK;
+    for (size_t done = 0; rc == STORE_OK && done < count;) {
+        struct batch batch = {.msgs = msgs + done, .prepends = prepends, .content = &content};
+        rc = insert_some(fs, &batch, count - done);
+        done += batch.count;
+        *inserted += rc == STORE_OK ? batch.count : 0;
+    }
+    buf_free(&content);
+    return rc;
 }
 
 static enum store_rc enforce_limits(struct file_store *fs, const struct store_msg *msgs, size_t count)
@@ -369,12 +410,8 @@ enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs,
         else if (store_repair_lacks(s, m->seq))
             list[lacking++] = *m;
     }
-    for (size_t done = 0; rc == STORE_OK && done < lacking;) {
-        struct batch batch = {.msgs = list + done};
-        rc = insert_some(fs, &batch, lacking - done);
-        done += batch.count;
-        *restored += rc == STORE_OK ? batch.count : 0;
-    }
+    if (rc == STORE_OK)
+        rc = insert_all(fs, list, lacking, false, restored);
     if (rc == STORE_OK)
         rc = enforce_limits(fs, list, lacking);
     free(list);
@@ -424,10 +461,6 @@ enum store_rc store_prepend(struct store *s, const struct store_msg *msgs, size_
         if (b->first <= fs->first || b->msgs == 0 || !b->tombs_known || b->tomb_max > 0)
             rc = forget_front(fs, b);
     }
-    for (size_t done = 0; rc == STORE_OK && done < count;) {
-        struct batch batch = {.msgs = msgs + done, .prepends = true};
-        rc = insert_some(fs, &batch, count - done);
-        done += batch.count;
-    }
-    return rc;
+    uint64_t inserted = 0;
+    return rc == STORE_OK ? insert_all(fs, msgs, count, true, &inserted) : rc;
 }

@@ -149,6 +149,20 @@ enum store_rc block_rewrite(struct block *b, slice plain, bool compress)
     return rc;
 }
 
+enum store_rc block_rewrite_in_place(struct block *b, struct byte_buf *plain)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
+    enum store_rc rc = replace_file(b, plain, false);
+    if (rc != STORE_OK)
+        return rc;
+    bool is_plain = !b->fs->encrypted || crypt_block(&b->key, 0, plain->ptr, plain->ptr, plain->len);
+    adopt_content(b, buf_view(plain));
+    places_take_pieces(b, NULL, 0);
+    if (!is_plain) /* The next read finds them. */
+        places_forget(b);
+    return settle_names(b);
+}
+
 enum store_rc block_swap(struct block *b, const struct block_job *j, slice plain)
 {
     enum store_rc rc = swap_file(b, j, plain.len, false);
