@@ -134,6 +134,26 @@ static void drop_damaged(struct block_list *l)
     l->count = kept;
 }
 
+/* Sets *older if a file that is larger than listed ends before the block's last sequence. A copy from before
+ * the block was full and compressed does. */
+static enum store_rc check_larger(struct file_store *fs, const struct listed_block *e, bool *older)
+{
+    struct byte_buf plain = {0};
+    struct record r;
+    size_t at = 0;
+    struct block *b = block_new(fs, e->number);
+    if (b == NULL)
+        return STORE_NO_MEMORY;
+    enum store_rc rc = block_read_plain(b, &plain);
+    while (rc == STORE_OK && record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD &&
+           r.seq < e->last)
+        at += r.size;
+    *older = rc == STORE_OK && at == plain.len;
+    buf_free(&plain);
+    block_free(b);
+    return files_trouble(rc) ? rc : STORE_OK;
+}
+
 enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, struct store_state *prior)
 {
     struct block_list *l = &fs->inventory.listed;
@@ -147,10 +167,16 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
         struct image *m;
         int found = stat_block(fs, e->number, &st);
         rc = found == -ENOENT ? STORE_OK : files_rc(found);
-        if (rc != STORE_OK || (found == 0 && st.size >= e->size))
+        bool older = false;
+        if (found == 0 && starting && e->sealed && e->size > 0 && st.size > e->size)
+            rc = check_larger(fs, e, &older);
+        if (rc != STORE_OK || (found == 0 && st.size >= e->size && !older))
             continue;
         fs_log(fs, 3, "Block file %u.blk is %s; its messages begin at sequence %" PRIu64, e->number,
-               found == 0 ? "truncated" : "missing", e->first);
+               older        ? "outdated"
+               : found == 0 ? "truncated"
+                            : "missing",
+               e->first);
         /* index.db knows better which messages the block still had, and has reported those of a missing file.
          */
         const struct store_range range = {e->first, e->sealed ? e->last : indexed};

@@ -97,8 +97,8 @@ static enum store_rc replace_file(struct block *b, struct byte_buf *content, boo
     char path[DISK_PATH_MAX];
     /* The pending key belongs to the current file, so a newer key must not take its name. */
     enum store_rc rc = b->key_waits ? settle_names(b) : STORE_OK;
-    if (rc == STORE_OK)
-        rc = inventory_release_now(b, content->len);
+    if (rc == STORE_OK) /* A larger file may hold less than a compressed one. */
+        rc = inventory_release_now(b, b->compressed ? 0 : content->len);
     if (rc == STORE_OK)
         rc = block_remove_summary(b);
     if (rc == STORE_OK && fs->encrypted)
