@@ -374,6 +374,49 @@ static void test_a_miss_waits_only_for_the_removal_of_a_match(void)
     CU_ASSERT_FALSE(is_not_found_at_once(apis[0], "{\"multi_last\":[\"s.8\",\"s.1\"]}"));
 }
 
+static void send_batched(const char *subject, unsigned number, bool commits)
+{
+    char hdr[160];
+    int len =
+        snprintf(hdr, sizeof hdr,
+                 "NATS/1.0\r\nNats-Rollup: sub\r\nNats-Batch-Id: b\r\nNats-Batch-Sequence: %u\r\n%s\r\n",
+                 number, commits ? "Nats-Batch-Commit: 1\r\n" : "");
+    sim_client_send(client, "HPUB %s %s %d %d\r\n%s\r\n", subject, commits ? "_A.1" : "", len, len, hdr);
+}
+
+/* The stream is full, and its oldest message stays because the rollups make room. Cases 3 and 4 have a kill.
+ */
+static void test_the_rollups_of_a_batch_take_steps(void)
+{
+    for (unsigned i = 0; i < 5; i++) {
+        char config[160];
+        rig_open(&rig, 1, i == 2 || i == 4 ? 3 : 1, i == 3 ? "sync_interval: 2m" : "");
+        snprintf(config, sizeof config,
+                 "\"allow_rollup_hdrs\":true,\"allow_atomic\":true,\"max_msgs\":32769,\"num_replicas\":%u,"
+                 "\"storage\":\"%s\"",
+                 rig.count, i == 1 ? "memory" : "file");
+        CU_ASSERT_FATAL(create(config) && (rig.count == 1 || rig_lead(&rig, 0)) && publish(1, 1, 8));
+        for (unsigned n = 0; n < TURN_SHARE; n++) {
+            sim_client_send(client, "PUB s.%s 0\r\n\r\n", n % 2 == 0 ? "a" : "b");
+            if (n % 4096 == 4095)
+                rig_run(&rig, 300 * RIG_MS);
+        }
+        send_batched("s.a", 1, false);
+        send_batched("s.b", 2, true);
+        if (i < 3) {
+            expect_short_turns("\"seq\":32771,");
+            request("STREAM.INFO.S", "", "\"messages\":3,");
+        } else {
+            CU_ASSERT(sim_run_until(sim_server_world(rig.servers[0]), has_worked, NULL, RIG_SECOND));
+            rig_kill(&rig, 0);
+            rig_start(&rig, 0);
+        }
+        for (unsigned k = 0; k < rig.count; k++)
+            CU_ASSERT(rig_await_copy(&rig, k, 3));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_bucket_in_files_warm_and_after_a_restart),
     UNIT_TEST(test_a_bucket_in_memory),
@@ -385,5 +428,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_catch_up_waits_in_its_mailbox),
     UNIT_TEST(test_a_mirror_waits_in_its_mailbox),
     UNIT_TEST(test_a_miss_waits_only_for_the_removal_of_a_match),
+    UNIT_TEST(test_the_rollups_of_a_batch_take_steps),
 };
 UNIT_MAIN("large streams", tests)

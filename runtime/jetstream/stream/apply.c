@@ -2,7 +2,6 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "store/match_ends.h"
-#include "base/turn_work.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 
@@ -92,34 +91,23 @@ static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
         (void)msg_ids_add(&s->ids, id, seq, window_start(s, d));
 }
 
-/* Removes what is older than a message on its subject, or in the stream if `filter` is empty. Returns an
- * error only if memory or the disk has failed. */
-static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq, bool in_batch)
+/* Logs a failed rollup. Returns an error only if memory or the disk has failed. */
+static enum store_rc rollup_result(struct stream *s, enum store_rc rc)
 {
-    enum store_rc rc = seq <= 1 ? STORE_OK : bulk_removal_roll_up(s, filter, seq, in_batch);
     if (rc != STORE_OK)
         stream_log(s, 3, "Rollup failed: %s", store_rc_text(rc));
     return rc == STORE_NO_MEMORY || store_rc_is_io(rc) ? rc : STORE_OK;
 }
 
-/* Removes what a complete batch replaces. The stream's own limits come last, when that no longer counts. */
+/* Removes what is older than a message on its subject, or in the stream if `filter` is empty. */
+static enum store_rc remove_older(struct stream *s, slice filter, uint64_t seq)
+{
+    return seq <= 1 ? STORE_OK : rollup_result(s, bulk_removal_roll_up(s, filter, seq));
+}
+
 static enum store_rc end_batch(struct stream *s)
 {
-    TURN_EXEMPT(); /* The size of a batch bounds it. */
-    struct byte_reader r = byte_reader_of(buf_view(&s->after));
-    enum store_rc rc = STORE_OK;
-    while (rc == STORE_OK && !s->rewound && reader_left(&r) > 0) {
-        uint64_t seq = take_u64(&r);
-        enum rollup rollup = (enum rollup)take_u8(&r);
-        slice subject = take_bytes(&r, take_u32(&r));
-        if (rollup != ROLLUP_NONE)
-            rc = remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq, true);
-        if (rc == STORE_OK)
-            store_enforce_limits(s->store, subject);
-    }
-    if (rc == STORE_OK && !s->rewound)
-        store_enforce_limits(s->store, SLICE_EMPTY);
-    buf_free(&s->after);
+    enum store_rc rc = rollup_result(s, bulk_removal_end_batch(s));
     return rc == STORE_OK && s->rewound ? STORE_WRITE_FAILED : rc;
 }
 
@@ -128,14 +116,9 @@ static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_
                              slice subject)
 {
     if (d->entry->batch.len == 0)
-        return rollup == ROLLUP_NONE
-                   ? STORE_OK
-                   : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq, false);
-    buf_u64(&s->after, seq);
-    buf_u8(&s->after, (uint8_t)rollup);
-    buf_u32(&s->after, (uint32_t)subject.len);
-    buf_slice(&s->after, subject);
-    return s->after.failed ? STORE_NO_MEMORY : STORE_OK;
+        return rollup == ROLLUP_NONE ? STORE_OK
+                                     : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
+    return bulk_removal_after_batch(s, seq, rollup, subject);
 }
 
 /* Removes what the message replaces, and the schedule that it ends. After an error the message must not be
@@ -362,7 +345,7 @@ static void repeat_rollup(struct stream *s, struct incoming *d, uint64_t seq)
 {
     (void)rule_rollup(d);
     if (d->rollup != ROLLUP_NONE)
-        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq, false);
+        remove_older(s, d->rollup == ROLLUP_SUBJECT ? d->subject : SLICE_EMPTY, seq);
 }
 
 enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e, uint64_t seq, bool finish)

@@ -9,14 +9,39 @@
 
 #define ROLLUP_AT_ONCE_MAX 2048 /* messages */
 
-/* First the matches below a sequence go, and then the listed messages. */
+/* First the matches below a sequence go, then what a batch replaces, and then the listed messages. */
 struct bulk_removal {
     uint64_t below; /* 0: that part is done */
+    slice filter;
     struct store_cursor cursor;
+    struct byte_reader batch; /* the remaining entries of stream.after */
     struct store_deletes deletes;
-    size_t filter_len;
-    uint8_t filter[];
+    uint8_t bytes[]; /* of `filter` and `batch` */
 };
+
+/* An entry of stream.after. */
+struct replacement {
+    slice subject, filter;
+    uint64_t below; /* 0: the message is no rollup */
+};
+
+static struct replacement take_replacement(struct byte_reader *r)
+{
+    uint64_t seq = take_u64(r);
+    enum rollup rollup = (enum rollup)take_u8(r);
+    slice subject = take_bytes(r, take_u32(r));
+    return (struct replacement){subject, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY,
+                                rollup != ROLLUP_NONE && seq > 1 ? seq : 0};
+}
+
+enum store_rc bulk_removal_after_batch(struct stream *s, uint64_t seq, enum rollup rollup, slice subject)
+{
+    buf_u64(&s->after, seq);
+    buf_u8(&s->after, (uint8_t)rollup);
+    buf_u32(&s->after, (uint32_t)subject.len);
+    buf_slice(&s->after, subject);
+    return s->after.failed ? STORE_NO_MEMORY : STORE_OK;
+}
 
 bool stream_is_removing(const struct stream *s)
 {
@@ -40,8 +65,7 @@ static enum store_rc purge_some(struct store *store, struct bulk_removal *r, siz
     /* A memory store would free all its messages in the step that moves its last sequence. */
     uint64_t below =
         store->kind == STORE_MEMORY && st.msgs > 0 && r->below > st.last ? st.last + 1 : r->below;
-    enum store_rc rc =
-        store_purge_piece(store, slice_make(r->filter, r->filter_len), below, 0, budget, &r->cursor);
+    enum store_rc rc = store_purge_piece(store, r->filter, below, 0, budget, &r->cursor);
     if (rc == STORE_OK && below < r->below)
         rc = store_purge_piece(store, SLICE_EMPTY, r->below, 0, budget, &r->cursor);
     /* The further steps in an emptied store only free files and memory, which its maintenance does too. */
@@ -54,9 +78,21 @@ static enum store_rc advance(struct stream *s, size_t budget)
 {
     struct bulk_removal *r = s->removal;
     struct store *store = store_local(s->store);
+    const uint64_t deadline = budget == STORE_AT_ONCE ? UINT64_MAX : turn_spent() + budget;
     enum store_rc rc = s->rewound     ? STORE_WRITE_FAILED
                        : r->below > 0 ? purge_some(store, r, budget)
                                       : STORE_OK;
+    while (rc == STORE_OK && reader_left(&r->batch) > 0) {
+        const struct replacement next = take_replacement(&r->batch);
+        store_abandon(store, &r->cursor);
+        r->below = next.below;
+        r->filter = next.filter;
+        store_enforce_limits(store, next.subject); /* Both keep the newest, so their order does not matter. */
+        rc = s->rewound                 ? STORE_WRITE_FAILED
+             : turn_spent() >= deadline ? STORE_MORE
+             : r->below > 0             ? purge_some(store, r, budget)
+                                        : STORE_OK;
+    }
     if (rc != STORE_OK)
         return rc;
     r->below = 0;
@@ -94,19 +130,27 @@ enum store_rc stream_finish_removal(struct stream *s)
     return s->removal != NULL ? take_later_step(s, STORE_AT_ONCE) : STORE_OK;
 }
 
+struct request {
+    slice filter;
+    uint64_t below;
+    slice batch, blocks;
+};
+
 /* Takes the first step, whose failure is the caller's to handle. */
-static enum store_rc begin(struct stream *s, slice filter, uint64_t below, slice blocks, size_t budget)
+static enum store_rc begin(struct stream *s, struct request q, size_t budget)
 {
     enum store_rc rc = stream_finish_removal(s);
     if (rc != STORE_OK)
         return rc;
-    struct bulk_removal *r = s->removal = malloc(sizeof *r + filter.len);
+    struct bulk_removal *r = s->removal = malloc(sizeof *r + q.filter.len + q.batch.len);
     if (r == NULL)
         return STORE_NO_MEMORY;
-    *r = (struct bulk_removal){.below = below, .filter_len = filter.len};
-    memcpy(r->filter, slice_ptr(filter), filter.len);
-    if (blocks.len > 0)
-        rc = store_deletes_begin(&r->deletes, blocks);
+    *r = (struct bulk_removal){.below = q.below};
+    r->filter = slice_make(memcpy(r->bytes, slice_ptr(q.filter), q.filter.len), q.filter.len);
+    r->batch = byte_reader_of(
+        slice_make(memcpy(r->bytes + q.filter.len, slice_ptr(q.batch), q.batch.len), q.batch.len));
+    if (q.blocks.len > 0)
+        rc = store_deletes_begin(&r->deletes, q.blocks);
     if (rc == STORE_OK)
         rc = advance(s, budget);
     stream_wake(s, STREAM_NOW);
@@ -122,7 +166,7 @@ static enum store_rc trim_under_tier(struct stream *s, uint64_t below, slice blo
     TURN_EXEMPT();
     if (below > 0)
         store_reserve_front(store_local(s->store));
-    return begin(s, SLICE_EMPTY, below, blocks, STORE_AT_ONCE);
+    return begin(s, (struct request){.below = below, .blocks = blocks}, STORE_AT_ONCE);
 }
 
 enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
@@ -130,8 +174,9 @@ enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
     struct store_state st;
     store_state(store_local(s->store), &st);
     uint64_t below = first > st.first ? first : 0;
-    return s->tier != NULL ? trim_under_tier(s, below, blocks)
-                           : begin(s, SLICE_EMPTY, below, blocks, turn_allows(LONG_STEP_BUDGET));
+    return s->tier != NULL
+               ? trim_under_tier(s, below, blocks)
+               : begin(s, (struct request){.below = below, .blocks = blocks}, turn_allows(LONG_STEP_BUDGET));
 }
 
 static bool has_many(struct stream *s, slice subject)
@@ -145,11 +190,68 @@ static bool has_many(struct stream *s, slice subject)
     return e != NULL && e->msgs > ROLLUP_AT_ONCE_MAX;
 }
 
-enum store_rc bulk_removal_roll_up(struct stream *s, slice subject, uint64_t seq, bool in_batch)
+enum store_rc bulk_removal_roll_up(struct stream *s, slice subject, uint64_t seq)
 {
     uint64_t purged;
-    if (s->tier == NULL && !in_batch && has_many(s, subject))
-        return begin(s, subject, seq, SLICE_EMPTY, turn_allows(LONG_STEP_BUDGET));
-    TURN_EXEMPT();
+    if (s->tier == NULL && has_many(s, subject))
+        return begin(s, (struct request){.filter = subject, .below = seq}, turn_allows(LONG_STEP_BUDGET));
+    TURN_EXEMPT(); /* ROLLUP_AT_ONCE_MAX bounds it, except under a tier, as for trim_under_tier. */
     return store_purge(s->store, subject, seq, 0, &purged);
+}
+
+/* ---- the end of an atomic batch ---- */
+
+static bool would_evict(const struct stream *s)
+{
+    const struct store_limits *l = &s->policy.in_store;
+    struct store_state st;
+    store_state(s->store, &st);
+    return l->discard == STORE_DISCARD_OLD && ((l->max_msgs > 0 && st.msgs > (uint64_t)l->max_msgs) ||
+                                               (l->max_bytes > 0 && st.bytes > (uint64_t)l->max_bytes));
+}
+
+/* Does as much of a rollup as brings the stream within its limits. A start between two steps would otherwise
+ * evict messages for which the rollup makes room. */
+static enum store_rc make_room(struct stream *s, const struct replacement *e)
+{
+    struct store_state st;
+    enum store_rc rc = STORE_OK;
+    store_state(s->store, &st);
+    uint64_t below = st.first, span = ROLLUP_AT_ONCE_MAX, purged;
+    while (rc == STORE_OK && below < e->below && would_evict(s)) {
+        struct store_subject_state oldest = {0};
+        if (e->filter.len > 0 && store_subject_state(s->store, e->filter, &oldest) == STORE_OK &&
+            oldest.first > below)
+            below = oldest.first;
+        below = below + span < e->below ? below + span : e->below;
+        rc = store_purge(s->store, e->filter, below, 0, &purged);
+        span *= rc == STORE_OK && purged == 0 ? 2 : 1;
+    }
+    return rc;
+}
+
+enum store_rc bulk_removal_end_batch(struct stream *s)
+{
+    TURN_EXEMPT(); /* The size of a batch bounds it, except under a tier. */
+    struct byte_reader r = byte_reader_of(buf_view(&s->after));
+    const uint64_t deadline = turn_spent() + TURN_SHARE / 2;
+    uint64_t purged;
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && !s->rewound && reader_left(&r) > 0) {
+        const slice rest = slice_make(r.p, reader_left(&r));
+        const struct replacement e = take_replacement(&r);
+        bool is_long = e.below > 0 && s->tier == NULL && (has_many(s, e.filter) || turn_spent() > deadline);
+        if (e.below > 0)
+            rc = is_long ? make_room(s, &e) : store_purge(s->store, e.filter, e.below, 0, &purged);
+        if (rc == STORE_OK && is_long && !would_evict(s)) {
+            rc = begin(s, (struct request){.batch = rest}, turn_allows(LONG_STEP_BUDGET));
+            break;
+        }
+        if (rc == STORE_OK)
+            store_enforce_limits(s->store, e.subject);
+    }
+    if (rc == STORE_OK && !s->rewound)
+        store_enforce_limits(s->store, SLICE_EMPTY);
+    buf_free(&s->after);
+    return rc;
 }

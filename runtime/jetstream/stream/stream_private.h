@@ -485,9 +485,12 @@ void purges_free(struct stream *);
 
 /* ---- bulk_removal.c ---- */
 
-/* Removes the messages before `seq` on the subject, or all of them if it is empty. Outside a batch, many go
- * in steps. */
-enum store_rc bulk_removal_roll_up(struct stream *, slice subject, uint64_t seq, bool in_batch);
+/* Removes the messages before `seq` on the subject, or all of them if it is empty. Many go in steps. */
+enum store_rc bulk_removal_roll_up(struct stream *, slice subject, uint64_t seq);
+/* Notes a message of an atomic batch, whose rollup and limit per subject wait for the batch's end. */
+enum store_rc bulk_removal_after_batch(struct stream *, uint64_t seq, enum rollup, slice subject);
+/* Makes those removals, in steps if they are many. The stream's own limits come last. */
+enum store_rc bulk_removal_end_batch(struct stream *);
 /* Takes the next step. Returns true if more work is ready. */
 bool bulk_removal_step(struct stream *, size_t budget, int64_t now);
 /* Abandons the removal, if there is one. */
