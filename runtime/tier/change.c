@@ -183,7 +183,7 @@ static enum store_rc bisect(struct tier *t, struct tier_segment *s, struct store
 
 static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
     const struct store_state st = local_state(t);
     struct store_subject_state part = {0};
     enum store_rc rc = store_pending(t->local, f, st.first, false, &part.msgs);

@@ -30,7 +30,7 @@ static bool count_if_remote(void *ctx, slice text, struct subject_entry *e)
 
 void tier_state(struct store *s, struct store_state *st)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
     struct tier *t = tier_of(s);
     const struct manifest *m = &t->manifest;
     store_state(t->local, st);
@@ -160,7 +160,7 @@ static bool put_merged(void *ctx, slice subject, struct subject_entry *local)
 
 struct subject_index *tier_index(struct store *s)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
     struct tier *t = tier_of(s);
     struct subject_index *local = local_index(t);
     if (t->manifest.remote_msgs == 0 || local == NULL)
@@ -351,7 +351,7 @@ static enum store_rc want_all(struct tier *t, const struct lasts *l)
 enum store_rc tier_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                              size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
     struct tier *t = tier_of(s);
     struct lasts l = {.min_seq = min_seq, .max_seq = max_seq, .allowed = allowed};
     struct store_msg m;

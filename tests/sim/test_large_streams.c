@@ -112,7 +112,10 @@ static void read_in_every_way(void)
 static void change_in_every_way(void)
 {
     put_keys(KEYS, 2 * FIELDS, KEYS + KEYS / (2 * FIELDS));
+    create_watcher("\"name\":\"K\",\"filter_subject\":\"s.*.f9\"", "\"all\"");
+    expect_short_turns("\"num_pending\":6144,");
     request("STREAM.PURGE.S", "{\"filter\":\"s.*.f9\",\"keep\":144}", "\"purged\":6000");
+    request("CONSUMER.INFO.S.K", "", "\"num_pending\":144,");
     create_watcher("\"name\":\"W\",\"filter_subject\":\"s.*.f10\"", "\"all\"");
     expect_short_turns("\"num_pending\":6144,");
     request("STREAM.PURGE.S", "{\"filter\":\"s.*.f10\",\"seq\":1601}", "\"purged\":100");
@@ -417,6 +420,21 @@ static void test_the_rollups_of_a_batch_take_steps(void)
     }
 }
 
+static void test_changes_wait_for_the_steps_of_new_limits(void)
+{
+    open_bucket("\"storage\":\"memory\"");
+    rig_run(&rig, 2 * RIG_SECOND);
+    send_api("STREAM.UPDATE.S",
+             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\",\"max_msgs\":10}");
+    send_api("STREAM.PURGE.S", "{\"filter\":\"s.none\"}");
+    CU_ASSERT(sim_run_until(sim_server_world(rig.servers[0]), has_worked, NULL, RIG_SECOND));
+    CU_ASSERT(turn_spent() <= TURN_MAX);
+    sim_client_send(client, "PUB s.next _A.1 0\r\n\r\n");
+    expect_short_turns("\"seq\":98305}");
+    CU_ASSERT(rig_await_copy(&rig, 0, 10));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_bucket_in_files_warm_and_after_a_restart),
     UNIT_TEST(test_a_bucket_in_memory),
@@ -429,5 +447,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_mirror_waits_in_its_mailbox),
     UNIT_TEST(test_a_miss_waits_only_for_the_removal_of_a_match),
     UNIT_TEST(test_the_rollups_of_a_batch_take_steps),
+    UNIT_TEST(test_changes_wait_for_the_steps_of_new_limits),
 };
 UNIT_MAIN("large streams", tests)

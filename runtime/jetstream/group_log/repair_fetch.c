@@ -300,6 +300,10 @@ void repair_pass_turn(struct repair *r, const struct repair_view *v)
         }
         fall_back(r, v);
     }
+    if (p->state == PASS_PAUSED && stream_is_removing(r->stream)) { /* The peer's deletions take steps. */
+        p->progress_at = v->now;
+        p->at = v->now + ASK_AGAIN;
+    }
     while (p->state == PASS_PAUSED && v->now >= p->at)
         send_request(r, v);
 }
@@ -336,8 +340,6 @@ static void take_deletions(struct repair *r, const struct repair_view *v, slice 
         return;
     }
     p->rc = stream_trim(r->stream, head.first <= p->asked.last ? head.first : p->asked.last + 1, blocks);
-    if (p->rc == STORE_OK)
-        p->rc = stream_finish_removal(r->stream);
     r->wants_deletions = p->rc != STORE_OK;
     if (p->rc != STORE_OK)
         p->state = PASS_UNSTORED;

@@ -126,7 +126,7 @@ bool bulk_removal_step(struct stream *s, size_t budget, int64_t now)
 
 enum store_rc stream_finish_removal(struct stream *s)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The caller, such as a stop or a backup, has no later turn. */
     return s->removal != NULL ? take_later_step(s, STORE_AT_ONCE) : STORE_OK;
 }
 
@@ -163,7 +163,7 @@ static enum store_rc begin(struct stream *s, struct request q, size_t budget)
 /* A tier records a removal in its manifest, which no step may leave behind the local store. */
 static enum store_rc trim_under_tier(struct stream *s, uint64_t below, slice blocks)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The local part of the stream bounds it. */
     if (below > 0)
         store_reserve_front(store_local(s->store));
     return begin(s, (struct request){.below = below, .blocks = blocks}, STORE_AT_ONCE);

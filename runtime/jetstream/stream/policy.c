@@ -73,7 +73,7 @@ void policy_start(struct stream *s)
 
 static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits, size_t budget)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* Without a policy entry, the log has no place at which it could wait for steps. */
     enum store_rc rc = store_update_piece(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES, budget,
                                           &(struct store_cursor){0});
     rc = rc == STORE_MORE ? STORE_OK : rc;
@@ -155,6 +155,7 @@ static bool continue_change(struct stream *s, size_t budget)
         return true;
     struct limit_change ended = *c;
     *c = (struct limit_change){0};
+    stream_wake(s, STREAM_NOW); /* Other changes have waited. */
     if (ended.done != NULL)
         stream_when_durable(s, ended.done, ended.ctx, 0);
     return false;
@@ -261,7 +262,7 @@ void policy_expire_before(struct stream *s, int64_t ts)
 {
     if (s->policy.ordered || s->expire_at == STORE_TIME_NONE || s->expire_at > ts)
         return;
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The limits for this entry must see all that a Go leader has expired. */
     while (stream_expire_at(s, ts, NULL) == STORE_MORE) {
     }
 }

@@ -54,9 +54,10 @@ static struct stream_purged result_of(struct stream *s, const struct purge *p, e
 {
     const slice filter = slice_make(p->filter, p->filter_len);
     const struct store_filter f = {.subjects = &filter, .count = 1};
-    if (rc != STORE_OK || p->keep > 0 || filter.len == 0 || s->tier != NULL ||
-        store_list_cost(s->store, f) <= TURN_SHARE)
+    if (filter.len == 0 || s->tier != NULL || store_list_cost(s->store, f) <= TURN_SHARE)
         return purge_result(s, filter);
+    if (rc != STORE_OK || p->keep > 0)
+        return (struct stream_purged){.first = 1, .last = stream_last(s), .some = true};
     uint64_t last = p->below > 0 && p->below <= p->through ? p->below - 1 : p->through;
     return (struct stream_purged){.filter = filter, .first = 1, .last = last};
 }
@@ -93,7 +94,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
 bool purge_step(struct stream *s, size_t budget, int64_t now)
 {
     struct purge *p = s->purges;
-    if (p == NULL)
+    if (p == NULL || holds_changes(s))
         return false;
     stream_report_removals(s, now); /* queued removals would make the list useless */
     if (p->cursor.work == NULL) {
@@ -153,8 +154,7 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     while (*end != NULL)
         end = &(*end)->next;
     *end = p;
-    if (!stream_is_removing(s))
-        purge_step(s, turn_allows(LONG_STEP_BUDGET), now);
+    purge_step(s, turn_allows(LONG_STEP_BUDGET), now);
 }
 
 enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_failure *why, bool *removed)
@@ -236,6 +236,8 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
     struct js_failure why = {0};
     bool ahead = saves_ahead(s, next);
     stream_roll_back(s, now);
+    if (!is_replicated(s) && holds_changes(s))
+        return false;
     enum store_rc rc = ahead ? store_save_meta(s->store, meta) : STORE_OK;
     if (rc == STORE_OK) {
         stream_update(s, next, ahead ? SLICE_EMPTY : meta, done, ctx, now);

@@ -422,7 +422,7 @@ bool stream_is_durable(const struct stream *s, uint64_t mark)
 
 enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* Messages that the log contradicts must not be served for another turn. */
     enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
     s->rewound = s->schedules_void = true;
     if (!s->leads) /* The acknowledged sequences may be used again. */

@@ -375,6 +375,12 @@ static inline bool is_replicated(const struct stream *s)
     return s->options.log.propose != NULL;
 }
 
+/* Returns true while a removal takes steps that another change would have to complete at once. */
+static inline bool holds_changes(const struct stream *s)
+{
+    return s->removal != NULL || s->policy.change.running;
+}
+
 static inline uint64_t stream_last(const struct stream *s)
 {
     struct store_state st;

@@ -175,7 +175,7 @@ enum store_rc fs_pending(struct store *s, struct store_filter filter, uint64_t f
 
 enum store_rc fs_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* Only a tier and the MQTT queues call this on a large index, for one moment. */
     struct file_store *fs = fs_of(s);
     *st = (struct store_subject_state){0};
     if (fs->closed)

@@ -762,7 +762,7 @@ bool fs_apply_limits(struct file_store *, size_t budget);
 static inline void fs_finish_limits(struct file_store *fs)
 {
     if (fs->limit_work.totals || fs->limit_work.excess > 0) {
-        TURN_EXEMPT();
+        TURN_EXEMPT(); /* A delete or ack must find what the new limits leave. */
         fs_apply_limits(fs, STORE_AT_ONCE);
     }
 }

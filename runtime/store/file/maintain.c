@@ -240,7 +240,7 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
 /* Again what an append could not do. */
 static enum store_rc enforce_again(struct file_store *fs)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* LIMITS_A_CALL bounds it, but after a failure any subject may exceed its limit. */
     if (fs_apply_limits(fs, LIMITS_A_CALL) || !fs->over_limits)
         return STORE_OK;
     return fs_enforce_all(fs);

@@ -17,7 +17,7 @@ static enum store_rc find_end(struct store *s, slice filter, bool up, uint64_t *
 
 enum store_rc store_match_ends(struct store *s, slice filter, uint64_t *first, uint64_t *last)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The result decides a publish or a start position, so no write may intervene. */
     struct store_subject_state st = {0};
     enum store_rc rc = STORE_OK;
     if (store_local(s) != s) { /* A tier has both in its manifest. */

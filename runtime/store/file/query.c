@@ -384,7 +384,7 @@ enum store_rc fs_last_seqs(struct store *s, struct store_filter f, uint64_t max_
 enum store_rc fs_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                            size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The reply is of one moment, and `allowed` bounds its subjects. */
     struct last_list l;
     *total = 0;
     enum store_rc rc = list_lasts(fs_of(s), f, max_seq, allowed, &l);

@@ -102,7 +102,7 @@ bool mem_apply_limits(struct mem_store *, size_t budget);
 static inline void mem_finish_limits(struct mem_store *ms)
 {
     if (ms->totals_due || ms->subjects_due != 0) {
-        TURN_EXEMPT();
+        TURN_EXEMPT(); /* A delete or ack must find what the new limits leave. */
         mem_apply_limits(ms, STORE_AT_ONCE);
     }
 }

@@ -200,7 +200,7 @@ enum store_rc mem_pending(struct store *s, struct store_filter filter, uint64_t 
 
 enum store_rc mem_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* Only the MQTT queues call this on a large index, with a literal prefix. */
     struct store_filter f = {.subjects = &filter, .count = 1};
     struct store_msg m;
     *st = (struct store_subject_state){0};
@@ -282,7 +282,7 @@ enum store_rc mem_last_seqs(struct store *s, struct store_filter f, uint64_t max
 enum store_rc mem_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                             size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* The reply is of one moment, and `allowed` bounds its subjects. */
     struct lasts l;
     *total = 0;
     enum store_rc rc = list_lasts(mem_of(s), f, max_seq, allowed, &l);

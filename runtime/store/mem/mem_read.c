@@ -148,7 +148,7 @@ static bool nearest_below(void *ctx, slice subject, struct subject_entry *e)
 static enum store_rc seek(struct mem_store *ms, const struct mem_filter *f, uint64_t from,
                           subject_index_fn fn, struct store_msg *out)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* Reads of a memory store cannot be resumed. The filter's prefix bounds it. */
     struct nearest n = {.ms = ms, .from = from};
     if (f->kind == MEM_LITERAL) {
         struct subject_entry *e = subject_index_find(ms->subjects, f->literal);

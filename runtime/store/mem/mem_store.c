@@ -169,7 +169,7 @@ static void mem_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 static enum store_rc mem_close(struct store *s, int64_t now)
 {
-    TURN_EXEMPT();
+    TURN_EXEMPT(); /* A job frees a large store, unless none can run. */
     (void)now;
     struct mem_store *ms = mem_of(s);
     work_end_all(&ms->works);
