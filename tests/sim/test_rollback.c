@@ -179,10 +179,27 @@ static void a_source_resumes_at_the_last_common_message(void)
     close_cluster();
 }
 
+/* The third replica has no message that the others lack, so only its applied index shows the rollback. */
+static void a_replica_yields_for_a_lost_delete(void)
+{
+    open_cluster(1, "");
+    publish("common", 3);
+    take_older_snapshots();
+    for (unsigned seq = 1; seq <= 2; seq++)
+        CU_ASSERT(
+            rig_await(rig, 0, "$JS.API.STREAM.MSG.DELETE.S", text_of("{\"seq\":%u}", seq), "\"success\""));
+    roll_back();
+    start(0, 1);
+    publish("new", 1);
+    start(2, 2);
+    CU_ASSERT(rig_await_copy(rig, 2, 4));
+    CU_ASSERT(operator_disk_has(&op, 2, OPERATOR_DIR "/A/set-aside", "common"));
+    close_cluster();
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(the_newest_replica_yields),
-    UNIT_TEST(consumers_get_all_new_messages),
-    UNIT_TEST(assignments_follow_the_quorum),
-    UNIT_TEST(a_source_resumes_at_the_last_common_message),
+    UNIT_TEST(the_newest_replica_yields),          UNIT_TEST(consumers_get_all_new_messages),
+    UNIT_TEST(assignments_follow_the_quorum),      UNIT_TEST(a_source_resumes_at_the_last_common_message),
+    UNIT_TEST(a_replica_yields_for_a_lost_delete),
 };
 UNIT_MAIN("rollbacks", tests)

@@ -386,6 +386,65 @@ static void the_loss_of_a_repairs_tombstones_is_damage(void)
     stop(&r);
 }
 
+static void the_applied_index_is_never_ahead_of_the_messages(void)
+{
+    bool was_cut = true;
+    for (uint64_t call = 1; was_cut; call++) {
+        struct rig r;
+        fill(&r, STORE_SYNC_ALWAYS);
+        up(&r);
+        put(&r, "a");
+        store_note_applied(r.s, (struct store_applied){7, 3, 40});
+        sim_disk_cut_at(r.sim, call);
+        if (store_maintain(r.s, NOW) == STORE_OK)
+            (void)store_sync_now(r.s);
+        was_cut = sim_disk_is_off(r.sim);
+        sim_disk_cut_at(r.sim, 0);
+        die(&r, true);
+        const struct store_applied a = store_applied(r.s);
+        CU_ASSERT(a.index == 0 ? was_cut : a.group == 7 && a.term == 3 && a.index == 40 && has(&r, 12));
+        stop(&r);
+    }
+}
+
+static void an_older_copy_of_a_compressed_block_is_damage(void)
+{
+    for (int has_index = 0; has_index < 2; has_index++) {
+        struct rig r;
+        struct byte_buf old = {0};
+        struct disk_stat st;
+        start(&r, 1);
+        r.o.compress = true;
+        r.o.block_size = 1050;
+        up(&r);
+        put(&r, "aaaaaaaaa");
+        sync_all(&r);
+        CU_ASSERT_EQUAL(files_read(r.disk, MSGS "1.blk", 1050, &old), STORE_OK);
+        put(&r, "aa");
+        for (int i = 0; i < 3; i++, sync_all(&r))
+            CU_ASSERT_EQUAL(store_maintain(r.s, NOW), STORE_OK);
+        down(&r);
+        CU_ASSERT(disk_stat(r.disk, MSGS "1.blk", &st) == 0 && st.size < old.len);
+        CU_ASSERT_EQUAL(files_replace(r.disk, MSGS "1.blk", buf_view(&old)), STORE_OK);
+        if (!has_index)
+            remove_file(&r, MSGS "index.db");
+        up(&r);
+        CU_ASSERT(lacks_files(&r, 1, 10) && store_repair_missing(r.s) == 1 && has(&r, 9));
+        buf_free(&old);
+        stop(&r);
+    }
+}
+
+static void a_file_that_is_cut_while_the_store_runs_is_reported(void)
+{
+    struct rig r;
+    fill(&r, STORE_SYNC_ALWAYS);
+    up(&r);
+    cut_file(&r, MSGS "2.blk", 100);
+    CU_ASSERT(!has(&r, 5) && lacks_files(&r, 4, 6));
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -403,5 +462,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_older_copy_over_the_directory_is_a_loss),
     UNIT_TEST(the_copy_of_a_replica_inherits_its_damage),
     UNIT_TEST(the_loss_of_a_repairs_tombstones_is_damage),
+    UNIT_TEST(the_applied_index_is_never_ahead_of_the_messages),
+    UNIT_TEST(an_older_copy_of_a_compressed_block_is_damage),
+    UNIT_TEST(a_file_that_is_cut_while_the_store_runs_is_reported),
 };
 UNIT_MAIN("the inventory of a store", tests)

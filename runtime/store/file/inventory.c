@@ -37,7 +37,8 @@ static struct listed_block describe(const struct block *b, const struct listed_b
 
 static bool list_blocks(const struct file_store *fs, const struct block *named, struct block_list *out)
 {
-    *out = (struct block_list){.items = malloc((fs->block_count + 1) * sizeof *out->items)};
+    *out = (struct block_list){.items = malloc((fs->block_count + 1) * sizeof *out->items),
+                               .applied = fs->inventory.applied};
     for (size_t i = 0; out->items != NULL && i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
         const struct listed_block *old = block_list_find(&fs->inventory.listed, b->index);
@@ -175,8 +176,13 @@ static void on_written(struct storage_job *job, int rc)
 
 void inventory_submit(struct file_store *fs)
 {
-    const struct inventory *v = &fs->inventory;
+    struct inventory *v = &fs->inventory;
     struct upkeep *u = &fs->upkeep;
+    if (v->next_mark != 0 && fs->durable >= v->next_mark) {
+        v->applied = v->next;
+        v->next_mark = 0;
+        v->due = true;
+    }
     if (!(v->due || v->losses_due) || u->out || v->job != NULL || !may_write(fs))
         return;
     u->job = (struct storage_job){.dir = fs->dir, .sync = true, .done = on_written};
@@ -194,7 +200,24 @@ bool inventory_maintain(struct file_store *fs)
     }
     v->due |= v->state == INVENTORY_NONE && fs->last > 0;
     fs_expire_losses(fs);
-    return (v->due || v->losses_due) && may_write(fs);
+    bool has_moved =
+        v->next_mark == 0 && v->noted.index != 0 && memcmp(&v->noted, &v->applied, sizeof v->noted) != 0;
+    if (has_moved) {
+        v->next = v->noted;
+        v->next_mark = fs->written;
+    }
+    return (v->due || v->losses_due || has_moved) && may_write(fs);
+}
+
+void store_note_applied(struct store *s, struct store_applied position)
+{
+    if (s->kind == STORE_FILE)
+        fs_of(store_local(s))->inventory.noted = position;
+}
+
+struct store_applied store_applied(struct store *s)
+{
+    return s->kind == STORE_FILE ? fs_of(store_local(s))->inventory.applied : (struct store_applied){0};
 }
 
 /* ---- giving up claims ---- */

@@ -49,6 +49,10 @@ struct inventory {
      * but without that byte. */
     uint32_t direct_block;
     uint64_t direct_at;
+    /* A position moves through these (store/applied.h). `next` waits until `next_mark`, unless 0, is durable.
+     */
+    struct store_applied noted, next, applied;
+    uint64_t next_mark;
     /* Of the present recovery. */
     struct listed_block former_last; /* the last entry of a list that does not count, or zeros */
     uint64_t indexed;                /* the last sequence in index.db */

@@ -54,6 +54,8 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
         rc = STORE_OK;
     }
     buf_free(&file);
+    if (v->complete)
+        v->applied = v->listed.applied;
     if (!v->complete && v->listed.count > 0) {
         v->former_last = v->listed.items[v->listed.count - 1];
         v->listed.count = 0;

@@ -361,6 +361,7 @@ void fs_forget_all(struct file_store *fs)
     fs_forget_searches(fs);
     fs->limit_work = (struct limit_work){0}; /* a reload enforces all limits */
     fs->floor_due = 0;
+    fs->inventory.noted.index = fs->inventory.next_mark = 0;
     fs->age_from = 0;
     seqset_free(&fs->unrecorded);
 }

@@ -2,7 +2,7 @@
 
 #define VERSION 1
 
-enum { TAG_OPEN = 'O', TAG_SEALED = 'S', TAG_GONE = 'G', TAG_LOSSES = 'L' };
+enum { TAG_OPEN = 'O', TAG_SEALED = 'S', TAG_GONE = 'G', TAG_LOSSES = 'L', TAG_APPLIED = 'A' };
 enum { FLAG_DAMAGED = 1, FLAG_UNVERIFIED = 2 };
 
 static int by_number(const void *key, const void *item)
@@ -42,6 +42,12 @@ static void put_changes(struct byte_buf *out, const struct block_list *from, con
             old->last != b->last)
             put_block(out, b);
     }
+    if (memcmp(&from->applied, &to->applied, sizeof to->applied) == 0)
+        return;
+    buf_u8(out, TAG_APPLIED);
+    buf_u64(out, to->applied.group);
+    buf_uv(out, to->applied.term);
+    buf_uv(out, to->applied.index);
 }
 
 static void put_range(struct byte_buf *out, struct store_range r)
@@ -141,8 +147,16 @@ static enum store_rc take_losses(struct byte_reader *in, struct listed_losses *l
     return STORE_OK;
 }
 
+static void take_applied(struct byte_reader *in, struct store_applied *a)
+{
+    a->group = take_u64(in);
+    a->term = take_uv(in);
+    a->index = take_uv(in);
+}
+
 static enum store_rc take_frame(struct byte_reader *file, const struct hash_key *key, bool is_first,
-                                struct byte_buf *changes, struct listed_losses *losses)
+                                struct byte_buf *changes, struct listed_losses *losses,
+                                struct store_applied *applied)
 {
     slice body = take_bytes(file, take_u32(file));
     uint64_t sum = take_u64(file);
@@ -154,6 +168,8 @@ static enum store_rc take_frame(struct byte_reader *file, const struct hash_key 
         uint8_t tag = take_u8(&in);
         if (tag == TAG_LOSSES)
             rc = take_losses(&in, losses);
+        else if (tag == TAG_APPLIED)
+            take_applied(&in, applied);
         else
             take_change(&in, tag, changes);
     }
@@ -182,13 +198,14 @@ enum store_rc blocks_db_read(slice file, const struct hash_key *key, struct bloc
     struct byte_buf changes = {0};
     *blocks = (struct block_list){0};
     *losses = (struct listed_losses){0};
-    enum store_rc rc = take_frame(&in, key, true, &changes, losses);
+    enum store_rc rc = take_frame(&in, key, true, &changes, losses, &blocks->applied);
     while (rc == STORE_OK && reader_left(&in) > 0)
-        rc = take_frame(&in, key, false, &changes, losses);
+        rc = take_frame(&in, key, false, &changes, losses, &blocks->applied);
     if (rc == STORE_OK)
         rc = apply_changes((void *)changes.ptr, changes.len / sizeof(struct change), blocks);
     buf_free(&changes);
     if (rc != STORE_OK) {
+        blocks->applied = (struct store_applied){0};
         free(losses->ranges);
         *losses = (struct listed_losses){0};
     }

@@ -6,6 +6,7 @@
 #ifndef STORE_FORMAT_BLOCKS_DB_H
 #define STORE_FORMAT_BLOCKS_DB_H
 
+#include "store/applied.h"
 #include "store/format/bytes.h"
 #include "store/format/hash.h"
 #include "store/repair.h"
@@ -22,6 +23,7 @@ struct listed_block {
 struct block_list {
     struct listed_block *items;
     size_t count;
+    struct store_applied applied;
 };
 
 struct listed_losses {

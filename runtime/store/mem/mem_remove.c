@@ -112,7 +112,7 @@ static bool drop_range(struct tally *t, uint64_t first, uint64_t last, uint64_t 
 /* All messages go; `last` is the last sequence from now on. */
 static uint64_t drop_all(struct mem_store *ms, uint64_t last)
 {
-    TURN_EXEMPT(); /* A purge takes steps first, so only a truncation gets here with many. */
+    TURN_EXEMPT(); /* A purge that also moves the last sequence must do both at one moment. */
     uint64_t msgs = ms->msgs, bytes = ms->bytes;
     bool moved = last != ms->last;
     pages_free(&ms->pages);

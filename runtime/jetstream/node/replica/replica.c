@@ -1,6 +1,8 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
+#include "store/applied.h"
+#include "store/format/hash.h"
 #include "tier/members.h"
 
 #include <errno.h>
@@ -26,6 +28,7 @@ struct replica {
      * the log was not whole. */
     struct stream_epoch opened;
     bool rolled_back;
+    struct store_applied noted;
     struct config_watch watch;
     struct epoch_node dead;
     raft_id room[]; /* for group_member_init */
@@ -244,6 +247,30 @@ static void check_epochs(void *ctx)
         yield_to_rollback(r);
 }
 
+/* The store keeps the applied index, because the log knows only of the commits up to its snapshot. */
+static void note_applied(struct replica *r)
+{
+    struct stream_group_status s;
+    stream_group_status(r->engine, &s);
+    if (s.broken || s.applied <= r->noted.index)
+        return;
+    r->noted.term = js_group_state(r->member.group).pterm;
+    r->noted.index = s.applied;
+    store_note_applied(stream_store(r->member.stream->engine), r->noted);
+}
+
+/* Adds the store's applied index to `opened`, if it is one of this log. */
+static void load_applied(struct replica *r)
+{
+    const struct raft_status s = js_group_state(r->member.group);
+    const struct store_applied stored = store_applied(stream_store(r->member.stream->engine));
+    r->noted = (struct store_applied){.group = hash_chained(0, r->member.config.name)};
+    if (s.forgot || stored.group != r->noted.group || stored.term != s.pterm || stored.index > s.pindex)
+        return;
+    r->noted = stored;
+    r->opened.index = stored.index > s.commit ? stored.index : s.commit;
+}
+
 bool replica_is_rolled_back(const struct replica *r)
 {
     return r->rolled_back;
@@ -420,6 +447,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     bool waits = r->awaits_consumers && r->watch.informed_mark == 0;
     stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     stream_group_turn(r->engine, now);
+    note_applied(r);
     replica_repair_after(&r->repair);
     follow_role(r, before, now);
     reads_turn(&r->reads, now);
@@ -648,6 +676,7 @@ static bool join(struct hosted_stream *h)
     if (rc == 0) {
         const struct raft_status s = js_group_state(r->member.group);
         r->opened = (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last};
+        load_applied(r);
     }
     if (rc != 0)
         log_err(r->member.node->options.log,
