@@ -109,5 +109,8 @@ struct consumer_store_waiter {
 void consumer_store_when_durable(struct consumer_store *, struct consumer_store_waiter *, int64_t now);
 /* Makes a checkpoint and waits for it, whatever the sync interval. */
 enum store_rc consumer_store_sync_now(struct consumer_store *, int64_t now);
+/* Starts that checkpoint without waiting. Returns true if the journal has it before any edit that is
+ * submitted next, and all later changes after that edit. Otherwise the caller has to wait instead. */
+bool consumer_store_sync_in_order(struct consumer_store *, int64_t now);
 
 #endif

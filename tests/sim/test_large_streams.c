@@ -1,6 +1,7 @@
 /* A large or busy stream does not hold up its shard: no turn does much more than its share of work
  * (base/turn_work.h), no bulk load makes the shard wait for the disk, and no read waits for unrelated writes.
  */
+#include "base/blocking.h"
 #include "base/sync_exemption.h"
 #include "base/turn_work.h"
 #include "sim/cluster_rig.h"
@@ -435,6 +436,45 @@ static void test_changes_wait_for_the_steps_of_new_limits(void)
     rig_close(&rig);
 }
 
+static void count_all_waits(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    struct blocking_policy *policy = blocking_set_policy(NULL);
+    (void)blocking_set_policy(policy);
+    (void)ctx;
+    (void)bytes;
+    if ((op == SIM_SYNC || op == SIM_SYNC_DIR) && policy != NULL && policy->forbids_syncs &&
+        strstr(path, "_meta_") == NULL) {
+        printf("a shard waits for %s under exemption %d\n", path, (int)sync_exemption_current());
+        waits++;
+    }
+}
+
+static void test_scaling_waits_for_no_fsync(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(create("\"num_replicas\":3") && publish(1, 10, 8));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "\"created\""));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "$JS.ACK."));
+    waits = 0;
+    for (unsigned i = 0; i < rig.count; i++)
+        sim_disk_on_call(sim_server_disk(rig.servers[i]), count_all_waits, NULL);
+    for (unsigned i = 0; i < 3; i++) {
+        send_api("STREAM.UPDATE.S", i == 1 ? "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}"
+                                           : "{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+        for (unsigned n = 0; n < 1000; n++) {
+            sim_client_send(client, "PUB s.x 0\r\n\r\n");
+            rig_run(&rig, 5 * RIG_MS);
+        }
+        CU_ASSERT_EQUAL(rig_replicas(&rig, 0, order), i == 1 ? 3u : 1u);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"delivered\":{\"consumer_seq\":1,"));
+    }
+    CU_ASSERT_EQUAL(waits, 0);
+    watch_disks();
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_bucket_in_files_warm_and_after_a_restart),
     UNIT_TEST(test_a_bucket_in_memory),
@@ -448,5 +488,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_miss_waits_only_for_the_removal_of_a_match),
     UNIT_TEST(test_the_rollups_of_a_batch_take_steps),
     UNIT_TEST(test_changes_wait_for_the_steps_of_new_limits),
+    UNIT_TEST(test_scaling_waits_for_no_fsync),
 };
 UNIT_MAIN("large streams", tests)

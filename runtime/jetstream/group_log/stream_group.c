@@ -1,8 +1,7 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/epoch_facts.h"
-
-#include "base/sync_exemption.h"
+#include "jetstream/stream/sync.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -46,7 +45,6 @@ void stream_group_join(struct stream_group *g, struct stream *s)
 void stream_group_adopt(struct stream_group *g, struct stream *s)
 {
     stream_group_join(g, s);
-    g->adopted = true;
     group_lead_become(&g->lead, GROUP_ALONE);
 }
 
@@ -65,14 +63,12 @@ static void apply_first_seq(struct stream_group *g)
 /* The log goes: what it has given must be safe in the store. */
 bool stream_group_release(struct stream_group *g, int64_t now)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     g->leaving = true;
     bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
                                (!group_leads(g) || g->sink.has_settled(g->sink.ctx)));
     if (idle)
         apply_first_seq(g);
-    return idle && store_sync_now(stream_store(g->stream)) == STORE_OK &&
-           stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
+    return idle && stream_sync(g->stream) && stream_set_log(g->stream, (struct stream_log){.ctx = NULL}, now);
 }
 
 bool stream_group_has_proposals(const struct stream_group *g)
@@ -375,7 +371,7 @@ static bool has_contents(const struct stream_group *g)
 
 /* The stream had messages before it had this log: the others have to ask us for them. Returns false on
  * allocation failure. */
-static bool found(struct stream_group *g, int64_t now)
+static bool found(struct stream_group *g, bool is_synced, int64_t now)
 {
     uint8_t *state = NULL;
     size_t len = 0;
@@ -386,7 +382,7 @@ static bool found(struct stream_group *g, int64_t now)
         (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1); /* if not, another one leads */
     }
     free(state);
-    g->has_state = rc != STORE_NO_MEMORY && group_save(g, now);
+    g->has_state = rc != STORE_NO_MEMORY && (is_synced ? group_draft(g, now) : group_save(g, now));
     return rc != STORE_NO_MEMORY;
 }
 
@@ -417,8 +413,10 @@ static bool may_take_lead(const struct stream_group *g)
 static void take_lead(struct stream_group *g, int64_t now)
 {
     assert(!group_leads(g) && stream_ready(g->stream));
+    bool is_synced = false;
     if (g->lead.role == GROUP_ALONE) {
-        if (!stream_set_log(g->stream, stream_group_log(g), now))
+        is_synced = stream_sync(g->stream); /* The first entry promises the peers all messages. */
+        if (stream_awaits_sync(g->stream) || !stream_set_log(g->stream, stream_group_log(g), now))
             return;
         g->losses = stream_losses(g->stream);
     }
@@ -431,7 +429,7 @@ static void take_lead(struct stream_group *g, int64_t now)
     if (!g->decides)
         group_follow_configuration(g);
     group_resume(g);
-    if (beyond_log && !found(g, now)) {
+    if (beyond_log && !found(g, is_synced, now)) {
         become_follower(g, now);
         return;
     }

@@ -73,7 +73,6 @@ struct stream_group {
     /* Leadership. */
     struct group_lead lead;
     bool new_leader;     /* see stream_group_new_leader */
-    bool adopted;        /* see stream_group_adopt; the store may sync by a timer */
     bool leaving;        /* see stream_group_release */
     uint64_t next;       /* the number of the next proposed message (clseq) */
     struct byte_buf out; /* proposals of this turn, a u32 length before each */
@@ -98,6 +97,7 @@ struct stream_group {
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
                                `pending_snapshot_mark` */
     uint64_t pending_snapshot_mark;
+    uint64_t pending_sync_mark; /* The store of a stream that was scaled up may have a sync interval. */
 
     struct catchup_fetch fetch;
     bool serves_catchup; /* subscribed to the catch-up requests of other replicas */

@@ -37,7 +37,7 @@ static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
     return done;
 }
 
-static bool save(struct stream_group *g, bool force, int64_t now)
+bool group_save(struct stream_group *g, int64_t now)
 {
     BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     uint8_t *state = NULL;
@@ -46,7 +46,7 @@ static bool save(struct stream_group *g, bool force, int64_t now)
         return false;
     if (store_sync_now(stream_store(g->stream)) == STORE_OK &&
         group_encode(g, &state, &g->state_len) == STORE_OK)
-        rc = g->sink.snapshot(g->sink.ctx, slice_make(state, g->state_len), force);
+        rc = g->sink.snapshot(g->sink.ctx, slice_make(state, g->state_len), true);
     free(state);
     g->has_state |= rc == RAFT_OK;
     if (!plan_next(g, rc, now))
@@ -54,11 +54,6 @@ static bool save(struct stream_group *g, bool force, int64_t now)
     g->save_soon = g->snapshot_unsynced = g->snapshot_pending = false;
     g->saved_failed = g->failed;
     return true;
-}
-
-bool group_save(struct stream_group *g, int64_t now)
-{
-    return save(g, true, now);
 }
 
 bool group_draft(struct stream_group *g, int64_t now)
@@ -74,6 +69,7 @@ bool group_draft(struct stream_group *g, int64_t now)
     free(state);
     store_progress(store, &p);
     g->pending_snapshot_mark = p.written;
+    g->pending_sync_mark = store_sync_later(store);
     g->snapshot_pending = rc == RAFT_OK;
     g->snapshot_unsynced |= rc == RAFT_OK;
     return plan_next(g, rc, now);
@@ -99,19 +95,20 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     if (g->stopped)
         return;
     /* What was refused can not be found out again from the messages: that is saved at once. */
-    bool drafts = g->unsaved == 0 && store_syncs_each_commit(stream_store(g->stream));
+    bool drafts = g->unsaved == 0;
     if (((g->save_soon && !drafts) || g->saved_failed != g->failed) && now >= g->save_after)
-        (void)save(g, true, now);
+        (void)group_save(g, now);
     else if (g->save_soon && now >= g->save_after && !g->snapshot_pending && group_draft(g, now))
         g->save_soon = false;
     if (!g->snapshot_pending && is_due(g, now)) {
-        if ((g->adopted && !store_syncs_each_commit(stream_store(g->stream))) || g->unsaved >= STATE_TRIES)
-            (void)save(g, g->unsaved >= STATE_TRIES, now);
+        if (g->unsaved >= STATE_TRIES)
+            (void)group_save(g, now);
         else
             (void)group_draft(g, now);
     }
     if (g->snapshot_pending && stream_losses(g->stream) == g->losses &&
-        stream_is_durable(g->stream, g->pending_snapshot_mark)) {
+        stream_is_durable(g->stream, g->pending_snapshot_mark) &&
+        store_is_synced(stream_store(g->stream), g->pending_sync_mark)) {
         g->snapshot_pending = false;
         g->sink.save_pending_snapshot(g->sink.ctx);
     }
@@ -121,5 +118,5 @@ void stream_group_save_at_shutdown(struct stream_group *g, int64_t now)
 {
     if (g->stream != NULL && stream_ready(g->stream) && !g->stopped &&
         (g->since_entries > 0 || g->snapshot_unsynced))
-        (void)save(g, true, now);
+        (void)group_save(g, now);
 }

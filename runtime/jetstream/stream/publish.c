@@ -101,7 +101,8 @@ static enum stream_applied take_message(struct incoming *d)
 bool stream_keeps_up(struct stream *s, uint64_t bytes)
 {
     bool had_failed = s->rewound;
-    return !holds_changes(s) && store_keeps_up(s->store, bytes) && s->rewound == had_failed;
+    return !holds_changes(s) && !s->sync.holds_writers && store_keeps_up(s->store, bytes) &&
+           s->rewound == had_failed;
 }
 
 static bool disk_takes(struct stream *s, const struct stream_message *m)

@@ -222,12 +222,11 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
 
 /* ---- update ---- */
 
-/* A tier has to be attached, and to save its own state, in the same step as the document. A stream that gets
- * replicas must not go on with a document that lets a start serve it alone. */
+/* A tier has to be attached, and to save its own state, in the same step as the document. */
 static bool saves_ahead(const struct stream *s, const struct stream_config *next)
 {
     return s->ready && s->config.storage == STORE_FILE && s->tier == NULL && !stream_wants_tier(next) &&
-           (is_replicated(s) ? next->num_replicas == 1 : next->num_replicas == s->config.num_replicas);
+           (!is_replicated(s) || next->num_replicas == 1);
 }
 
 bool stream_try_update(struct stream *s, const struct stream_config *next, slice meta, stream_done_fn done,

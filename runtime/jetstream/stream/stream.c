@@ -4,6 +4,8 @@
 #include "base/turn_work.h"
 #include "base/sync_exemption.h"
 #include "jetstream/stream/purge_report_private.h"
+#include "jetstream/stream/sync.h"
+#include "store/sync_mode.h"
 #include "store/tail.h"
 #include "tier/tier.h"
 
@@ -453,11 +455,30 @@ static bool may_gather(const struct stream *s)
     return is_replicated(s) && !s->log_may_end;
 }
 
+bool stream_sync(struct stream *s)
+{
+    if (s->tier != NULL) {
+        BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+        return store_sync_now(s->store) == STORE_OK;
+    }
+    if (!s->sync.holds_writers || s->sync.last != stream_last(s) || is_replicated(s)) {
+        s->sync.last = stream_last(s);
+        s->sync.mark = store_sync_later(s->store);
+        s->sync.holds_writers |= !store_is_synced(s->store, s->sync.mark);
+    }
+    return store_is_synced(s->store, s->sync.mark);
+}
+
+bool stream_awaits_sync(const struct stream *s)
+{
+    return s->sync.holds_writers && !store_is_synced(s->store, s->sync.mark) && !s->rewound &&
+           store_can_sync(s->store);
+}
+
 void stream_log_may_end(struct stream *s, bool may)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (may && !s->log_may_end)
-        (void)store_sync_now(s->store); /* a failure is told by on_progress */
+        (void)stream_sync(s); /* The migration waits for its end. */
     s->log_may_end = may;
 }
 
@@ -548,6 +569,10 @@ void stream_turn(struct stream *s, int64_t now)
         s->options.log.step_down(s->options.log.ctx);
     s->wake_requested = NO_WAKE_REQUEST;
     s->in_turn = true;
+    if (s->sync.holds_writers && !stream_awaits_sync(s)) {
+        s->sync.holds_writers = false;
+        stream_wake(s, STREAM_NOW); /* A replica's log goes on. */
+    }
     stream_roll_back(s, now);
     bool more = !s->ready && recover_step(s, now);
     notify_fetched(s);

@@ -105,6 +105,10 @@ struct stream {
     bool ended; /* stream_end was called: the store's hooks are ignored */
     bool ready;
     bool log_may_end; /* see stream_log_may_end */
+    struct {
+        bool holds_writers;
+        uint64_t mark, last; /* of the store, when the sync began */
+    } sync;                  /* sync.h */
 
     /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;

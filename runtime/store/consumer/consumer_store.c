@@ -774,6 +774,17 @@ void consumer_store_when_durable(struct consumer_store *c, struct consumer_store
     }
 }
 
+bool consumer_store_sync_in_order(struct consumer_store *c, int64_t now)
+{
+    if (c->dir == NULL)
+        return true;
+    if (c->out != NULL || c->sync_interval > 0 || !consumer_store_is_created(c))
+        return false;
+    c->now = now;
+    start_write(c, true);
+    return c->out != NULL;
+}
+
 enum store_rc consumer_store_sync_now(struct consumer_store *c, int64_t now)
 {
     c->now = now;

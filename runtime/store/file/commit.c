@@ -831,6 +831,31 @@ bool store_syncs_each_commit(struct store *s)
     return s->kind != STORE_FILE || fs_of(store_local(s))->sync == STORE_SYNC_ALWAYS;
 }
 
+uint64_t store_sync_later(struct store *s)
+{
+    if (s->kind != STORE_FILE)
+        return 0;
+    struct file_store *fs = fs_of(store_local(s));
+    uint64_t mark = fs->written;
+    fs->upkeep.sync_wanted |= fs->sync != STORE_SYNC_ALWAYS && fs->upkeep.synced < mark;
+    (void)store_commit(s);
+    return mark;
+}
+
+bool store_is_synced(struct store *s, uint64_t mark)
+{
+    if (s->kind != STORE_FILE)
+        return true;
+    const struct file_store *fs = fs_of(store_local(s));
+    return fs->failed == STORE_OK &&
+           (fs->sync == STORE_SYNC_ALWAYS ? fs->durable : fs->upkeep.synced) >= mark;
+}
+
+bool store_can_sync(struct store *s)
+{
+    return s->kind != STORE_FILE || fs_of(store_local(s))->failed == STORE_OK;
+}
+
 void fs_progress(struct store *s, struct store_progress *p)
 {
     const struct file_store *fs = fs_of(s);

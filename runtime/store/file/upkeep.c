@@ -119,6 +119,8 @@ static void release(struct file_store *fs, bool synced, int rc)
     u->unlink_count = u->job.write_count = 0;
     if (synced && u->syncing != 0)
         u->synced = u->syncing;
+    if (synced && u->syncing != 0 && fs_is_async(fs))
+        fs->hooks.ready(fs->hooks.ctx); /* for store_is_synced */
     u->syncing = 0;
     fs->inventory.due |= synced;
     u->out = false;

@@ -6,6 +6,7 @@
  */
 #include "jetstream/assignments/migration.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/sync.h"
 
 #define SOON        (NS_PER_SECOND / 20)
 #define LATER       (NS_PER_SECOND / 2)
@@ -87,7 +88,7 @@ static void look(struct converging *g, struct raft_group *group)
     g->view.leaderless = s.leader == 0;
     g->view.last = hosted_store_state(g->stream).last;
     snprintf(g->view.group, sizeof g->view.group, "%.*s", ROOT_TEXT(member_of(g)->config.name));
-    g->view.changing = s.changing;
+    g->view.changing = s.changing || stream_awaits_sync(g->stream->engine); /* The log must stay so long. */
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == self)
             add_peer(

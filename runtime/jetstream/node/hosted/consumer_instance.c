@@ -161,11 +161,11 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-enum store_rc consumer_instance_drop_log(struct consumer_instance *c, int64_t wall)
+enum store_rc consumer_instance_drop_log(struct consumer_instance *c, bool syncs, int64_t wall)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     c->logged = false;
-    return consumer_store_sync_now(c->state, wall);
+    return syncs ? consumer_store_sync_now(c->state, wall) : STORE_OK;
 }
 
 void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *s, bool deleted)

@@ -51,8 +51,9 @@ bool consumer_instance_save_config(struct consumer_instance *, const struct host
 /* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
 bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
                               const struct consumer_config *, struct js_failure *);
-/* Makes the state durable in its own file, before the consumer's Raft log is deleted. */
-enum store_rc consumer_instance_drop_log(struct consumer_instance *, int64_t wall);
+/* Precedes the deletion of the consumer's Raft log. With `syncs` it waits until the state's file is durable.
+ */
+enum store_rc consumer_instance_drop_log(struct consumer_instance *, bool syncs, int64_t wall);
 /* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
 void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
 /* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */

@@ -401,7 +401,8 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     memcpy(name, r->name, sizeof name);
     r->goes_alone = true;
     bool concluded = consumer_group_conclude(r->engine, js_shard_now(h->shard));
-    enum store_rc rc = consumer_instance_drop_log(&r->instance, js_shard_wall(h->shard));
+    bool in_order = !concluded && consumer_store_sync_in_order(r->instance.state, js_shard_wall(h->shard));
+    enum store_rc rc = consumer_instance_drop_log(&r->instance, !in_order, js_shard_wall(h->shard));
     if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
         complain(r, store_rc_text(rc));
     else if (concluded)
@@ -413,7 +414,8 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     const struct consumer_origin from = {.instance = &instance, .suspended = r->suspended};
     r->suspended = NULL;
     r->instance = (struct consumer_instance){.state = NULL};
-    raft_group_sync_removal(r->member.group);
+    if (!in_order)
+        raft_group_sync_removal(r->member.group);
     consumer_replica_close(r, true);
     bool ok = hosted_consumer_start(h, slice_str(name), &config, created, &from, why) != NULL;
     consumer_config_free(&config);

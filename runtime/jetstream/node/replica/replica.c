@@ -1,8 +1,10 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
+#include "jetstream/stream/sync.h"
 #include "store/applied.h"
 #include "store/format/hash.h"
+#include "store/sync_mode.h"
 #include "tier/members.h"
 
 #include <errno.h>
@@ -192,9 +194,18 @@ static bool lacks_backup(const struct replica *r)
     return true;
 }
 
+/* A stream that is scaled up first syncs its messages and its new meta.inf, with whose old one a start would
+ * serve it alone. Its tasks are paused during that update. */
+static bool prepares_for_log(const struct replica *r)
+{
+    const struct hosted_stream *h = r->member.stream;
+    return role_of(r) == GROUP_ALONE && (h->tasks_paused || stream_awaits_sync(h->engine));
+}
+
 static bool may_lead(void *ctx)
 {
-    return !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair) && !lacks_backup(ctx);
+    return !prepares_for_log(ctx) && !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair) &&
+           !lacks_backup(ctx);
 }
 
 static bool has_settled(void *ctx)
@@ -711,7 +722,7 @@ bool replica_release(struct hosted_stream *h)
     struct replica *r = h->replica;
     if (!stream_group_release(r->engine, js_shard_now(h->shard)))
         return false;
-    if (r->member.group != NULL)
+    if (r->member.group != NULL && !store_syncs_each_commit(stream_store(h->engine)))
         raft_group_sync_removal(r->member.group);
     replica_close(h, true);
     stream_epochs_reset(h->engine, SLICE_EMPTY);
