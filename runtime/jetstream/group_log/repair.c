@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define ROUND_PAUSE     (2 * RAFT_S) /* between two rounds while the store stays damaged */
+#define SLOT_RETRY      (100 * RAFT_MS)
 #define RECHECK_FIRST   RAFT_S
 #define RECHECK_MOST    (15 * RAFT_S)
 #define RECHECKS        8u /* when nothing is known to be missing */
@@ -65,6 +66,8 @@ struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft
 static void stop_round(struct repair *r)
 {
     repair_pass_end(r);
+    if (repair_holds_log(r))
+        (void)r->sink.hold_slot(r->sink.ctx, false);
     r->round.runs = false;
     if (!r->inbox_open || r->overdue_since != 0)
         return;
@@ -245,6 +248,10 @@ static void start_next_pass(struct repair *r, const struct repair_view *v)
 static void begin_round(struct repair *r, const struct repair_view *v, bool damaged)
 {
     struct repair_round *round = &r->round;
+    if (damaged && !r->sink.hold_slot(r->sink.ctx, true)) {
+        r->next_round = v->now + SLOT_RETRY;
+        return;
+    }
     *round = (struct repair_round){.runs = true, .stores = damaged};
     if (v->leader != 0 && v->leader != r->self)
         round->peers[round->count++] = v->leader;

@@ -24,8 +24,9 @@
 #include "jetstream/group_log/catchup.h"
 #include "raft/raft.h"
 
-#define REPAIR_NEVER     INT64_MAX
-#define REPAIR_PEERS_MAX 16 /* a stream has at most five replicas, and twice that while it moves */
+#define REPAIR_NEVER      INT64_MAX
+#define REPAIR_PEERS_MAX  16 /* a stream has at most five replicas, and twice that while it moves */
+#define REPAIR_SLOT_BYTES (INT64_C(128) << 20) /* of the memory limit for each slot, which uses a fifth */
 
 /* All functions are required, and none may call the engine. */
 struct repair_sink {
@@ -39,6 +40,9 @@ struct repair_sink {
     /* Requests a restart with an empty store, because this one cannot take the messages and a verified
      * peer has them all, or because it has no message and ends after the leader's. */
     void (*reset)(void *ctx);
+    /* Takes or returns one of the server's slots for rounds that store messages. Returns false if none is
+     * free. */
+    bool (*hold_slot)(void *ctx, bool hold);
 };
 
 /* The replica's current state, which the owner passes to each call. */

@@ -2,6 +2,7 @@
 #include "jetstream/group_log/repair_private.h"
 #include "jetstream/stream/bulk_removal.h"
 
+#include "base/memory_budget.h"
 #include "store/msg_ttl.h"
 
 #include <inttypes.h>
@@ -30,6 +31,7 @@ static bool unpack(struct repair *r, struct store_msg *list, struct byte_buf *pl
     const struct repair_pass *p = &r->pass;
     struct byte_reader in = byte_reader_of(buf_view(&p->fetched));
     struct entry e;
+    (void)buf_room(plain, p->fetched_bytes);
     for (size_t i = 0; i < p->fetched_count; i++) {
         if (entry_read(take_bytes(&in, take_u32(&in)), &r->room, &e) != ENTRY_OK)
             return false;
@@ -106,7 +108,8 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
     p->fetched_count++;
     p->fetched_bytes += m->subject.len + m->hdr.len + m->data.len + ENTRY_MESSAGE_BYTES;
     p->fetched_last = m->lseq;
-    return p->fetched_bytes < STORE_BYTES || store_fetched(r);
+    const struct memory_budget *memory = stream_for_consumers(r->stream)->memory;
+    return (int64_t)p->fetched_bytes < memory_budget_share(memory, 32, STORE_BYTES) || store_fetched(r);
 }
 
 /* ---- missing or deleted ---- */

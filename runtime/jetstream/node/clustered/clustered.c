@@ -1,4 +1,5 @@
 #include "base/errtext.h"
+#include "jetstream/group_log/repair.h"
 #include "base/memory_budget.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered.h"
@@ -22,6 +23,8 @@ static bool make_clustered(struct js_node *n)
     struct codec_json_writer w = codec_json_writer_on(&out);
     c->node = n;
     ledger_init(&c->catchups, memory_budget_share(o->env->memory, 16, CATCHUPS_MAX));
+    int64_t slots = memory_budget_share(o->env->memory, REPAIR_SLOT_BYTES, INT32_MAX);
+    ledger_init(&c->repairs, slots > 0 ? slots : 1);
     codec_json_object(&w);
     codec_json_put_string(&w, "name", o->clustering.name);
     codec_json_put_string(&w, "leader", o->server);

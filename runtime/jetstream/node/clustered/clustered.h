@@ -106,6 +106,7 @@ struct js_clustered {
     struct names usages;                 /* clustered_usage.c */
     unsigned usage_step;
     struct ledger catchups; /* [any loop] bytes in flight to replicas that are catching up */
+    struct ledger repairs;  /* [any loop] for repair_sink.hold_slot */
 
     /* clustered_restored.c */
     struct clustered_restored_consumer *restored_consumers; /* those that the table lacks */

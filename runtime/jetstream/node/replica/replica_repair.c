@@ -81,6 +81,14 @@ static void on_reset(void *ctx)
     js_replicas_reset(stream_of(ctx));
 }
 
+static bool hold_slot(void *ctx, bool hold)
+{
+    struct ledger *slots = &stream_of(ctx)->shard->node->clustered->repairs;
+    if (!hold)
+        ledger_release(slots, 1);
+    return !hold || ledger_reserve(slots, 1);
+}
+
 /* ---- the background check ---- */
 
 static int64_t scrub_pause(const struct replica_repair *r)
@@ -153,7 +161,8 @@ static struct repair_view look(struct replica_repair *r)
 
 static void open_engine(struct replica_repair *r)
 {
-    const struct repair_sink sink = {r, on_subscribe, on_send, on_log, on_step_down, on_restored, on_reset};
+    const struct repair_sink sink = {r,           on_subscribe, on_send,  on_log, on_step_down,
+                                     on_restored, on_reset,     hold_slot};
     struct net_loop *l = loop_of(r);
     uint64_t random;
     env_random(l->env, &random, sizeof random);
