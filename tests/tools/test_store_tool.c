@@ -410,7 +410,8 @@ static const struct damage_case {
      false},
     {"truncate -s 0 ONE/obs/dur/o.dat", "DAMAGE  obs/dur/o.dat: empty state file", 90, false},
     {"cp MULTI/msgs/3.blk MULTI/msgs/9.blk", "DAMAGE  msgs/9.blk: offset 0:", 90, false},
-    {"cp MULTI/msgs/3.blk MULTI/msgs/3.new", "note    msgs/3.new: left over", 90, true},
+    {"cp MULTI/msgs/3.blk MULTI/msgs/3.new; touch ONE/msgs/4294967295.idx", "note    msgs/3.new: left over",
+     90, true},
     {"mkdir ONE/__new_msgs__; touch ONE/__new_msgs__/2.blk", "note    __new_msgs__: a purge was cut off", 80,
      true},
     {"cp -r ONE/msgs ONE/__msgs__", "note    __msgs__: left by a purge", 90, true},
@@ -464,6 +465,7 @@ static void test_damage(void)
         struct ran v = run("verify %s/store", dir);
         CU_ASSERT_EQUAL(v.code, d->note ? 0 : 2);
         CU_ASSERT_PTR_NOT_NULL(strstr(v.out, d->finding));
+        CU_ASSERT_PTR_NULL(strstr(v.out, "4294967295.idx")); /* The list of blocks needs that file. */
         struct ran r = run("repair %s/store %s/new", dir, dir);
         char *is = picture(cmd);
         CU_ASSERT_STRING_EQUAL(was, is);

@@ -17,15 +17,21 @@ static struct world {
 
 static void on_subscribe(void *ctx, slice subject, bool on)
 {
+    (void)ctx;
+    (void)subject;
+    (void)on;
 }
 
 static void on_event(void *ctx)
 {
+    (void)ctx;
 }
 
 static bool on_send(void *ctx, slice subject, slice reply, slice body)
 {
-    if (!slice_eq_str(subject, SYNC) && (w.follower_is_go || !slice_eq_str(subject, "$JSC.REPAIR.abcdefgh.follower")))
+    (void)ctx;
+    if (!slice_eq_str(subject, SYNC) &&
+        (w.follower_is_go || !slice_eq_str(subject, "$JSC.REPAIR.abcdefgh.follower")))
         return false;
     snprintf(w.subject, sizeof w.subject, "%.*s", (int)subject.len, (const char *)subject.ptr);
     snprintf(w.reply, sizeof w.reply, "%.*s", (int)reply.len, (const char *)reply.ptr);
@@ -35,6 +41,7 @@ static bool on_send(void *ctx, slice subject, slice reply, slice body)
 
 static bool hold_slot(void *ctx, bool hold)
 {
+    (void)ctx;
     if (hold && w.slots == 0)
         return false;
     w.slots = hold ? w.slots - 1 : w.slots + 1;
@@ -44,7 +51,8 @@ static bool hold_slot(void *ctx, bool hold)
 static void answer(const struct repair_view *v)
 {
     struct byte_buf entry = {0}, body = {0};
-    entry_put_message(&entry, &(struct entry_message){.lseq = 2, .ts = v->wall, .subject = SLICE_LIT("s.a")}, NULL, false);
+    entry_put_message(&entry, &(struct entry_message){.lseq = 2, .ts = v->wall, .subject = SLICE_LIT("s.a")},
+                      NULL, false);
     if (strcmp(w.subject, SYNC) != 0) {
         uint8_t *state = NULL;
         size_t len = 0;
@@ -74,7 +82,13 @@ static bool heals(void)
     struct store_msg m;
     for (int i = 0; i < 100; i++) {
         rig_pass(&w.rig, 50 * RAFT_MS);
-        const struct repair_view v = {.now = w.rig.now, .wall = w.rig.now, .leader = w.members[1], .members = w.members, .member_count = 3, .complete = true, .current = true};
+        const struct repair_view v = {.now = w.rig.now,
+                                      .wall = w.rig.now,
+                                      .leader = w.members[1],
+                                      .members = w.members,
+                                      .member_count = 3,
+                                      .complete = true,
+                                      .current = true};
         (void)repair_turn(w.engine, &v);
         if (w.subject[0] != '\0')
             answer(&v);
@@ -82,12 +96,15 @@ static bool heals(void)
     return !repair_is_blocked(w.engine) && store_load(stream_store(w.rig.stream), 2, &m) == STORE_OK;
 }
 
-/* Nothing in the store shows that the hole at its front is damage. A new store has no list of its blocks, like one that another server has left. */
+/* Nothing in the store shows that the hole at its front is damage. A new store has no list of its blocks,
+ * like one that another server has left. */
 static void start(void)
 {
-    const struct repair_sink sink = {&w.rig, on_subscribe, on_send, rig_log, on_event, on_event, on_event, hold_slot};
+    const struct repair_sink sink = {&w.rig,   on_subscribe, on_send,  rig_log,
+                                     on_event, on_event,     on_event, hold_slot};
     uint64_t purged;
-    w = (struct world){.members = {raft_id_of("yourself"), raft_id_of("goleader"), raft_id_of("follower")}, .slots = 1};
+    w = (struct world){.members = {raft_id_of("yourself"), raft_id_of("goleader"), raft_id_of("follower")},
+                       .slots = 1};
     rig_start(&w.rig, "\"subjects\":[\"s.*\"]", "file");
     struct store *store = stream_store(w.rig.stream);
     CU_ASSERT_EQUAL(store_compact(store, 3, &purged), STORE_OK);

@@ -2,6 +2,7 @@
  * waits for none of their fsyncs, and a crash at any step loses no durable value. SEEDS=N runs more seeds. */
 #include "store_job_rig.h"
 
+#include "base/descriptors.h"
 #include "base/sync_exemption.h"
 #include "sim/sim_seeds.h"
 #include "store/storage_edit.h"
@@ -183,8 +184,28 @@ static void a_torn_put_keeps_the_old_value(void)
     }
 }
 
+/* The storage keeps the plain disk, so only the store's own files count. */
+static void a_staged_copy_counts_in_the_budget_of_descriptors(void)
+{
+    now = FIXTURE_NOW;
+    start_world(&rig, 1);
+    defer_storage(&rig);
+    struct disk *budgeted = rig.f.host.disk = descriptors_new(rig.f.host.disk, 4);
+    rig.o = fixture_plain(&rig.f, rig.dir, sizeof rig.dir);
+    rig.o.block_size = 3000;
+    rig.o.limits.max_per_subject = 1;
+    rig.o.hooks.ready = on_turn_end;
+    open_with_loop(&rig);
+    for (unsigned i = 0; i < STEPS && descriptors_held(budgeted) == 0; i++)
+        step();
+    CU_ASSERT_EQUAL(descriptors_held(budgeted), 1);
+    stop(&rig);
+    descriptors_free(budgeted);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(swaps_survive_crashes),
     UNIT_TEST(a_torn_put_keeps_the_old_value),
+    UNIT_TEST(a_staged_copy_counts_in_the_budget_of_descriptors),
 };
 UNIT_MAIN("store, blocks swapped in the background", tests)
