@@ -45,6 +45,13 @@ static void ignore(void *ctx)
     (void)ctx;
 }
 
+static bool hold_slot(void *ctx, bool hold)
+{
+    (void)ctx;
+    (void)hold;
+    return true;
+}
+
 static void on_reset(void *ctx)
 {
     ((struct replica *)ctx)->reset = true;
@@ -101,7 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                  .begun = LAST,
                                  .complete = true,
                                  .current = true}};
-    const struct repair_sink sink = {&r, on_subscribe, on_send, on_log, ignore, ignore, on_reset};
+    const struct repair_sink sink = {&r, on_subscribe, on_send, on_log, ignore, ignore, on_reset, hold_slot};
     slice in = slice_make(data, size);
     struct fuzz_record step;
     bool gone[LAST + 1] = {false};
