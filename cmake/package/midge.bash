@@ -2,7 +2,7 @@
 _midge() {
     local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     case ${COMP_WORDS[1]} in
-    pub | sub | request | reply | stream | consumer | kv | cluster | mqtt | tier | health)
+    pub | sub | request | reply | stream | consumer | kv | account | cluster | mqtt | tier | health)
         if [ "$COMP_CWORD" -gt 1 ]; then
             local all
             all=$("$1" "${COMP_WORDS[@]:1:COMP_CWORD > 2 ? 2 : 1}" --complete 2>/dev/null ||
@@ -35,7 +35,7 @@ _midge() {
         [[ $COMP_CWORD == 1 || ${COMP_WORDS[1]} == -* ]] || help=("$1" "${COMP_WORDS[1]}" --help)
         mapfile -t COMPREPLY < <(compgen -W "$("${help[@]}" 2>/dev/null | grep -oE '(^|[ ,])--?[a-zA-Z][a-zA-Z_-]*' | tr -d ' ,')" -- "$word")
     elif [ "$COMP_CWORD" = 1 ]; then
-        mapfile -t COMPREPLY < <(compgen -W 'pub sub request reply stream consumer kv cluster mqtt tier health creds store decode capture' -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W 'pub sub request reply stream consumer kv account cluster mqtt tier health creds store decode capture' -- "$word")
     elif [ "$COMP_CWORD" = 2 ] && [ "$before" = store ]; then
         mapfile -t COMPREPLY < <(compgen -W 'ls info dump verify repair bench owner set-aside rename system-account move-account make-single restore discard' -- "$word")
     elif [ "$COMP_CWORD" = 2 ] && [ "$before" = creds ]; then

@@ -111,6 +111,8 @@ static enum store_rc open_file(struct tar_reader *t, const char *name)
         t->outside = true;
         return STORE_CORRUPT;
     }
+    if (t->disk == NULL)
+        return STORE_OK;
     if (!files_path(path, t->opt->staging, name))
         return STORE_INVALID;
     memcpy(folder, path, sizeof folder);
@@ -157,7 +159,7 @@ static enum store_rc begin_file(struct tar_reader *t, struct member *m)
         return STORE_CORRUPT;
     buf_free(&t->pax);
     t->total += m->size;
-    if (o->admit != NULL && !o->admit(o->ctx, 0, t->total))
+    if (t->disk != NULL && o->admit != NULL && !o->admit(o->ctx, 0, t->total))
         return STORE_MAX_BYTES;
     enum store_rc rc = open_file(t, m->name);
     return rc == STORE_OK ? begin_member(t, m->size) : rc;
@@ -191,7 +193,7 @@ static enum store_rc take_bytes_of_member(struct tar_reader *t, slice bytes)
     ssize_t n = 0;
     if (t->in_pax)
         buf_slice(&t->pax, bytes);
-    else
+    else if (t->disk != NULL)
         n = disk_pwrite(t->file, bytes.ptr, bytes.len, t->at);
     if (n < 0 || t->pax.failed)
         return t->pax.failed ? STORE_NO_MEMORY : files_rc((int)n);

@@ -14,7 +14,7 @@
 #define TAR_PAX_MAX  (1u << 20) /* bytes of an extended header */
 
 struct tar_reader {
-    struct disk *disk;
+    struct disk *disk; /* NULL: the reader only checks the archive, and needs no `opt` */
     const struct restore_options *opt;
     uint8_t head[TAR_BLOCK];
     size_t head_len;

@@ -302,10 +302,15 @@ const char *operand(size_t i)
     return i < line.operand_count ? line.operands[i] : NULL;
 }
 
+bool name_is_token(const char *name)
+{
+    return name[0] != '\0' && strpbrk(name, " \t\r\n\f.*>/\\") == NULL;
+}
+
 const char *operand_name(size_t i, const char *what)
 {
     const char *name = operand(i);
-    if (name != NULL && (name[0] == '\0' || strpbrk(name, " \t\r\n\f.*>/\\") != NULL))
+    if (name != NULL && !name_is_token(name))
         cli_fail(CLI_USAGE,
                  "\"%s\" is not a valid %s name: it must not be empty or contain blanks or . * > / \\", name,
                  what);

@@ -58,7 +58,9 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
 
 size_t operand_count(void);
 const char *operand(size_t i); /* NULL if it was not given */
-/* Returns an operand that may be one token of an API subject, such as a stream's name. */
+/* Returns whether a name may be one token of an API subject, and the name of a directory. */
+bool name_is_token(const char *name);
+/* Returns an operand that is such a name. */
 const char *operand_name(size_t i, const char *what);
 
 /* Returns an operand that must be a number above 0. */

@@ -1,29 +1,25 @@
-/* midge stream backup and restore. A backup is a directory as the `nats` tool writes it: the server's
- * archive, and the stream's configuration and state. The second file is written last, so it marks a complete
- * backup. */
+/* Implements backup.h, and with it midge stream backup, verify and restore. */
+#include "server/cli/backup.h"
+
 #include "base/make_path.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
+#include "server/cli/files.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "store/backup_read.h"
+#include "store/backup_tar.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <sys/file.h>
+#include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
+#include <zlib.h>
 
-/* Every version of the `nats` tool reads ARCHIVE. Newer ones write NEW_ARCHIVE, and refuse a directory that
- * has both. */
-#define ARCHIVE     "stream.tar.s2"
-#define NEW_ARCHIVE "stream.arc.s2"
-#define METADATA    "backup.json"
-#define PARTIAL     ".partial"
-
-enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
+enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204, API_NAME_IN_USE = 10130 };
 /* The server may have to read or write the whole stream before its first or last reply. */
 #define PATIENCE (600 * CLI_SECOND)
+/* A server gives an interrupted restore up after five seconds, and a cluster may have to elect a leader. */
+#define SETTLE_TIME (20 * CLI_SECOND)
+#define POLL_PAUSE  (CLI_SECOND / 10)
 
 const struct flag backup_flags[] = {
     {"consumers", FLAG_DENIAL, NULL, "no_consumers",
@@ -38,22 +34,10 @@ const struct flag restore_flags[] = {
     {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy"},
     {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
     {"tag tags", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
-    {"config", FLAG_TEXT, "FILE", NULL, "use this JSON configuration instead of the backup's"},
     {"tier", FLAG_SWITCH, NULL, NULL, "keep the tier's settings (on; --no-tier drops them)"},
     {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
     FLAGS_END,
 };
-
-static const char *path_in(const char *directory, const char *name)
-{
-    return cli_str(cli_format("%s/%s", directory, name));
-}
-
-static void check_io(bool ok, const char *action, const char *path)
-{
-    if (!ok)
-        cli_fail(CLI_FAILED, "cannot %s %s: %s", action, path, strerror(errno));
-}
 
 static void show_progress(uint64_t done, uint64_t total)
 {
@@ -61,136 +45,214 @@ static void show_progress(uint64_t done, uint64_t total)
         output_progress(done, total);
 }
 
-/* Keeps other backups out until the returned descriptor is closed. A file system that cannot lock a
- * directory still takes backups. */
-static int lock_directory(const char *path)
+static uint32_t add_crc(uint32_t crc, slice bytes)
 {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    check_io(fd >= 0, "open", path);
-    if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-        return fd;
-    if (errno == EWOULDBLOCK)
-        cli_fail(CLI_FAILED, "another backup is being written to %s", path);
-    cli_note("cannot lock %s against other backups: %s", path, strerror(errno));
-    return fd;
+    return (uint32_t)crc32(crc, slice_ptr(bytes), (uInt)bytes.len);
 }
 
-static void remove_old_file(const char *path)
-{
-    check_io(unlink(path) == 0 || errno == ENOENT, "replace", path);
-}
+/* ---- checking ---- */
 
-static FILE *create_file(const char *path)
-{
-    remove_old_file(path);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    FILE *f = fd < 0 ? NULL : fdopen(fd, "wb");
-    check_io(f != NULL, "create", path);
-    return f;
-}
-
-static void write_file(FILE *f, slice bytes, const char *path)
-{
-    check_io(fwrite(slice_ptr(bytes), 1, bytes.len, f) == bytes.len, "write", path);
-}
-
-static void finish_file(FILE *f, const char *path)
-{
-    check_io(fflush(f) == 0 && fsync(fileno(f)) == 0 && fclose(f) == 0, "write", path);
-}
-
-static void sync_directory(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    check_io(fd >= 0 && fsync(fd) == 0 && close(fd) == 0, "fsync", path);
-}
-
-/* Checks the archive that is being transferred. It is static, because a failure ends the process. */
+/* These check the archive that is being read. They are static, because a failure ends the process. */
 static struct backup_reader reader;
-
-static void begin_check(void)
-{
-    reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
-}
+static struct tar_reader tar;
 
 /* An empty chunk is the end. The reader's states stay valid after that. */
-static void check_chunk(slice chunk, const char *path)
+static void check_chunk(struct stream_backup *b, slice chunk)
 {
     if ((chunk.len > 0 ? backup_reader_feed(&reader, chunk) : backup_reader_finish(&reader)) != STORE_OK)
-        cli_fail(CLI_FAILED, "%s is truncated, damaged or no backup: %s", path, reader.why);
-    if (chunk.len == 0)
-        backup_reader_free(&reader);
+        cli_fail(CLI_FAILED, "%s is truncated, damaged or no backup: %s", b->archive, reader.why);
+    b->totals.bytes += (int64_t)chunk.len;
+    if (b->wants_crc)
+        b->totals.archive_crc = add_crc(b->totals.archive_crc, chunk);
+    if (chunk.len > 0)
+        return;
+    backup_reader_free(&reader);
+    output_progress_end();
+    /* A stream may still count a damaged message. */
+    uint64_t count = reader.messages < reader.state.msgs ? reader.messages : reader.state.msgs;
+    bool counted = reader.form == BACKUP_ARCHIVE;
+    b->totals.messages = counted ? (int64_t)count : json_get_int(b->state, "messages");
+    b->last_seq = counted ? (int64_t)reader.state.last : json_get_int(b->state, "last_seq");
 }
 
-/* Writes the chunks until the empty message that ends the transfer. Returns their bytes. */
-static uint64_t receive_archive(FILE *f, const char *path, uint64_t expected)
+static const char *find_archive(const char *directory)
 {
-    uint64_t bytes = 0;
-    begin_check();
+    const char *old_path = path_in(directory, BACKUP_ARCHIVE_NAME),
+               *new_path = path_in(directory, BACKUP_NEW_ARCHIVE_NAME);
+    if (!path_exists(new_path))
+        return old_path;
+    if (path_exists(old_path))
+        cli_fail(CLI_FAILED,
+                 "%s has both " BACKUP_ARCHIVE_NAME " and " BACKUP_NEW_ARCHIVE_NAME
+                 ": move away the one that does not belong to " BACKUP_METADATA,
+                 directory);
+    return new_path;
+}
+
+struct stream_backup backup_open(const char *directory)
+{
+    struct stream_backup b = {.archive = find_archive(directory),
+                              .metadata = path_in(directory, BACKUP_METADATA)};
+    if (!path_exists(b.metadata))
+        cli_fail(CLI_FAILED, "%s has no complete backup of a stream: %s is missing", directory, b.metadata);
+    slice saved = json_read_file(b.metadata, METADATA_MAX, CLI_FAILED);
+    b.totals.metadata_crc = add_crc(0, saved);
+    b.config = json_get(saved, "config");
+    b.state = json_get(saved, "state");
+    b.name = json_get_text(b.config, "name");
+    if (!name_is_token(cli_str(b.name)) && !flag_given("config"))
+        cli_fail(CLI_FAILED, "%s names no stream", b.metadata);
+    return b;
+}
+
+static enum store_rc note_consumer(void *backup, slice name, slice json)
+{
+    struct stream_backup *b = backup;
+    slice config = json_get(json, "config");
+    if (json_get_int(config, "inactive_threshold") == 0 && json_get(config, "durable_name").len > 0 &&
+        !json_get_bool(config, "direct") && !json_get_bool(config, "sourcing")) {
+        codec_out_put(&b->consumers, name);
+        codec_out_byte(&b->consumers, '\n');
+    }
+    return STORE_OK;
+}
+
+static enum store_rc note_message(void *backup, const struct store_msg *m)
+{
+    struct stream_backup *b = backup;
+    if (m->seq == b->sought)
+        b->sought_time = m->ts;
+    return STORE_OK;
+}
+
+/* Refuses whatever is no tar archive of files. The reader takes every unknown content for one. */
+static enum store_rc check_tar(void *backup, slice bytes)
+{
+    (void)backup;
+    return tar_feed(&tar, bytes);
+}
+
+static uint8_t chunk_bytes[CHUNK];
+
+static slice read_chunk(FILE *f, size_t size, const char *path)
+{
+    size_t n = fread(chunk_bytes, 1, size, f);
+    path_check(!ferror(f), "read", path);
+    return slice_make(chunk_bytes, n);
+}
+
+/* An archive does not name its stream, but repeats the state that is saved beside it. */
+void backup_check(struct stream_backup *b)
+{
+    struct stat file = {0};
+    FILE *f = fopen(b->archive, "rbe");
+    path_check(f != NULL && fstat(fileno(f), &file) == 0, "read", b->archive);
+    b->consumers = cli_buffer();
+    reader = (struct backup_reader){
+        .sink = {.ctx = b, .consumer = note_consumer, .message = note_message, .tar = check_tar}};
+    tar = (struct tar_reader){.disk = NULL};
+    for (bool more = true; more;) {
+        slice chunk = read_chunk(f, CHUNK, b->archive);
+        show_progress((uint64_t)b->totals.bytes, (uint64_t)file.st_size);
+        check_chunk(b, chunk);
+        more = chunk.len > 0;
+    }
+    reader.sink.ctx = NULL;
+    fclose(f);
+    if (reader.form == BACKUP_TAR && !tar_complete(&tar))
+        cli_fail(CLI_FAILED, "%s is truncated, damaged or no backup: unexpected EOF", b->archive);
+    tar_close(&tar);
+    if (reader.form == BACKUP_ARCHIVE && json_get(b->state, "last_seq").len > 0 &&
+        (reader.announced.last != (uint64_t)json_get_int(b->state, "last_seq") ||
+         reader.announced.bytes != (uint64_t)json_get_int(b->state, "bytes")))
+        cli_fail(CLI_FAILED, "%s belongs to another backup than the " BACKUP_METADATA " beside it",
+                 b->archive);
+}
+
+void run_verify_backup(void)
+{
+    struct stream_backup b = backup_open(operand(0));
+    backup_check(&b);
+    output_line("The backup of stream %.*s is intact, with %lld messages", CLI_S(b.name),
+                (long long)b.totals.messages);
+}
+
+/* ---- backing up ---- */
+
+/* Writes the chunks until the empty message that ends the transfer. */
+static void receive_archive(struct stream_backup *b, FILE *f)
+{
+    uint64_t expected = (uint64_t)json_get_int(b->state, "bytes");
+    reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
         int64_t deadline =
-            connection_deadline() + (bytes == 0 && flag_on("check") ? PATIENCE : 10 * CLI_SECOND);
+            connection_deadline() + (b->totals.bytes == 0 && flag_on("check") ? PATIENCE : 10 * CLI_SECOND);
         if (!connection_next(&m, deadline))
-            cli_fail(CLI_NO_REPLY, "the backup has failed: the server has stopped sending");
-        if (m.status != 0 && m.status != STATUS_DONE)
-            cli_fail(CLI_FAILED, "the backup has failed: %.*s", CLI_S(m.description));
-        check_chunk(m.payload, path);
-        write_file(f, m.payload, path);
-        bytes += m.payload.len;
-        more = m.payload.len > 0;
-        if (m.reply.len > 0)
-            connection_publish(m.reply, SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY);
-        show_progress(bytes, expected);
+            cli_fail(CLI_NO_REPLY, "stream %.*s: the backup has failed: the server has stopped sending",
+                     CLI_S(b->name));
+        if (m.sid != CONNECTION_INBOX_SID) { /* Otherwise it is a second reply to an earlier request. */
+            if (m.status != 0 && m.status != STATUS_DONE)
+                cli_fail(CLI_FAILED, "stream %.*s: the backup has failed: %.*s", CLI_S(b->name),
+                         CLI_S(m.description));
+            show_progress((uint64_t)b->totals.bytes, expected);
+            check_chunk(b, m.payload);
+            file_append(f, m.payload, b->archive);
+            more = m.payload.len > 0;
+            if (m.reply.len > 0)
+                connection_publish(m.reply, SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY);
+        }
         cli_scope_end(outer);
     }
-    output_progress_end();
-    return bytes;
+}
+
+struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc)
+{
+    struct stream_backup b = {.archive = path_in(directory, BACKUP_ARCHIVE_NAME BACKUP_PARTIAL),
+                              .metadata = path_in(directory, BACKUP_METADATA BACKUP_PARTIAL),
+                              .name = stream,
+                              .wants_crc = wants_crc};
+    FILE *f = file_create(b.archive);
+    slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
+    unsigned sid = connection_subscribe(chunks, NULL);
+    slice request = json_set(flags_apply(SLICE_LIT("{}")), "deliver_subject", json_of_text(chunks));
+    slice reply = api_call(cli_format("stream %.*s", CLI_S(stream)),
+                           cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)), request);
+    b.state = json_get(reply, "state");
+    receive_archive(&b, f);
+    connection_unsubscribe(sid);
+    file_finish(f, b.archive);
+    slice saved =
+        cli_format("{\"config\":%.*s,\"state\":%.*s}\n", CLI_S(json_get(reply, "config")), CLI_S(b.state));
+    b.totals.metadata_crc = add_crc(0, saved);
+    file_put(b.metadata, saved);
+    path_remove(path_in(directory, BACKUP_METADATA));
+    path_check(rename(b.archive, path_in(directory, BACKUP_ARCHIVE_NAME)) == 0, "rename", b.archive);
+    path_remove(path_in(directory, BACKUP_NEW_ARCHIVE_NAME));
+    directory_sync(directory);
+    path_check(rename(b.metadata, path_in(directory, BACKUP_METADATA)) == 0, "rename", b.metadata);
+    directory_sync(directory);
+    if (json_get(b.state, "lost.msgs").len > strlen("[]"))
+        cli_note("warning: stream %.*s has lost messages to damage, which the backup lacks", CLI_S(stream));
+    return b.totals;
 }
 
 void run_backup(void)
 {
     const char *name = operand_name(0, "stream"), *directory = operand(1);
-    const char *archive = path_in(directory, ARCHIVE PARTIAL),
-               *metadata = path_in(directory, METADATA PARTIAL);
-    slice what = cli_format("stream %s", name);
-    api_call(what, cli_format("STREAM.INFO.%s", name),
-             SLICE_EMPTY); /* a mistyped name creates no directory */
-    check_io(make_path(directory, 0700), "create", directory);
-    int lock = lock_directory(directory);
-    if (access(path_in(directory, METADATA), F_OK) == 0)
+    /* A mistyped name creates no directory. */
+    api_call(cli_format("stream %s", name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+    path_check(make_path(directory, 0700), "create", directory);
+    directory_lock(directory, true);
+    if (path_exists(path_in(directory, BACKUP_METADATA)))
         output_confirm("replace the backup in %s", directory);
-    FILE *f = create_file(archive);
-    slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
-    connection_subscribe(chunks, NULL);
-    slice request = json_set(flags_apply(SLICE_LIT("{}")), "deliver_subject", json_of_text(chunks));
-    slice reply = api_call(what, cli_format("STREAM.SNAPSHOT.%s", name), request);
-    uint64_t bytes = receive_archive(f, archive, (uint64_t)json_get_int(reply, "state.bytes"));
-    finish_file(f, archive);
-    f = create_file(metadata);
-    write_file(f,
-               cli_format("{\"config\":%.*s,\"state\":%.*s}\n", CLI_S(json_get(reply, "config")),
-                          CLI_S(json_get(reply, "state"))),
-               metadata);
-    finish_file(f, metadata);
-    remove_old_file(path_in(directory, METADATA));
-    check_io(rename(archive, path_in(directory, ARCHIVE)) == 0, "rename", archive);
-    remove_old_file(path_in(directory, NEW_ARCHIVE));
-    sync_directory(directory);
-    check_io(rename(metadata, path_in(directory, METADATA)) == 0, "rename", metadata);
-    sync_directory(directory);
-    close(lock);
-    if (json_get(reply, "state.lost.msgs").len > strlen("[]"))
-        fprintf(stderr, "midge: warning: stream %s has lost messages to damage, which the backup lacks\n",
-                name);
-    /* A stream may still count a damaged message. */
-    uint64_t count = reader.messages < reader.state.msgs ? reader.messages : reader.state.msgs;
-    output_line("Backed up %lld messages of stream %s to %s (%.*s)",
-                reader.form == BACKUP_ARCHIVE ? (long long)count
-                                              : (long long)json_get_int(reply, "state.messages"),
-                name, directory, CLI_S(output_size((int64_t)bytes)));
+    struct backup_totals t = backup_save(slice_str(name), directory, false);
+    output_line("Backed up %lld messages of stream %s to %s (%.*s)", (long long)t.messages, name, directory,
+                CLI_S(output_size(t.bytes)));
 }
+
+/* ---- restoring ---- */
 
 /* Returns the reply, which is empty for a chunk that was taken. An empty chunk ends the upload. */
 static slice send_chunk(slice subject, slice chunk, slice what)
@@ -215,73 +277,99 @@ static slice without_members(slice json, const char *path, slice prefix)
     return json;
 }
 
-static const char *find_archive(const char *directory)
+slice backup_config(const struct stream_backup *b)
 {
-    const char *old_path = path_in(directory, ARCHIVE), *new_path = path_in(directory, NEW_ARCHIVE);
-    if (access(new_path, F_OK) != 0)
-        return old_path;
-    if (access(old_path, F_OK) == 0)
-        cli_fail(CLI_FAILED,
-                 "%s has both " ARCHIVE " and " NEW_ARCHIVE
-                 ": move away the one that does not belong to " METADATA,
-                 directory);
-    return new_path;
+    slice config = flags_apply(config_from_file(b->config));
+    return flag_number("tier", 1) != 0 ? config
+                                       : without_members(config, "metadata", SLICE_LIT("midge.tier."));
 }
 
-/* Reads the whole archive, so that a bad one is refused before the server has reserved the stream's name. An
- * archive does not name its stream, but repeats the state that is saved beside it. */
-static void check_archive(FILE *f, const char *path, slice state)
+static int compare_names(const void *a, const void *b)
 {
-    uint8_t *chunk = cli_alloc(CHUNK);
-    begin_check();
-    for (size_t n = 1; n > 0;) {
-        n = fread(chunk, 1, CHUNK, f);
-        check_io(!ferror(f), "read", path);
-        check_chunk(slice_make(chunk, n), path);
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+slice backup_missing_consumer(const struct stream_backup *b, slice stream)
+{
+    if (b->consumers.len == 0)
+        return SLICE_EMPTY;
+    slice listed = api_list(cli_format("stream %.*s", CLI_S(stream)),
+                            cli_format("CONSUMER.NAMES.%.*s", CLI_S(stream)), SLICE_LIT("{}"), "consumers");
+    const char **names = cli_alloc(json_count(listed) * sizeof *names);
+    size_t count = 0;
+    for (struct json_walk w = json_walk_of(listed); json_next(&w);)
+        names[count++] = cli_str(json_get_text(w.value, ""));
+    qsort(names, count, sizeof *names, compare_names);
+    for (slice rest = codec_out_slice(&b->consumers); rest.len > 0;) {
+        const char *name = cli_str(cli_split(&rest, '\n'));
+        if (bsearch(&name, names, count, sizeof *names, compare_names) == NULL)
+            return slice_str(name);
     }
-    if (reader.form == BACKUP_ARCHIVE && json_get(state, "last_seq").len > 0 &&
-        (reader.announced.last != (uint64_t)json_get_int(state, "last_seq") ||
-         reader.announced.bytes != (uint64_t)json_get_int(state, "bytes")))
-        cli_fail(CLI_FAILED, "%s belongs to another backup than the " METADATA " beside it", path);
-    check_io(fseek(f, 0, SEEK_SET) == 0, "read", path);
+    return SLICE_EMPTY;
+}
+
+/* A cluster assigns the consumers after it has confirmed the restore. */
+static void await_consumers(const struct stream_backup *b, slice stream)
+{
+    int64_t deadline = connection_deadline() + SETTLE_TIME;
+    for (bool waits = true; waits;) {
+        struct arena *outer = cli_scope_begin();
+        slice missing = backup_missing_consumer(b, stream);
+        waits = missing.len > 0;
+        if (waits && cli_now() >= deadline)
+            cli_fail(CLI_NO_REPLY, "stream %.*s was restored, but its consumer %.*s has not appeared",
+                     CLI_S(stream), CLI_S(missing));
+        connection_sleep(waits ? POLL_PAUSE : 0);
+        cli_scope_end(outer);
+    }
+}
+
+/* Returns the subject for the chunks. */
+static slice begin_restore(const struct stream_backup *b, slice config, slice what, bool waits)
+{
+    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", b->state);
+    slice suffix = cli_format("STREAM.RESTORE.%.*s", CLI_S(json_get_text(config, "name")));
+    request =
+        without_members(request, "state", SLICE_LIT("midge_")); /* The Go server refuses unknown members. */
+    for (int64_t deadline = cli_now() + SETTLE_TIME;; connection_sleep(5 * POLL_PAUSE)) {
+        slice reply = api_try(suffix, request);
+        if (!waits || api_error(reply) != API_NAME_IN_USE || cli_now() >= deadline)
+            return json_get_text(api_check(reply, what), "deliver_subject");
+    }
+}
+
+int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
+{
+    slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name));
+    FILE *f = fopen(b->archive, "rbe");
+    path_check(f != NULL, "read", b->archive);
+    slice subject = begin_restore(b, config, what, waits);
+    int32_t most = connection_info()->max_payload;
+    size_t size = most > 0 && most < CHUNK ? (size_t)most : CHUNK;
+    uint64_t sent = 0;
+    for (slice chunk; (chunk = read_chunk(f, size, b->archive)).len > 0; sent += chunk.len) {
+        struct arena *outer = cli_scope_begin();
+        send_chunk(subject, chunk, what);
+        show_progress(sent, (uint64_t)b->totals.bytes);
+        cli_scope_end(outer);
+    }
+    fclose(f);
+    slice info = send_chunk(subject, SLICE_EMPTY, cli_format("%.*s from %s", CLI_S(what), b->archive));
+    output_progress_end();
+    if (json_get(info, "config").len == 0)
+        cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));
+    if (waits)
+        await_consumers(b, name);
+    return json_get_int(info, "state.messages");
 }
 
 void run_restore(void)
 {
-    const char *archive = find_archive(operand(0)), *metadata = path_in(operand(0), METADATA);
-    struct stat file;
-    if (access(metadata, F_OK) != 0)
-        cli_fail(CLI_FAILED, "%s has no complete backup: " METADATA " is missing", operand(0));
-    slice saved = cli_read_file(metadata, METADATA_MAX);
-    slice config = flags_apply(config_from_file(json_get(saved, "config"))),
-          name = json_get_text(config, "name");
-    if (!json_is_object(saved) || name.len == 0)
-        cli_fail(CLI_FAILED, "%s names no stream", metadata);
-    FILE *f = fopen(archive, "rbe");
-    check_io(f != NULL && fstat(fileno(f), &file) == 0, "read", archive);
-    check_archive(f, archive, json_get(saved, "state"));
-    slice what = cli_format("stream %.*s", CLI_S(name));
-    if (flag_given("tier") && !flag_on("tier"))
-        config = without_members(config, "metadata", SLICE_LIT("midge.tier."));
-    saved = without_members(saved, "state", SLICE_LIT("midge_")); /* The Go server refuses unknown members. */
-    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", json_get(saved, "state"));
-    slice subject = json_get_text(api_call(what, cli_format("STREAM.RESTORE.%.*s", CLI_S(name)), request),
-                                  "deliver_subject");
-    int32_t most = connection_info()->max_payload;
-    size_t size = most > 0 && most < CHUNK ? (size_t)most : CHUNK;
-    uint8_t *chunk = cli_alloc(size);
-    uint64_t sent = 0;
-    for (size_t n; (n = fread(chunk, 1, size, f)) > 0; sent += n) {
-        struct arena *outer = cli_scope_begin();
-        send_chunk(subject, slice_make(chunk, n), what);
-        show_progress(sent, (uint64_t)file.st_size);
-        cli_scope_end(outer);
-    }
-    check_io(!ferror(f) && fclose(f) == 0, "read", archive);
-    slice info = send_chunk(subject, SLICE_EMPTY, cli_format("%.*s from %s", CLI_S(what), archive));
-    output_progress_end();
-    if (json_get(info, "config").len == 0)
-        cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));
+    struct stream_backup b = backup_open(operand(0));
+    slice config = backup_config(&b), name = json_get_text(config, "name");
+    if (name.len == 0)
+        cli_fail(CLI_FAILED, "%s names no stream", flag_text("config"));
+    backup_check(&b);
     output_line("Restored stream %.*s with %lld messages", CLI_S(name),
-                (long long)json_get_int(info, "state.messages"));
+                (long long)backup_restore(&b, config, false));
 }

@@ -21,13 +21,14 @@ void run_reply(void);
 extern const struct flag health_flags[];
 void run_health(void);
 
-/* stream.c, consumer.c, kv.c, cluster.c, mqtt.c and tier.c */
-extern const struct command stream_commands[], consumer_commands[], kv_commands[], cluster_commands[],
-    mqtt_commands[], tier_commands[];
+/* account.c, stream.c, consumer.c, kv.c, cluster.c, mqtt.c and tier.c */
+extern const struct command account_commands[], stream_commands[], consumer_commands[], kv_commands[],
+    cluster_commands[], mqtt_commands[], tier_commands[];
 
 /* backup.c */
 extern const struct flag backup_flags[], restore_flags[];
 void run_backup(void);
+void run_verify_backup(void);
 void run_restore(void);
 
 /* stream.c: returns the JSON of the file that --config names, or `otherwise`. It may be an asset's whole

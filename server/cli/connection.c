@@ -17,7 +17,6 @@ enum {
     MESSAGE_MAX = 128 << 20,
     KEPT_MAX = 256 << 20,
     INFO_ROOM = 1 << 20,
-    INBOX_SID = 1,
 };
 #define RECONNECT_PAUSE (CLI_SECOND / 2)
 #define PLAIN_SLEEP     (CLI_SECOND / 100)
@@ -329,7 +328,7 @@ static void subscribe_as(unsigned sid, slice subject, const char *queue)
 
 unsigned connection_subscribe(slice subject, const char *queue)
 {
-    unsigned sid = INBOX_SID + 1;
+    unsigned sid = CONNECTION_INBOX_SID + 1;
     while (sid <= SUBS_MAX && nc.subs[sid].subject != NULL)
         sid++;
     if (sid > SUBS_MAX)
@@ -354,7 +353,7 @@ slice connection_inbox(void)
         env_random(cli_env(), random, sizeof random);
         nc.inbox =
             heap_text(cli_format("%s.%016llx%016llx", settings_get()->inbox_prefix, random[0], random[1]));
-        subscribe_as(INBOX_SID, cli_format("%s.*", nc.inbox), NULL);
+        subscribe_as(CONNECTION_INBOX_SID, cli_format("%s.*", nc.inbox), NULL);
     }
     return cli_format("%s.%llu", nc.inbox, ++nc.inboxes);
 }
@@ -482,9 +481,9 @@ bool connection_next(struct nats_message *m, int64_t deadline)
 bool connection_await(slice inbox, struct nats_message *m, int64_t deadline)
 {
     for (enum outcome o; (o = receive_alive(m, deadline)) != TIMED_OUT;) {
-        if (o == GOT_MESSAGE && m->sid == INBOX_SID && slice_eq(m->subject, inbox))
+        if (o == GOT_MESSAGE && m->sid == CONNECTION_INBOX_SID && slice_eq(m->subject, inbox))
             return true;
-        if (o == GOT_MESSAGE && m->sid != INBOX_SID)
+        if (o == GOT_MESSAGE && m->sid != CONNECTION_INBOX_SID)
             keep(m);
     }
     return false;

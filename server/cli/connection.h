@@ -13,7 +13,7 @@
 
 #define CONNECTION_OUTAGE_MAX (120 * CLI_SECOND)
 
-enum { STATUS_NO_RESPONDERS = 503 };
+enum { STATUS_NO_RESPONDERS = 503, CONNECTION_INBOX_SID = 1 };
 
 /* Received messages live in the scope in which they were received. */
 struct nats_message {

@@ -2,6 +2,7 @@
 
 #include "base/env.h"
 #include "base/time_text.h"
+#include "base/timestamp.h"
 #include "server/cli/output.h"
 
 #include <midge/base64.h>
@@ -46,6 +47,33 @@ bool json_is_object(slice text)
            codec_json_next(&p, &t) == CODEC_JSON_END;
 }
 
+size_t json_count(slice container)
+{
+    size_t count = 0;
+    for (struct json_walk w = json_walk_of(container); json_next(&w);)
+        count++;
+    return count;
+}
+
+slice json_read_file(const char *path, size_t most, enum cli_exit code)
+{
+    slice text = cli_read_file(path, most);
+    struct codec_json p;
+    struct codec_json_token t;
+    enum codec_json_event e;
+    size_t line = 1, column = 1;
+    if (json_is_object(text))
+        return text;
+    codec_json_init(&p, text);
+    while ((e = codec_json_next(&p, &t)) != CODEC_JSON_END && e != CODEC_JSON_BAD) {
+    }
+    for (size_t i = 0; e == CODEC_JSON_BAD && i < p.error_at && i < text.len; i++) {
+        line += text.ptr[i] == '\n';
+        column = text.ptr[i] == '\n' ? 1 : column + 1;
+    }
+    cli_fail(code, "%s is not a JSON object: see line %zu, column %zu", path, line, column);
+}
+
 slice json_get_key(slice object, slice key)
 {
     for (struct json_walk w = json_walk_of(object); json_next(&w);) {
@@ -80,6 +108,15 @@ int64_t json_get_int(slice json, const char *path)
     struct codec_json_token t;
     int64_t n;
     return token_at(json, path, &t) == CODEC_JSON_NUMBER && codec_json_int64(&t, &n) ? n : 0;
+}
+
+int64_t json_get_time(slice json, const char *path)
+{
+    struct timestamp t;
+    struct timestamp_error error;
+    bool fits = timestamp_read(json_get_text(json, path), &t, &error) && t.seconds >= 0 &&
+                t.seconds < INT64_MAX / CLI_SECOND;
+    return fits ? t.seconds * CLI_SECOND + t.nanos : 0;
 }
 
 bool json_get_bool(slice json, const char *path)

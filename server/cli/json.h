@@ -20,8 +20,12 @@ struct json_walk {
 
 struct json_walk json_walk_of(slice container);
 bool json_next(struct json_walk *w);
+size_t json_count(slice container);
 
 bool json_is_object(slice text);
+/* Returns the object in a file of at most `most` bytes. Otherwise it fails with `code` and the fault's
+ * position. */
+slice json_read_file(const char *path, size_t most, enum cli_exit code);
 /* Returns the JSON of a member, or an empty slice if it is absent or null. An empty path names `json` itself.
  */
 slice json_get(slice json, const char *path);
@@ -30,6 +34,7 @@ slice json_get_key(slice object, slice key);
 /* These return an empty text, 0 or false for a member that is absent or has another type. */
 slice json_get_text(slice json, const char *path);
 int64_t json_get_int(slice json, const char *path);
+int64_t json_get_time(slice json, const char *path); /* ns since 1970, or 0 for an earlier time */
 bool json_get_bool(slice json, const char *path);
 slice json_get_bytes(slice json, const char *path); /* from base64 */
 /* Returns the strings of an array, with a comma and a blank between them. */

@@ -18,6 +18,7 @@ static const struct command commands[] = {
     {"consumer", "", NULL, NULL, NULL, "Manage the consumers of a stream, and take messages.",
      consumer_commands},
     {"kv", "", NULL, NULL, NULL, "Use key-value buckets.", kv_commands},
+    {"account", "", NULL, NULL, NULL, "Back up and restore all streams of an account.", account_commands},
     {"cluster", "", NULL, NULL, NULL, "Show and administer a cluster.", cluster_commands},
     {"mqtt", "", NULL, NULL, NULL, "List and end MQTT sessions.", mqtt_commands},
     {"tier", "", NULL, NULL, NULL, "List, verify and recover the streams in a tier.", tier_commands},

@@ -61,9 +61,7 @@ static slice read_context(void)
         strchr(name, '/') != NULL ? name : cli_str(cli_format("%s/nats/context/%s.json", root, name));
     if (access(path, F_OK) != 0)
         cli_fail(CLI_USAGE, "there is no context \"%s\": %s is missing", name, path);
-    slice json = cli_read_file(path, CONTEXT_MAX);
-    if (!json_is_object(json))
-        cli_fail(CLI_USAGE, "%s is not a JSON object", path);
+    slice json = json_read_file(path, CONTEXT_MAX, CLI_USAGE);
     if (json_get_text(json, "socks_proxy").len > 0 || json_get_text(json, "nsc").len > 0)
         cli_fail(CLI_USAGE, "the context %s uses socks_proxy or nsc, which midge does not support", path);
     return json;

@@ -103,9 +103,7 @@ slice config_from_file(slice otherwise)
 {
     if (!flag_given("config"))
         return otherwise;
-    slice json = cli_read_file(flag_text("config"), CONFIG_MAX);
-    if (!json_is_object(json))
-        cli_fail(CLI_USAGE, "%s is not a JSON object", flag_text("config"));
+    slice json = json_read_file(flag_text("config"), CONFIG_MAX, CLI_USAGE);
     return json_get(json, "config").len > 0 ? json_get(json, "config") : json;
 }
 
@@ -426,6 +424,11 @@ static const struct flag get_flags[] = {
     FLAGS_END,
 };
 
+static const struct flag other_config_flags[] = {
+    {"config", FLAG_TEXT, "FILE", NULL, "use this JSON configuration instead of the backup's"},
+    FLAGS_END,
+};
+
 const struct command stream_commands[] = {
     {"add create", "[STREAM]", run_add, config_flags, add_flags, "Create a stream.", NULL},
     {"ls list", "", run_ls, ls_flags, NULL, "List the streams.", NULL},
@@ -438,6 +441,8 @@ const struct command stream_commands[] = {
     {"rm delete del", "STREAM", run_rm, force_flags, NULL, "Delete a stream.", NULL},
     {"backup", "STREAM DIRECTORY", run_backup, backup_flags, NULL, "Back a stream up, with its consumers.",
      NULL},
-    {"restore", "DIRECTORY", run_restore, restore_flags, NULL, "Create a stream from a backup.", NULL},
+    {"verify", "DIRECTORY", run_verify_backup, NULL, NULL, "Check a backup, without a server.", NULL},
+    {"restore", "DIRECTORY", run_restore, restore_flags, other_config_flags, "Create a stream from a backup.",
+     NULL},
     COMMANDS_END,
 };

@@ -8,7 +8,7 @@ static const struct {
     {"pub", "cli"},       {"publish", "cli"},     {"sub", "cli"},    {"subscribe", "cli"}, {"request", "cli"},
     {"req", "cli"},       {"reply", "cli"},       {"stream", "cli"}, {"consumer", "cli"},  {"kv", "cli"},
     {"cluster", "cli"},   {"mqtt", "cli"},        {"health", "cli"}, {"store", "store"},   {"creds", "creds"},
-    {"decode", "decode"}, {"capture", "capture"}, {"tier", "cli"},
+    {"decode", "decode"}, {"capture", "capture"}, {"tier", "cli"},   {"account", "cli"},
 };
 
 const char tools_usage[] =
@@ -20,6 +20,7 @@ const char tools_usage[] =
     "    stream                           Manage, view, back up and restore streams\n"
     "    consumer                         Manage consumers, and take messages\n"
     "    kv                               Use key-value buckets\n"
+    "    account                          Back up and restore all streams of an account\n"
     "    cluster                          Show and administer a cluster\n"
     "    mqtt                             List and end MQTT sessions\n"
     "    tier                             List, verify and recover the streams in a tier\n"

@@ -52,3 +52,5 @@ set_tests_properties(manual PROPERTIES TIMEOUT 600)
 
 midge_add_test(commands tests/tools/test_commands.py ${CMAKE_BINARY_DIR})
 set_tests_properties(commands PROPERTIES TIMEOUT 600)
+
+midge_add_test(recovery tests/tools/test_recovery.py ${CMAKE_BINARY_DIR})

@@ -83,6 +83,36 @@ class Place:
             holder.close()
 
 
+class Client:
+    """A NATS connection with one request at a time."""
+
+    def __init__(self, port, login=None):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
+        self.file = self.socket.makefile("rb")
+        self.inbox = f"_INBOX.{self.socket.getsockname()[1]}"
+        options = json.dumps({"verbose": False, **(login or {})})
+        self.socket.sendall(f"CONNECT {options}\r\nSUB {self.inbox} 1\r\n".encode())
+
+    def send(self, subject, body, reply=""):
+        self.socket.sendall(f"PUB {subject} {reply} {len(body)}\r\n".encode() + body + b"\r\n")
+
+    def receive(self):
+        """Returns the next message's reply subject and payload."""
+        while (words := self.file.readline().decode().split())[0] != "MSG":
+            if words[0] == "PING":
+                self.socket.sendall(b"PONG\r\n")
+        return "".join(words[3:-1]), self.file.read(int(words[-1]) + 2)[:-2]
+
+    def request(self, subject, body):
+        self.send(subject, body, self.inbox)
+        return self.receive()
+
+    def call(self, subject, value):
+        reply = json.loads(self.request(subject, json.dumps(value).encode())[1])
+        assert "error" not in reply, (subject, reply)
+        return reply
+
+
 def test_messages(p):
     p.serve("max_payload: 4096")
     sub = p.start("sub", "a.>", "b", "--count", "3")
@@ -426,6 +456,116 @@ def test_bad_archives_are_refused_by_name(p):
         assert "S/stream.tar.s2" in p.run("stream", "restore", "S", code=REFUSED)
     archive.write_bytes(good)
     assert "3 messages" in p.run("stream", "restore", "S")
+
+
+def test_go_server_restores_a_backup_that_has_followed_its_stream(p):
+    restorer, p.program = p.program, MIDGE
+    port = p.serve("jetstream { store_dir: js }")[1]
+    writer, reader, padding = Client(port), Client(port), os.urandom(100000).hex()
+    p.run("kv", "add", "B")
+    for key in range(20):
+        writer.call(f"$KV.B.{key}", padding)
+    begun = writer.call("$JS.API.STREAM.SNAPSHOT.KV_B",
+                        {"deliver_subject": reader.inbox, "chunk_size": 65536, "window_size": 65536})
+    chunks = [reader.receive()]
+    for key in 0, 19, 10:
+        writer.call(f"$KV.B.{key}", key)
+    while chunks[-1][1]:
+        if chunks[-1][0]:
+            reader.send(chunks[-1][0], b"")
+        chunks.append(reader.receive())
+    (p.dir / "stream.tar.s2").write_bytes(b"".join(data for _, data in chunks))
+    (p.dir / "backup.json").write_text(json.dumps({"config": begun["config"], "state": begun["state"]}))
+    p.program = restorer
+    p.serve("jetstream { store_dir: other }", name="other")
+    assert "20 messages" in p.run("stream", "restore", ".")
+    assert [p.run("kv", "get", "B", key, "--raw") for key in (0, 19, 10)] == ["0", "19", "10"]
+
+
+def small_account(p):
+    """Backs the streams A, B and C up to b. Returns the server's port."""
+    port = p.serve("jetstream { store_dir: js }")[1]
+    p.run("account", "backup", "b", code=NOT_FOUND)
+    for name in "ABC":
+        p.run("stream", "add", name)
+        p.run("consumer", "add", name, "reader")
+        p.run("pub", "-J", name, "--count", "3", stdin=os.urandom(100000))
+    p.run("account", "backup", "b")
+    return port
+
+
+def test_order_of_an_account_backup(p):
+    p.program = MIDGE
+    p.serve("jetstream { store_dir: js }")
+    for stream in ("A --subjects dead.> --retention workqueue", "B", "C --source B", "E --retention workqueue",
+                   "D --retention workqueue --source E", "F --retention interest", "G --mirror F", "OBJ_x", "Z"):
+        p.run("stream", "add", *stream.split())
+    p.run("consumer", "add", "B", "worker", "--dead-letter", "dead.b")
+    assert re.findall(r"] (\w+):", p.run("account", "backup", "b")) == [*"EDCBAGFZ", "OBJ_x"]
+    restored = re.findall(r"] (\w+):", p.run("account", "restore", "b", "--replace", "-f"))
+    assert restored == [*"ABCEDFG", "OBJ_x", "Z"]
+
+
+def test_interrupted_account_backup(p):
+    port, b = small_account(p), p.dir / "b"
+    first = p.run("account", "verify", "b")
+    p.run("stream", "rm", "C", "-f")
+    p.run("account", "backup", "b", code=USAGE)
+    for directory in "b", "new":
+        p.run("account", "backup", directory, "-f", "-s", f"127.0.0.1:{cutting_proxy(port, 150000)}", code=UNREACHABLE)
+    assert p.run("account", "verify", "b") == first
+    assert "interrupted" in p.run("account", "restore", "new", code=REFUSED)
+    p.run("account", "backup", "new")
+    second = p.run("account", "verify", "new")
+    shutil.copytree(p.dir / "new", b / ".complete")
+    (b / "A/backup.json").unlink()
+    assert p.run("account", "verify", "b") == second
+    (p.dir / "new/.moving").mkdir()
+    (p.dir / "new/B").rename(p.dir / "new/.moving/B")
+    assert p.run("account", "verify", "new") == second
+    for directory in "b", "new":
+        p.run("account", "backup", directory, "-f")
+        assert sorted(os.listdir(p.dir / directory)) == ["A", "B"]
+    assert "no part of" in p.run("account", "backup", ".", "-f", code=REFUSED)
+
+
+def test_bad_account_backups_change_nothing(p):
+    small_account(p)
+    p.run("account", "backup", "later")
+    created = p.json("stream", "info", "A")["created"]
+    for name in "stream.tar.s2", "backup.json", "account.json":
+        file = p.dir / "b/C" / name
+        good = file.read_bytes()
+        foreign = (p.dir / "later/B" / name).read_bytes()
+        for bad in good[:-2], good[:40] + bytes([good[40] ^ 1]) + good[41:], foreign, None:
+            file.write_bytes(bad) if bad else file.unlink()
+            assert f"b/C/{name}" in p.run("account", "verify", "b", code=REFUSED)
+            assert f"b/C/{name}" in p.run("account", "restore", "b", "--replace", "-f", code=REFUSED)
+        file.write_bytes(good)
+    shutil.rmtree(p.dir / "b/C")
+    assert "b/C is missing" in p.run("account", "restore", "b", "--replace", "-f", code=REFUSED)
+    assert p.json("stream", "info", "A")["created"] == created
+    assert "2 streams" in p.run("account", "restore", "b", "--replace", "-f", "--skip", "C")
+    for record in p.dir.glob("later/*/account.json"):  # The `nats` tool writes none.
+        record.unlink()
+    assert "3 streams" in p.run("account", "restore", "later", "--replace", "-f")
+
+
+def test_account_restore_beside_existing_streams(p):
+    port = small_account(p)
+    assert p.run("account", "restore", "b", code=REFUSED).endswith(": A, B, C\n")
+    p.run("account", "restore", "b", "--replace", code=USAGE)
+    for name in "ABC":
+        p.run("stream", "rm", name, "-f")
+    p.run("stream", "add", "C")
+    p.run("consumer", "add", "C", "reader")
+    p.run("pub", "-J", "C", "--count", "3", "other")
+    assert p.run("account", "restore", "b", code=REFUSED).endswith(": C\n") and p.json("stream", "ls") == ["C"]
+    p.run("stream", "restore", "b/A")
+    p.run("pub", "-J", "A", "newer")
+    if p.program == MIDGE:  # An interrupted restore holds its name.
+        Client(port).call("$JS.API.STREAM.RESTORE.B", json.loads((p.dir / "b/B/backup.json").read_text()))
+    assert "A: was restored already, and has 4 messages\n[2/2] B: 3" in p.run("account", "restore", "b", "--skip", "C")
 
 
 def test_restore_with_fewer_replicas(p):

@@ -1,0 +1,237 @@
+/* midge account backup, verify and restore. */
+#include "server/cli/account.h"
+
+#include "server/cli/api.h"
+#include "server/cli/commands.h"
+#include "server/cli/files.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+#include "server/cli/settings.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define FLAG_SKIP {"skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated"}
+
+static const struct flag save_flags[] = {
+    FLAG_SKIP,
+    {"critical-warnings w", FLAG_SWITCH, NULL, NULL, NULL},
+    FLAGS_END,
+};
+static const struct flag verify_flags[] = {FLAG_SKIP, FLAGS_END};
+static const struct flag replace_flags[] = {
+    FLAG_SKIP,
+    {"replace", FLAG_SWITCH, NULL, NULL, "first delete the streams that have the names of the backup's"},
+    FLAG_FORCE,
+    FLAGS_END,
+};
+
+static int compare_streams(const void *a, const void *b)
+{
+    return strcmp(((const struct account_stream *)a)->name, ((const struct account_stream *)b)->name);
+}
+
+void account_sort(struct account_streams all)
+{
+    qsort(all.items, all.count, sizeof *all.items, compare_streams);
+}
+
+struct account_stream *account_find(struct account_streams all, slice name)
+{
+    const struct account_stream key = {.name = cli_str(name)};
+    return bsearch(&key, all.items, all.count, sizeof key, compare_streams);
+}
+
+bool account_skips(slice name)
+{
+    const char *skipped;
+    size_t i = 0;
+    while ((skipped = flag_text_at("skip", i)) != NULL && !slice_eq_str(name, skipped))
+        i++;
+    return skipped != NULL;
+}
+
+/* Unlike the list of infos, this has the streams that are offline. */
+static slice stream_names(void)
+{
+    return api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}"), "streams");
+}
+
+/* Returns an empty slice if the stream is gone. */
+static slice info_of(const char *name)
+{
+    slice reply = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+    return api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY : api_check(reply, cli_format("stream %s", name));
+}
+
+static void print_step(size_t step, struct account_streams all, const struct account_stream *s, slice result)
+{
+    output_line("[%zu/%zu] %s: %.*s", step, all.count, s->name, CLI_S(result));
+    output_flush();
+}
+
+static slice describe(struct backup_totals t)
+{
+    return cli_format("%lld messages, %.*s", (long long)t.messages, CLI_S(output_size(t.bytes)));
+}
+
+/* ---- backup ---- */
+
+static struct account_streams list_account(void)
+{
+    slice names = stream_names();
+    struct account_streams all = {cli_alloc(json_count(names) * sizeof *all.items), 0};
+    for (struct json_walk w = json_walk_of(names); json_next(&w);) {
+        const char *name = cli_str(json_get_text(w.value, ""));
+        slice info;
+        if (account_skips(slice_str(name)))
+            continue;
+        if (!name_is_token(name))
+            cli_fail(CLI_FAILED, "the server lists a stream with the invalid name \"%s\"", name);
+        if ((info = info_of(name)).len > 0)
+            all.items[all.count++] = (struct account_stream){.name = name, .config = json_get(info, "config"), .info = info};
+    }
+    if (all.count == 0)
+        cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
+    account_sort(all);
+    return all;
+}
+
+static void run_account_backup(void)
+{
+    slice began = json_of_time(0);
+    struct account_streams all = list_account();
+    const char *writing = account_files_begin(operand(0));
+    size_t step = 0, saved = 0;
+    account_order_backup(all);
+    for (struct account_stream *s; (s = account_order_next(all)) != NULL;) {
+        if (info_of(s->name).len == 0) {
+            print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
+            continue;
+        }
+        s->directory = path_in(writing, s->name);
+        path_check(mkdir(s->directory, 0700) == 0, "create", s->directory);
+        struct arena *outer = cli_scope_begin();
+        s->backup.totals = backup_save(slice_str(s->name), s->directory, true);
+        print_step(++step, all, s, describe(s->backup.totals));
+        cli_scope_end(outer);
+        saved++;
+    }
+    if (saved == 0)
+        cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
+    account_files_commit(operand(0), all, began);
+    output_line("Backed up %zu streams to %s", saved, operand(0));
+}
+
+/* ---- verify ---- */
+
+static void run_account_verify(void)
+{
+    struct account_streams all = account_files_open(operand(0));
+    slice began = json_get_text(all.items->record, "began");
+    for (size_t i = 0; i < all.count; i++) {
+        account_files_check(&all.items[i]);
+        print_step(i + 1, all, &all.items[i], describe(all.items[i].backup.totals));
+    }
+    output_line("The backup of %zu streams is intact%s", all.count,
+                began.len > 0 ? cli_str(cli_format("; it began at %.*s", CLI_S(output_time(began)))) : "");
+}
+
+/* ---- restore ---- */
+
+static void choose_config(struct account_stream *s)
+{
+    s->config = backup_config(&s->backup);
+    if (slice_eq_str(json_get_text(s->config, "persist_mode"), "async")) /* It cannot have replicas. */
+        s->config = json_set(s->config, "num_replicas", json_of_int(1));
+    if (json_get_int(s->config, "num_replicas") > 1 && connection_info()->cluster.len == 0 &&
+        strcmp(settings_get()->api_prefix, "$JS.API") == 0)
+        cli_fail(CLI_FAILED, "stream %s needs a cluster for its replicas: use --replicas 1", s->name);
+}
+
+/* A cluster lists an interrupted restore, and may not reply about it until it has given that up. */
+static void find_existing(struct account_streams all)
+{
+    for (struct json_walk w = json_walk_of(stream_names()); json_next(&w);) {
+        struct account_stream *s = account_find(all, json_get_text(w.value, ""));
+        if (s == NULL)
+            continue;
+        slice reply = api_try_through_outage(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
+        s->info = api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY : reply;
+        s->backup.sought = (uint64_t)json_get_int(s->info, "state.first_seq");
+    }
+}
+
+/* Returns whether an earlier run has created the existing stream from this backup. Such a stream is newer than the backup's
+ * messages, and has no older ones besides them. It may have taken and removed messages since. */
+static bool is_restored(const struct account_stream *s)
+{
+    const struct stream_backup *b = &s->backup;
+    slice state = json_get(s->info, "state");
+    int64_t created = json_get_time(s->info, "created"), last = json_get_int(state, "last_seq");
+    bool ends_earlier = json_get_time(state, "last_ts") < created;
+    bool is_mirror = json_get(s->config, "mirror").len > 0;
+    if (created <= json_get_time(b->state, "last_ts") || last < b->last_seq || (last > b->last_seq && ends_earlier && !is_mirror) ||
+        !slice_eq(json_get_list(s->info, "config.subjects"), json_get_list(s->config, "subjects")))
+        return false;
+    bool overlaps = json_get_int(state, "messages") > 0 && json_get_int(state, "first_seq") <= b->last_seq;
+    bool matches = overlaps ? json_get_time(state, "first_ts") == b->sought_time : b->totals.messages == 0 || ends_earlier;
+    return matches && backup_missing_consumer(b, b->name).len == 0;
+}
+
+static void refuse_existing(struct account_streams all)
+{
+    slice names = SLICE_EMPTY;
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (s->info.len > 0 && !is_restored(s))
+            names = json_push(names, json_of_text(s->backup.name));
+    }
+    if (names.len > 0)
+        cli_fail(CLI_FAILED, "nothing was restored, because these streams exist (--skip keeps one, and --replace deletes the others): %.*s", CLI_S(json_get_list(names, "")));
+}
+
+/* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
+static void delete_existing(struct account_streams all)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < all.count; i++)
+        count += all.items[i].info.len > 0;
+    if (count > 0)
+        output_confirm("delete %zu streams with their messages and consumers", count);
+    for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (s->info.len > 0)
+            api_call(cli_format("stream %s", s->name), cli_format("STREAM.DELETE.%s", s->name), SLICE_EMPTY);
+        s->info = SLICE_EMPTY;
+    }
+}
+
+static void run_account_restore(void)
+{
+    struct account_streams all = account_files_open(operand(0));
+    size_t step = 0, restored = 0;
+    find_existing(all);
+    for (size_t i = 0; i < all.count; i++) {
+        choose_config(&all.items[i]);
+        account_files_check(&all.items[i]);
+    }
+    if (flag_on("replace"))
+        delete_existing(all);
+    refuse_existing(all);
+    account_order_restore(all);
+    for (const struct account_stream *s; (s = account_order_next(all)) != NULL;) {
+        struct arena *outer = cli_scope_begin();
+        restored += s->info.len == 0;
+        print_step(++step, all, s,
+                   s->info.len > 0 ? cli_format("was restored already, and has %lld messages", (long long)json_get_int(s->info, "state.messages"))
+                                   : cli_format("%lld messages", (long long)backup_restore(&s->backup, s->config, true)));
+        cli_scope_end(outer);
+    }
+    output_line("Restored %zu streams from %s", restored, operand(0));
+}
+
+const struct command account_commands[] = {
+    {"backup snapshot", "DIRECTORY", run_account_backup, backup_flags, save_flags, "Back up all streams, buckets, consumers and MQTT sessions.", NULL},
+    {"verify", "DIRECTORY", run_account_verify, verify_flags, NULL, "Check such a backup, without a server.", NULL},
+    {"restore", "DIRECTORY", run_account_restore, restore_flags, replace_flags, "Create the streams of such a backup.", NULL},
+    COMMANDS_END,
+};

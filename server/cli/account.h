@@ -1,0 +1,61 @@
+/* account.h: the parts of `midge account`, which backs up and restores all streams of an account.
+ *
+ *   account.c  the commands      account_files.c  the directory      account_order.c  the order of the streams
+ *
+ * Results live in the current scope, and a failure ends the process (cli.h). */
+#ifndef SERVER_CLI_ACCOUNT_H
+#define SERVER_CLI_ACCOUNT_H
+
+#include "server/cli/backup.h"
+
+struct account_stream {
+    const char *name;
+    slice config;
+    struct stream_backup backup;
+    const char *directory;
+    slice record; /* empty in a backup of the `nats` tool */
+    slice info;   /* the server's reply; empty if it has no such stream */
+
+    /* These belong to account_order.c. */
+    struct order_rule *rules; /* that put this stream before another */
+    size_t needs, prefers;    /* rules that put a stream which is not taken yet before this one */
+    unsigned rank;
+    bool taken;
+};
+
+/* The items are sorted by name. */
+struct account_streams {
+    struct account_stream *items;
+    size_t count;
+};
+
+void account_sort(struct account_streams);
+/* Returns NULL if there is none. */
+struct account_stream *account_find(struct account_streams, slice name);
+/* Returns whether --skip names the stream. */
+bool account_skips(slice name);
+
+/* ==== account_files.c
+ *
+ * The `nats` tool takes every entry of the directory for a stream's backup. So there is no manifest. Instead each stream has a
+ * *record* with the backup's time, the checksums of its files, and the name of the next stream in a ring. */
+
+/* Locks the directory, and asks before an earlier backup is to be replaced. Returns the directory for the new streams. */
+const char *account_files_begin(const char *directory);
+/* Writes the records of the streams that have a `directory`, and replaces the earlier backup. An interruption leaves
+ * one of the two whole. `began` is a time as JSON. */
+void account_files_commit(const char *directory, struct account_streams, slice began);
+/* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
+struct account_streams account_files_open(const char *directory);
+/* Checks a stream's archive. */
+void account_files_check(struct account_stream *);
+
+/* ==== account_order.c */
+
+/* Both need each stream's `config`, and the first its `info`. */
+void account_order_backup(struct account_streams);
+void account_order_restore(struct account_streams);
+/* Takes the stream whose turn it is, or returns NULL after the last. In a backup it may wait for a mirror. */
+struct account_stream *account_order_next(struct account_streams);
+
+#endif

@@ -1,0 +1,31 @@
+/* files.h: the file operations of backups. Each fails with the path and the cause (cli.h). */
+#ifndef SERVER_CLI_FILES_H
+#define SERVER_CLI_FILES_H
+
+#include "server/cli/cli.h"
+
+#include <stdio.h>
+
+const char *path_in(const char *directory, const char *name);
+bool path_exists(const char *path);
+/* Fails with "cannot ACTION PATH" and errno, unless `ok`. */
+void path_check(bool ok, const char *action, const char *path);
+/* Removes a file, if it exists. */
+void path_remove(const char *path);
+
+/* Replaces a file by an empty one that only its owner may read. */
+FILE *file_create(const char *path);
+void file_append(FILE *, slice bytes, const char *path);
+/* Fsyncs and closes the file. */
+void file_finish(FILE *, const char *path);
+/* Does all three. */
+void file_put(const char *path, slice bytes);
+
+void directory_sync(const char *path);
+/* Keeps writers out until the process ends, and with `writes` readers too. A file system that cannot lock a directory
+ * still takes backups. */
+void directory_lock(const char *path, bool writes);
+/* Returns the sorted names of the entries without "." and "..", and then NULL. */
+const char **directory_list(const char *path);
+
+#endif
