@@ -11,7 +11,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define FLAG_SKIP {"skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated"}
+#define FLAG_SKIP                                                                   \
+    {                                                                               \
+        "skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated" \
+    }
 
 static const struct flag save_flags[] = {
     FLAG_SKIP,
@@ -61,7 +64,8 @@ static slice stream_names(void)
 static slice info_of(const char *name)
 {
     slice reply = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
-    return api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY : api_check(reply, cli_format("stream %s", name));
+    return api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY
+                                                    : api_check(reply, cli_format("stream %s", name));
 }
 
 static void print_step(size_t step, struct account_streams all, const struct account_stream *s, slice result)
@@ -89,7 +93,8 @@ static struct account_streams list_account(void)
         if (!name_is_token(name))
             cli_fail(CLI_FAILED, "the server lists a stream with the invalid name \"%s\"", name);
         if ((info = info_of(name)).len > 0)
-            all.items[all.count++] = (struct account_stream){.name = name, .config = json_get(info, "config"), .info = info};
+            all.items[all.count++] =
+                (struct account_stream){.name = name, .config = json_get(info, "config"), .info = info};
     }
     if (all.count == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
@@ -162,8 +167,9 @@ static void find_existing(struct account_streams all)
     }
 }
 
-/* Returns whether an earlier run has created the existing stream from this backup. Such a stream is newer than the backup's
- * messages, and has no older ones besides them. It may have taken and removed messages since. */
+/* Returns whether an earlier run has created the existing stream from this backup. Such a stream is newer
+ * than the backup's messages, and has no older ones besides them. It may have taken and removed messages
+ * since. */
 static bool is_restored(const struct account_stream *s)
 {
     const struct stream_backup *b = &s->backup;
@@ -171,11 +177,13 @@ static bool is_restored(const struct account_stream *s)
     int64_t created = json_get_time(s->info, "created"), last = json_get_int(state, "last_seq");
     bool ends_earlier = json_get_time(state, "last_ts") < created;
     bool is_mirror = json_get(s->config, "mirror").len > 0;
-    if (created <= json_get_time(b->state, "last_ts") || last < b->last_seq || (last > b->last_seq && ends_earlier && !is_mirror) ||
+    if (created <= json_get_time(b->state, "last_ts") || last < b->last_seq ||
+        (last > b->last_seq && ends_earlier && !is_mirror) ||
         !slice_eq(json_get_list(s->info, "config.subjects"), json_get_list(s->config, "subjects")))
         return false;
     bool overlaps = json_get_int(state, "messages") > 0 && json_get_int(state, "first_seq") <= b->last_seq;
-    bool matches = overlaps ? json_get_time(state, "first_ts") == b->sought_time : b->totals.messages == 0 || ends_earlier;
+    bool matches = overlaps ? json_get_time(state, "first_ts") == b->sought_time
+                            : b->totals.messages == 0 || ends_earlier;
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
@@ -187,7 +195,10 @@ static void refuse_existing(struct account_streams all)
             names = json_push(names, json_of_text(s->backup.name));
     }
     if (names.len > 0)
-        cli_fail(CLI_FAILED, "nothing was restored, because these streams exist (--skip keeps one, and --replace deletes the others): %.*s", CLI_S(json_get_list(names, "")));
+        cli_fail(CLI_FAILED,
+                 "nothing was restored, because these streams exist (--skip keeps one, and --replace deletes "
+                 "the others): %.*s",
+                 CLI_S(json_get_list(names, "")));
 }
 
 /* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
@@ -222,16 +233,21 @@ static void run_account_restore(void)
         struct arena *outer = cli_scope_begin();
         restored += s->info.len == 0;
         print_step(++step, all, s,
-                   s->info.len > 0 ? cli_format("was restored already, and has %lld messages", (long long)json_get_int(s->info, "state.messages"))
-                                   : cli_format("%lld messages", (long long)backup_restore(&s->backup, s->config, true)));
+                   s->info.len > 0
+                       ? cli_format("was restored already, and has %lld messages",
+                                    (long long)json_get_int(s->info, "state.messages"))
+                       : cli_format("%lld messages", (long long)backup_restore(&s->backup, s->config, true)));
         cli_scope_end(outer);
     }
     output_line("Restored %zu streams from %s", restored, operand(0));
 }
 
 const struct command account_commands[] = {
-    {"backup snapshot", "DIRECTORY", run_account_backup, backup_flags, save_flags, "Back up all streams, buckets, consumers and MQTT sessions.", NULL},
-    {"verify", "DIRECTORY", run_account_verify, verify_flags, NULL, "Check such a backup, without a server.", NULL},
-    {"restore", "DIRECTORY", run_account_restore, restore_flags, replace_flags, "Create the streams of such a backup.", NULL},
+    {"backup snapshot", "DIRECTORY", run_account_backup, backup_flags, save_flags,
+     "Back up all streams, buckets, consumers and MQTT sessions.", NULL},
+    {"verify", "DIRECTORY", run_account_verify, verify_flags, NULL, "Check such a backup, without a server.",
+     NULL},
+    {"restore", "DIRECTORY", run_account_restore, restore_flags, replace_flags,
+     "Create the streams of such a backup.", NULL},
     COMMANDS_END,
 };

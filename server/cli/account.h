@@ -1,6 +1,7 @@
 /* account.h: the parts of `midge account`, which backs up and restores all streams of an account.
  *
- *   account.c  the commands      account_files.c  the directory      account_order.c  the order of the streams
+ *   account.c  the commands      account_files.c  the directory      account_order.c  the order of the
+ * streams
  *
  * Results live in the current scope, and a failure ends the process (cli.h). */
 #ifndef SERVER_CLI_ACCOUNT_H
@@ -37,13 +38,15 @@ bool account_skips(slice name);
 
 /* ==== account_files.c
  *
- * The `nats` tool takes every entry of the directory for a stream's backup. So there is no manifest. Instead each stream has a
- * *record* with the backup's time, the checksums of its files, and the name of the next stream in a ring. */
+ * The `nats` tool takes every entry of the directory for a stream's backup. So there is no manifest. Instead
+ * each stream has a *record* with the backup's time, the checksums of its files, and the name of the next
+ * stream in a ring. */
 
-/* Locks the directory, and asks before an earlier backup is to be replaced. Returns the directory for the new streams. */
+/* Locks the directory, and asks before an earlier backup is to be replaced. Returns the directory for the new
+ * streams. */
 const char *account_files_begin(const char *directory);
-/* Writes the records of the streams that have a `directory`, and replaces the earlier backup. An interruption leaves
- * one of the two whole. `began` is a time as JSON. */
+/* Writes the records of the streams that have a `directory`, and replaces the earlier backup. An interruption
+ * leaves one of the two whole. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
 /* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
 struct account_streams account_files_open(const char *directory);

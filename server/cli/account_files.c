@@ -1,4 +1,5 @@
-/* The directory of an account's backup. A new backup passes through three subdirectories, whose names no stream can have:
+/* The directory of an account's backup. A new backup passes through three subdirectories, whose names no
+ * stream can have:
  *
  *   WRITING   It is incomplete, and the earlier backup counts.
  *   COMPLETE  It counts, and the earlier one is being removed.
@@ -27,7 +28,8 @@ static const char **list_streams(const char *directory)
     for (const char **name = names; *name != NULL; name++) {
         const char *path = path_in(directory, *name);
         struct stat entry = {0};
-        if ((*name)[0] == '.' || (strcmp(*name, "lost+found") == 0 && access(path_in(path, BACKUP_METADATA), F_OK) != 0))
+        if ((*name)[0] == '.' ||
+            (strcmp(*name, "lost+found") == 0 && access(path_in(path, BACKUP_METADATA), F_OK) != 0))
             continue;
         path_check(stat(path, &entry) == 0, "read", path);
         if (S_ISDIR(entry.st_mode))
@@ -39,7 +41,12 @@ static const char **list_streams(const char *directory)
 
 /* ---- writing ---- */
 
-static const char *const own_files[] = {BACKUP_ARCHIVE_NAME, BACKUP_NEW_ARCHIVE_NAME, BACKUP_ARCHIVE_NAME BACKUP_PARTIAL, BACKUP_METADATA BACKUP_PARTIAL, RECORD, BACKUP_METADATA};
+static const char *const own_files[] = {BACKUP_ARCHIVE_NAME,
+                                        BACKUP_NEW_ARCHIVE_NAME,
+                                        BACKUP_ARCHIVE_NAME BACKUP_PARTIAL,
+                                        BACKUP_METADATA BACKUP_PARTIAL,
+                                        RECORD,
+                                        BACKUP_METADATA};
 enum { OWN_FILES = sizeof own_files / sizeof own_files[0] };
 
 static void check_removable(const char *stream)
@@ -53,7 +60,8 @@ static void check_removable(const char *stream)
         while (i < OWN_FILES && strcmp(*name, own_files[i]) != 0)
             i++;
         if (i == OWN_FILES)
-            cli_fail(CLI_FAILED, "%s/%s is no part of a stream's backup: use another directory", stream, *name);
+            cli_fail(CLI_FAILED, "%s/%s is no part of a stream's backup: use another directory", stream,
+                     *name);
     }
 }
 
@@ -70,7 +78,8 @@ static void remove_streams(const char *directory)
 
 static void advance(const char *directory, const char *from, const char *to)
 {
-    path_check(rename(path_in(directory, from), path_in(directory, to)) == 0, "rename", path_in(directory, from));
+    path_check(rename(path_in(directory, from), path_in(directory, to)) == 0, "rename",
+               path_in(directory, from));
     directory_sync(directory);
 }
 
@@ -84,7 +93,8 @@ static void finish_replacing(const char *directory)
     if (!path_exists(moving))
         return;
     for (const char **name = list_streams(moving); *name != NULL; name++)
-        path_check(rename(path_in(moving, *name), path_in(directory, *name)) == 0, "create", path_in(directory, *name));
+        path_check(rename(path_in(moving, *name), path_in(directory, *name)) == 0, "create",
+                   path_in(directory, *name));
     directory_sync(directory);
     path_check(rmdir(moving) == 0, "remove", moving);
     directory_sync(directory);
@@ -123,9 +133,10 @@ void account_files_commit(const char *directory, struct account_streams all, sli
         while (all.items[next].directory == NULL)
             next = (next + 1) % all.count;
         file_put(path_in(s->directory, RECORD),
-                 cli_format("{\"version\":%d,\"began\":%.*s,\"next\":%.*s,\"archive_crc\":%u,\"metadata_crc\":%u}\n",
-                            RECORD_VERSION, CLI_S(began), CLI_S(json_of_text(slice_str(all.items[next].name))),
-                            s->backup.totals.archive_crc, s->backup.totals.metadata_crc));
+                 cli_format(
+                     "{\"version\":%d,\"began\":%.*s,\"next\":%.*s,\"archive_crc\":%u,\"metadata_crc\":%u}\n",
+                     RECORD_VERSION, CLI_S(began), CLI_S(json_of_text(slice_str(all.items[next].name))),
+                     s->backup.totals.archive_crc, s->backup.totals.metadata_crc));
         directory_sync(s->directory);
     }
     directory_sync(path_in(directory, WRITING));
@@ -138,7 +149,8 @@ void account_files_commit(const char *directory, struct account_streams all, sli
 static void check_crc(const struct account_stream *s, const char *member, uint32_t crc, const char *path)
 {
     if (s->record.len > 0 && json_get_int(s->record, member) != crc)
-        cli_fail(CLI_FAILED, "%s is damaged or was replaced: it does not match its checksum in %s/" RECORD, path, s->directory);
+        cli_fail(CLI_FAILED, "%s is damaged or was replaced: it does not match its checksum in %s/" RECORD,
+                 path, s->directory);
 }
 
 static struct account_stream open_stream(const char *directory)
@@ -172,9 +184,12 @@ static void check_ring(const char *directory, struct account_streams all)
         if (s > all.items && strcmp(s[-1].name, s->name) == 0)
             cli_fail(CLI_FAILED, "%s and %s have the same stream", s[-1].directory, s->directory);
         if (!slice_eq(json_get(s->record, "began"), json_get(all.items->record, "began")))
-            cli_fail(CLI_FAILED, "%s/" RECORD " and %s/" RECORD " are of different backups, or one is missing", all.items->directory, s->directory);
+            cli_fail(CLI_FAILED,
+                     "%s/" RECORD " and %s/" RECORD " are of different backups, or one is missing",
+                     all.items->directory, s->directory);
         if (s->record.len > 0 && account_find(all, next) == NULL && !account_skips(next))
-            cli_fail(CLI_FAILED, "%s/%.*s is missing from the backup; --skip goes on without a stream", directory, CLI_S(next));
+            cli_fail(CLI_FAILED, "%s/%.*s is missing from the backup; --skip goes on without a stream",
+                     directory, CLI_S(next));
     }
 }
 
@@ -187,10 +202,12 @@ struct account_streams account_files_open(const char *directory)
     open_streams(path_exists(complete) ? complete : directory, &streams);
     if (path_exists(moving))
         open_streams(moving, &streams);
-    struct account_streams all = {(struct account_stream *)(void *)streams.ptr, streams.len / sizeof *all.items};
+    struct account_streams all = {(struct account_stream *)(void *)streams.ptr,
+                                  streams.len / sizeof *all.items};
     bool interrupted = path_exists(path_in(directory, WRITING));
     if (all.count == 0)
-        cli_fail(CLI_FAILED, "%s has no complete backup of an account%s", directory, interrupted ? ": it was interrupted" : "");
+        cli_fail(CLI_FAILED, "%s has no complete backup of an account%s", directory,
+                 interrupted ? ": it was interrupted" : "");
     account_sort(all);
     check_ring(directory, all);
     if (interrupted)

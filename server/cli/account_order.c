@@ -1,11 +1,12 @@
 /* The order of an account's streams. They are backed up one at a time while messages travel between them, so:
  *
- *   1. A stream that gives a message up comes before the one that takes it. The message is then in at least one backup.
+ *   1. A stream that gives a message up comes before the one that takes it. The message is then in at least
+ * one backup.
  *   2. A copy comes before an origin that keeps its messages. It is then not ahead of that origin.
  *   3. A mirror that is ahead of its origin stops. So it comes first in case 1 too, if it has caught up.
  *
- * Ranks decide the rest. Rule 2 yields in a cycle, because a source resumes at the last common message. A restore creates each
- * origin before its copies. */
+ * Ranks decide the rest. Rule 2 yields in a cycle, because a source resumes at the last common message. A
+ * restore creates each origin before its copies. */
 #include "server/cli/account.h"
 #include "server/cli/api.h"
 #include "server/cli/json.h"
@@ -50,7 +51,8 @@ static slice origins_of(const struct account_stream *s)
     return mirror.len > 0 ? json_push(SLICE_EMPTY, mirror) : json_get(s->config, "sources");
 }
 
-/* An external API may lead back to this account. If it does not, a rule for a stream of the same name does no harm. */
+/* An external API may lead back to this account. If it does not, a rule for a stream of the same name does no
+ * harm. */
 static struct account_stream *find_origin(struct account_streams all, slice origin)
 {
     return account_find(all, json_get_text(origin, "name"));
@@ -58,11 +60,13 @@ static struct account_stream *find_origin(struct account_streams all, slice orig
 
 /* ---- backups ---- */
 
-/* Applications take jobs from queues, write to streams, and refer to keys and objects that they have stored before. MQTT's
- * sessions have positions in $MQTT_msgs, and a message of QoS 2 moves there from $MQTT_qos2in. */
+/* Applications take jobs from queues, write to streams, and refer to keys and objects that they have stored
+ * before. MQTT's sessions have positions in $MQTT_msgs, and a message of QoS 2 moves there from $MQTT_qos2in.
+ */
 static unsigned backup_rank(const struct account_stream *s)
 {
-    static const char *const prefixes[] = {"KV_", "OBJ_", "$MQTT_sess", "$MQTT_qos2in", "$MQTT_out", "$MQTT_"};
+    static const char *const prefixes[] = {"KV_",          "OBJ_",      "$MQTT_sess",
+                                           "$MQTT_qos2in", "$MQTT_out", "$MQTT_"};
     for (unsigned i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (slice_starts(slice_str(s->name), slice_str(prefixes[i])))
             return i + 2;
@@ -72,14 +76,16 @@ static unsigned backup_rank(const struct account_stream *s)
 
 static void order_dead_letters(struct account_streams all, struct account_stream *s, slice consumer)
 {
-    slice subject = json_get_text(json_get_key(json_get(consumer, "config.metadata"), SLICE_LIT("midge.dead_letter")), "");
+    slice subject = json_get_text(
+        json_get_key(json_get(consumer, "config.metadata"), SLICE_LIT("midge.dead_letter")), "");
     const char *text = cli_str(subject), *key = strstr(text, "{{key}}");
     if (key != NULL)
         subject = cli_format("%.*s>", (int)(key - text), text);
     for (size_t i = 0; subject.len > 0 && i < all.count; i++) {
         struct arena *outer = cli_scope_begin();
         bool listens = false;
-        for (struct json_walk w = json_walk_of(json_get(all.items[i].config, "subjects")); !listens && json_next(&w);)
+        for (struct json_walk w = json_walk_of(json_get(all.items[i].config, "subjects"));
+             !listens && json_next(&w);)
             listens = codec_subject_collide(subject, json_get_text(w.value, ""));
         cli_scope_end(outer);
         if (listens)
@@ -96,11 +102,14 @@ void account_order_backup(struct account_streams all)
             if (origin != NULL && keeps_messages(origin))
                 add_rule(s, origin, RULE_PREFERRED);
             else if (origin != NULL)
-                add_rule(origin, s, json_get(s->config, "mirror").len > 0 ? RULE_UNLESS_CAUGHT_UP : RULE_NEEDED);
+                add_rule(origin, s,
+                         json_get(s->config, "mirror").len > 0 ? RULE_UNLESS_CAUGHT_UP : RULE_NEEDED);
         }
-        if (json_get_int(s->info, "state.consumer_count") == 0 || slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")))
+        if (json_get_int(s->info, "state.consumer_count") == 0 ||
+            slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")))
             continue;
-        slice consumers = api_list(cli_format("stream %s", s->name), cli_format("CONSUMER.LIST.%s", s->name), SLICE_LIT("{}"), "consumers");
+        slice consumers = api_list(cli_format("stream %s", s->name), cli_format("CONSUMER.LIST.%s", s->name),
+                                   SLICE_LIT("{}"), "consumers");
         for (struct json_walk w = json_walk_of(consumers); json_next(&w);)
             order_dead_letters(all, s, w.value);
     }

@@ -1,14 +1,15 @@
 /* backup.h: writes, checks and restores the backup of one stream.
  *
- * Such a backup is a directory as the `nats` tool writes it: the server's archive, and BACKUP_METADATA with the stream's
- * configuration and state. The second file is written last, so it marks a complete backup. Each function fails with the
- * name of the file or stream at fault. Results live in the current scope (cli.h). */
+ * Such a backup is a directory as the `nats` tool writes it: the server's archive, and BACKUP_METADATA with
+ * the stream's configuration and state. The second file is written last, so it marks a complete backup. Each
+ * function fails with the name of the file or stream at fault. Results live in the current scope (cli.h). */
 #ifndef SERVER_CLI_BACKUP_H
 #define SERVER_CLI_BACKUP_H
 
 #include "server/cli/cli.h"
 
-/* Every version of the `nats` tool reads the first name. Newer ones write the second, and refuse a directory that has both. */
+/* Every version of the `nats` tool reads the first name. Newer ones write the second, and refuse a directory
+ * that has both. */
 #define BACKUP_ARCHIVE_NAME     "stream.tar.s2"
 #define BACKUP_NEW_ARCHIVE_NAME "stream.arc.s2"
 #define BACKUP_METADATA         "backup.json"
@@ -34,7 +35,8 @@ struct stream_backup {
     struct codec_out consumers; /* the names of those that are listed and never expire, one on each line */
 };
 
-/* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable. */
+/* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable.
+ */
 struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc);
 /* Reads the metadata. */
 struct stream_backup backup_open(const char *directory);
@@ -42,8 +44,8 @@ struct stream_backup backup_open(const char *directory);
 void backup_check(struct stream_backup *);
 /* Returns the configuration as the command line changes it. */
 slice backup_config(const struct stream_backup *);
-/* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for the
- * server to give up an interrupted restore of that name, and in the end for the consumers. */
+/* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for
+ * the server to give up an interrupted restore of that name, and in the end for the consumers. */
 int64_t backup_restore(const struct stream_backup *, slice config, bool waits);
 /* Returns a consumer of the checked backup that the stream on the server lacks, or an empty slice. */
 slice backup_missing_consumer(const struct stream_backup *, slice stream);

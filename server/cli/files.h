@@ -22,8 +22,8 @@ void file_finish(FILE *, const char *path);
 void file_put(const char *path, slice bytes);
 
 void directory_sync(const char *path);
-/* Keeps writers out until the process ends, and with `writes` readers too. A file system that cannot lock a directory
- * still takes backups. */
+/* Keeps writers out until the process ends, and with `writes` readers too. A file system that cannot lock a
+ * directory still takes backups. */
 void directory_lock(const char *path, bool writes);
 /* Returns the sorted names of the entries without "." and "..", and then NULL. */
 const char **directory_list(const char *path);

@@ -598,6 +598,47 @@ static void a_crash_after_a_restore_keeps_the_stream(void)
     rig_close(&rig);
 }
 
+/* Cuts the power ever later, first after the request and then after the last chunk. */
+static void a_crash_leaves_all_of_a_restore_or_nothing(void)
+{
+    unsigned whole = 0;
+    for (unsigned n = 0; n < 32; n++) {
+        const char *config = n % 2 == 0 ? "{\"name\":\"S\",\"retention\":\"interest\"}"
+                                        : "{\"name\":\"S\",\"retention\":\"interest\",\"num_replicas\":3}";
+        char body[256];
+        rig_open(&rig, 1 + n, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") &&
+                        rig_publish(&rig, 0, 1, MESSAGES - 2, 1, 20));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                            "\"explicit\",\"deliver_policy\":\"new\"}}",
+                            "num_pending"));
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, MESSAGES - 1, MESSAGES, 1, 20));
+        save_and_delete(0);
+        snprintf(body, sizeof body, "{\"config\":%s,\"state\":{}}", config);
+        if (n < 12) {
+            send_request(rig_client(&rig, 0, false), "$JS.API.STREAM.RESTORE.S", body);
+            rig_run(&rig, (RIG_MS / 4) << (n / 2));
+        } else {
+            const struct upload u = begin_restore(0, config);
+            send_backup(&u);
+            if (n < 24)
+                rig_run(&rig, (RIG_MS / 16) << (n / 2 - 6));
+            else /* The consumer is not assigned yet. */
+                sim_client_expect(u.client, "\"created\"");
+        }
+        crash_all(SIM_END_POWER);
+        rig_run(&rig, 20 * RIG_SECOND);
+        if (strstr(rig_request(&rig, 0, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND),
+                   "stream not found") == NULL) {
+            CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":2"));
+            whole++;
+        }
+        rig_close(&rig);
+    }
+    CU_ASSERT(whole > 0 && whole < 32);
+}
+
 /* The server that gets the backup is cut off before it can campaign, and the two empty replicas restart. */
 static void only_the_restored_copy_leads_after_a_restart(void)
 {
@@ -664,6 +705,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_interrupted_restore_can_be_repeated),
     UNIT_TEST(a_crash_keeps_a_skipped_job),
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
+    UNIT_TEST(a_crash_leaves_all_of_a_restore_or_nothing),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
     UNIT_TEST(a_failed_update_spares_a_new_consumer),
 };

@@ -1,7 +1,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
-#include "jetstream/directory/restore_mark.h"
+#include "jetstream/directory/stream_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "store/backup.h"
@@ -144,8 +144,8 @@ static enum store_rc complete(struct js_restore *r)
     enum store_rc rc = settle_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
-    rc = restore_mark_set(&r->node->root, slice_str(r->name), r->start, false);
-    return rc == STORE_OK ? restore_mark_sync(&r->node->root) : rc;
+    rc = stream_mark_set(&r->node->root, MARK_RECEIVING, slice_str(r->name), r->start, false);
+    return rc == STORE_OK ? stream_mark_sync(&r->node->root) : rc;
 }
 
 static void work(void *ctx)
@@ -153,7 +153,7 @@ static void work(void *ctx)
     struct js_restore *r = ctx;
     struct unpacker *s = &r->unpacker;
     if (s->rc == STORE_OK && s->storage == NULL && s->assigned)
-        s->rc = restore_mark_sync(&r->node->root);
+        s->rc = stream_mark_sync(&r->node->root);
     if (s->rc == STORE_OK && s->storage == NULL)
         s->rc = open_unpacker(s);
     if (s->rc == STORE_OK && r->working.data.len > 0)
@@ -510,6 +510,14 @@ static bool name_places(struct js_restore *r)
                                                                 account, r->name) < sizeof s->place;
 }
 
+static bool set_marks(const struct js_restore *r)
+{
+    const struct store_root *root = &r->node->root;
+    return stream_mark_set(root, MARK_RECEIVING, slice_str(r->name), r->start, true) == STORE_OK &&
+           (r->config.storage == STORE_MEMORY ||
+            stream_mark_set(root, MARK_CONSUMERS, slice_str(r->name), r->start, true) == STORE_OK);
+}
+
 static bool prepare(struct js_restore *r, const struct js_task *t)
 {
     struct unpacker *s = &r->unpacker;
@@ -539,8 +547,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                           .admit = admit,
                                           .ctx = r};
     s->options.store.keys.info = r->account->account->name;
-    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) &&
-           (!s->assigned || restore_mark_set(&r->node->root, t->stream, t->created, true) == STORE_OK);
+    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) && (!s->assigned || set_marks(r));
 }
 
 static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t)

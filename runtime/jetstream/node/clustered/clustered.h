@@ -36,6 +36,7 @@
 #include "jetstream/assignments/tombstones.h"
 #include "jetstream/node/handover/handover.h"
 #include "jetstream/node/handover/leader_wait.h"
+#include "jetstream/directory/stream_mark.h"
 #include "jetstream/node/recovery/recovery.h"
 
 /* How long a group may lack a leader before requests get an error: while a quorum is online, and while not.
@@ -545,7 +546,12 @@ bool js_clustered_restored(struct js_clustered *, struct js_account *, slice str
  * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
  * lasts. */
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
-/* Returns true if an earlier process began to receive this stream's backup, and did not complete that. */
+/* Returns true if a stored stream must not open yet, because an earlier process has restored it and the table
+ * may lack its consumers. Requests those, and runs the stream when the table has them. */
+bool js_clustered_resume_restore(struct js_clustered *, const struct asset_stream *);
+/* Returns whether the assignment lets a client send the stream's backup to this server. */
+bool js_clustered_is_receiver(const struct js_clustered *, const struct stream_assignment *);
+/* Returns true if an earlier process was to receive this stream's backup, and did not complete that. */
 bool js_clustered_is_unrestored(const struct js_clustered *, slice account, const struct stream_assignment *);
 /* Has the meta leader remove the stream whose creation time is the number, and repeats that until it is gone.
  */
@@ -593,6 +599,16 @@ void js_stored_free(struct js_clustered *);
 void js_stored_wake(struct js_clustered *);
 /* Returns whether the table has been current since the start. */
 bool js_stored_is_current(const struct js_clustered *);
+/* Returns whether this server has that mark of the stream. */
+bool js_stored_has_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark);
+/* These set or remove a mark, and make the marks durable. They log a failure. */
+void js_stored_set_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark,
+                        bool on);
+void js_stored_sync_marks(const struct js_clustered *);
+/* Returns whether the stream's directory is known to be absent. */
+bool js_stored_lacks(const struct js_clustered *, slice account, const struct stream_assignment *);
+/* Returns whether this server runs on the volume that it had before its start. */
+bool js_stored_is_same_volume(const struct js_clustered *);
 /* Returns whether an assignment that makes this server the founder of a Raft group must wait until the table
  * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
  */

@@ -1,5 +1,4 @@
 #include "jetstream/assignments/group_builder.h"
-#include "jetstream/directory/restore_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
@@ -25,6 +24,42 @@ static void drop(struct clustered_restored_consumer **at)
     *at = b->next;
     free(b->request.ptr);
     free(b);
+}
+
+/* Ends a restore's marks if the table has all its consumers, and runs a stream that has waited for that. */
+static void settle(struct js_account *a, slice none, const struct js_args *stream)
+{
+    struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s =
+        c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream->name);
+    (void)none;
+    if (s == NULL || js_time_ns(s->now->created) != stream->number ||
+        js_restore_is_running(c->node, s->account, s->name))
+        return;
+    for (const struct clustered_restored_consumer *b = c->restored_consumers; b != NULL; b = b->next) {
+        if (b->created == stream->number && b->request.len > 0 && slice_eq(b->stream, s->name))
+            return;
+    }
+    if (!js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+        return;
+    js_stored_set_mark(c, s->now, MARK_RESTORED, true);
+    js_stored_set_mark(c, s->now, MARK_CONSUMERS, false);
+    js_stored_sync_marks(c);
+    if (!js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+        js_clustered_name_freed(a, s->name, STORE_TIME_NONE);
+}
+
+static void settle_soon(struct js_clustered *c, slice account, slice stream, int64_t created)
+{
+    struct js_account *a = js_account_find(c->node, account);
+    if (a != NULL && !js_call_api(a, "", settle, (struct js_args){.name = stream, .number = created}))
+        js_clustered_lost_goal(c);
+}
+
+static void finish(struct js_clustered *c, struct clustered_restored_consumer **at)
+{
+    settle_soon(c, (*at)->account, (*at)->stream, (*at)->created);
+    drop(at);
 }
 
 /* Sends the meta leader what the table still lacks. Returns false if it lacks nothing. */
@@ -64,7 +99,7 @@ static void ask(void *ctx)
         if (send_requests(c, *at))
             at = &(*at)->next;
         else
-            drop(at);
+            finish(c, at);
     }
     net_disarm(c->node->api_loop, &c->missing);
     if (c->restored_consumers != NULL)
@@ -143,7 +178,7 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
         return true;
     }
     if (*at != NULL)
-        drop(at);
+        finish(c, at);
     return false;
 }
 
@@ -152,6 +187,7 @@ static bool remember(struct js_clustered *c, const struct asset_stream *s, const
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
     if (*at == NULL)
         return false;
+    (*at)->request.len = 0;
     bool with_state = group_has_log(&s->now->group);
     slice state = with_state ? codec_out_slice(&k->state) : SLICE_EMPTY;
     meta_consumer_request_write(&(*at)->request, s, k->name, k->created, &k->config, state);
@@ -198,17 +234,56 @@ bool js_clustered_restored(struct js_clustered *c, struct js_account *a, slice n
         return false;
     meta_engine_note_restored(c->table, s->account, name);
     settle_early_consumers(c, s);
+    settle_soon(c, s->account, name, js_time_ns(s->now->created));
     ask(c);
     return true;
 }
 
-/* ---- failed restores ---- */
+/* ---- interrupted restores ---- */
+
+bool js_clustered_resume_restore(struct js_clustered *c, const struct asset_stream *s)
+{
+    struct js_account *a = js_account_find(c->node, s->account);
+    bool failed = false;
+    if (!js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+        return false;
+    if (a == NULL || !js_stored_is_current(c))
+        return true;
+    struct stored_account stored = js_stored(a);
+    stored.no_memory = &failed;
+    struct found_consumer *all = stored_read_consumers(stored, s->name);
+    for (struct found_consumer *f = all; f != NULL && !failed; f = f->next) {
+        if (!f->config.direct && meta_engine_consumer(s, f->name) == NULL)
+            failed = !js_load_restored_again(a, &s->now->config, f) || !remember(c, s, f);
+    }
+    stored_free_consumers(all);
+    if (failed) {
+        js_clustered_lost_goal(c);
+        return true;
+    }
+    settle_soon(c, s->account, s->name, js_time_ns(s->now->created));
+    ask(c);
+    return true;
+}
+
+bool js_clustered_is_receiver(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return s->restore_state.len > 0 &&
+           (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
+}
+
+/* The process may have ended before it applied the assignment, or before its marks were durable. */
+static bool never_began(const struct js_clustered *c, slice account, const struct stream_assignment *s)
+{
+    return js_clustered_is_receiver(c, s) && !js_stored_has_mark(c, s, MARK_RESTORED) &&
+           s->config.storage == STORE_FILE && js_stored_is_same_volume(c) && js_stored_lacks(c, account, s);
+}
 
 bool js_clustered_is_unrestored(const struct js_clustered *c, slice account,
                                 const struct stream_assignment *s)
 {
     return (s->recovered || s->predates_start) && !js_restore_is_running(c->node, account, s->config.name) &&
-           restore_mark_exists(&c->node->root, s->config.name, js_time_ns(s->created));
+           (js_stored_has_mark(c, s, MARK_RECEIVING) || never_began(c, account, s));
 }
 
 void js_clustered_restore_failed(struct js_account *a, slice stream, const struct js_args *created)

@@ -1,5 +1,4 @@
 #include "jetstream/assignments/group_builder.h"
-#include "jetstream/directory/restore_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/waiter.h"
 #include "jetstream/stream/policy.h"
@@ -35,8 +34,7 @@ static bool is_requested(const struct meta_change *m)
  * Waiting for it again would end in a failure, for which the meta leader deletes the stream everywhere. */
 static bool gets_backup(const struct js_clustered *c, const struct stream_assignment *s)
 {
-    return s->restore_state.len > 0 && !s->recovered && !s->predates_start &&
-           (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
+    return js_clustered_is_receiver(c, s) && !s->recovered && !s->predates_start;
 }
 
 /* Starts a restore. Clients do not see the stream before it is complete. Returns false on allocation failure.
@@ -86,11 +84,8 @@ static bool lacks_backup(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
     struct js_account *a = js_account_find(c->node, m->account);
-    char dir[DISK_PATH_MAX];
     if (a == NULL || group_has_log(&s->group) || !js_clustered_is_unrestored(c, m->account, s) ||
-        !root_asset_path(&c->node->root,
-                         &(struct asset_name){.account = m->account, .stream = s->config.name}, dir) ||
-        !root_lacks(&c->node->root, dir))
+        !js_stored_lacks(c, m->account, s))
         return false;
     js_clustered_restore_failed(a, s->config.name, &(struct js_args){.number = js_time_ns(s->created)});
     return true;
@@ -111,8 +106,8 @@ static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool
         return true;
     if (!runs) {
         js_reopen_cancel(c, m->account, s->config.name);
-        (void)restore_mark_set(&c->node->root, s->config.name, js_time_ns(s->created),
-                               false); /* It is harmless now. */
+        for (enum stream_mark kind = 0; kind < STREAM_MARKS; kind++)
+            js_stored_set_mark(c, s, kind, false);
     }
     return js_clustered_want(c, m, again);
 }
@@ -121,7 +116,7 @@ static bool run_consumer(struct js_clustered *c, const struct meta_change *m, bo
 {
     bool here = js_node_hosted(c->node, m->account, m->stream->config.name) != NULL,
          runs = m->effect == META_RUN;
-    if (!here && runs && !js_stored_is_current(c))
+    if (!here && runs && (!js_stored_is_current(c) || js_stored_has_mark(c, m->stream, MARK_CONSUMERS)))
         return true; /* It runs with its stream, which waits for the table. */
     if (runs && m->old_consumer == NULL)
         js_stored_review_consumer(c, m);

@@ -1,3 +1,4 @@
+#include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
@@ -12,6 +13,46 @@ struct clustered_stored {
     struct names unnamed;     /* those of them that no assignment has named, until the table is current */
     struct net_timer timer;
 };
+
+/* ---- marks ---- */
+
+bool js_stored_has_mark(const struct js_clustered *c, const struct stream_assignment *s,
+                        enum stream_mark kind)
+{
+    return stream_mark_exists(&c->node->root, kind, s->config.name, js_time_ns(s->created));
+}
+
+static void log_mark_failure(const struct js_clustered *c, enum store_rc rc)
+{
+    if (rc != STORE_OK)
+        log_limited(c->node->options.log, LOG_ERR, "JetStream could not mark a stream in \"%s\": %s",
+                    c->node->dir, store_rc_text(rc));
+}
+
+void js_stored_set_mark(const struct js_clustered *c, const struct stream_assignment *s,
+                        enum stream_mark kind, bool on)
+{
+    log_mark_failure(c, stream_mark_set(&c->node->root, kind, s->config.name, js_time_ns(s->created), on));
+}
+
+void js_stored_sync_marks(const struct js_clustered *c)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    log_mark_failure(c, stream_mark_sync(&c->node->root));
+}
+
+bool js_stored_lacks(const struct js_clustered *c, slice account, const struct stream_assignment *s)
+{
+    char dir[DISK_PATH_MAX];
+    return root_asset_path(&c->node->root, &(struct asset_name){.account = account, .stream = s->config.name},
+                           dir) &&
+           root_lacks(&c->node->root, dir);
+}
+
+bool js_stored_is_same_volume(const struct js_clustered *c)
+{
+    return c->stored->had_log && !js_cluster_had_other_volume(c->node->cluster);
+}
 
 /* ---- one stream ---- */
 
@@ -154,6 +195,8 @@ enum js_stored js_stored_review(struct js_clustered *c, const struct asset_name 
     stream_config_free(&s.config);
     /* A server without a log reads the whole history, in which its copy may have come and gone. */
     if (!d->current && (!d->had_log || (v.state == JS_STORED_NONE && !js_removal_deletes(v.why))))
+        return JS_STORED_WAITS;
+    if (v.state == JS_STORED_RUNS && js_clustered_resume_restore(c, known))
         return JS_STORED_WAITS;
     if (v.state == JS_STORED_RUNS && d->current && a != NULL)
         review_consumers(c, a, known);

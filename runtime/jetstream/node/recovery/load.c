@@ -111,12 +111,11 @@ static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
 }
 
 /* Records the consumer's state, from which its other replicas start. */
-static bool note_state(struct found_consumer *c, const struct hosted_consumer *opened)
+static bool note_state(struct found_consumer *c, const struct consumer_store *store)
 {
     c->state = js_out();
     struct codec_json_writer w = codec_json_writer_on(&c->state);
-    return consumer_state_put_json(&w, consumer_store_state(consumer_state_store(opened->engine))) &&
-           codec_out_ok(&c->state);
+    return consumer_state_put_json(&w, consumer_store_state(store)) && codec_out_ok(&c->state);
 }
 
 bool js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c, struct js_failure *why)
@@ -138,7 +137,7 @@ bool js_load_open_consumers(struct hosted_stream *h, struct found_consumer *c, s
         if (opened != NULL && opened->engine != NULL && h->restored != NULL)
             keep_passed_jobs(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&
-            !note_state(c, opened))
+            !note_state(c, consumer_state_store(opened->engine)))
             return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     return true;
@@ -338,6 +337,38 @@ struct found_consumer *js_load_restored_consumers(struct js_account *a, struct m
         js_fail_text(why, JS_ERR_STREAM_RESTORE, "%s",
                      "a consumer could not be read; the server's log says why");
     return all;
+}
+
+/* Does for a consumer that is not open what js_load_open_consumers does after a restore. */
+static bool read_restored_state(const struct js_account *a, const struct stream_config *stream,
+                                struct found_consumer *c)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    char dir[DISK_PATH_MAX], why[64];
+    struct consumer_store *store;
+    struct store_host host = a->node->api_shard->host;
+    struct consumer_store_options o = {
+        .host = &host, .dir = dir, .stream = stream->name, .name = c->name, .keys = a->node->options.keys};
+    host.port = NULL;
+    o.keys.info = a->account->name;
+    if (!root_asset_path(&a->node->root, &(struct asset_name){a->account->name, stream->name, c->name},
+                         dir) ||
+        consumer_store_open(&o, &store, why) != STORE_OK)
+        return false;
+    const struct consumer_state *s = consumer_store_state(store);
+    if (stream->retention == RETENTION_WORKQUEUE && s->skipped_through < s->delivered.stream)
+        consumer_store_raise(store, s->delivered.stream);
+    bool noted = note_state(c, store);
+    return consumer_store_close(store, js_node_wall(a->node)) == STORE_OK && noted;
+}
+
+bool js_load_restored_again(const struct js_account *a, const struct stream_config *stream,
+                            struct found_consumer *c)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    fit_replicas(&c->config, stream);
+    detach_copier(&c->config);
+    return read_restored_state(a, stream, c);
 }
 
 static void recovery(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)

@@ -89,6 +89,9 @@ static inline struct stored_account js_stored(const struct js_account *a)
     return (struct stored_account){&a->node->root, a->node->options.log, a->account->name, NULL};
 }
 
+/* Fits a stored consumer to its restored stream, which is not open, and sets its `state`. Returns false on a
+ * failure. */
+bool js_load_restored_again(const struct js_account *, const struct stream_config *, struct found_consumer *);
 /* Reads the consumers of a backup that was unpacked into `dir`, validates each like a new one, and adds it to
  * the meta stream. Stops at the first invalid one and fills in the failure, which must be zeroed before. The
  * caller owns the returned list in either case. */
