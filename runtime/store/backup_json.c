@@ -325,6 +325,11 @@ static bool take_pending_value(void *ctx, const struct codec_json_token *key, en
     return !member_is(key, "Timestamp") || (first == CODEC_JSON_NUMBER && codec_json_int64(value, &e->b));
 }
 
+struct state_parts {
+    struct consumer_state *state;
+    bool no_memory;
+};
+
 static bool take_pending(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
                          const struct codec_json_token *value, slice text)
 {
@@ -333,7 +338,9 @@ static bool take_pending(void *ctx, const struct codec_json_token *key, enum cod
     (void)value;
     if (!sequence_of(key, &seq) || first != CODEC_JSON_OBJECT || !each_member(text, take_pending_value, &got))
         return false;
-    struct seqmap_entry *e = seqmap_put(ctx, seq);
+    struct state_parts *p = ctx;
+    struct seqmap_entry *e = seqmap_put(&p->state->pending, seq);
+    p->no_memory = e == NULL;
     if (e == NULL)
         return false;
     e->a = got.a;
@@ -348,7 +355,9 @@ static bool take_redelivered(void *ctx, const struct codec_json_token *key, enum
     (void)text;
     if (!sequence_of(key, &seq) || !number_of(first, value, &count))
         return false;
-    struct seqmap_entry *e = seqmap_put(ctx, seq);
+    struct state_parts *p = ctx;
+    struct seqmap_entry *e = seqmap_put(&p->state->redelivered, seq);
+    p->no_memory = e == NULL;
     if (e != NULL)
         e->a = count;
     return e != NULL;
@@ -357,7 +366,7 @@ static bool take_redelivered(void *ctx, const struct codec_json_token *key, enum
 static bool take_consumer_state(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
                                 const struct codec_json_token *value, slice text)
 {
-    struct consumer_state *s = ctx;
+    struct consumer_state *s = ((struct state_parts *)ctx)->state;
     (void)value;
     if (first != CODEC_JSON_OBJECT)
         return first == CODEC_JSON_NULL;
@@ -366,8 +375,8 @@ static bool take_consumer_state(void *ctx, const struct codec_json_token *key, e
     if (member_is(key, "ack_floor"))
         return each_member(text, take_position, &s->floor);
     if (member_is(key, "pending"))
-        return each_member(text, take_pending, &s->pending);
-    return !member_is(key, "redelivered") || each_member(text, take_redelivered, &s->redelivered);
+        return each_member(text, take_pending, ctx);
+    return !member_is(key, "redelivered") || each_member(text, take_redelivered, ctx);
 }
 
 struct consumer_parts {
@@ -392,25 +401,33 @@ static bool take_consumer(void *ctx, const struct codec_json_token *key, enum co
     return true;
 }
 
-bool backup_get_remarks(slice json, struct remarks *remarks)
+enum store_rc backup_get_remarks(slice json, struct remarks *remarks)
 {
     struct byte_buf bytes = {0};
-    bool ok = json.len == 0 || (json.ptr[0] == '"' && take_base64(&bytes, json) &&
-                                remarks_read(remarks, buf_view(&bytes)) == STORE_OK);
+    if (json.len == 0)
+        return STORE_OK;
+    bool decoded = json.ptr[0] == '"' && take_base64(&bytes, json);
+    enum store_rc rc = decoded        ? remarks_read(remarks, buf_view(&bytes))
+                       : bytes.failed ? STORE_NO_MEMORY
+                                      : STORE_CORRUPT;
     buf_free(&bytes);
-    return ok;
+    return rc == STORE_OK || rc == STORE_NO_MEMORY ? rc : STORE_CORRUPT;
 }
 
-bool backup_get_consumer(slice json, slice *config, struct consumer_state *state)
+enum store_rc backup_get_consumer(slice json, slice *config, struct consumer_state *state)
 {
     struct consumer_parts p = {0};
+    struct state_parts parts = {.state = state};
+    struct consumer_state none = {0};
     char why[64];
     if (!each_member(json, take_consumer, &p) || p.config.len == 0 || p.state.len == 0)
-        return false;
+        return STORE_CORRUPT;
     *config = p.config;
     state->lasts_through = p.lasts_through;
-    if (!each_member(p.state, take_consumer_state, state) || !backup_get_remarks(p.remarks, &state->remarks))
-        return false;
-    struct consumer_state none = {0};
-    return consumer_state_check(&none, state, false, why, sizeof why) == NULL;
+    if (!each_member(p.state, take_consumer_state, &parts))
+        return parts.no_memory ? STORE_NO_MEMORY : STORE_CORRUPT;
+    enum store_rc rc = backup_get_remarks(p.remarks, &state->remarks);
+    return rc != STORE_OK || consumer_state_check(&none, state, false, why, sizeof why) == NULL
+               ? rc
+               : STORE_CORRUPT;
 }

@@ -199,8 +199,8 @@ static enum store_rc take_consumer(void *ctx, slice name, slice json)
     struct restore *r = ctx;
     slice config;
     struct consumer_state state = {0};
-    enum store_rc rc = STORE_CORRUPT;
-    if (is_name(name) && backup_get_consumer(json, &config, &state))
+    enum store_rc rc = is_name(name) ? backup_get_consumer(json, &config, &state) : STORE_CORRUPT;
+    if (rc == STORE_OK)
         rc = write_consumer(r, name, config, &state);
     consumer_state_free(&state);
     return rc == STORE_OK ? rc

@@ -169,7 +169,7 @@ bool consumer_state_read_json(struct consumer_state *s, slice json)
     s->skipped_through = d.midge_skipped_through;
     s->filters = d.midge_filters;
     if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false) &&
-        backup_get_remarks(d.midge_remarks, &s->remarks))
+        backup_get_remarks(d.midge_remarks, &s->remarks) == STORE_OK)
         return true;
     consumer_state_free(s);
     return false;
