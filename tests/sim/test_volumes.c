@@ -84,6 +84,43 @@ static void a_delete_on_another_volume_keeps_the_real_files(void)
     }
 }
 
+/* Each seed takes one of the three ways forward. */
+static void an_empty_volume_acknowledges_nothing_for_an_only_copy(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        unsigned host = open_cluster(seed, 1), other = (host + 1) % 3;
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+        stop(host, host);
+        swap(host, host);
+        start(host, host);
+        if (seed > 3) {
+            operator_end(&op, host, SIM_END_POWER);
+            start(host, host);
+        }
+        CU_ASSERT_PTR_NULL(strstr(rig_request(rig, other, false, "s.x", "lost", RIG_SECOND), "\"seq\""));
+        CU_ASSERT(rig_await(rig, other, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.x\"]}",
+                            "another volume"));
+        CU_ASSERT_FATAL(rig_await(rig, other, "$JS.API.STREAM.INFO.S", "", "empty-volume="));
+        if (seed % 3 == 0) {
+            CU_ASSERT(rig_expect(rig, other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+            rig_close(rig);
+            continue;
+        }
+        if (seed % 3 == 1)
+            snprintf(op.configs[host].confirm_change, sizeof op.configs[host].confirm_change, "%.21s",
+                     strstr(rig->reply, "empty-volume="));
+        stop(host, host);
+        if (seed % 3 == 2)
+            swap(host, host);
+        start(host, host);
+        CU_ASSERT(rig_await(rig, other, "s.x", "next", text_of("\"seq\":%u", seed % 3)));
+        CU_ASSERT(
+            rig_await(rig, other, "$JS.API.CONSUMER.INFO.S.C", "", text_of("\"num_pending\":%u", seed % 3)));
+        rig_close(rig);
+    }
+}
+
 static void a_blank_majority_yields(void)
 {
     for (unsigned seed = 1; seed <= 12; seed++) {
@@ -178,6 +215,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_cluster_says_how_many_it_awaits),
     UNIT_TEST(a_vanished_volume_acknowledges_nothing),
     UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
+    UNIT_TEST(an_empty_volume_acknowledges_nothing_for_an_only_copy),
     UNIT_TEST(a_blank_majority_yields),
     UNIT_TEST(a_clone_that_has_run_elsewhere_is_kept_out),
     UNIT_TEST(a_renamed_clone_of_a_running_member_is_kept_out),

@@ -13,6 +13,12 @@ static bool has_word(slice words, const char *key, slice value)
     return false;
 }
 
+bool confirmed_empty_volume(slice words, const char *volume)
+{
+    return has_word(words, "empty-volume=", slice_str(volume)) ||
+           has_word(words, "empty-volume=", SLICE_LIT("any"));
+}
+
 static bool confirms(slice words, const char *key, slice stored, slice configured)
 {
     return stored.len > 0 && !slice_eq(stored, configured) && has_word(words, key, stored);

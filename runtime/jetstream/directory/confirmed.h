@@ -20,5 +20,7 @@ bool confirmed_admits(struct confirmed, const struct store_root *, const struct 
                       const struct store_owner *server, char err[OWNER_ERROR_MAX]);
 /* Makes the changes, and renews `found`. The names of `server` must end with a NUL. */
 bool confirmed_apply(struct confirmed, struct store_change *, const struct store_owner *server);
+/* Returns whether `words` let the streams that are on another volume begin again, empty, on this one. */
+bool confirmed_empty_volume(slice words, const char *volume);
 
 #endif

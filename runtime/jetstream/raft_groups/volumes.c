@@ -81,8 +81,8 @@ static void note_replaced(struct js_cluster *c, raft_id recorded)
     if (!c->volumes.replaced)
         log_wrn(c->options.log,
                 "JetStream runs on volume %.8s, but the cluster last saw this server on volume %.8s. Its "
-                "streams with one replica "
-                "lack what is on that one. If the wrong volume or none is mounted, stop the server and "
+                "streams with one replica are on that one. If the wrong volume or none is mounted, stop the "
+                "server and "
                 "correct that",
                 (const char *)&c->options.volume, (const char *)&recorded);
     c->volumes.replaced = true;

@@ -609,6 +609,10 @@ void js_stored_sync_marks(const struct js_clustered *);
 bool js_stored_lacks(const struct js_clustered *, slice account, const struct stream_assignment *);
 /* Returns whether this server runs on the volume that it had before its start. */
 bool js_stored_is_same_volume(const struct js_clustered *);
+/* Returns true, with the way forward, if the stream must stay offline because its only copy is on another
+ * volume. */
+bool js_stored_is_away(const struct js_clustered *, slice account, const struct stream_assignment *,
+                       struct js_failure *);
 /* Returns whether an assignment that makes this server the founder of a Raft group must wait until the table
  * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
  */

@@ -297,6 +297,7 @@ bool js_clustered_want(struct js_clustered *c, const struct meta_change *m, bool
     else if (js_goal_post(g, a))
         return true;
     bool had_memory = g->failure.error != JS_ERR_INSUFFICIENT_RESOURCES;
+    (void)js_stored_is_away(c, m->account, m->stream, &g->failure); /* That is the better reason. */
     if (had_memory)
         refuse(c, m->account, g);
     js_goal_free(g);

@@ -276,7 +276,8 @@ bool js_clustered_is_receiver(const struct js_clustered *c, const struct stream_
 static bool never_began(const struct js_clustered *c, slice account, const struct stream_assignment *s)
 {
     return js_clustered_is_receiver(c, s) && !js_stored_has_mark(c, s, MARK_RESTORED) &&
-           s->config.storage == STORE_FILE && js_stored_is_same_volume(c) && js_stored_lacks(c, account, s);
+           !js_stored_has_mark(c, s, MARK_AWAY) && s->config.storage == STORE_FILE &&
+           js_stored_is_same_volume(c) && js_stored_lacks(c, account, s);
 }
 
 bool js_clustered_is_unrestored(const struct js_clustered *c, slice account,

@@ -91,6 +91,30 @@ static bool lacks_backup(struct js_clustered *c, const struct meta_change *m)
     return true;
 }
 
+/* Returns true if the change's stream stays offline, and then replies to its client. A delete succeeds. */
+static bool is_away(struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    const struct consumer_assignment *k = m->consumer;
+    struct js_failure why = {0};
+    if (!m->member || !js_stored_is_away(c, m->account, s, &why))
+        return false;
+    bool runs = m->effect == META_RUN;
+    if (runs && k == NULL)
+        log_err(c->node->options.log, "JetStream '%.*s > %.*s': %s", LOG_SLICE(m->account),
+                LOG_SLICE(s->config.name), why.text);
+    if (!js_stored_is_current(c) || !is_requested(m) || (k != NULL ? k->reply : s->reply).len == 0)
+        return true;
+    enum js_task_kind change = k != NULL ? JS_CONSUMER_UPDATE : JS_STREAM_UPDATE,
+                      removal = k != NULL ? JS_CONSUMER_DELETE : JS_STREAM_DELETE;
+    struct js_waiter *w = js_clustered_client(c, m, runs ? change : removal);
+    if (w != NULL) { /* Otherwise the client repeats its request. */
+        js_waiter_set_result(w, runs ? &why : NULL);
+        js_waiter_complete(w);
+    }
+    return true;
+}
+
 /* `again` and the result are those of js_clustered_want, also in the following functions. */
 static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool again)
 {
@@ -104,12 +128,13 @@ static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool
         return here || take_backup(c, m); /* js_clustered_name_freed follows the end of an earlier stream. */
     if (runs && !here && lacks_backup(c, m))
         return true;
+    bool away = !here && is_away(c, m);
     if (!runs) {
         js_reopen_cancel(c, m->account, s->config.name);
         for (enum stream_mark kind = 0; kind < STREAM_MARKS; kind++)
             js_stored_set_mark(c, s, kind, false);
     }
-    return js_clustered_want(c, m, again);
+    return away || js_clustered_want(c, m, again);
 }
 
 static bool run_consumer(struct js_clustered *c, const struct meta_change *m, bool again)
@@ -118,6 +143,9 @@ static bool run_consumer(struct js_clustered *c, const struct meta_change *m, bo
          runs = m->effect == META_RUN;
     if (!here && runs && (!js_stored_is_current(c) || js_stored_has_mark(c, m->stream, MARK_CONSUMERS)))
         return true; /* It runs with its stream, which waits for the table. */
+    bool is_new = runs && m->old_consumer == NULL && is_requested(m) && !m->consumer->predates_start;
+    if (!here && !is_new && is_away(c, m)) /* The failure of a new consumer takes its creation back. */
+        return true;
     if (runs && m->old_consumer == NULL)
         js_stored_review_consumer(c, m);
     return js_clustered_want(c, m, again);

@@ -1,5 +1,6 @@
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/confirmed.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
@@ -135,6 +136,34 @@ static bool may_be_ahead(const struct js_clustered *c, const struct stored_strea
 static bool was_for_other_volume(const struct js_clustered *c)
 {
     return !c->stored->reviewed && js_cluster_had_other_volume(c->node->cluster);
+}
+
+/* The other members record this volume after the review, so only the mark shows a later start what is
+ * missing. */
+static void mark_if_away(const struct js_clustered *c, const struct meta_change *m)
+{
+    const struct stream_assignment *s = m->stream;
+    if (m->consumer != NULL || m->effect != META_RUN || !was_for_other_volume(c) ||
+        !(s->recovered || s->predates_start) || group_has_log(&s->group) || s->config.storage != STORE_FILE ||
+        !js_stored_lacks(c, m->account, s))
+        return;
+    js_stored_set_mark(c, s, MARK_AWAY, true);
+    js_stored_sync_marks(c);
+}
+
+bool js_stored_is_away(const struct js_clustered *c, slice account, const struct stream_assignment *s,
+                       struct js_failure *why)
+{
+    const struct js_node *n = c->node;
+    if ((group_has_log(&s->group) && !group_founder(&s->group, slice_str(c->self))) ||
+        !js_stored_has_mark(c, s, MARK_AWAY) || !js_stored_lacks(c, account, s) ||
+        confirmed_empty_volume(n->options.confirm_change, n->volume.id))
+        return false;
+    js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
+                 "its only copy is on another volume of server %.*s. Mount that, delete the stream, or let "
+                 "it begin again, empty, with jetstream { confirm_change: \"empty-volume=%s\" }",
+                 ROOT_TEXT(n->options.server), n->volume.id);
+    return true;
 }
 
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
@@ -283,6 +312,7 @@ void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
     const struct asset_group *g = m->consumer != NULL ? &m->consumer->group : &m->stream->group;
     if (m->effect != META_REMOVED && js_clustered_runs_here(c, g))
         names_take(&c->stored->unnamed, g->name);
+    mark_if_away(c, m);
 }
 
 static void step(void *ctx)
