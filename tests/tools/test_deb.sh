@@ -118,6 +118,8 @@ wait $pid
 TEXT
 check 'the server starts, reloads, stops as a lame duck, and has kept its message' inside 'bash /tmp/life.sh'
 check 'it is purged' inside 'dpkg -P midge >/tmp/log 2>&1 || { cat /tmp/log; exit 1; }'
+check 'its streams are kept' test -d "$root/var/lib/midge/jetstream/\$G/streams/S"
+check 'it is purged without streams' inside 'rm -r /var/lib/midge/jetstream/*/streams/S; { dpkg -i /tmp/midge.deb && dpkg -P midge; } >/tmp/log 2>&1'
 left() { find "$root/etc" "$root/usr" "$root/var" "$root/lib/systemd" -name '*midge*' -not -path '*/dpkg/*' -not -path '*/log/dpkg.log'; }
 nothing_left() { [ -z "$(left | tee /dev/stderr)" ] && ! grep -q midge "$root/etc/passwd" "$root/etc/group"; }
 check 'and leaves nothing behind' nothing_left
