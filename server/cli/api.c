@@ -67,6 +67,8 @@ static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
     if (m.status == STATUS_NO_RESPONDERS)
         cli_fail(CLI_NO_REPLY, "no responders on %.*s: JetStream is off, or does not serve this request",
                  CLI_S(subject));
+    if (m.status == STATUS_DENIED && m.subject.len == 0)
+        return SLICE_EMPTY;
     if (!json_is_object(m.payload))
         cli_fail(CLI_FAILED, "the reply to %.*s is not JSON", CLI_S(subject));
     return m.payload;

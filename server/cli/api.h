@@ -11,7 +11,8 @@ enum { API_STREAM_NOT_FOUND = 10059, API_CONSUMER_NOT_FOUND = 10014, API_NO_MESS
 
 /* Returns the whole subject. */
 slice api_subject(slice suffix);
-/* Returns the reply, which may hold an error. Fails if there is none. */
+/* Returns the reply, which may hold an error. Fails if there is none. It is empty after an expected denial
+ * (connection.h). */
 slice api_try(slice suffix, slice body);
 /* The same for a request that may be carried out twice. It is repeated until a server is back. */
 slice api_try_through_outage(slice suffix, slice body);

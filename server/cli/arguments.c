@@ -135,6 +135,8 @@ static const char *check_value(struct given *g)
     case FLAG_DURATION:
         return unlimited || duration_read(rest, &g->number) ? NULL : "a duration such as 30s, 1h30m or 7d";
     case FLAG_DURATIONS:
+        if (has_word("linear none", ' ', rest)) /* The command replaces these. */
+            return NULL;
         while (rest.len > 0) {
             if (!duration_read(cli_split(&rest, ','), &g->number))
                 return "durations such as 1s,10s,1m";
@@ -295,6 +297,12 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
 size_t operand_count(void)
 {
     return line.operand_count;
+}
+
+/* The command's own name has left room for it. */
+void operand_add(const char *text)
+{
+    line.operands[line.operand_count++] = text;
 }
 
 const char *operand(size_t i)

@@ -57,6 +57,8 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
                                       const struct flag *common);
 
 size_t operand_count(void);
+/* Supplies one omitted operand. The text is lent until the process exits. */
+void operand_add(const char *text);
 const char *operand(size_t i); /* NULL if it was not given */
 /* Returns whether a name may be one token of an API subject, and the name of a directory. */
 bool name_is_token(const char *name);

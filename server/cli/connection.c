@@ -20,7 +20,10 @@ enum {
 };
 #define RECONNECT_PAUSE (CLI_SECOND / 2)
 #define PLAIN_SLEEP     (CLI_SECOND / 100)
+#define ABSENCE_MAX     CLI_SECOND
 #define SILENCE_MAX     (30 * CLI_SECOND) /* then a PING asks whether the server is still there */
+
+#define VIOLATION "Permissions Violation"
 
 enum outcome { GOT_INFO, GOT_PONG, GOT_MESSAGE, TIMED_OUT, BROKEN };
 
@@ -34,7 +37,8 @@ struct kept {
 
 static struct {
     struct http_socket socket;
-    bool open, logged_in, reconnects;
+    bool open, logged_in, reconnects, expects_denial;
+    int64_t attended; /* the last time at which the command read from the socket */
     struct codec_server parser;
     struct codec_out in, out; /* on the heap; `in` is parsed from `at` on */
     size_t at;
@@ -117,6 +121,7 @@ static enum outcome fill(int64_t deadline)
     uint8_t *to = codec_out_room(&nc.in, READ_SIZE);
     nc.socket.deadline = deadline;
     ssize_t n = http_socket_read(&nc.socket, to, READ_SIZE);
+    nc.attended = cli_now();
     nc.in.len -= READ_SIZE - (n > 0 ? (size_t)n : 0);
     if (n < 0 && cli_now() >= deadline)
         return TIMED_OUT;
@@ -173,6 +178,10 @@ static enum outcome receive(struct nats_message *m, int64_t deadline)
             take_message(&e.msg, m);
             return GOT_MESSAGE;
         }
+        if (e.kind == CODEC_SERVER_ERR && nc.expects_denial && slice_starts(e.text, SLICE_LIT(VIOLATION))) {
+            *m = (struct nats_message){.status = STATUS_DENIED, .sid = CONNECTION_INBOX_SID};
+            return GOT_MESSAGE;
+        }
         nc.refused = e.kind == CODEC_SERVER_ERR;
         if (nc.refused)
             return broken(cli_str(e.text));
@@ -195,12 +204,12 @@ static void queue_sub(unsigned sid)
                                                      .sid = cli_format("%u", sid)}});
 }
 
-static const char *start_tls(const struct server_url *url)
+static const char *start_tls(const struct server_url *url, bool verifies)
 {
     if (nc.at < nc.in.len)
         return "the server has sent more than its INFO before TLS";
     nc.socket.deadline = connection_deadline();
-    return http_socket_start_tls(&nc.socket, dial_tls(), url->host) ? NULL : nc.socket.error;
+    return http_socket_start_tls(&nc.socket, dial_tls(verifies), url->host) ? NULL : nc.socket.error;
 }
 
 /* Returns NULL, or why the server cannot be used. */
@@ -218,16 +227,18 @@ static const char *open_server(const struct server_url *url, bool login)
     nc.refused = nc.logged_in = false;
     if (!http_socket_connect(&nc.socket, cli_env(), deadline, url->host, url->port))
         return nc.socket.error;
-    if (s->tls_first && (why = start_tls(url)) != NULL)
+    if (s->tls_first && (why = start_tls(url, true)) != NULL)
         return why;
     enum outcome o = receive(&m, deadline);
     if (o != GOT_INFO)
         return o == BROKEN ? nc.error : "no INFO came; if the server begins with TLS, use --tlsfirst";
     if (!login && (nc.info.auth_required || nc.info.tls_required))
-        return url->tls && !s->tls_first && nc.info.tls_required ? start_tls(url) : NULL;
+        return !s->tls_first && nc.info.tls_required && (url->tls || !nc.info.tls_verify)
+                   ? start_tls(url, url->tls)
+                   : NULL;
     if (wants_tls && !s->tls_first && !nc.info.tls_required && !nc.info.tls_available)
         return "the server does not offer TLS";
-    if ((wants_tls || nc.info.tls_required) && !s->tls_first && (why = start_tls(url)) != NULL)
+    if ((wants_tls || nc.info.tls_required) && !s->tls_first && (why = start_tls(url, true)) != NULL)
         return why;
     codec_out_put(&nc.out, dial_connect_line(url, &nc.info, nc.socket.tls != NULL));
     queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
@@ -289,6 +300,11 @@ void connection_keep(void)
     nc.reconnects = true;
 }
 
+void connection_expect_denial(bool on)
+{
+    nc.expects_denial = on;
+}
+
 const struct codec_info *connection_info(void)
 {
     need_connection();
@@ -298,8 +314,7 @@ const struct codec_info *connection_info(void)
 /* Handles BROKEN: opens the connection again, or ends the process. */
 static void recover(void)
 {
-    bool violation =
-        nc.refused && strncmp(nc.error, "Permissions Violation", strlen("Permissions Violation")) == 0;
+    bool violation = nc.refused && slice_starts(slice_str(nc.error), SLICE_LIT(VIOLATION));
     if (violation || !nc.reconnects)
         cli_fail(violation ? CLI_FAILED : CLI_UNREACHABLE, "%s", nc.error);
     cli_note("%s; connecting again", nc.error);
@@ -316,11 +331,37 @@ static void recover(void)
     }
 }
 
+static void keep(const struct nats_message *m);
+
+/* A command that has waited for a pager, a person or a disk has left the server's PINGs unanswered. A server
+ * that has closed the connection for that has processed all that was sent before, so another connection can
+ * take over. */
+static void attend(void)
+{
+    struct nats_message m;
+    enum outcome o;
+    if (cli_now() - nc.attended < ABSENCE_MAX || nc.out.len > 0)
+        return;
+    for (int64_t end = cli_now() + 5 * PLAIN_SLEEP; (o = receive(&m, end)) != TIMED_OUT && o != BROKEN;) {
+        if (o == GOT_MESSAGE)
+            keep(&m);
+        if (cli_now() >= end)
+            return;
+    }
+    if (o == BROKEN && nc.refused && strcmp(nc.error, "Stale Connection") == 0) {
+        connection_close();
+        need_connection();
+    } else if (o == BROKEN) {
+        recover();
+    }
+}
+
 /* ---- sending ---- */
 
 static void subscribe_as(unsigned sid, slice subject, const char *queue)
 {
     need_connection();
+    attend();
     nc.subs[sid].subject = heap_text(subject);
     nc.subs[sid].queue = queue == NULL ? NULL : heap_text(slice_str(queue));
     queue_sub(sid);
@@ -339,6 +380,7 @@ unsigned connection_subscribe(slice subject, const char *queue)
 
 void connection_unsubscribe(unsigned sid)
 {
+    attend();
     queue_event(
         &(struct codec_client_event){.kind = CODEC_CLIENT_UNSUB, .unsub = {.sid = cli_format("%u", sid)}});
     free(nc.subs[sid].subject);
@@ -367,6 +409,7 @@ void connection_publish(slice subject, slice reply, slice headers, slice payload
         cli_fail(CLI_FAILED, "the message has %zu bytes, and the server takes at most %d", size, most);
     if (headers.len > 0 && !nc.info.headers)
         cli_fail(CLI_FAILED, "the server does not support headers");
+    attend();
     codec_out_put(&all, headers);
     codec_out_put(&all, payload);
     queue_event(&(struct codec_client_event){.kind = headers.len > 0 ? CODEC_CLIENT_HPUB : CODEC_CLIENT_PUB,
@@ -437,10 +480,11 @@ static enum outcome receive_alive(struct nats_message *m, int64_t deadline)
 
 void connection_flush(void)
 {
-    int64_t deadline = connection_deadline();
     struct nats_message m;
     enum outcome o;
     need_connection();
+    attend();
+    int64_t deadline = connection_deadline();
     queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
     while ((o = receive_alive(&m, deadline)) == GOT_MESSAGE)
         keep(&m);
@@ -451,6 +495,8 @@ void connection_flush(void)
 void connection_sleep(int64_t ns)
 {
     int64_t end = cli_now() + ns;
+    if (nc.open)
+        attend();
     /* The socket's timeouts are too coarse for short pauses, so a plain sleep takes the last part. */
     while (cli_now() < end - PLAIN_SLEEP) {
         struct arena *outer = cli_scope_begin();
@@ -481,7 +527,8 @@ bool connection_next(struct nats_message *m, int64_t deadline)
 bool connection_await(slice inbox, struct nats_message *m, int64_t deadline)
 {
     for (enum outcome o; (o = receive_alive(m, deadline)) != TIMED_OUT;) {
-        if (o == GOT_MESSAGE && m->sid == CONNECTION_INBOX_SID && slice_eq(m->subject, inbox))
+        if (o == GOT_MESSAGE && m->sid == CONNECTION_INBOX_SID &&
+            (m->subject.len == 0 || slice_eq(m->subject, inbox)))
             return true;
         if (o == GOT_MESSAGE && m->sid != CONNECTION_INBOX_SID)
             keep(m);

@@ -1,7 +1,8 @@
 /* connection.h: the one NATS connection of a client command. It blocks, and is built on the codec library.
  *
  * The first call that needs the connection opens it, with the settings of settings.h. A lost connection and
- * an -ERR of the server end the process, unless connection_keep was called. Deadlines are monotonic ns.
+ * an -ERR of the server end the process, unless connection_keep was called, or the server has closed the
+ * connection as stale while the command was blocked. Deadlines are monotonic ns.
  *
  * Limits: a received message may have 128 MiB, and a command may hold 64 subscriptions. */
 #ifndef SERVER_CLI_CONNECTION_H
@@ -13,7 +14,7 @@
 
 #define CONNECTION_OUTAGE_MAX (120 * CLI_SECOND)
 
-enum { STATUS_NO_RESPONDERS = 503, CONNECTION_INBOX_SID = 1 };
+enum { STATUS_DENIED = 403, STATUS_NO_RESPONDERS = 503, CONNECTION_INBOX_SID = 1 };
 
 /* Received messages live in the scope in which they were received. */
 struct nats_message {
@@ -24,12 +25,15 @@ struct nats_message {
 };
 
 /* Connects to the first server that accepts the login. With `login` false it stops after a server's INFO if
- * that server wants credentials or TLS. Returns NULL, or the last refusal, or else the last failure. */
+ * that server wants credentials or TLS, and verifies a certificate only if the settings demand TLS. Returns
+ * NULL, or the last refusal, or else the last failure. */
 const char *connection_try(bool login);
 bool connection_is_logged_in(void);
 void connection_close(void);
 /* From here on a lost connection is opened again, with its subscriptions, for up to CONNECTION_OUTAGE_MAX. */
 void connection_keep(void);
+/* While this is on, a permissions violation is a reply with STATUS_DENIED to the request that is awaited. */
+void connection_expect_denial(bool on);
 const struct codec_info *connection_info(void);
 
 /* `queue` may be NULL. Returns the subscription's sid. */

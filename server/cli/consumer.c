@@ -6,9 +6,11 @@
 #include "server/cli/settings.h"
 
 #include <midge/ack.h>
+#include <midge/headers.h>
 #include <stdlib.h>
 
-enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408 };
+enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423, BACKOFF_STEPS_MAX = 1000 };
+#define RETRY_PAUSE (CLI_SECOND / 10)
 
 static const struct flag config_flags[] = {
     {"description", FLAG_TEXT, "TEXT", "description", "a description"},
@@ -19,7 +21,12 @@ static const struct flag config_flags[] = {
     {"wait", FLAG_DURATION, "DURATION", "ack_wait",
      "time until a message without an ack is delivered again (30s)"},
     {"max-deliver", FLAG_NUMBER, "N", "max_deliver", "deliveries of one message"},
-    {"backoff", FLAG_DURATIONS, "LIST", "backoff", "the waits between deliveries, such as 1s,10s,1m"},
+    {"backoff", FLAG_DURATIONS, "LIST", "backoff",
+     "the waits between deliveries, such as 1s,10s,1m; linear; or none"},
+    {"backoff-steps", FLAG_NUMBER, "N", NULL, "the number of linear waits (10)"},
+    {"backoff-min", FLAG_DURATION, "DURATION", NULL, "... the first (1m)"},
+    {"backoff-max", FLAG_DURATION, "DURATION", NULL, "... and their bound (20m)"},
+    {"sample", FLAG_NUMBER, "PERCENT", NULL, "the share of acks that get an advisory"},
     {"max-pending", FLAG_NUMBER, "N", "max_ack_pending", "messages that may be without an ack (1000)"},
     {"max-waiting", FLAG_NUMBER, "N", "max_waiting", "pull requests that may wait (512)"},
     {"order-by", FLAG_TEXT, "KEY", "metadata.midge.order_by",
@@ -66,6 +73,7 @@ static const struct flag ls_flags[] = {
 static const struct flag next_flags[] = {
     {"count", FLAG_NUMBER, "N", NULL, "take N messages"},
     {"ack", FLAG_SWITCH, NULL, NULL, "acknowledge each (on; --no-ack turns it off)"},
+    {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"},
     {"nak", FLAG_SWITCH, NULL, NULL, "ask for each to be delivered again"},
     {"term", FLAG_SWITCH, NULL, NULL, "give each up"},
     {"wait", FLAG_DURATION, "DURATION", NULL, "wait this long before the ack"},
@@ -129,6 +137,19 @@ static slice with_start(slice config, const char *start)
                     json_of_time(-ns));
 }
 
+static slice linear_backoff(void)
+{
+    int64_t steps = flag_number("backoff-steps", 10), least = flag_number("backoff-min", 60 * CLI_SECOND),
+            most = flag_number("backoff-max", 1200 * CLI_SECOND);
+    slice waits = SLICE_EMPTY;
+    if (steps < 1 || steps > BACKOFF_STEPS_MAX || least <= 0 || most < least)
+        cli_fail(CLI_USAGE, "a linear backoff has 1 to %d steps, and a minimum between 0 and its maximum",
+                 BACKOFF_STEPS_MAX);
+    for (int64_t i = 0; i < steps; i++)
+        waits = json_push(waits, json_of_int(least + (most - least) / steps * i));
+    return waits;
+}
+
 static slice with_flags(slice config)
 {
     if (flag_on("pull") && flag_given("target"))
@@ -136,6 +157,13 @@ static slice with_flags(slice config)
     if (flag_given("deliver"))
         config = with_start(config, flag_text("deliver"));
     config = flags_apply(config);
+    slice backoff = slice_str(flag_text("backoff"));
+    if (slice_eq_str(backoff, "linear") || slice_eq_str(backoff, "none"))
+        config = json_set(config, "backoff", slice_eq_str(backoff, "none") ? SLICE_EMPTY : linear_backoff());
+    if (flag_given("sample"))
+        config = json_set(config, "sample_freq",
+                          flag_number("sample", 0) > 0 ? json_of_text(slice_str(flag_text("sample")))
+                                                       : SLICE_EMPTY);
     if (!flag_given("filter"))
         return config;
     struct json_walk filters = json_walk_of(json_get(config, "filter_subjects"));
@@ -210,8 +238,14 @@ static void store(slice config, const char *action, const char *done)
 
 static void run_add(void)
 {
-    slice name = json_of_text(slice_str(operand_name(1, "consumer")));
     slice config = with_flags(config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
+    slice in_file =
+        json_get_text(config, json_get_text(config, "durable_name").len > 0 ? "durable_name" : "name");
+    if (operand(1) == NULL && in_file.len == 0)
+        cli_fail(CLI_USAGE, "usage: midge consumer add STREAM CONSUMER");
+    if (operand(1) == NULL)
+        operand_add(cli_str(in_file));
+    slice name = json_of_text(slice_str(operand_name(1, "consumer")));
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     store(config, "create", "created");
@@ -311,12 +345,38 @@ static void take(const struct nats_message *m, bool acks)
         cli_fail(CLI_NO_REPLY, "the ack was not confirmed, so the message may be delivered again");
 }
 
+/* Pulls one message, and repeats the pull during an election. */
+static void pull_one(slice request, slice inbox, int64_t wait, struct nats_message *m)
+{
+    slice subject = api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%s", operand(0), operand(1)));
+    for (int64_t end = cli_now() + wait, left = wait; left > 0; left = end - cli_now()) {
+        bool got;
+        connection_publish(subject, inbox, SLICE_EMPTY, json_set(request, "expires", json_of_int(left)));
+        while ((got = connection_next(m, end + CLI_SECOND)) && m->sid == CONNECTION_INBOX_SID) {
+        }
+        if (!got || m->status == STATUS_NO_MESSAGES || m->status == STATUS_TIMEOUT)
+            break;
+        if (m->status == 0)
+            return;
+        if (m->status == STATUS_WRONG_PIN)
+            request = json_set(request, "id", SLICE_EMPTY);
+        else if (m->status != STATUS_NO_RESPONDERS && !slice_eq_str(m->description, "Leadership Change") &&
+                 !slice_eq_str(m->description, "Server Shutdown"))
+            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(named()), m->status, CLI_S(m->description));
+        connection_sleep(RETRY_PAUSE);
+    }
+    cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(named()), CLI_S(output_duration(wait)));
+}
+
 static void run_next(void)
 {
     if (flag_on("ack") + flag_on("nak") + flag_on("term") > 1)
         cli_fail(CLI_USAGE, "--ack, --nak and --term exclude each other");
     slice config = json_get(call("INFO", SLICE_EMPTY), "config");
-    slice pull = api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%s", operand(0), operand(1)));
+    struct json_walk groups = json_walk_of(json_get(config, "priority_groups"));
+    slice request = flags_apply(
+        json_set(SLICE_LIT("{\"batch\":1}"), "group", json_next(&groups) ? groups.value : SLICE_EMPTY));
+    char pin[64] = "";
     slice inbox = cli_format("%.*s.next", CLI_S(connection_inbox()));
     int64_t wait = settings_get()->timeout, most = json_get_int(config, "max_expires"),
             count = flag_number("count", 1);
@@ -325,14 +385,11 @@ static void run_next(void)
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        connection_publish(pull, inbox, SLICE_EMPTY,
-                           cli_format("{\"batch\":1,\"expires\":%lld}", (long long)wait));
-        if (!connection_next(&m, cli_now() + wait + CLI_SECOND) || m.status == STATUS_NO_MESSAGES ||
-            m.status == STATUS_TIMEOUT)
-            cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(named()),
-                     CLI_S(output_duration(wait)));
-        if (m.status != 0)
-            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(named()), m.status, CLI_S(m.description));
+        slice id;
+        pull_one(json_set(request, "id", pin[0] != '\0' ? json_of_text(slice_str(pin)) : SLICE_EMPTY), inbox,
+                 wait, &m);
+        if (codec_headers_get(m.headers, SLICE_LIT("Nats-Pin-Id"), &id))
+            snprintf(pin, sizeof pin, "%.*s", CLI_S(id));
         take(&m, !slice_eq_str(json_get_text(config, "ack_policy"), "none"));
         cli_scope_end(outer);
     }
@@ -437,7 +494,7 @@ static void run_rm(void)
 }
 
 const struct command consumer_commands[] = {
-    {"add create", "STREAM CONSUMER", run_add, config_flags, add_flags, "Create a consumer.", NULL},
+    {"add create", "STREAM [CONSUMER]", run_add, config_flags, add_flags, "Create a consumer.", NULL},
     {"ls list", "STREAM", run_ls, ls_flags, NULL, "List a stream's consumers.", NULL},
     {"info", "STREAM CONSUMER", run_info, json_flags, NULL, "Show a consumer's configuration and state.",
      NULL},

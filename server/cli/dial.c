@@ -10,6 +10,7 @@
 
 #include <midge/base64.h>
 #include <midge/connect.h>
+#include <stdlib.h>
 
 enum { DEFAULT_PORT = 4222, CREDS_MAX = 2 << 20 };
 
@@ -33,17 +34,21 @@ struct server_url dial_parse_url(slice text)
     return url;
 }
 
-struct net_tls_context *dial_tls(void)
+struct net_tls_context *dial_tls(bool verifies)
 {
-    static struct net_tls_context *context;
+    static struct net_tls_context *contexts[2];
+    struct net_tls_context **context = &contexts[verifies];
     const struct settings *s = settings_get();
     const struct net_tls_pair pair = {s->cert, s->key};
-    const struct net_tls_config config = {
-        .pairs = &pair, .pair_count = s->cert != NULL, .ca_file = s->ca, .dials = true};
+    const struct net_tls_config config = {.pairs = &pair,
+                                          .pair_count = s->cert != NULL,
+                                          .ca_file = s->ca,
+                                          .dials = true,
+                                          .insecure = !verifies};
     char error[NET_TLS_ERROR_MAX];
-    if (context == NULL && (context = net_tls_context_new(&config, error, sizeof error)) == NULL)
+    if (*context == NULL && (*context = net_tls_context_new(&config, error, sizeof error)) == NULL)
         cli_fail(CLI_FAILED, "cannot use the TLS files: %s", error);
-    return context;
+    return *context;
 }
 
 /* Finds the user's seed on a line of its own. */
@@ -76,6 +81,16 @@ static void sign(struct codec_connect *c, slice nonce, slice text, const char *s
         c->nkey = slice_make(public, CODEC_NKEY_PUBLIC);
 }
 
+static slice read_secret(const char *source)
+{
+    if (!slice_starts(slice_str(source), SLICE_LIT("env://")))
+        return cli_read_file(source, CREDS_MAX);
+    const char *value = getenv(source + strlen("env://"));
+    if (value == NULL)
+        cli_fail(CLI_USAGE, "the variable of %s is not set", source);
+    return slice_str(value);
+}
+
 slice dial_connect_line(const struct server_url *url, const struct codec_info *info, bool secured)
 {
     const struct settings *s = settings_get();
@@ -101,13 +116,13 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
         c.user = SLICE_EMPTY;
     }
     if (s->creds != NULL) {
-        slice text = cli_read_file(s->creds, CREDS_MAX);
+        slice text = read_secret(s->creds);
         c.jwt = jwt_in_file(text, NULL);
         if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL) /* it may be a seed, which must not be sent */
             cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", s->creds);
         sign(&c, info->nonce, text, s->creds);
     } else if (s->nkey != NULL) {
-        sign(&c, info->nonce, cli_read_file(s->nkey, CREDS_MAX), s->nkey);
+        sign(&c, info->nonce, read_secret(s->nkey), s->nkey);
     } else if (s->seed != NULL) {
         sign(&c, info->nonce, slice_str(s->seed), "--seed");
     }

@@ -18,8 +18,9 @@ struct server_url {
 
 /* Fails if the text is not a URL of NATS over TCP. */
 struct server_url dial_parse_url(slice text);
-/* Returns the TLS context of the settings, which lives until the process exits. */
-struct net_tls_context *dial_tls(void);
+/* Returns the TLS context of the settings, which lives until the process exits. Nothing may be sent
+ * through one that does not verify the server. */
+struct net_tls_context *dial_tls(bool verifies);
 /* Returns the CONNECT line that answers this INFO. */
 slice dial_connect_line(const struct server_url *url, const struct codec_info *info, bool secured);
 

@@ -29,7 +29,7 @@ static const char *check_monitoring(const char *url, enum cli_exit *code)
         url = cli_str(cli_format("%s%shealthz", url, parts.target.len == 0 ? "/" : ""));
     const struct http_request request = {.env = cli_env(),
                                          .url = url,
-                                         .tls = slice_eq_str(parts.scheme, "https") ? dial_tls() : NULL,
+                                         .tls = slice_eq_str(parts.scheme, "https") ? dial_tls(true) : NULL,
                                          .timeout_ns = settings_get()->timeout,
                                          .max_body = REPLY_MAX};
     uint8_t *body = http_fetch(&request, &len, error);
@@ -60,9 +60,10 @@ static const char *check_client_port(enum cli_exit *code)
     if (!info->jetstream || !connection_is_logged_in())
         return NULL;
     int64_t deadline = connection_deadline(), soon = cli_now() + CLI_SECOND;
+    connection_expect_denial(!login); /* A no_auth_user may lack the right. */
     if (!connection_request(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY, SLICE_EMPTY, &m,
                             flag_given("wait") && soon < deadline ? soon : deadline) ||
-        m.status != 0)
+        (m.status != 0 && m.status != STATUS_DENIED))
         return "JetStream does not answer";
     int64_t error = api_error(m.payload);
     if (error == 0 || error == API_NOT_ENABLED || error == API_NOT_ENABLED_FOR_ACCOUNT)

@@ -189,6 +189,14 @@ slice json_of_text(slice text)
     return codec_out_slice(&out);
 }
 
+slice json_of_bytes(slice bytes)
+{
+    size_t size = codec_base64_size(bytes.len, CODEC_BASE64_STD);
+    uint8_t *text = cli_alloc(size);
+    codec_base64_encode(bytes, CODEC_BASE64_STD, text);
+    return json_of_text(slice_make(text, size));
+}
+
 slice json_of_int(int64_t n)
 {
     return cli_format("%lld", (long long)n);

@@ -48,6 +48,7 @@ slice json_set_key(slice object, slice key, slice value);
 slice json_push(slice array, slice value);
 
 slice json_of_text(slice text);
+slice json_of_bytes(slice bytes); /* as base64 */
 slice json_of_int(int64_t n);
 /* Returns the time that lies `from_now` ns in the future. */
 slice json_of_time(int64_t from_now);

@@ -14,7 +14,7 @@
 #include <midge/headers.h>
 #include <stdlib.h>
 
-enum { VALUE_MAX = 64 << 20, HISTORY_MAX = 64 };
+enum { VALUE_MAX = 64 << 20, HISTORY_MAX = 64, STATUS_NOT_FOUND = 404 };
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
 static const struct flag add_flags[] = {
@@ -225,15 +225,44 @@ static void run_put(void)
     output_line("%s > %s has revision %lld", bucket(), operand(1), (long long)json_get_int(ack, "seq"));
 }
 
-/* Asks the stream's leader, so the value is current. */
+/* Returns the last message of the subject in the form of STREAM.MSG.GET, or an empty slice. */
+static slice get_directly(slice subject, int64_t revision)
+{
+    struct nats_message m;
+    slice seq = SLICE_EMPTY, time = SLICE_EMPTY, stored = SLICE_EMPTY;
+    slice to = revision > 0 ? cli_format("DIRECT.GET.KV_%s", bucket())
+                            : cli_format("DIRECT.GET.KV_%s.%.*s", bucket(), CLI_S(subject));
+    slice body = revision > 0 ? json_set(SLICE_LIT("{}"), "seq", json_of_int(revision)) : SLICE_EMPTY;
+    if (!connection_request(api_subject(to), SLICE_EMPTY, body, &m, connection_deadline()) ||
+        m.status == STATUS_NO_RESPONDERS)
+        cli_fail(CLI_NO_REPLY,
+                 "bucket %s does not reply to a direct get, and this user may not ask its leader", bucket());
+    if (m.status == STATUS_NOT_FOUND)
+        return SLICE_EMPTY;
+    if (m.status != 0)
+        cli_fail(CLI_FAILED, "bucket %s: %u %.*s", bucket(), m.status, CLI_S(m.description));
+    codec_headers_get(m.headers, SLICE_LIT("Nats-Subject"), &stored);
+    codec_headers_get(m.headers, SLICE_LIT("Nats-Sequence"), &seq);
+    codec_headers_get(m.headers, SLICE_LIT("Nats-Time-Stamp"), &time);
+    return cli_format("{\"subject\":%.*s,\"seq\":%lld,\"hdrs\":%.*s,\"data\":%.*s,\"time\":%.*s}",
+                      CLI_S(json_of_text(stored)), (long long)json_get_int(seq, ""),
+                      CLI_S(json_of_bytes(m.headers)), CLI_S(json_of_bytes(m.payload)),
+                      CLI_S(json_of_text(time)));
+}
+
+/* Asks the stream's leader, so the value is current. That needs the right to read every key, unlike a direct
+ * get. */
 static slice entry_of(int64_t revision)
 {
     slice subject = stored_subject_of(operand(1), false);
+    connection_expect_denial(true);
     slice reply = api_try(cli_format("STREAM.MSG.GET.KV_%s", bucket()),
                           revision > 0 ? json_set(SLICE_LIT("{}"), "seq", json_of_int(revision))
                                        : json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
-    slice entry =
-        api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY : json_get(api_check(reply, named()), "message");
+    connection_expect_denial(false);
+    slice entry = reply.len == 0                       ? get_directly(subject, revision)
+                  : api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY
+                                                       : json_get(api_check(reply, named()), "message");
     if (!slice_eq(json_get_text(entry, "subject"), subject) ||
         !slice_eq_str(operation_of(json_get_bytes(entry, "hdrs")), "PUT"))
         cli_fail(CLI_NOT_FOUND, "bucket %s has no key %s%s", bucket(), operand(1),

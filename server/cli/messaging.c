@@ -1,4 +1,5 @@
 /* midge pub, sub, request and reply. */
+#include "base/env.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
@@ -8,7 +9,7 @@
 #include <midge/headers.h>
 #include <unistd.h>
 
-enum { BODY_MAX = 64 << 20, FLUSH_EVERY = 4096 };
+enum { BODY_MAX = 64 << 20, FLUSH_EVERY = 4096, ID_LEN = 22 };
 
 #define FLAG_HEADER                                                                \
     {                                                                              \
@@ -57,17 +58,34 @@ const struct flag reply_flags[] = {
     FLAGS_END,
 };
 
-/* Replaces {{Count}}, also with blanks or a dot inside the braces. */
+/* Returns the text for a template's word, or an empty slice for an unknown one. */
+static slice template_value(slice word, int64_t n)
+{
+    unsigned long long id[2];
+    word = slice_from(word, slice_starts(word, SLICE_LIT(".")));
+    if (slice_eq_str(word, "Count"))
+        return json_of_int(n);
+    if (slice_eq_str(word, "TimeStamp"))
+        return cli_format("%.19sZ", cli_str(json_get_text(json_of_time(0), "")));
+    if (slice_eq_str(word, "Unix") || slice_eq_str(word, "UnixNano"))
+        return json_of_int(env_wall_ns(cli_env()) / (slice_eq_str(word, "Unix") ? CLI_SECOND : 1));
+    if (!slice_eq_str(word, "ID"))
+        return SLICE_EMPTY;
+    env_random(cli_env(), id, sizeof id);
+    return slice_first(cli_format("%016llX%016llX", id[0], id[1]), ID_LEN);
+}
+
+/* Replaces the templates, such as {{Count}}, also with blanks or a dot inside the braces. */
 static slice numbered(slice text, int64_t n)
 {
-    static const char *const forms[] = {"{{Count}}", "{{ Count }}", "{{.Count}}", "{{ .Count }}"};
     struct codec_out out = cli_buffer();
     while (text.len > 0) {
-        size_t used = 0;
-        for (size_t i = 0; used == 0 && i < sizeof forms / sizeof forms[0]; i++)
-            used = slice_starts(text, slice_str(forms[i])) ? strlen(forms[i]) : 0;
-        codec_out_put(&out, used > 0 ? json_of_int(n) : slice_first(text, 1));
-        text = slice_from(text, used > 0 ? used : 1);
+        slice rest = slice_from(text, 2);
+        slice value =
+            slice_starts(text, SLICE_LIT("{{")) ? template_value(cli_split(&rest, '}'), n) : SLICE_EMPTY;
+        bool replaced = value.len > 0 && slice_starts(rest, SLICE_LIT("}"));
+        codec_out_put(&out, replaced ? value : slice_first(text, 1));
+        text = slice_from(replaced ? rest : text, 1);
     }
     return codec_out_slice(&out);
 }

@@ -1,5 +1,6 @@
 #include "server/cli/reader.h"
 
+#include "base/env.h"
 #include "base/time_text.h"
 #include "server/cli/api.h"
 #include "server/cli/json.h"
@@ -24,9 +25,9 @@ struct reader {
     uint64_t next; /* the stream sequence at which another consumer must start; 0: as the first */
 };
 
-static slice call(const struct reader *r, const char *verb, slice body)
+static slice call(const struct reader *r, const char *verb, slice rest, slice body)
 {
-    slice subject = cli_format("%s.%s", verb, r->o->stream);
+    slice subject = cli_format("%s.%s%.*s", verb, r->o->stream, CLI_S(rest));
     return api_check(r->again && r->o->follows ? api_try_through_outage(subject, body)
                                                : api_try(subject, body),
                      r->o->what);
@@ -35,7 +36,7 @@ static slice call(const struct reader *r, const char *verb, slice body)
 /* Forgets the position if the stream has been created again, or has lost the messages up to it. */
 static void check_position(struct reader *r)
 {
-    slice info = call(r, "STREAM.INFO", SLICE_EMPTY), created = json_get_text(info, "created");
+    slice info = call(r, "STREAM.INFO", SLICE_EMPTY, SLICE_EMPTY), created = json_get_text(info, "created");
     if (r->again && (!slice_eq_str(created, r->created) ||
                      r->next > (uint64_t)json_get_int(info, "state.last_seq") + 1)) {
         cli_note("%.*s has been replaced; reading it from the start", CLI_S(r->o->what));
@@ -58,7 +59,15 @@ static int64_t create_consumer(struct reader *r)
         config = json_set(config, "opt_start_seq", json_of_int((int64_t)r->next));
     slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "stream_name",
                              json_of_text(slice_str(r->o->stream)));
-    slice info = call(r, "CONSUMER.CREATE", request);
+    connection_expect_denial(true);
+    slice info = call(r, "CONSUMER.CREATE", SLICE_EMPTY, request);
+    connection_expect_denial(false);
+    if (info.len == 0) { /* The user may be allowed only some filters. */
+        unsigned long long id;
+        env_random(cli_env(), &id, sizeof id);
+        info = call(r, "CONSUMER.CREATE", cli_format(".%016llx.%.*s", id, CLI_S(r->o->filter)),
+                    json_set(request, "config.name", cli_format("\"%016llx\"", id)));
+    }
     r->again = true;
     r->name = json_get_text(info, "name");
     r->delivered = 0;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 enum { CONTEXT_MAX = 1 << 20 };
+#define VARIABLE_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 const struct flag connection_flags[] = {
     {"server s", FLAG_TEXT, "URLS", NULL, "servers, with commas between them ($NATS_URL; 127.0.0.1:4222)"},
@@ -70,7 +71,27 @@ static slice read_context(void)
 static const char *saved(slice context, const char *key)
 {
     slice text = json_get_text(context, key);
-    return text.len == 0 ? NULL : cli_str(text);
+    if (!slice_starts(text, SLICE_LIT("env://")))
+        return text.len == 0 ? NULL : cli_str(text);
+    const char *name = cli_str(slice_from(text, strlen("env://")));
+    if (variable(name) == NULL)
+        cli_fail(CLI_USAGE, "the context takes its %s from the variable %s, which is not set", key, name);
+    return variable(name);
+}
+
+/* Replaces $NAME and ${NAME} if that variable is set. */
+static const char *expand(const char *path)
+{
+    struct codec_out out = cli_buffer();
+    while (*path != '\0') {
+        size_t brace = path[1] == '{', len = *path != '$' ? 0 : strspn(path + 1 + brace, VARIABLE_BYTES);
+        const char *value = len == 0 || (brace && path[2 + len] != '}')
+                                ? NULL
+                                : variable(cli_str(slice_make(path + 1 + brace, len)));
+        codec_out_put(&out, value != NULL ? slice_str(value) : slice_make(path, 1));
+        path += value != NULL ? 1 + len + 2 * brace : 1;
+    }
+    return cli_str(codec_out_slice(&out));
 }
 
 static const char *setting(const char *flag, const char *name, slice context, const char *key)
@@ -79,10 +100,14 @@ static const char *setting(const char *flag, const char *name, slice context, co
     return value != NULL ? value : saved(context, key);
 }
 
-/* A context may name a file as "~/x" or "file:///x". */
+/* A context may name a file as "~/x", "$HOME/x" or "file:///x". dial.c reads credentials from "env://NAME".
+ */
 static const char *file_setting(const char *flag, const char *name, slice context, const char *key)
 {
-    const char *path = setting(flag, name, context, key), *home = variable("HOME");
+    const char *path = given(flag, name), *home = variable("HOME"),
+               *in_context = cli_str(json_get_text(context, key));
+    if (path == NULL && in_context[0] != '\0')
+        path = expand(in_context);
     if (path != NULL && strncmp(path, "file://", strlen("file://")) == 0)
         path += strlen("file://");
     if (path != NULL && home != NULL && strncmp(path, "~/", 2) == 0)

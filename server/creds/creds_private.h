@@ -12,6 +12,7 @@
 #define SERVER_CREDS_CREDS_PRIVATE_H
 
 #include "identity/jwt.h"
+#include "server/cli/cli.h"
 
 /* An NKey pair. */
 struct key {
@@ -21,7 +22,8 @@ struct key {
 };
 
 /* Prints the message to stderr and exits with status 1. */
-__attribute__((noreturn, format(printf, 1, 2))) void die(const char *fmt, ...);
+__attribute__((noreturn, format(printf, 2, 3))) void die_with(enum cli_exit, const char *fmt, ...);
+#define die(...) die_with(CLI_FAILED, __VA_ARGS__)
 
 /* ---- files.c ---- */
 /* Keeps `memory` reachable until the process exits, so that leak checkers do not report it. Returns

@@ -13,7 +13,7 @@
 
 static const char *folder = ".";
 
-void die(const char *fmt, ...)
+void die_with(enum cli_exit code, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
@@ -21,7 +21,7 @@ void die(const char *fmt, ...)
     vfprintf(stderr, fmt, args);
     fputc('\n', stderr);
     va_end(args);
-    exit(1);
+    exit((int)code);
 }
 
 void use_creds_dir(const char *dir)
@@ -44,7 +44,7 @@ const char *checked_name(const char *what, const char *name)
 {
     static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     if (name[0] == '\0' || strlen(name) > 64 || strspn(name, allowed) != strlen(name))
-        die("the name of %s has letters, digits, - and _ (at most 64)", what);
+        die_with(CLI_USAGE, "the name of %s has letters, digits, - and _ (at most 64)", what);
     return name;
 }
 

@@ -132,14 +132,14 @@ static void only(const struct call *c, int from, int to)
 {
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id < from || c->given[i].id > to)
-            die("--%s does not apply to this command", name_of(c->given[i].id));
+            die_with(CLI_USAGE, "--%s does not apply to this command", name_of(c->given[i].id));
     }
 }
 
 static const char *operand(const struct call *c, int i, const char *what)
 {
     if (i >= c->operand_count)
-        die("%s is missing: see midge creds --help", what);
+        die_with(CLI_USAGE, "%s is missing: see midge creds --help", what);
     return c->operands[i];
 }
 
@@ -151,7 +151,8 @@ static slice number(const struct given *g)
     bool bytes = g->id == OPT_PAYLOAD || g->id == OPT_DISK || g->id == OPT_MEMORY;
     bool plain = *end == '\0' && end != g->value;
     if ((!plain && !(bytes && codec_size_read(slice_str(g->value), &n))) || n < -1)
-        die("--%s takes a %s, or -1", name_of(g->id), bytes ? "size such as 4096, 64K or 1G" : "number");
+        die_with(CLI_USAGE, "--%s takes a %s, or -1", name_of(g->id),
+                 bytes ? "size such as 4096, 64K or 1G" : "number");
     return format("%lld", (long long)n);
 }
 
@@ -177,7 +178,8 @@ static void check_rule(const char *entry, bool queue)
     const char *blank = queue ? strchr(entry, ' ') : NULL;
     slice subject = blank == NULL ? slice_str(entry) : slice_make(entry, (size_t)(blank - entry));
     if (!codec_subject_is_valid(subject) || (blank != NULL && !codec_subject_is_valid(slice_str(blank + 1))))
-        die("\"%s\" is not a subject%s", entry, queue ? ", or a subject and a queue name" : "");
+        die_with(CLI_USAGE, "\"%s\" is not a subject%s", entry,
+                 queue ? ", or a subject and a queue name" : "");
 }
 
 /* Seconds from now: a duration, or whole days. */
@@ -189,7 +191,7 @@ static int64_t lifetime(const char *text)
     if (strcmp(end, "d") == 0 && days > 0 && days <= DAYS_MAX)
         return days * DAY;
     if (codec_duration_read(slice_str(text), &ns, NULL) != CODEC_DURATION_OK || ns < 1000000000)
-        die("--expires takes a time such as 30d, 12h or 30m");
+        die_with(CLI_USAGE, "--expires takes a time such as 30d, 12h or 30m");
     return ns / 1000000000;
 }
 
@@ -251,7 +253,7 @@ static void make_user(const struct call *c, const char *account, const char *use
     for (size_t i = 0; i < c->count; i++)
         nats = apply_user(nats, &c->given[i], &expires);
     if (!exists(path_to(account, "account.seed")))
-        die("there is no account %s here", account);
+        die_with(CLI_NOT_FOUND, "there is no account %s here", account);
     struct key by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT),
                k = new_key(CODEC_NKEY_USER);
     slice token = sign(&by, slice_str(k.public), slice_str(user), expires, nats);
@@ -295,7 +297,7 @@ static slice import_of(const char *text, const char *type)
 {
     const char *colon = strchr(text, ':');
     if (colon == NULL)
-        die("an import is ACCOUNT:SUBJECT");
+        die_with(CLI_USAGE, "an import is ACCOUNT:SUBJECT");
     slice account = slice_make(text, (size_t)(colon - text));
     if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT)) {
         const char *name =
@@ -327,7 +329,7 @@ static slice without_share(slice nats, const char *text, bool import)
           left = SLICE_LIT("[]");
     bool found = false;
     if (import && account.len == 0)
-        die("an import is ACCOUNT:SUBJECT");
+        die_with(CLI_USAGE, "an import is ACCOUNT:SUBJECT");
     if (import && !codec_nkey_is(account, CODEC_NKEY_ACCOUNT))
         account = read_jwt_file(path_to(checked_name("an account", (const char *)account.ptr), "account.jwt"))
                       ->subject;
@@ -449,7 +451,7 @@ static void run_ls(const struct call *c)
     if (c->operand_count > 0)
         list_account(checked_name("an account", c->operands[0]));
     else if (!exists(path_to("operator.jwt", NULL)))
-        die("there is no operator here");
+        die_with(CLI_NOT_FOUND, "there is no operator here");
     else
         each_name("", list_if_account);
 }
@@ -569,7 +571,7 @@ static void run_key(const struct call *c)
         printf("%.*s%s\n", (int)seed.len, (const char *)seed.ptr, k.public);
         return;
     }
-    die("there are no keys of the kind %s", name);
+    die_with(CLI_USAGE, "there are no keys of the kind %s", name);
 }
 
 static const char *kind_of(enum codec_nkey_kind kind)
@@ -648,7 +650,7 @@ int main(int argc, char **argv)
             return 0;
         }
         if (id == '?')
-            return 1;
+            return CLI_USAGE;
         if (id == 'd')
             use_creds_dir(optarg);
         else
@@ -656,7 +658,7 @@ int main(int argc, char **argv)
     }
     if (optind >= argc) {
         fputs(usage, stderr);
-        return 1;
+        return CLI_USAGE;
     }
     c.operands = argv + optind + 1;
     c.operand_count = argc - optind - 1;
@@ -664,10 +666,11 @@ int main(int argc, char **argv)
         if (strcmp(commands[i].name, argv[optind]) != 0)
             continue;
         if (c.operand_count > commands[i].operands)
-            die("unexpected \"%s\": repeat an option for each of its values, and see midge creds --help",
-                c.operands[commands[i].operands]);
+            die_with(CLI_USAGE,
+                     "unexpected \"%s\": repeat an option for each of its values, and see midge creds --help",
+                     c.operands[commands[i].operands]);
         commands[i].run(&c);
         return fflush(stdout) == 0 ? 0 : 1;
     }
-    die("there is no command %s: see midge creds --help", argv[optind]);
+    die_with(CLI_USAGE, "there is no command %s: see midge creds --help", argv[optind]);
 }

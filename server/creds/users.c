@@ -38,7 +38,7 @@ slice user_keys(const char *account, const char *user)
                *pub = user_file(account, user, ".pub");
     slice keys = exists(pub) ? read_text(pub) : slice_str("");
     if (!exists(creds) && keys.len == 0)
-        die("there is no user %s of %s here; name its public key instead", user, account);
+        die_with(CLI_NOT_FOUND, "there is no user %s of %s here; name its public key instead", user, account);
     if (!exists(creds))
         return keys;
     slice key = read_jwt_file(creds)->subject;

@@ -640,11 +640,82 @@ def test_logins(p):
     assert "cannot connect" in p.run("health", "-s", f"127.0.0.1:{p.port()}", code=UNREACHABLE)
 
 
+def test_habits_of_the_nats_tool(p):
+    p.serve(f"jetstream {{ store_dir: js }}\nauthorization {{ users: [{{user: u, password: p}}, {{nkey: {NKEY}}}] }}")
+    (p.dir / "seed").write_text(SEED)
+    p.env.update(NATS_CONTEXT="./context", HOME=str(p.dir), SECRET="p", SEED=SEED)
+    for context in ({"nkey": "$HOME/seed"}, {"nkey": "${HOME}/seed"}, {"nkey": "env://SEED"},
+                    {"user": "u", "password": "env://SECRET"}):
+        (p.dir / "context").write_text(json.dumps(context))
+        p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "{{TimeStamp}} {{ .Count }} {{Other}} {{Count}", "-H", "Nats-Msg-Id:{{ID}}", "--count", "2")
+    assert re.fullmatch(r"[-\d]{10}T[:\d]{8}Z 2 {{Other}} {{Count}", p.run("stream", "get", "S", "2", "--raw"))
+    (p.dir / "c.json").write_text('{"durable_name": "C",\n}')
+    assert "line 2, column 1" in p.run("consumer", "add", "S", "--config", "c.json", code=USAGE)
+    (p.dir / "c.json").write_text(json.dumps({"durable_name": "C", "ack_policy": "explicit", "priority_groups": ["g"],
+                                              "priority_policy": "pinned_client"}))
+    config = p.json("consumer", "add", "S", "--config", "c.json", "--sample", "10", "--backoff", "linear",
+                    "--backoff-steps", "2", "--backoff-max", "3m")["config"]
+    assert (config["sample_freq"], config["backoff"]) == ("10", [60 * 10**9, 120 * 10**9])
+    assert p.run("consumer", "next", "S", "C", "--count", "2").count("delivery 1") == 2
+
+
+def test_user_with_rights_to_some_keys(p):
+    allowed = ["$KV.B.my.>", *(f"$JS.API.{s}" for s in (
+        "STREAM.INFO.KV_B", "DIRECT.GET.KV_B.$KV.B.my.>", "CONSUMER.CREATE.KV_B.*.$KV.B.my.>",
+        "CONSUMER.MSG.NEXT.KV_B.*", "CONSUMER.DELETE.KV_B.*"))]
+    p.serve("jetstream { store_dir: js }\nno_auth_user: u\nauthorization { users: [{user: admin, password: p},"
+            f" {{user: u, password: p, permissions: {{publish: {json.dumps(allowed)}}}}}] }}")
+    p.run("health")
+    p.run("kv", "add", "B", "--user", "admin", "--password", "p")
+    p.run("kv", "put", "B", "my.key", "value")
+    assert p.run("kv", "get", "B", "my.key") == "B > my.key, revision 1\nvalue\n"
+    assert p.run("kv", "ls", "B", "my.>") == "my.key\n"
+    p.run("kv", "del", "B", "my.key", "-f")
+    for key, code in ("my.key", NOT_FOUND), ("my.other", NOT_FOUND), ("theirs", REFUSED):
+        p.run("kv", "get", "B", key, code=code)
+
+
+def test_health_completes_the_handshake(p):
+    p.program = MIDGE
+    subprocess.run([ROOT / "tests/certs.sh", p.dir / "certs", "few"], check=True)
+    p.serve("debug: true\ntls { cert_file: certs/server.pem, key_file: certs/server-key.pem, timeout: 60 }")
+    p.run("health")
+    while "connection closed" not in (log := (p.dir / "s.log").read_text()):
+        time.sleep(0.02)
+    assert "[ERR]" not in log
+
+
+def test_blocked_output(p):
+    p.program = MIDGE
+    p.serve('jetstream { store_dir: js }\ndebug: true\nping_interval: "1s"\nping_max: 1')
+    p.run("stream", "add", "S")
+    p.run("consumer", "add", "S", "C")
+    p.run("pub", "-J", "S", "--count", "2", stdin=b"x" * 500000)
+    blocked = p.start("consumer", "next", "S", "C", "--count", "2", "--raw", ready=False)
+    while "Stale" not in (p.dir / "s.log").read_text():
+        time.sleep(0.1)
+    assert len(blocked.stdout.read()) == 2 * 500001 and blocked.wait() == 0
+
+
+def test_pull_during_an_election(p):
+    server = Client(p.serve()[1], {"headers": True})
+    server.socket.sendall(b"SUB $JS.API.> 2\r\n")
+    server.request(server.inbox, b"")
+    taker = p.start("consumer", "next", "S", "C", "--raw", ready=False)
+    server.send(server.receive()[0], b'{"config":{"ack_policy":"none"}}')
+    for status in b"NATS/1.0 409 Leadership Change\r\n\r\n", b"NATS/1.0 503\r\n\r\n":
+        inbox = server.receive()[0].encode()
+        server.socket.sendall(b"HPUB %s %d %d\r\n%s\r\n" % (inbox, len(status), len(status), status))
+    server.send(server.receive()[0], b"job")
+    assert taker.communicate()[0] == b"job\n"
+
+
 def test_credentials(p):
     p.run("creds", "operator", "O")
     p.run("creds", "account", "A", "--export-stream", "e", "--export-service", "f")
     p.run("creds", "user", "A", "ada", "--no-publish", "secret,admin", "--expires", "1h")
-    p.run("creds", "user", "A", "eve", "--no-publish", "secret", "admin", code=1)
+    p.run("creds", "user", "A", "eve", "--no-publish", "secret", "admin", code=USAGE)
     config = p.run("creds", "config", "--resolver", "accounts")
     assert f'"{p.dir}/accounts"' in config and "# A" not in config
     p.serve(config)

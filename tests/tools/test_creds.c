@@ -95,11 +95,11 @@ static void test_refusals(void)
     CU_ASSERT_EQUAL(run("operator Again"), 1);
     CU_ASSERT_EQUAL(run("user red ada"), 1);
     CU_ASSERT_PTR_NOT_NULL(strstr(out, "not overwritten"));
-    CU_ASSERT_EQUAL(run("user nobody ada"), 1);
-    CU_ASSERT_EQUAL(run("account ../red"), 1);
-    CU_ASSERT_EQUAL(run("account red --publish a"), 1);
-    CU_ASSERT_EQUAL(run("user red eve --expires soon"), 1);
-    CU_ASSERT_EQUAL(run("what"), 1);
+    CU_ASSERT_EQUAL(run("user nobody ada"), 4);
+    CU_ASSERT_EQUAL(run("account ../red"), 2);
+    CU_ASSERT_EQUAL(run("account red --publish a"), 2);
+    CU_ASSERT_EQUAL(run("user red eve --expires soon"), 2);
+    CU_ASSERT_EQUAL(run("what"), 2);
 }
 
 /* Explains, and never shows a seed. */
