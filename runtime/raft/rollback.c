@@ -31,6 +31,8 @@ bool raft_has_diverged(const struct raft *r, const struct raft_append *ae, bool 
     /* A leader has all committed entries of earlier terms from its election on. */
     if (live && ae->pindex < committed && ae->term > raft_map_term(&r->log, committed))
         return true;
-    return (live && has_other_entry(r, committed, (struct raft_pos){ae->pterm, ae->pindex})) ||
+    /* A stored entry may name too low a term for its predecessor, but never too high a one. */
+    bool trusts_previous = live || (ae->pindex == committed && ae->pterm > raft_map_term(&r->log, committed));
+    return (trusts_previous && has_other_entry(r, committed, (struct raft_pos){ae->pterm, ae->pindex})) ||
            (ae->count > 0 && has_other_entry(r, committed, (struct raft_pos){ae->term, ae->pindex + 1}));
 }
