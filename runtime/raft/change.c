@@ -235,6 +235,27 @@ enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone)
     return RAFT_OK;
 }
 
+/* Disks that were restored from both sides of a change disagree about who may vote, so that nobody may win.
+ * The caller knows that `peers` is the last membership that was committed. */
+enum raft_rc raft_reassign(struct raft *r, const struct raft_peers *peers)
+{
+    if (!r->cfg.managed)
+        return RAFT_NOT_MANAGED;
+    if (r->had_leader)
+        return RAFT_LEADER_KNOWN;
+    if (!named(peers, r->cfg.id))
+        return RAFT_PEER_NOT_FOUND;
+    for (uint32_t i = r->roster.count; i-- > 0;) {
+        if (!named(peers, r->roster.ids[i]))
+            (void)raft_roster_strike(r, r->roster.ids[i]);
+    }
+    force_members(r, &(struct raft_peers){.size = peers->count,
+                                          .count = peers->count,
+                                          .extension = raft_members_now(&r->members)->extension,
+                                          .ids = peers->ids});
+    return RAFT_OK;
+}
+
 /* A lower quorum for five minutes, on an operator's word. It may lose what the missing members know. */
 enum raft_rc raft_rescue(struct raft *r, uint64_t quorum)
 {

@@ -88,6 +88,8 @@ static bool reserve_peers(struct raft *r, size_t ids)
 static size_t ids_in(const struct raft_event *e)
 {
     size_t most = 0;
+    if (e->type == RAFT_EV_EVICT)
+        return e->peers.count;
     if (e->type != RAFT_EV_MESSAGE || e->msg->type != RAFT_MSG_APPEND)
         return 0;
     for (size_t i = 0; i < e->msg->append.count; i++) {

@@ -312,7 +312,7 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
     case RAFT_EV_BOOT_SIZE:
         return raft_boot_size(r, e->index);
     case RAFT_EV_EVICT:
-        return raft_evict(r, &e->peers);
+        return e->on ? raft_reassign(r, &e->peers) : raft_evict(r, &e->peers);
     case RAFT_EV_RESCUE:
         return raft_rescue(r, e->index);
     case RAFT_EV_PEER_GONE:

@@ -238,7 +238,7 @@ enum raft_event_type {
     RAFT_EV_RESUBSCRIBE,         /* the traffic moves to another account */
     RAFT_EV_BOOT_SIZE, /* index: the expected size, before any leader was seen; by the leader; or a larger
                           one, while the log is empty */
-    RAFT_EV_EVICT,     /* peers.ids to drop without the log */
+    RAFT_EV_EVICT,     /* peers.ids to drop without the log; or with `on`, all members */
     RAFT_EV_RESCUE,    /* index: the quorum for the next five minutes */
     RAFT_EV_PEER_GONE, /* peer: its connection has ended, which silence would tell much later */
     RAFT_EV_STOP,      /* transfer if leading, then observe */

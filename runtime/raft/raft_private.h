@@ -330,6 +330,7 @@ bool raft_recently_removed(const struct raft *r, raft_id id);
 void raft_note_removed(struct raft *r, raft_id id);
 void raft_note_stranger(struct raft *r, struct raft_peer *p);
 void raft_changes_committed(struct raft *r);
+enum raft_rc raft_reassign(struct raft *r, const struct raft_peers *peers);
 enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone);
 enum raft_rc raft_rescue(struct raft *r, uint64_t quorum);
 void raft_rescue_end(struct raft *r);

@@ -16,7 +16,7 @@
 #define ABSENT      "REPLICA.ABSENT" /* after $SYS.JSC.; the body is the peer ID and the name of the group */
 
 /* Steps in addition to those of enum converge_act. */
-enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_HEARTBEAT };
+enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_REASSIGN, CONVERGE_HEARTBEAT };
 
 struct converging {
     struct net_task post; /* must be first */
@@ -112,8 +112,9 @@ static void act(const struct converging *g, struct raft_group *group)
         (void)handover_begin(&member_of(g)->handover, g->peers[0]); /* Otherwise it no longer leads. */
     else if (g->act == CONVERGE_HEARTBEAT)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
-    else if (g->act == CONVERGE_EVICT)
+    else if (g->act == CONVERGE_EVICT || g->act == CONVERGE_REASSIGN)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_EVICT,
+                                                  .on = g->act == CONVERGE_REASSIGN,
                                                   .peers = {.count = g->peer_count, .ids = g->peers}});
 }
 
@@ -326,6 +327,28 @@ static bool has_other_members(const struct converge_view *v, const struct asset_
     return members != group->peers.count;
 }
 
+/* Gives a group without a leader the members of its settled assignment, after an election has had its time.
+ */
+static void reassign(struct converging *g, const struct asset_group *group)
+{
+    struct js_clustered *c = g->clustered;
+    if (++g->waits < 2 * LONG_WAIT || c->staging || c->failed || !js_clustered_has_all_commits(c) ||
+        !slice_eq_str(group->name, g->view.group)) {
+        again(g, LATER);
+        return;
+    }
+    g->waits = g->peer_count = 0;
+    for (size_t i = 0; i < group->peers.count && i < PEER_SET_MAX; i++) {
+        if (group->peers.items[i].len == sizeof(raft_id))
+            g->peers[g->peer_count++] = raft_id_of((const char *)group->peers.items[i].ptr);
+    }
+    log_limited_key(c->node->options.log, LOG_WRN, group->name,
+                    "JetStream cluster '%.*s > %.*s' has no leader, and its group %s has other members than "
+                    "its assignment, as after a restore of volume snapshots",
+                    LOG_SLICE(g->account), LOG_SLICE(g->name), g->view.group);
+    go_there(g, CONVERGE_REASSIGN);
+}
+
 static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
 {
     struct js_clustered *c = g->clustered;
@@ -340,6 +363,11 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
                                 .online = &online,
                                 .waited = g->waits >= LONG_WAIT,
                                 .stream = a != NULL ? &s->now->group : NULL};
+    if (!converge_needed(in.group, in.replicas) && g->view.leaderless &&
+        has_other_members(&g->view, in.group)) {
+        reassign(g, in.group);
+        return;
+    }
     if (!converge_needed(in.group, in.replicas) && g->view.group[0] != '\0' &&
         (g->view.term == 0 || !has_other_members(&g->view, in.group))) {
         end_early(g);

@@ -13,7 +13,7 @@ void group_member_check_peers(const struct group_member *m)
     if (m->group == NULL)
         return;
     const struct raft_status s = js_group_state(m->group);
-    if (s.leading && sum_of(s.peers.ids, s.peers.count) != m->assigned)
+    if ((s.leading || s.leader == 0) && sum_of(s.peers.ids, s.peers.count) != m->assigned)
         js_converge_request(m->stream, m->consumer != NULL ? slice_str(m->consumer) : SLICE_EMPTY);
 }
 
@@ -37,6 +37,8 @@ int group_member_join(struct group_member *m, const struct raft_upper *upper)
     int rc = js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
     if (rc == 0 && atomic_load(&m->node->lame_duck))
         handover_leave(&m->handover, m->config.preferred);
+    if (rc == 0)
+        group_member_check_peers(m);
     return rc;
 }
 

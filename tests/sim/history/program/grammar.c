@@ -107,9 +107,8 @@ const struct production program_grammar[] = {
     {"closing", 100, "", "fetch S.C0 - {'batch':99,'no_wait':true};fetch ~who - {'batch':99,'no_wait':true};"},
     {"closing", 25, "!tier", "event S snapshot_disk {'server':'all'};~work;event S snapshot_disk {'server':?};~work;~between;"
                              "event S snapshot_disk {'server':2};event S roll_back {'server':(2|2|?),'dice':?};~work;read S - {};"},
-    /* The guarantees do not cover snapshots from both sides of a change of a group's members. */
     {"between", 1, "", "read S - {}"},
-    {"between", 2, "!moves !scaling", "~event"},
+    {"between", 2, "", "~event"},
     {"work", 1, "", "~change;publish S each [~messages];fetch S.C0 - {'batch':99,'no_wait':true};ack S.C0 +ACK {'count':(1|99)};~change"},
 
     {"server", 100, "cluster !moves", "'count':3"},
