@@ -639,6 +639,33 @@ static void a_crash_leaves_all_of_a_restore_or_nothing(void)
     CU_ASSERT(whole > 0 && whole < 32);
 }
 
+/* The receiver is killed ever later in the first election, and stays down while the others could elect one of
+ * theirs. */
+static void a_restore_outlasts_a_crash_in_its_first_election(void)
+{
+    for (unsigned n = 0; n < 24; n++) {
+        struct disk_stat st;
+        unsigned receiver = 0;
+        rig_open(&rig, 1, 3, "");
+        back_up_and_delete(0);
+        const struct upload u = begin_restore(0, CONFIG);
+        rig_run(&rig, RIG_SECOND);
+        while (disk_stat(sim_disk_base(sim_server_disk(rig.servers[receiver])), RIG_STREAM_DIR, &st) == 0)
+            CU_ASSERT_FATAL(++receiver < 3);
+        struct sim_client *watcher = rig_client(&rig, receiver, true);
+        sim_client_send(watcher, "SUB $NRG.AE.* 2\r\n");
+        send_backup(&u);
+        sim_client_expect(watcher, "MSG $NRG.AE.S-");
+        rig_run(&rig, n * (RIG_MS / 10));
+        rig_kill(&rig, receiver);
+        rig_run(&rig, 15 * RIG_SECOND);
+        rig_start(&rig, receiver);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(rig_await_copy(&rig, i, MESSAGES));
+        rig_close(&rig);
+    }
+}
+
 /* The server that gets the backup is cut off before it can campaign, and the two empty replicas restart. */
 static void only_the_restored_copy_leads_after_a_restart(void)
 {
@@ -705,6 +732,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_interrupted_restore_can_be_repeated),
     UNIT_TEST(a_crash_keeps_a_skipped_job),
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
+    UNIT_TEST(a_restore_outlasts_a_crash_in_its_first_election),
     UNIT_TEST(a_crash_leaves_all_of_a_restore_or_nothing),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
     UNIT_TEST(a_failed_update_spares_a_new_consumer),

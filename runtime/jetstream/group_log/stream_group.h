@@ -135,6 +135,8 @@ void stream_group_delayed(struct stream_group *, uint64_t index);
 /* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
  */
 void stream_group_new_leader(struct stream_group *);
+/* Lets the next lead begin with the stream's state, which the other replicas may never have got. */
+void stream_group_announce_again(struct stream_group *);
 /* Ends a catch-up that no replica can serve, because damage has cut the end off the files of each. Marks what
  * is missing as damage, so that the repair engine collects what each peer still has. Does nothing when no
  * catch-up runs, or when the file store fails. */

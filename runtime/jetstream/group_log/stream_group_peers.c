@@ -44,6 +44,11 @@ void stream_group_abandon_catchup(struct stream_group *g, int64_t now)
     g->sink.wake(g->sink.ctx);
 }
 
+void stream_group_announce_again(struct stream_group *g)
+{
+    g->has_state = false;
+}
+
 void stream_group_new_leader(struct stream_group *g)
 {
     g->new_leader = catchup_fetch_runs(&g->fetch);

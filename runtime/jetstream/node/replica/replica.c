@@ -11,6 +11,7 @@
 
 #define QUEUED_MSGS  ((size_t)1 << 20)
 #define QUEUED_BYTES ((size_t)512 << 20)
+#define RETRY_NS     (NS_PER_SECOND / 2)
 
 struct replica {
     struct group_member member; /* must be first */
@@ -22,6 +23,8 @@ struct replica {
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
     bool unrestored;       /* likewise, until another server leads */
+    raft_id founder;       /* likewise, until the log shows that a leader has served */
+    char unsubscribed[64]; /* the subject of a subscription that has failed, or empty */
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
@@ -58,15 +61,34 @@ static void link_subscribe(void *ctx, slice subject, bool on)
 {
     struct replica *r = ctx;
     struct sub *sub = on ? names_get(&r->subs, subject) : names_take(&r->subs, subject);
+    if (!on && slice_eq_str(subject, r->unsubscribed))
+        r->unsubscribed[0] = '\0';
     if (!on)
         js_unsubscribe(&r->box, r->system, &sub, 1);
     if (!on || sub != NULL)
         return;
-    if (names_reserve(&r->subs) && js_subscribe(&r->box, r->system, &sub, 0, "%.*s", ROOT_TEXT(subject)))
+    if (names_reserve(&r->subs) && js_subscribe(&r->box, r->system, &sub, 0, "%.*s", ROOT_TEXT(subject))) {
         (void)names_put(&r->subs, sub_subject(sub), sub);
-    else /* The catch-up receives nothing, and is repeated. */
-        log_err(r->member.node->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
-                r->member.stream->name, LOG_SLICE(subject));
+        return;
+    }
+    snprintf(r->unsubscribed, sizeof r->unsubscribed, "%.*s", ROOT_TEXT(subject));
+    log_err(r->member.node->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
+            r->member.stream->name, LOG_SLICE(subject));
+}
+
+/* Repeats the subscriptions that an allocation failure has prevented. Returns false if one is still missing.
+ */
+static bool subscribe_again(struct replica *r)
+{
+    char subject[sizeof r->unsubscribed];
+    if (is_leader(r))
+        reads_lead(&r->reads, true);
+    if (r->unsubscribed[0] == '\0')
+        return true;
+    memcpy(subject, r->unsubscribed, sizeof subject);
+    r->unsubscribed[0] = '\0';
+    link_subscribe(r, slice_str(subject), true);
+    return r->unsubscribed[0] == '\0';
 }
 
 static void link_send(void *ctx, slice subject, slice reply, slice body)
@@ -181,13 +203,18 @@ static bool has_leader(void *ctx)
     return r->member.group != NULL && js_group_state(r->member.group).leader != 0;
 }
 
+static bool has_had_no_message(const struct hosted_stream *h)
+{
+    uint64_t last = hosted_store_state(h).last;
+    return last == 0 || last < stream_config(h->engine)->first_seq;
+}
+
 /* An elected replica that has never had a message proves that no other has one. */
 static bool lacks_backup(const struct replica *r)
 {
     struct hosted_stream *h = r->member.stream;
-    uint64_t last = hosted_store_state(h).last;
     if (!r->unrestored || r->member.group == NULL || !js_group_state(r->member.group).leading ||
-        (last > 0 && last >= stream_config(h->engine)->first_seq))
+        !has_had_no_message(h))
         return false;
     js_call_api(h->js_account, h->name, js_clustered_restore_failed,
                 (struct js_args){.number = stream_created(h->engine)});
@@ -202,10 +229,32 @@ static bool prepares_for_log(const struct replica *r)
     return role_of(r) == GROUP_ALONE && (h->tasks_paused || stream_awaits_sync(h->engine));
 }
 
+/* The founder announces its messages only after its first election, which makes the others electable too. One
+ * of those would serve the stream empty. */
+static bool awaits_founder(const struct replica *r)
+{
+    if (r->founder == 0 || r->founder == js_cluster_self(r->member.node->cluster) || r->member.group == NULL)
+        return false;
+    const struct raft_status s = js_group_state(r->member.group);
+    return s.leading && js_group_has_member(&s, r->founder) && has_had_no_message(r->member.stream);
+}
+
+/* Returns the lead to the founder, which then announces its messages. Returns true while that one is away. */
+static bool follow_founder(struct replica *r)
+{
+    struct raft_peer_status p;
+    for (size_t i = 0;
+         awaits_founder(r) && raft_peer_at(raft_node_raft(raft_group_node(r->member.group)), i, &p); i++) {
+        if (p.id == r->founder && p.current)
+            js_group_step_down(r->member.node->cluster, r->member.group, r->founder);
+    }
+    return awaits_founder(r);
+}
+
 static bool may_lead(void *ctx)
 {
     return !prepares_for_log(ctx) && !replica_repair_blocks_lead(&((const struct replica *)ctx)->repair) &&
-           !lacks_backup(ctx);
+           !lacks_backup(ctx) && !awaits_founder(ctx);
 }
 
 static bool has_settled(void *ctx)
@@ -226,8 +275,11 @@ static bool may_extend(void *ctx)
     return true;
 }
 
+/* A replica that has to fetch messages must not lead, because the others would leave its requests to it. */
 static void on_pause(void *ctx, bool on)
 {
+    if (on && js_group_state(((struct group_member *)ctx)->group).role == RAFT_LEADER)
+        group_member_step_down(ctx);
     js_group_event(((struct group_member *)ctx)->group,
                    (struct raft_event){.type = on ? RAFT_EV_PAUSE : RAFT_EV_RESUME});
 }
@@ -296,12 +348,19 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     (void)term;
     if (s.catching_up || s.leader == 0)
         stream_group_delayed(r->engine, s.pindex);
+    for (size_t i = 0; r->founder != 0 && i < count; i++) {
+        if (entries[i].type == RAFT_NORMAL || entries[i].type == RAFT_SNAPSHOT)
+            r->founder = 0;
+    }
     stream_group_committed(r->engine, index, entries, count);
 }
 
 static void on_state(void *ctx, uint64_t index, slice data)
 {
-    stream_group_state(((struct replica *)ctx)->engine, index, data);
+    struct replica *r = ctx;
+    if (index > 1) /* The first entry is that of the election. */
+        r->founder = 0;
+    stream_group_state(r->engine, index, data);
 }
 
 static void on_note(void *ctx, const struct raft_effect *note)
@@ -315,6 +374,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         atomic_store(&h->leaderless, 0);
         stream_group_on_leader_change(r->engine, true, note->term);
         group_member_check_peers(&r->member);
+        if (r->founder == js_cluster_self(r->member.node->cluster))
+            stream_group_announce_again(r->engine);
         return;
     case RAFT_NOTE_NOT_LEADER:
         atomic_store(&h->leader, note->peer);
@@ -466,6 +527,8 @@ void replica_turn(struct hosted_stream *h, int64_t now)
     internal_sub_resume(&r->box);
     int64_t at = waits ? STORE_TIME_NONE : stream_group_deadline(r->engine);
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
+    if (follow_founder(r) || !subscribe_again(r))
+        at = earlier(at, now + RETRY_NS);
     js_shard_arm(h->shard, &r->timer, earlier(at, reads_at(&r->reads)), on_wake, r);
 }
 
@@ -597,9 +660,11 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
     const char *lag = config_watch_health_error(r->engine);
     return s.broken         ? "stream write error"
            : damage != NULL ? damage
-           : s.catching_up  ? "stream catching up"
-           : lag != NULL    ? lag
-                            : group_member_health_error(&r->member, text);
+           : awaits_founder(r)
+               ? "stream waits for the server that has received its backup; start that, or delete the stream"
+           : s.catching_up ? "stream catching up"
+           : lag != NULL   ? lag
+                           : group_member_health_error(&r->member, text);
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)
@@ -670,6 +735,7 @@ struct replica *replica_new(struct hosted_stream *h, const struct replica_config
     r->member.handover.ops = &stream_handover_ops;
     r->regrouped = true;
     r->unrestored = c->unrestored;
+    r->founder = c->founder;
     r->awaits_consumers = c->awaits_consumers;
     internal_sub_init(&r->box, h->shard->delivery, QUEUED_MSGS, QUEUED_BYTES, on_internal_msg);
     return r;

@@ -35,6 +35,7 @@ struct replica_config {
     bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
     bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
     bool extra;          /* see js_quota_set_extra */
+    raft_id founder;     /* the only member that had the messages when the group began, or 0 */
     bool unrestored;     /* see js_clustered_is_unrestored */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */

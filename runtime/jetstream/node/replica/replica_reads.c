@@ -297,7 +297,7 @@ int64_t reads_at(const struct replica_reads *r)
 
 void reads_lead(struct replica_reads *r, bool on)
 {
-    if (on && r->name[0] != 0) /* After an allocation failure the followers' reads time out. */
+    if (on && r->name[0] != 0) /* The next turn repeats it after a failure. */
         (void)js_subscribe(r->box, r->system, &r->leader_sub, TAG_ASKED, "$JSC.READ.%.8s", r->name);
     else
         js_unsubscribe(r->box, r->system, &r->leader_sub, 1);
