@@ -123,5 +123,11 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET,
                                      .stream = c->next,
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
-    return consumer_apply(c->store, &e, wall_of(c, now));
+    rc = consumer_apply(c->store, &e, wall_of(c, now));
+    /* A replica that is about to be rolled back may close before the consumer's first run (epochs.h). */
+    const struct stream_epochs *epochs = &c->stream->epochs;
+    if (rc != STORE_OK || epochs->group == 0 || epochs->log_term == 0 || c->config.direct)
+        return rc;
+    return consumer_store_remark(
+        c->store, &(struct remark){REMARK_EPOCH, REMARK_ONLY, .a = epochs->log_term, .b = epochs->group});
 }

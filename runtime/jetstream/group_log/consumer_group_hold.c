@@ -75,7 +75,11 @@ void consumer_group_skip(struct consumer_group *g, uint64_t seq)
                                      .consumer = consumer_store_state(g->ahead)->filters,
                                      .stream = seq,
                                      .count = consumer_store_state(g->ahead)->lasts_through};
+    const struct remark epoch =
+        remarks_get(&consumer_store_state(g->ahead)->remarks, REMARK_EPOCH, REMARK_ONLY);
     on_decided(g, &e);
+    if (epoch.a > 0)
+        on_remarked(g, &epoch);
 }
 
 static void on_waits(void *ctx, slice reply, bool waits)

@@ -361,6 +361,14 @@ static void reconcile_stream(struct js_goal *g)
 
 /* ---- consumers ---- */
 
+/* The only copy of a stream may have lost its end. The consumer may be NULL. */
+static void rewind_to_stream(const struct hosted_stream *h, const struct hosted_consumer *c)
+{
+    uint64_t last = hosted_store_state(h).last;
+    if (c != NULL && h->replica == NULL && consumer_store_state(c->instance.state)->delivered.stream > last)
+        consumer_rewound(c->engine, last, js_shard_now(h->shard));
+}
+
 /* Takes the consumer out of a Raft group that is not the wanted one. Deletes its state unless it goes on as
  * R1, or this server founds the new group. */
 static void regroup_consumer(const struct js_goal *g)
@@ -373,6 +381,8 @@ static void regroup_consumer(const struct js_goal *g)
         (void)remove_asset(g, JS_REMOVAL_LEFT_GROUP); /* It logs a failure, and the log replaces the state. */
     else if (r != NULL && !consumer_replica_release(r, &why))
         log_regroup(g, "scale down to one replica", &why);
+    else if (r != NULL)
+        rewind_to_stream(g->stream, hosted_consumer_find(g->stream, g->consumer));
 }
 
 static enum js_goal_result run_replicated(struct js_goal *g)
@@ -473,10 +483,8 @@ static void open_alone(struct js_goal *g)
     }
     hosted_states_forget(h, g->consumer);
     hosted_group_set(&c->group, g->group);
-    uint64_t last = hosted_store_state(h).last; /* The only copy of a stream may have lost its end. */
-    if (h->replica == NULL && consumer_store_state(c->instance.state)->delivered.stream > last &&
-        g->state.len == 0)
-        consumer_rewound(c->engine, last, js_shard_now(h->shard));
+    if (g->state.len == 0)
+        rewind_to_stream(h, c);
     if (g->advises)
         consumer_advise_action(c->engine, true, js_shard_now(h->shard));
     if (g->consumer_config->durable_name.len > 0 && !consumer_store_is_created(c->instance.state))
