@@ -481,10 +481,10 @@ bool server_has_peers(void *ctx)
     return fabric_remotes(s->fabric) > 0 || gateways_connected(s->gateways);
 }
 
-static void take_cluster_id(void *ctx, uint64_t id)
+static void take_cluster_id(void *ctx, uint64_t id, uint64_t members)
 {
     const struct server *s = ctx;
-    gateways_set_cluster_id(s->gateways, id);
+    gateways_set_cluster_id(s->gateways, id, members);
 }
 
 bool server_open_jetstream(struct server *s, char *err)

@@ -154,7 +154,7 @@ bool jetstream_is_clustered(const struct options *o)
 }
 
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
-                               void (*identified)(void *ctx, uint64_t id), void *ctx,
+                               void (*identified)(void *ctx, uint64_t id, uint64_t members), void *ctx,
                                char err[JETSTREAM_ERROR_MAX])
 {
     const struct opt_jetstream *js = &o->jetstream;

@@ -15,7 +15,7 @@ enum { JETSTREAM_ERROR_MAX = JS_NODE_ERROR_MAX + 64 };
  * options must outlive it. `connected` must return whether another server is connected, and
  * `identified` gets the cluster ID. Blocks on the disk. Returns NULL with a message in `err` on failure. */
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
-                               void (*identified)(void *ctx, uint64_t id), void *ctx,
+                               void (*identified)(void *ctx, uint64_t id, uint64_t members), void *ctx,
                                char err[JETSTREAM_ERROR_MAX]);
 
 /* Returns whether a leaf remote binds the system account and lets Raft traffic pass, so that this server may

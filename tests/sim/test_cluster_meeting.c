@@ -142,6 +142,27 @@ static void no_request_crosses_while_the_gateways_connect(void)
     }
 }
 
+/* A member of the west stays down, so that cluster never gets an ID. */
+static void no_request_leaves_a_cluster_without_an_id(void)
+{
+    open_apart(1, false);
+    CU_ASSERT(rig_expect(&rig, EAST, "$JS.API.STREAM.UPDATE.S",
+                         "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"allow_direct\":true}",
+                         "\"state\""));
+    restart_with_gateways(false);
+    rig_stop(&rig, WEST + 2);
+    rig_run(&rig, 100 * RIG_MS);
+    for (unsigned i = 0; i < 300; i++) {
+        rig_request(&rig, WEST + i % 2, false, "$JS.API.STREAM.DELETE.S", "", 10 * RIG_MS);
+        CU_ASSERT_PTR_NULL_FATAL(
+            strstr(rig_request(&rig, WEST + i % 2, false, "$JS.API.DIRECT.GET.S", "{\"seq\":1}", 10 * RIG_MS),
+                   "Nats-Stream"));
+        rig_run(&rig, 40 * RIG_MS);
+    }
+    CU_ASSERT(rig_await(&rig, EAST, "$JS.API.DIRECT.GET.S", "{\"seq\":1}", "Nats-Stream"));
+    rig_close(&rig);
+}
+
 /* Starts the last server again as a third cluster without JetStream. */
 static void become_north(const char *system_account)
 {
@@ -245,6 +266,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_request_stays_in_its_cluster),
     UNIT_TEST(a_server_without_jetstream_belongs_to_its_cluster),
     UNIT_TEST(no_request_crosses_while_the_gateways_connect),
+    UNIT_TEST(no_request_leaves_a_cluster_without_an_id),
     UNIT_TEST(a_third_cluster_reaches_one_jetstream),
     UNIT_TEST(another_system_account_is_not_refused),
     UNIT_TEST(an_empty_cluster_replaces_no_assignments),

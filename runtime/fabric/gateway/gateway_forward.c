@@ -52,7 +52,9 @@ static void make_mapped_reply(const struct gateways *gs, struct message *m, stru
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
                     slice via, struct message *whole)
 {
-    if (atomic_load_explicit(&g->foreign, memory_order_relaxed) && gateway_is_for_own_jetstream(whole))
+    if ((atomic_load_explicit(&g->foreign, memory_order_relaxed) ||
+         atomic_load_explicit(&g->disjoint, memory_order_relaxed)) &&
+        gateway_is_for_own_jetstream(g, whole))
         return false;
     message_share(whole); /* once for all peers */
     struct message copy = *whole, *m = &copy;

@@ -8,25 +8,34 @@
  * Messages leave only on outbound connections, so the dialling side decides, before it sends CONNECT and
  * whenever an ID changes. A peer is *foreign* if its ID differs from the local one or, without a local one,
  * from that of the oldest outbound connection. Clusters with different system accounts share no API requests,
- * so their IDs are not compared. */
+ * so their IDs are not compared.
+ *
+ * While an ID is missing, a peer is *disjoint* if its meta group has another lowest and another highest
+ * member. It gets no client's request. The servers' own traffic passes, so blank groups can merge, and a
+ * member that lags can catch up. */
 #include "fabric/gateway/gateway_private.h"
 
 #define ID_TEXT(id) (int)sizeof(id), (const char *)&(id)
+
+enum { AT_MEMBERS = sizeof(uint64_t) + MAPPED_REPLY_HASH };
 
 static slice write_statement(const struct gateways *gs, uint64_t id, uint8_t room[GATEWAY_STATEMENT])
 {
     memcpy(room, &id, sizeof id);
     memcpy(room + sizeof id, gs->system.text, MAPPED_REPLY_HASH);
-    return id == 0 ? SLICE_EMPTY : slice_make(room, GATEWAY_STATEMENT);
+    uint64_t members = atomic_load(&gs->members);
+    memcpy(room + AT_MEMBERS, &members, sizeof members);
+    return id == 0 && members == 0 ? SLICE_EMPTY : slice_make(room, GATEWAY_STATEMENT);
 }
 
-/* Returns the stated ID, or 0. Later releases may append fields. */
-static uint64_t read_statement(const struct gateways *gs, const struct codec_info *info)
+/* Returns the stated ID or, with AT_MEMBERS, the members; or 0. Later releases may append fields. */
+static uint64_t read_statement(const struct gateways *gs, const struct codec_info *info, size_t at)
 {
     slice s = info->gateway_cmd_payload;
     uint64_t id = 0;
-    if (s.len >= GATEWAY_STATEMENT && memcmp(s.ptr + sizeof id, gs->system.text, MAPPED_REPLY_HASH) == 0)
-        memcpy(&id, s.ptr, sizeof id);
+    if (s.len >= AT_MEMBERS && s.len >= at + sizeof id &&
+        memcmp(s.ptr + sizeof id, gs->system.text, MAPPED_REPLY_HASH) == 0)
+        memcpy(&id, s.ptr + at, sizeof id);
     return id;
 }
 
@@ -59,11 +68,19 @@ void gateways_state_to_route(struct gateways *gs, struct route *to, struct touch
 
 /* ---- decisions ---- */
 
+static bool are_disjoint(uint64_t ours, uint64_t theirs)
+{
+    return ours != 0 && theirs != 0 && (uint32_t)ours != (uint32_t)theirs && ours >> 32 != theirs >> 32;
+}
+
 /* Without a local ID a connection stays foreign, so that the loss of another redirects no requests. */
 static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
     uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
+    atomic_store(&g->disjoint,
+                 (ours == 0 || ours != theirs) &&
+                     are_disjoint(atomic_load(&gateways_of(g)->members), atomic_load(&g->members)));
     if (atomic_load(&g->foreign) && (ours == 0 || ours != theirs))
         return;
     for (size_t i = 0; ours == 0 && set != NULL && i < set->count; i++)
@@ -77,11 +94,12 @@ static void note_if_foreign(struct gateway *g)
                  g->name, ID_TEXT(theirs), ID_TEXT(ours));
 }
 
-static bool is_of_jetstream(slice subject)
+static bool is_of_jetstream(slice subject, bool only_clients)
 {
-    static const char *const tokens[] = {"$JS.", "$JSC.", "$NRG.", "$SYS.", "$KV.", "$O.", "$MQTT."};
+    static const char *const tokens[] = {"$JSC.", "$NRG.", "$SYS.", "$JS.", "$KV.", "$O.", "$MQTT."};
+    enum { OF_SERVERS = 3 };
     slice rest = is_mapped_reply(subject) ? slice_from(subject, MAPPED_REPLY_LEN) : subject;
-    for (size_t i = 0; i < sizeof tokens / sizeof tokens[0]; i++) {
+    for (size_t i = only_clients ? OF_SERVERS : 0; i < sizeof tokens / sizeof tokens[0]; i++) {
         if (slice_starts(rest, slice_str(tokens[i])))
             return true;
     }
@@ -89,9 +107,10 @@ static bool is_of_jetstream(slice subject)
 }
 
 /* The ack of a delivery would reach a consumer of the same name in the other cluster. */
-bool gateway_is_for_own_jetstream(const struct message *m)
+bool gateway_is_for_own_jetstream(const struct gateway *g, const struct message *m)
 {
-    return is_of_jetstream(m->subject) || is_of_jetstream(m->reply);
+    bool only_clients = !atomic_load(&g->foreign);
+    return is_of_jetstream(m->subject, only_clients) || is_of_jetstream(m->reply, only_clients);
 }
 
 static void review_outbound(struct net_loop *l, void *ctx)
@@ -129,15 +148,18 @@ static void on_each_loop(struct gateways *gs, void (*fn)(struct net_loop *, void
 
 /* ---- changes ---- */
 
-void gateways_set_cluster_id(struct gateways *gs, uint64_t id)
+void gateways_set_cluster_id(struct gateways *gs, uint64_t id, uint64_t members)
 {
-    if (gs != NULL && atomic_exchange(&gs->cluster_id, id) != id)
+    if (gs == NULL)
+        return;
+    bool regrouped = atomic_exchange(&gs->members, members) != members;
+    if (atomic_exchange(&gs->cluster_id, id) != id || regrouped)
         on_each_loop(gs, own_id_changed);
 }
 
 void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info)
 {
-    uint64_t id = read_statement(gs, info);
+    uint64_t id = read_statement(gs, info, 0);
     if (!slice_eq(info->gateway, gs->options.name))
         clusters_discovered(gs, info);
     else if (atomic_exchange(&from->cluster_id, id) != id && atomic_load(&gs->cluster_id) == 0)
@@ -146,7 +168,8 @@ void gateways_on_route_gossip(struct gateways *gs, struct route *from, const str
 
 void gateway_check_identity(struct gateway *g, const struct codec_info *info)
 {
-    uint64_t id = read_statement(gateways_of(g), info);
+    uint64_t id = read_statement(gateways_of(g), info, 0);
+    atomic_store(&g->members, read_statement(gateways_of(g), info, AT_MEMBERS));
     bool changed = atomic_exchange(&g->cluster_id, id) != id;
     note_if_foreign(g);
     if (changed)

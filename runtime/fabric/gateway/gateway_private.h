@@ -58,9 +58,10 @@ struct gateway {
     struct sid_map subs;          /* the other side's interest; keys are "account subject queue" */
     struct table remote_interest; /* by account, under the lock */
     struct held_total held;
-    _Atomic uint64_t cluster_id; /* the JetStream cluster ID that the peer has stated, or 0 */
-    atomic_bool foreign;         /* see gateway_identity.c */
-    _Atomic size_t again;        /* the number of accounts whose `again` is set */
+    _Atomic uint64_t cluster_id;   /* the JetStream cluster ID that the peer has stated, or 0 */
+    _Atomic uint64_t members;      /* ... and the members */
+    atomic_bool foreign, disjoint; /* see gateway_identity.c */
+    _Atomic size_t again;          /* the number of accounts whose `again` is set */
     /* Inbound. */
     struct adverts adverts; /* under the lock; also holds each account's stage (gateway_advertise.c) */
     size_t strangers;       /* under the lock: unknown accounts for which A- was sent */
@@ -125,8 +126,8 @@ struct gateways {
     char url[300];                       /* the advertised "host:port" */
     struct delivery_peer answers; /* subscribed in each account to the mapped replies of other clusters */
     _Atomic uint64_t next_gid;
-    _Atomic uint64_t cluster_id; /* see gateways_set_cluster_id */
-    struct gateway_hash system;  /* of the system account's name */
+    _Atomic uint64_t cluster_id, members; /* see gateways_set_cluster_id */
+    struct gateway_hash system;           /* of the system account's name */
     _Atomic(struct gateway_set *) set;
     pthread_mutex_t lock;             /* guards the following fields and changes to `set` */
     struct gateway_cluster *clusters; /* changed by the first loop alone */
@@ -206,9 +207,9 @@ void gateways_gossip_payload(struct gateways *gs, struct route *to, slice payloa
 
 /* ---- gateway_identity.c ---- */
 
-/* Returns whether a foreign peer must not get the message. */
-bool gateway_is_for_own_jetstream(const struct message *);
-enum { GATEWAY_STATEMENT = sizeof(uint64_t) + MAPPED_REPLY_HASH };
+/* Returns whether a foreign or disjoint peer must not get the message. */
+bool gateway_is_for_own_jetstream(const struct gateway *g, const struct message *);
+enum { GATEWAY_STATEMENT = 2 * sizeof(uint64_t) + MAPPED_REPLY_HASH };
 /* [any, online] Returns the payload that states the local cluster ID, in `room`. It is empty without an ID.
  */
 slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEMENT]);

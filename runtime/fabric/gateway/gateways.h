@@ -58,9 +58,10 @@ int gateways_port(const struct gateways *);
 /* [any] Sets the TLS context (NULL: no TLS) of new connections to `remote`, and takes over its reference.
  * An empty `remote` means all inbound connections and those to clusters without a context of their own. */
 void gateways_set_tls(struct gateways *, slice remote, struct net_tls_context *tls);
-/* [any] Sets this server's JetStream cluster ID: eight characters, or 0 for none. Connections to clusters
- * with another ID are then closed and refused. NULL is allowed. */
-void gateways_set_cluster_id(struct gateways *, uint64_t id);
+/* [any] Sets this server's JetStream cluster ID: eight characters, or 0 for none. The halves of `members`
+ * stand for the lowest and the highest member of its meta group; it is 0 outside a founded group. Clusters
+ * with another JetStream get only core NATS. NULL is allowed. */
+void gateways_set_cluster_id(struct gateways *, uint64_t id, uint64_t members);
 /* [any loop] Returns whether any gateway connection exists. NULL is allowed. */
 bool gateways_connected(const struct gateways *);
 

@@ -36,7 +36,7 @@ struct js_node_clustering {
     bool has_hub;           /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
     bool (*connected)(void *ctx);
-    void (*identified)(void *ctx, uint64_t id); /* see js_cluster_options */
+    void (*identified)(void *ctx, uint64_t id, uint64_t members); /* see js_cluster_options */
     void *ctx;
 };
 

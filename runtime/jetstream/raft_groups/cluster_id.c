@@ -115,12 +115,27 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
                     slice_make(body, size));
 }
 
+static uint64_t outer_members(const struct js_cluster *c)
+{
+    uint32_t lowest = UINT32_MAX, highest = 0;
+    if (c->meta.group == NULL || c->identity.kept_out || !is_founded(c))
+        return 0;
+    const struct raft_status s = js_group_state(c->meta.group);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        uint32_t half = (uint32_t)s.peers.ids[i];
+        lowest = half < lowest ? half : lowest;
+        highest = half > highest ? half : highest;
+    }
+    return (uint64_t)highest << 32 | lowest;
+}
+
 /* Lets the gateways recognize other IDs (gateway_identity.c). A server that is kept out serves no requests,
  * so its clients may use the gateways of the cluster around it. */
-static void report_id(const struct js_cluster *c)
+void js_identity_report(const struct js_cluster *c)
 {
     if (c->options.identified != NULL)
-        c->options.identified(c->options.connected_ctx, c->identity.kept_out ? 0 : c->identity.id);
+        c->options.identified(c->options.connected_ctx, c->identity.kept_out ? 0 : c->identity.id,
+                              outer_members(c));
 }
 
 /* ---- what the others have stated ---- */
@@ -257,7 +272,7 @@ static void record(struct js_cluster *c, raft_id id)
         return;
     }
     c->identity.id = id;
-    report_id(c);
+    js_identity_report(c);
     log_inf(c->options.log, "JetStream cluster ID is %s", text);
     send_hello(c, false);
 }
@@ -359,7 +374,7 @@ static struct census review(struct js_cluster *c)
     if (out == d->kept_out)
         return seen;
     d->kept_out = out;
-    report_id(c);
+    js_identity_report(c);
     if (out)
         log_kept_out(c, seen.foreign);
     else
@@ -501,6 +516,7 @@ void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
     /* Followers hear only their leader. Beside a foreign server they must know their quorum before an
      * election. */
     bool has_foreign = review(c).foreign != NULL;
+    js_identity_report(c);
     if (c->identity.id != 0 ? s->leader == 0 || has_foreign : has_rival(c) || (s->leading && derive(c) != 0))
         send_hello(c, true);
 }
@@ -520,7 +536,6 @@ bool js_identity_open(struct js_cluster *c)
         log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
                 store_rc_text(rc));
     js_volumes_open(c);
-    report_id(c);
     d->sub =
         internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);
     return d->sub != NULL;

@@ -268,7 +268,9 @@ int js_cluster_start(struct js_cluster *c, unsigned expected)
     if (!js_peers_listen(c->peers, w->account) || !js_identity_open(c))
         return -ENOMEM;
     net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
-    return js_meta_open(c, expected);
+    int rc = js_meta_open(c, expected);
+    js_identity_report(c);
+    return rc;
 }
 
 void js_cluster_leave(struct js_cluster *c, unsigned loop)

@@ -226,6 +226,8 @@ struct js_identity {
 /* Reads the ID and subscribes, before the meta group opens. Returns false on allocation failure. */
 bool js_identity_open(struct js_cluster *);
 void js_identity_close(struct js_cluster *);
+/* Passes the ID and the members on. Call it after the meta group has opened, and when its members change. */
+void js_identity_report(const struct js_cluster *);
 /* Returns whether this server may come online, and otherwise requests the others' IDs. */
 bool js_identity_may_join(struct js_cluster *, bool connected);
 /* Handles a hello. Returns true if this server has no leader, and a quorum has stated its ID. */

@@ -154,6 +154,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         m->leader_task_posted = true;
         net_post(c->api_loop, &m->leader_task);
     }
+    if (note->note == RAFT_NOTE_MEMBERS)
+        js_identity_report(c);
     if (note->note == RAFT_NOTE_DIVERGED && js_meta_discard(c, NULL))
         log_wrn(c->options.log, "JetStream fetches the cluster's assignments again: " JS_ROLLBACK_TEXT);
     if (note->note == RAFT_NOTE_CLOSED && raft_node_error(raft_group_node(m->group)) != -ECANCELED)
