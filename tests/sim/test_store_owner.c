@@ -519,6 +519,24 @@ static void open_with_foreign_volume(void)
     CU_ASSERT_FATAL(operator_await_health(&o, 1));
 }
 
+/* No quorum is running that could notice the higher term. */
+static void a_foreign_volume_without_an_id_replaces_no_assignments(void)
+{
+    open_with_foreign_volume();
+    operator_end(&o, 1, SIM_END_STOP);
+    operator_end(&o, 2, SIM_END_STOP);
+    CU_ASSERT_EQUAL(disk_unlink(operator_disk(&o, 0), ID_FILE), 0);
+    start(0);
+    start(1);
+    rig_run(&o.rig, 20 * RIG_SECOND);
+    start(2);
+    demand_one_id();
+    demand_content(0);
+    CU_ASSERT_EQUAL(operator_items(&o, 1) + operator_items(&o, 2), 0);
+    CU_ASSERT(operator_disk_has(&o, 0, OPERATOR_DIR "/A/set-aside", OPERATOR_FOREIGN));
+    rig_close(&o.rig);
+}
+
 static void a_foreign_volume_is_kept_out_until_it_is_moved_on_purpose(void)
 {
     open_with_foreign_volume();
@@ -577,7 +595,7 @@ static void a_crash_during_the_agreement_causes_no_second_id(void)
     rig_close(&o.rig);
 }
 
-/* A volume without an ID, as the Go server leaves it, can still replace the assignments. */
+/* Even a majority of volumes without an ID, as the Go server leaves them, yields to the real one. */
 static void a_stream_that_is_replaced_is_set_aside_with_its_consumer(void)
 {
     open_with_foreign_volume();
@@ -588,8 +606,10 @@ static void a_stream_that_is_replaced_is_set_aside_with_its_consumer(void)
         start(i);
     }
     rig_run(&o.rig, 60 * RIG_SECOND);
-    CU_ASSERT(operator_disk_has(&o, 2, OPERATOR_DIR "/A/set-aside", FIRST_MSG));
-    CU_ASSERT(operator_disk_has(&o, 2, OPERATOR_DIR "/A/set-aside", "\"durable_name\":\"c\""));
+    CU_ASSERT(operator_disk_has(&o, 0, OPERATOR_DIR "/A/set-aside", OPERATOR_FOREIGN));
+    CU_ASSERT(operator_disk_has(&o, 0, OPERATOR_DIR "/A/set-aside", "\"durable_name\":\"c\""));
+    CU_ASSERT_EQUAL(operator_items(&o, 2), 0);
+    demand_content(2);
     rig_close(&o.rig);
 }
 
@@ -614,6 +634,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(streams_in_a_mistyped_account_fail_the_health_check),
     UNIT_TEST(a_moved_stream_is_not_created_before_its_server_starts),
     UNIT_TEST(a_survivor_without_routes_is_rescued_and_restarts),
+    UNIT_TEST(a_foreign_volume_without_an_id_replaces_no_assignments),
     UNIT_TEST(a_foreign_volume_is_kept_out_until_it_is_moved_on_purpose),
     UNIT_TEST(a_member_outlasts_a_majority_of_foreign_volumes),
     UNIT_TEST(a_crash_during_the_agreement_causes_no_second_id),

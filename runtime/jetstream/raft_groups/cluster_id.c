@@ -26,6 +26,8 @@
  *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
  * has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation. So is
  * a clone of a running member.
+ *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
+ * an ID has last seen that server on another volume.
  *
  * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
  * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
@@ -389,6 +391,20 @@ bool js_cluster_is_kept_out(const struct js_cluster *c)
     return c->identity.kept_out;
 }
 
+/* Applies rule 11. Returns false on allocation failure. */
+static bool discard_unknown_log(struct js_cluster *c)
+{
+    const struct js_identity *d = &c->identity;
+    bool known = false;
+    for (size_t i = 0; i < d->count; i++)
+        known |= d->hellos[i].id != 0 && d->hellos[i].lists_us;
+    if (d->id != 0 || !known || !js_cluster_had_other_volume(c))
+        return true;
+    log_wrn(c->options.log, "JetStream fetches the cluster's assignments again, because this volume has no "
+                            "cluster ID. Streams that they lack are set aside");
+    return js_meta_discard(c, NULL);
+}
+
 bool js_identity_may_join(struct js_cluster *c, bool connected)
 {
     struct js_identity *d = &c->identity;
@@ -399,7 +415,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
         d->join_at = c->api_loop->now + GRACE;
     bool agreed = seen.quorum_agrees && seen.behind == 0 && !d->kept_out;
     send_hello(c, !agreed);
-    return connected && (agreed || c->api_loop->now >= d->join_at);
+    return connected && (agreed || c->api_loop->now >= d->join_at) && discard_unknown_log(c);
 }
 
 /* ---- messages ---- */
