@@ -280,6 +280,8 @@ static slice without_members(slice json, const char *path, slice prefix)
 slice backup_config(const struct stream_backup *b)
 {
     slice config = flags_apply(config_from_file(b->config));
+    if (json_get_text(config, "placement.cluster").len + json_get_list(config, "placement.tags").len == 0)
+        config = json_set(config, "placement", SLICE_EMPTY);
     return flag_number("tier", 1) != 0 ? config
                                        : without_members(config, "metadata", SLICE_LIT("midge.tier."));
 }
