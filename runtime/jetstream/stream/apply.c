@@ -201,11 +201,18 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
     return is_limit(rc) ? STREAM_REFUSED : STREAM_BROKEN;
 }
 
+/* A replica that refused a committed message for an allocation failure would differ from the others. */
+static enum stream_applied refused_by_rule(struct stream *s, const struct incoming *d)
+{
+    bool own = is_replicated(s) && strcmp(d->why->text, store_rc_text(STORE_NO_MEMORY)) == 0;
+    return own ? not_stored(s, d, STORE_NO_MEMORY) : refused(s, d);
+}
+
 static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
 {
     if (reserve(s, d) != VERDICT_PASS || rule_ttl(d) != VERDICT_PASS) {
         give_back(s);
-        return refused(s, d);
+        return refused_by_rule(s, d);
     }
     struct store_append a = {
         .seq = d->entry->mirrored ? d->entry->seq : 0,
@@ -307,7 +314,7 @@ static enum stream_applied validate_and_store(struct incoming *d, int64_t now, u
     case VERDICT_REFUSED:
         break;
     }
-    return refused(s, d);
+    return refused_by_rule(s, d);
 }
 
 static enum stream_applied apply_store(struct stream *s, const struct stream_entry *e, int64_t now,
