@@ -582,10 +582,12 @@ void stream_turn(struct stream *s, int64_t now)
     more |= run_long_work(s, now);
     more |= retention_step(s);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
+    uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
     history_turn(s);
     if (!may_gather(s))
         store_commit(s->store); /* a failure is told by on_progress */
     stream_roll_back(s, now);
+    more |= s->tier != NULL && stream_visible(s) > tier_saw; /* A tier evicts only for visible messages. */
     reply_send_due(s);
     registry_notify(s, now);
     maintain(s, now);

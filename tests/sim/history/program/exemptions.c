@@ -57,6 +57,11 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, DIFFERS,
      "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
      {NULL}},
+    {"partly-done", ALLOWED, "^. reply: /[0-9]+/(seq|duplicate)", "Msg-Id",
+     {"^publish <S> pipelined .*Msg-Id.*inconclusive.*<S> removed a new message"}},
+    /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
+    {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /message", "",
+     {"^(delete [MGH]|update M .*'mirror':null).*during", "'(interest|workqueue)'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|during.*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their

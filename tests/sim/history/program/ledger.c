@@ -86,9 +86,7 @@ static bool exceeded_a_limit(const struct absence *a)
     int64_t newer = last_seq(a) - (int64_t)a->message->seq, msgs = json_int_at(a->config, "max_msgs"),
             per_subject = json_int_at(a->config, "max_msgs_per_subject"),
             bytes = json_int_at(a->config, "max_bytes");
-    /* A tier evicts only for a durable message, and an asynchronous stream replies before that. */
-    bool deferred = json_is_at(a->config, "persist_mode", "async") && program_has(a, "midge.tier");
-    if (!has_grown(a) && !step_is(a, "update") && !deferred)
+    if (!has_grown(a) && !step_is(a, "update"))
         return false;
     return (msgs > 0 && newer >= msgs) || (per_subject > 0 && newer >= per_subject) ||
            (bytes > 0 && (newer + 1) * MESSAGE_OVERHEAD_MAX > bytes);
