@@ -190,6 +190,9 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
     if (log.propose == NULL &&
         (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))
         return false;
+    /* After a crash, an outdated assignment can open a stream as a replica that had already run alone. */
+    if (log.propose == NULL && s->store != NULL && recover_rollups(s) != STORE_OK)
+        return false;
     s->options.log = log;
     stream_tier_hold_reads(s, false);
     s->policy.uninformed &= log.propose != NULL;

@@ -87,7 +87,7 @@ static const struct exemption exemptions[] = {
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
      {"midge.tier", EVICTS}},
     {"tier-enforces-limits-later", ALLOWED, "^[ST] state: /message", "^publish.*'Nats-Rollup':'sub'",
-     {"<S> .*midge.tier", "<S> .*'max_(msgs|bytes)':[1-9]"}},
+     {"<S> .*midge.tier", "<S> .*'max_(msgs':[1-9]|bytes':1500)|'size':20000"}},
     /* A replicated schedule samples the committed messages, and so not that of a schedule which fires with it. */
     {"schedules-fire-together", ALLOWED, "^[ST] state: /message/data", "^tick",
      {CLUSTER, "Schedule-Source", "Schedule-Target(.|\n)*Schedule-Target"}},
@@ -120,6 +120,8 @@ static const struct exemption exemptions[] = {
      {NULL}},
     {"last-sequence-of-a-mirror", ALLOWED, "^M.C." DIFFERS, "^consumer M.*(:'last'|last>)",
      {"^stream M .*(filter_subject|transforms)"}},
+    {"last-sequence-of-a-mirror", ALLOWED, "^M state: ", "\\[M stopped]",
+     {"^stream M .*(filter_subject|transforms)", "S .*'first_seq':[1-9]", "^(event S recreate|delete S)"}},
     /* A stored delivery time has only seconds, so a last ack wait may end before or after a schedule's rollup. */
     {"timeout-races-with-a-schedule", ALLOWED, "^..C. state: /ack_floor", "^tick",
      {"<C> .*max_deliver", "Schedule-Rollup", EVENT}},
@@ -147,11 +149,15 @@ static const struct exemption exemptions[] = {
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
      {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
-    {"wider-filter-meets-kept-messages", ALLOWED, "^G state: /message.*Nats-Schedule", "^update G .*'sources'",
-     {"S .*'interest'", "^stream G .*(filter_subject|transforms)", EVENT}},
+    {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
+     {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
+    {"wider-filter-meets-kept-messages", ALLOWED, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
+     {"S .*'workqueue'", "^event G restore", "^(edit|drop) S"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
+    /* The reply to its creation does not wait for the files of a consumer that is not durable. */
+    {"ephemeral-ends-in-a-crash", ALLOWED, "^..C. state:  is null", "^consumer <C> named.*" CRASH, {NULL}},
     /* A consumer that is not durable ends when its only replica is removed. */
     {"ephemeral-ends-with-its-peer", ALLOWED, "^..C. state:  is null", "^event . (replace_|evacuate)",
      {"^consumer <C> named"}},

@@ -10,6 +10,8 @@
 #define DIFFERENCE_TIMEOUT (1500 * MS)
 /* Work that is not done after this time is blocked, as a dead letter is without its stream. */
 #define WORK_TIMEOUT (2200 * MS)
+/* A consumer looks for expired messages within this time after it gets the setting. */
+#define EXPIRY_BEGINS (200 * MS)
 /* With timers, a step begins within the first time of a tick, and timers fire after the second. */
 #define STEPS_BEGIN_BY   (10 * SECOND)
 #define TIMERS_FIRE_FROM (13 * SECOND)
@@ -307,6 +309,8 @@ static void play_request(struct run *run, const struct verb *verb)
         run->scope = backs_up ? ALL_STREAMS : scope_of(run, verb, found);
         check_replies(run, found);
     }
+    if (strstr(run->step.body, "expire_after") != NULL)
+        run_sleep(run, EXPIRY_BEGINS);
     run_converge(run);
     if (backs_up)
         backup_end(run);
