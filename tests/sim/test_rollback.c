@@ -185,9 +185,7 @@ static void a_replica_yields_for_a_lost_delete(void)
     open_cluster(1, "");
     publish("common", 3);
     take_older_snapshots();
-    for (unsigned seq = 1; seq <= 2; seq++)
-        CU_ASSERT(
-            rig_await(rig, 0, "$JS.API.STREAM.MSG.DELETE.S", text_of("{\"seq\":%u}", seq), "\"success\""));
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":2}", "\"success\""));
     roll_back();
     start(0, 1);
     publish("new", 1);

@@ -310,7 +310,7 @@ static void check_epochs(void *ctx)
         yield_to_rollback(r);
 }
 
-/* The store keeps the applied index, because the log knows only of the commits up to its snapshot. */
+/* The store keeps the applied index, because the log does not show that its last entries were committed. */
 static void note_applied(struct replica *r)
 {
     struct stream_group_status s;
