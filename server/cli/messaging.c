@@ -84,7 +84,7 @@ static slice numbered(slice text, int64_t n)
         slice value =
             slice_starts(text, SLICE_LIT("{{")) ? template_value(cli_split(&rest, '}'), n) : SLICE_EMPTY;
         bool replaced = value.len > 0 && slice_starts(rest, SLICE_LIT("}"));
-        codec_out_put(&out, replaced ? value : slice_first(text, 1));
+        codec_out_put(&out, replaced ? value : slice_make(slice_ptr(text), 1));
         text = slice_from(replaced ? rest : text, 1);
     }
     return codec_out_slice(&out);
