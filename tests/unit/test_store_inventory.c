@@ -445,6 +445,24 @@ static void a_file_that_is_cut_while_the_store_runs_is_reported(void)
     stop(&r);
 }
 
+static void a_torn_erase_beside_a_gap_is_no_loss(void)
+{
+    struct rig r;
+    bool removed;
+    start(&r, 1);
+    up(&r);
+    put(&r, "ab");
+    CU_ASSERT_EQUAL(store_skip(r.s, 0, 2, NOW), STORE_OK);
+    put(&r, "c");
+    CU_ASSERT_EQUAL(store_remove(r.s, 2, STORE_REMOVE_ERASE, &removed), STORE_OK);
+    down(&r);
+    CU_ASSERT_EQUAL(storage_write_at(r.disk, MSGS "1.blk", 0, 180, SLICE_LIT("the old end")), 0);
+    remove_file(&r, MSGS "index.db");
+    up(&r);
+    CU_ASSERT(is_whole(&r) && has(&r, 1) && !has(&r, 2) && has(&r, 5));
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_file_is_reported_until_the_loss_is_accepted),
     UNIT_TEST(a_purge_ends_the_losses_that_it_passes),
@@ -465,5 +483,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_applied_index_is_never_ahead_of_the_messages),
     UNIT_TEST(an_older_copy_of_a_compressed_block_is_damage),
     UNIT_TEST(a_file_that_is_cut_while_the_store_runs_is_reported),
+    UNIT_TEST(a_torn_erase_beside_a_gap_is_no_loss),
 };
 UNIT_MAIN("the inventory of a store", tests)

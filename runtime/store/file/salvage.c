@@ -106,7 +106,9 @@ static void take_claims(const struct salvage *s, struct damage *d)
     struct record r;
     if (record_peek(s->bytes + d->at, s->len - d->at, &r) != RECORD_GOOD)
         return;
-    d->seq = r.kind == RECORD_MESSAGE ? r.seq : 0;
+    /* A torn erase may have its new head already. A skip is of that kind too, but has no body. */
+    bool was_message = r.kind == RECORD_MESSAGE || (r.kind == RECORD_ERASED && r.size > RECORD_MIN);
+    d->seq = was_message ? r.seq : 0;
     d->one = r.size == d->len;
 }
 
