@@ -102,9 +102,12 @@ static void no_wait_ends_at_the_ack_limit(void)
 {
     struct rig *r = start(STREAM, EXPLICIT ",\"max_ack_pending\":1}", 3);
     fetch(r, "in", "{\"batch\":3,\"no_wait\":true,\"expires\":9000000000}");
-    says(r, "in a.x 1.1.1.2 m\nin NATS/1.0 404 No Messages||\n");
+    says(r, "in a.x 1.1.1.2 m\nin NATS/1.0 408 Request Timeout|Nats-Pending-Messages: 2|Nats-Pending-Bytes: "
+            "0||\n");
     fetch(r, "in", "{\"batch\":1,\"no_wait\":true}");
-    says(r, "in NATS/1.0 404 No Messages||\n");
+    says(r, ""); /* An ack may be in flight. */
+    pass_time(r, SECOND / 5);
+    says(r, "in NATS/1.0 408 Request Timeout|Nats-Pending-Messages: 1|Nats-Pending-Bytes: 0||\n");
     rig_stop(r);
 }
 

@@ -319,7 +319,9 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
         dead_letters_run(c, now, budget);
     if (is_due(c, TIMER_READY, now)) {
         enum sent sent = deliver(c, now, budget);
-        if (c->waiting.no_wait > 0 && (sent == SENT_NONE || sent == SENT_FULL))
+        if (c->waiting.no_wait > 0 && sent == SENT_FULL && num_pending(c) > 0)
+            waiting_await_acks(c, now);
+        else if (c->waiting.no_wait > 0 && (sent == SENT_NONE || sent == SENT_FULL))
             (void)waiting_sweep(c, sent == SENT_FULL || !more_to_come(c), now);
     }
     if (is_due(c, TIMER_REQUESTS, now))

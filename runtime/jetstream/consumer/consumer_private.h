@@ -53,6 +53,7 @@ struct request {
     int64_t expires;    /* a time; 0: never */
     int64_t heartbeat;
     int64_t heartbeat_at;
+    int64_t acks_until; /* with no_wait, the end of its wait at max_ack_pending; or 0 */
     int64_t min_pending;
     int64_t min_ack_pending;
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
@@ -472,6 +473,8 @@ void waiting_requeue(struct consumer *, struct request *);
 /* Ends expired and abandoned requests and sends heartbeats. `at_end` says that no message is left for
  * no_wait requests. Returns the number of messages that the remaining requests want. */
 uint64_t waiting_sweep(struct consumer *, bool at_end, int64_t now);
+/* Limits the wait of the requests with no_wait, while max_ack_pending holds pending messages back. */
+void waiting_await_acks(struct consumer *, int64_t now);
 void waiting_free(struct consumer *);
 
 /* ---- choose.c: selects a pull request ---- */

@@ -82,6 +82,7 @@ static void charge(struct consumer *c, struct request *r, size_t size, int64_t n
 {
     r->left--;
     r->delivered++;
+    r->acks_until = 0;
     if (r->bytes_left > 0) {
         r->bytes_left -= (int64_t)size;
         if (r->bytes_left == 0)

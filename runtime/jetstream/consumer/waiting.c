@@ -1,6 +1,8 @@
 /* The queue of waiting pull requests, which is served from the front (semantics 13.7). */
 #include "jetstream/consumer/consumer_private.h"
 
+#define ACK_GRACE (100 * MS)
+
 static void unlink_request(struct waiting *w, struct request *r)
 {
     *(r->prev != NULL ? &r->prev->next : &w->first) = r->next;
@@ -34,6 +36,8 @@ static int64_t earlier(int64_t a, int64_t b)
 static int64_t next_look(const struct request *r)
 {
     int64_t at = r->expires > 0 ? r->expires : CONSUMER_IDLE;
+    if (r->acks_until > 0)
+        at = earlier(at, r->acks_until);
     return r->heartbeat > 0 ? earlier(at, r->heartbeat_at) : at;
 }
 
@@ -91,6 +95,9 @@ static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t 
         if (r->expires > c->last_use)
             used(c, r->expires);
         waiting_refuse(c, r, "408 Request Timeout");
+    } else if (r->acks_until > 0 && r->acks_until <= now) {
+        used(c, now);
+        waiting_refuse(c, r, "408 Request Timeout");
     } else if (at_end && r->no_wait && (r->expires == 0 || r->delivered > 0)) {
         used(c, now);
         answer(c, r->reply, "NATS/1.0 404 No Messages\r\n\r\n");
@@ -120,4 +127,15 @@ uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
     }
     set_timer(c, TIMER_REQUESTS, look);
     return wanted;
+}
+
+/* Status 404 would end a job that has a backlog. A client without an expiry may be acknowledging as it reads.
+ * One with an expiry collects a batch, and gets what it has at once. */
+void waiting_await_acks(struct consumer *c, int64_t now)
+{
+    for (struct request *r = c->waiting.first; r != NULL; r = r->next) {
+        if (r->no_wait && r->acks_until == 0 && (r->expires == 0 || r->delivered > 0))
+            r->acks_until = r->expires == 0 ? now + ACK_GRACE : now;
+    }
+    (void)waiting_sweep(c, false, now);
 }
