@@ -143,6 +143,15 @@ static void block_signals(sigset_t *set)
     pthread_sigmask(SIG_BLOCK, set, NULL);
 }
 
+/* A request to reload that comes during the start waits for the server, instead of ending the process. */
+static void defer_hangup(void)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGHUP);
+    pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
 static const char *signal_name(int sig)
 {
     switch (sig) {
@@ -428,6 +437,7 @@ int main(int argc, char **argv)
     slice error = SLICE_EMPTY;
     host_setup_descriptors();
     tools_run(argc, argv);
+    defer_hangup();
     host_setup_crypto(CRYPTO_PROGRAM);
     p.arena = arena_new(0);
     raise_descriptor_limit(); /* The env takes its budget from the limit. */
