@@ -57,3 +57,12 @@ add_executable(keys-load keys_load.c js_load_wire.c nats_load_net.c nats_load_me
 target_include_directories(keys-load PRIVATE ${CMAKE_SOURCE_DIR}/runtime/include)
 target_link_libraries(keys-load PRIVATE PkgConfig::OPENSSL)
 set_target_properties(keys-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+
+# The libnats application of rolling.mjs.
+pkg_check_modules(BENCH_LIBNATS IMPORTED_TARGET libnats)
+if(BENCH_LIBNATS_FOUND)
+    midge_warnings_for(rolling_libnats.c)
+    add_executable(rolling-libnats rolling_libnats.c)
+    target_link_libraries(rolling-libnats PRIVATE PkgConfig::BENCH_LIBNATS pthread)
+    set_target_properties(rolling-libnats PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+endif()
