@@ -1,6 +1,8 @@
-/* The libnats application of rolling.mjs: a publisher, a worker, a compare-and-set loop and a watcher, with the library's defaults.
+/* The libnats application of rolling.mjs: a publisher, a worker, a compare-and-set loop and a watcher, with
+ * the library's defaults.
  *
- * Usage: rolling-libnats URL NAME. It prints "ROLE MILLISECONDS VALUE" for each operation until its input ends. The value is a number that should rise by one, or an error. */
+ * Usage: rolling-libnats URL NAME. It prints "ROLE MILLISECONDS VALUE" for each operation until its input
+ * ends. The value is a number that should rise by one, or an error. */
 #include <nats/nats.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -21,7 +23,8 @@ static void report(const char *role, natsStatus status, const char *value)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    printf("%s %lld %s\n", role, t.tv_sec * 1000LL + t.tv_nsec / 1000000, status == NATS_OK ? value : natsStatus_GetText(status));
+    printf("%s %lld %s\n", role, t.tv_sec * 1000LL + t.tv_nsec / 1000000,
+           status == NATS_OK ? value : natsStatus_GetText(status));
 }
 
 static void *publish(void *unused)

@@ -24,13 +24,14 @@ enum kind {
     CREATE,
     DELETE,
     RACE,
+    POLL,
     WATCH,
     KINDS
 };
 
 static const char *const kind_names[KINDS] = {
-    "publish", "pull", "ack",   "get",    "direct get", "stream info", "consumer info",
-    "names",   "list", "purge", "create", "delete",     "lost race",   "watcher"};
+    "publish", "pull",  "ack",    "get",    "direct get", "stream info",   "consumer info", "names",
+    "list",    "purge", "create", "delete", "lost race",  "repeated pull", "watcher"};
 
 struct request {
     enum kind kind;
@@ -52,6 +53,7 @@ static struct world {
     unsigned staged;                    /* messages of the open atomic batch */
     int64_t published_at[REQUESTS_MAX]; /* by sequence */
     unsigned oldest, pulls;
+    unsigned poll; /* the inbox of a worker that repeats one request, as libnats does */
     uint64_t published, stored, delivered, consumers;
     char violation[1024];
     enum event_kind event;
@@ -170,6 +172,8 @@ static bool is_right(const struct request *r, const struct sim_msg *m)
 {
     if (r->kind == PULL)
         return m->status == 0 || m->status == 408;
+    if (r->kind == POLL)
+        return m->status == 404;
     if (r->kind == RACE)
         return number_after(m->data, "\"err_code\":") == 10071 &&
                number_after(m->data, "sequence: ") >= r->number;
@@ -229,6 +233,17 @@ static void pull(void)
     w->pulls++;
 }
 
+static void poll_again(void)
+{
+    struct request *r = &w->requests[w->poll];
+    if (!r->answered && sched_now(w->sched) - r->sent > REPLY_TIMEOUT)
+        violate(r, "no reply");
+    if (!r->answered || !w->busy)
+        return;
+    *r = (struct request){POLL, false, sched_now(w->sched), r->number + 1};
+    sim_conn_publish(&w->conn, "$JS.API.CONSUMER.MSG.NEXT.S.E", "poll", "", SLICE_LIT("{\"no_wait\":true}"));
+}
+
 /* Runs beside the events, which wait for their own requests. */
 static void on_tick(void *ctx)
 {
@@ -254,6 +269,7 @@ static void on_tick(void *ctx)
         publish();
     if (w->busy && sched_chance(w->sched, 0.3))
         ask_api((enum kind)sched_between(w->sched, GET, CREATE));
+    poll_again();
     if (w->pulls < 4 && (w->busy || w->delivered < w->published))
         pull();
     w->tick = sched_after(w->sched, sched_between(w->sched, 0, (age < 250 * RIG_MS ? 8 : 30) * RIG_MS),
@@ -270,6 +286,8 @@ static void play_event(struct event e)
     sim_conn_open(&w->conn, w->rig.servers[home], false);
     for (unsigned i = 0; i < WATCHERS; i++)
         watch(i, home);
+    w->poll = sim_conn_subscribe(&w->conn, "poll");
+    w->requests[w->poll] = (struct request){.kind = POLL, .answered = true};
     w->began = sched_now(w->sched);
     on_tick(NULL);
     sim_server_run(w->conn.server, 20 * RIG_MS);
@@ -310,6 +328,10 @@ const char *planned_sim(uint64_t seed, FILE *log)
             seed % 5 == 0
                 ? "\"num_replicas\":3,\"allow_direct\":true,\"allow_atomic\":true,\"storage\":\"memory\""
                 : "\"num_replicas\":3,\"allow_direct\":true,\"allow_atomic\":true") ||
+        !rig_await(
+            &w->rig, 0, "$JS.API.CONSUMER.CREATE.S.E",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"E\",\"filter_subject\":\"s.none\"}}",
+            "\"leader\"") ||
         !rig_await(&w->rig, 0, "$JS.API.CONSUMER.CREATE.S.W",
                    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"W\",\"ack_policy\":\"explicit\"}}",
                    "\"leader\""))

@@ -4,15 +4,22 @@
 
 #define TWINS_KEPT (10 * NS_PER_SECOND) /* after END, for a route that is slow */
 
+#define TWIN_WAIT (HANDOVER_OVERLAP / 2)
+
 enum { TWINS_MAX = 1 << 20 };
 
 /* ---- twins ---- */
 
 /* The requests with the same contents. */
 struct twin {
-    struct table_link link; /* first */
-    uint32_t relayed, dropped;
-    int64_t relayed_at;
+    struct table_link link;    /* first */
+    uint32_t relayed, served;  /* copies from the old leader that may have a twin */
+    uint32_t arrived, dropped; /* copies from the host's own subscription */
+};
+
+struct relayed_request {
+    struct held_request held; /* first */
+    bool unpaired;            /* it is counted in `relayed`, and not yet in `served` */
 };
 
 /* The two copies of a request may differ in the hop of a trace, and in the prefix that a gateway gives its
@@ -40,19 +47,37 @@ static struct twin *open_twin(struct handover *h, const struct internal_msg *m)
     return t;
 }
 
-/* Returns whether the old leader has relayed this request, and counts it if so.
- *
- * Just after GO, a request reaches only the old leader. A worker repeats the same pull, and would stall if a
- * later one were taken for its twin. So a pull is served in doubt, which costs one batch too many. */
+/* Returns whether the old leader has relayed this request, and counts it if so. */
 static bool drop_if_relayed(struct handover *h, const struct internal_msg *m)
 {
     struct twin *t = find_twin(h, m);
-    if (t == NULL || t->dropped == t->relayed)
-        return false;
-    if (slice_starts(m->subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")) &&
-        (m->came - t->relayed_at > HANDOVER_OVERLAP / 2 || (t->relayed > 1 && t->dropped + 1 == t->relayed)))
+    if (t == NULL || t->dropped >= t->relayed)
         return false;
     t->dropped++;
+    return true;
+}
+
+/* Returns false while a relayed request waits for its twin.
+ *
+ * Just after GO, a request reaches only the old leader. If its client repeats it, as workers do with pulls,
+ * the repetition would pass for its twin. So such a request gets no reply until the twin has come or is
+ * overdue. */
+static bool pair(struct handover *h, struct relayed_request *r)
+{
+    const struct internal_msg *m = &r->held.msg;
+    struct twin *t = r->unpaired ? find_twin(h, m) : NULL;
+    if (t == NULL)
+        return true;
+    bool repeats = m->reply.len == 0
+                       ? h->name.len > 0
+                       : t->relayed > 1 || slice_starts(m->subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT."));
+    if (!repeats || h->ops->broadcast || t->served < t->arrived)
+        t->served++;
+    else if (handover_now(h) - m->came >= TWIN_WAIT)
+        t->relayed--;
+    else
+        return false;
+    r->unpaired = false;
     return true;
 }
 
@@ -77,6 +102,9 @@ enum handover_verdict handover_take(struct handover *h, const struct internal_ms
         return drop_if_relayed(h, m) ? HANDOVER_TAKEN : hold_if(h, leaves(h), m);
     if (held_add(&h->in.own, &h->in.own_budget, HELD_HANDOVER, sizeof(struct held_request), m) == NULL)
         return HANDOVER_FULL;
+    struct twin *t = h->in.state != HANDOVER_NONE ? open_twin(h, m) : find_twin(h, m);
+    if (t != NULL)
+        t->arrived++;
     handover_wake(h);
     return HANDOVER_TAKEN;
 }
@@ -95,8 +123,8 @@ enum handover_verdict handover_take_api(struct handover *h, const struct interna
 
 bool incoming_add(struct handover *h, const struct internal_msg *m)
 {
-    return held_add(&h->in.relayed, &h->in.relayed_budget, HELD_HANDOVER, sizeof(struct held_request), m) !=
-           NULL;
+    return held_add(&h->in.relayed, &h->in.relayed_budget, HELD_HANDOVER, sizeof(struct relayed_request),
+                    m) != NULL;
 }
 
 /* A request whose twin could not be recognized is dropped, so that none is served twice. */
@@ -111,7 +139,7 @@ static bool take_relayed(struct handover *h, const struct internal_msg *m)
         return h->in.relayed.first == NULL || !h->ops->serves(h->ctx);
     if (t != NULL) {
         t->relayed++;
-        t->relayed_at = m->came;
+        ((struct relayed_request *)h->in.relayed.last)->unpaired = true;
     }
     return true;
 }
@@ -129,7 +157,8 @@ static bool dispatch(struct handover *h, const struct internal_msg *m)
 static void serve_queues(struct handover *h)
 {
     unsigned relayed = 0, own = 0;
-    for (; relayed < HANDOVER_STEP && h->in.relayed.first != NULL && dispatch(h, &h->in.relayed.first->msg);
+    for (; relayed < HANDOVER_STEP && h->in.relayed.first != NULL &&
+           pair(h, (struct relayed_request *)h->in.relayed.first) && dispatch(h, &h->in.relayed.first->msg);
          relayed++)
         held_drop_first(&h->in.relayed);
     bool follows = h->in.state == HANDOVER_NONE && h->in.relayed.first == NULL;
