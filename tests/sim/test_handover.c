@@ -151,6 +151,39 @@ static void an_evacuated_server_gets_nothing_until_it_restarts(void)
     rig_close(&rig);
 }
 
+static void a_delete_covers_a_replica_that_has_missed_its_scale_down(void)
+{
+    start();
+    CU_ASSERT(rig_publish(&rig, 0, 1, 3, 1, 20));
+    rig_stop(&rig, 2);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                         "\"num_replicas\":1"));
+    rig_run(&rig, 20 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+    restart(0);
+    restart(1);
+    rig_start(&rig, 2);
+    rig_run(&rig, 70 * RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, 2, "VARZ"), "\"jetstream\""));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"midge_set_aside_items\":1"));
+    rig_close(&rig);
+}
+
+static void a_durable_with_one_replica_stays_and_is_listed(void)
+{
+    start();
+    CU_ASSERT_FATAL(rig_expect(
+        &rig, 0, "$JS.API.CONSUMER.CREATE.S.D",
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"D\",\"num_replicas\":1}}", "\"leader\":\"s"));
+    unsigned host = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[11] - '1');
+    rig_stop(&rig, host);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, (host + 1) % 3, "$JS.API.CONSUMER.LIST.S", "",
+                         "\"stream_name\":\"S\",\"name\":\"D\""));
+    CU_ASSERT(rig_expect(&rig, (host + 1) % 3, "$JS.API.CONSUMER.INFO.S.D", "", "offline"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(requests_wait_for_an_election),
     UNIT_TEST(requests_fail_before_their_clients_give_up),
@@ -159,5 +192,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_handover_that_cannot_finish_ends),
     UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
+    UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),
+    UNIT_TEST(a_durable_with_one_replica_stays_and_is_listed),
 };
 UNIT_MAIN("changes of leader", tests)

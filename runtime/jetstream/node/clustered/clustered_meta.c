@@ -371,7 +371,8 @@ static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, stru
         return later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
     if (e->type != RAFT_NORMAL || js_marks_take_barrier(c, e->data))
         return true;
-    if (!tombstones_note(&c->deleted, log_table(c), e->data) ||
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
+    if (!tombstones_note(&c->deleted, log_table(c), e->data, &s.peers) ||
         !meta_engine_apply(log_table(c), e->data, why))
         return false;
     c->committed += c->lead != NULL && c->committed < c->proposed;
