@@ -65,6 +65,7 @@ struct account {
     struct ledger leafnodes;
     _Atomic int64_t max_connections, max_leafnodes; /* as configured; the ledgers have what is left here */
     _Atomic int64_t clients_elsewhere, leafnodes_elsewhere;
+    atomic_uint streams;               /* that this server hosts */
     struct account_place *places;      /* [first loop] */
     _Atomic bool asked_elsewhere;      /* other servers were asked about theirs */
     _Atomic int64_t max_subscriptions; /* limits of each connection; -1: unlimited */

@@ -38,8 +38,11 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
     struct outbox *o = &c->conn.out;
     outbox_lock(o);
     client_settle(o); /* this one is no delivery */
+    const uint64_t msgs = o->msgs, bytes = o->bytes;
     if (o->state == OUTBOX_OPEN)
         message_frame(&m, sub_sid(sub), true, o, &c->conn.loop->touched);
+    o->msgs = msgs;
+    o->bytes = bytes;
     outbox_unlock(o);
     free(longer);
 }

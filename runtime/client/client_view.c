@@ -118,23 +118,30 @@ struct client_view *client_view_new(const struct client *c)
     return v;
 }
 
-void client_view_add_cert(struct client_view *v, const struct client *c)
+/* Frees `der`. Returns NULL if that is empty, and on allocation failure. */
+static struct client_cert_view *view_of_cert(slice der)
 {
-    const struct net_tls *tls = c->conn.tls;
-    slice der = tls == NULL || !net_tls_ready(tls) ? SLICE_EMPTY : net_tls_peer_der(tls);
     struct cert_identity *id = der.len == 0 ? NULL : cert_identity_new(der);
-    if (id != NULL) {
-        slice subject = cert_subject(id);
-        v->cert = calloc(1, sizeof *v->cert + subject.len);
-        if (v->cert != NULL) {
-            v->cert->subject_len = subject.len;
-            memcpy(v->cert->subject, slice_ptr(subject), subject.len);
-            net_tls_peer_pin(tls, v->cert->spki);
-            net_tls_peer_fingerprint(tls, v->cert->whole);
-        }
+    struct client_cert_view *v = id == NULL ? NULL : calloc(1, sizeof *v + cert_subject(id).len);
+    if (v != NULL) {
+        v->subject_len = cert_subject(id).len;
+        memcpy(v->subject, slice_ptr(cert_subject(id)), v->subject_len);
+        (void)net_tls_hash_certificate(der, v->spki, v->whole); /* Empty hashes are not shown. */
     }
     cert_identity_free(id);
     free((void *)(uintptr_t)der.ptr);
+    return v;
+}
+
+void client_view_add_cert(struct client_view *v, const struct client *c)
+{
+    enum { CHAIN_MAX = 10 };
+    struct client_cert_view **at = &v->cert;
+    if (c->conn.tls == NULL || !net_tls_ready(c->conn.tls))
+        return;
+    for (int i = 0; i < CHAIN_MAX && (*at = view_of_cert(net_tls_peer_der_at(c->conn.tls, false, i))) != NULL;
+         i++)
+        at = &(*at)->next;
 }
 
 /* ---- subscriptions ---- */
@@ -229,7 +236,10 @@ void client_view_drop(struct client_view *v)
         free(v->subs);
         v->subs = next;
     }
-    free(v->cert);
+    for (struct client_cert_view *cert = v->cert, *next; cert != NULL; cert = next) {
+        next = cert->next;
+        free(cert);
+    }
     free(v);
 }
 

@@ -13,8 +13,9 @@
 
 #define CLIENT_VIEW_SUBS 1024 /* subscriptions of one block */
 
-/* The certificate that a client showed. */
+/* A certificate that a client has sent. */
 struct client_cert_view {
+    struct client_cert_view *next;
     char spki[65], whole[65]; /* SHA-256 of its key and of all of it, in hex */
     size_t subject_len;
     char subject[];
@@ -64,7 +65,7 @@ struct client_view *client_view_new(const struct client *c);
  * come or go between the calls, some may be missed or seen twice. false: there are no more, or no memory. */
 bool client_view_add_subs(struct client_view *v, const struct client *c, size_t *at);
 
-/* [the client's loop] Add the certificate that it showed, if it did. */
+/* [the client's loop] Adds the certificates that the client has sent. */
 void client_view_add_cert(struct client_view *v, const struct client *c);
 
 struct client_view *client_view_ref(struct client_view *v);

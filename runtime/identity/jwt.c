@@ -3,6 +3,7 @@
  * A token is one block: the struct, the decoded claims that its strings point into, and an arena for what had
  * to be made. How large that must be is found out by reading once into a scratch that grows. */
 #include "identity/jwt.h"
+#include "codec/bytes.h"
 
 #include "identity/claims_read_private.h"
 #include "identity/nkey.h"
@@ -321,7 +322,7 @@ static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, s
                             char err[JWT_ERROR_MAX])
 {
     size_t payload = decoded_max(c->payload), len = 0;
-    struct jwt *t = malloc(arena_at(payload) + room);
+    struct jwt *t = malloc(arena_at(payload) + room + c->header.len + c->sig.len);
     *need = 0;
     if (t == NULL) {
         fail(err, "out of memory");
@@ -332,6 +333,10 @@ static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, s
     struct codec_arena arena = codec_arena_on((uint8_t *)t + arena_at(payload), room);
     bool ok =
         decode(c->payload, json, &len, err) && read_claims(t, slice_make(json, len), generic, &arena, err);
+    uint8_t *parts = (uint8_t *)t + arena_at(payload) + room;
+    t->header = bytes_keep(&parts, c->header);
+    t->json = slice_make(json, len);
+    t->signature = bytes_keep(&parts, c->sig);
     if (!codec_arena_ok(&arena) || ok)
         *need = arena.used;
     if (ok && codec_arena_ok(&arena))
@@ -445,6 +450,15 @@ struct jwt *jwt_read_kind(slice text, enum jwt_kind kind, char err[JWT_ERROR_MAX
                                    : "the expected");
     jwt_unref(t);
     return NULL;
+}
+
+void jwt_write_text(struct codec_out *out, const struct jwt *t)
+{
+    codec_out_put(out, t->header);
+    codec_out_byte(out, '.');
+    put_base64(out, t->json);
+    codec_out_byte(out, '.');
+    codec_out_put(out, t->signature);
 }
 
 struct jwt *jwt_of_bootstrap(slice operator_key, slice account)

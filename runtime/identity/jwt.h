@@ -40,7 +40,8 @@ struct jwt {
     struct jwt_activations *_Atomic activations; /* private */
     enum jwt_kind kind;
     int version;
-    uint8_t hash[JWT_HASH]; /* SHA-256 of the text */
+    uint8_t hash[JWT_HASH];        /* SHA-256 of the text */
+    slice header, json, signature; /* the parts of the text, of which `json` is decoded; empty if unsigned */
     slice audience, id, issuer, name, subject;
     int64_t expires, issued, not_before; /* Unix seconds; 0: absent */
     struct codec_json_strings tags;
@@ -65,6 +66,9 @@ struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX]);
 /* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
  * available. The account's key may sign users. Returns NULL for an invalid key or on allocation failure. */
 struct jwt *jwt_of_bootstrap(slice operator_key, slice account);
+
+/* Appends the text of a JWT that was read. */
+void jwt_write_text(struct codec_out *, const struct jwt *);
 
 /* Adds a reference and returns `t`. */
 struct jwt *jwt_ref(struct jwt *t);

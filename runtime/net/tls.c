@@ -345,9 +345,8 @@ static void write_hex(const uint8_t md[32], char hex[65])
         snprintf(hex + 2 * (ptrdiff_t)i, 3, "%02x", md[i]);
 }
 
-bool net_tls_peer_pin(const struct net_tls *t, char hex[65])
+static bool pin_of(const X509 *cert, char hex[65])
 {
-    X509 *cert = SSL_get0_peer_certificate(t->ssl);
     uint8_t md[32], *der = NULL;
     if (cert == NULL)
         return false;
@@ -361,12 +360,18 @@ bool net_tls_peer_pin(const struct net_tls *t, char hex[65])
     return ok;
 }
 
-bool net_tls_peer_fingerprint(const struct net_tls *t, char hex[65])
+bool net_tls_peer_pin(const struct net_tls *t, char hex[65])
 {
-    X509 *cert = SSL_get0_peer_certificate(t->ssl);
+    return pin_of(SSL_get0_peer_certificate(t->ssl), hex);
+}
+
+bool net_tls_hash_certificate(slice der, char pin[65], char whole[65])
+{
+    X509 *cert = d2i_X509(NULL, &der.ptr, (long)der.len);
     uint8_t md[32];
-    if (cert == NULL || X509_digest(cert, EVP_sha256(), md, NULL) != 1)
-        return false;
-    write_hex(md, hex);
-    return true;
+    bool ok = pin_of(cert, pin) && X509_digest(cert, EVP_sha256(), md, NULL) == 1;
+    if (ok)
+        write_hex(md, whole);
+    X509_free(cert);
+    return ok;
 }

@@ -82,8 +82,9 @@ bool net_tls_peer_pin(const struct net_tls *t, char hex[65]);
 /* Returns whether the newest settings of `ctx` have no pins, or the key of the peer of `t`, which may be
  * NULL. */
 bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t);
-/* The fingerprint of the whole leaf certificate, in the form of a pin. */
-bool net_tls_peer_fingerprint(const struct net_tls *t, char hex[65]);
+/* Writes the pin of a certificate in DER, and the hash of all of it in the same form. Returns false if it
+ * cannot be read. */
+bool net_tls_hash_certificate(slice der, char pin[65], char whole[65]);
 
 /* Between conn.c and tls.c. */
 /* server: the name that the peer must have; NULL: we are the server. On a connection that has TLS the new one

@@ -344,7 +344,8 @@ static int judge_peer(X509_STORE_CTX *store, const char *server)
     return error == X509_V_OK && server != NULL ? judge_name(store, server) : error;
 }
 
-/* The error that makes OpenSSL send the alert that Go sends. */
+/* The error that makes OpenSSL send the alert that Go sends to a client. To a server, Go always sends
+ * bad_certificate. */
 static int alerting(int error)
 {
     switch (error) {
@@ -372,7 +373,7 @@ static int judge(X509_STORE_CTX *store, void *arg)
         return 1;
     if (error != X509_V_OK)
         explain(t, store, error);
-    X509_STORE_CTX_set_error(store, alerting(error));
+    X509_STORE_CTX_set_error(store, t->server != NULL ? X509_V_ERR_CERT_REJECTED : alerting(error));
     return 0;
 }
 

@@ -37,6 +37,7 @@ struct raft_log_ops {
 struct raft_log {
     const struct raft_log_ops *ops;
     uint64_t first, last;
+    int64_t read_wall; /* when the entry that was read last had been appended */
 };
 
 /* Encryption at rest (log_keys.h). Copied. */

@@ -393,6 +393,7 @@ static int file_read(struct raft_log *base, uint64_t index, slice *body)
     if (fault != RECORD_GOOD || !log_is_entry(&r) || r.seq != index || r.size != p.size)
         return -EBADMSG;
     *body = r.data;
+    base->read_wall = r.ts;
     return 0;
 }
 

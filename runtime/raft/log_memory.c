@@ -6,7 +6,7 @@
 
 struct memory_log {
     struct raft_log base;
-    slice *bodies; /* of first..last */
+    slice *bodies; /* of first..last; the time of its append follows each */
     size_t count, cap;
 };
 
@@ -23,7 +23,6 @@ static void drop(struct memory_log *l, size_t from, size_t n)
 static int memory_append(struct raft_log *base, slice body, int64_t wall_ns)
 {
     struct memory_log *l = (struct memory_log *)base;
-    (void)wall_ns;
     if (l->count == l->cap) {
         size_t cap = l->cap == 0 ? 16 : 2 * l->cap;
         slice *grown = realloc(l->bodies, cap * sizeof *grown);
@@ -32,11 +31,12 @@ static int memory_append(struct raft_log *base, slice body, int64_t wall_ns)
         l->bodies = grown;
         l->cap = cap;
     }
-    uint8_t *copy = malloc(body.len > 0 ? body.len : 1);
+    uint8_t *copy = malloc(body.len + sizeof wall_ns);
     if (copy == NULL)
         return -ENOMEM;
     if (body.len > 0)
         memcpy(copy, body.ptr, body.len);
+    memcpy(copy + body.len, &wall_ns, sizeof wall_ns);
     l->bodies[l->count++] = slice_make(copy, body.len);
     base->last++;
     return 0;
@@ -80,6 +80,7 @@ static int memory_read(struct raft_log *base, uint64_t index, slice *body)
     if (index < base->first || index > base->last)
         return -ENOENT;
     *body = l->bodies[index - base->first];
+    memcpy(&base->read_wall, body->ptr + body->len, sizeof base->read_wall);
     return 0;
 }
 

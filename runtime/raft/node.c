@@ -730,6 +730,15 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     return 0;
 }
 
+bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall)
+{
+    slice body;
+    if (n->log == NULL || raft_node_error(n) != 0 || raft_log_read(n->log, index, &body) != 0)
+        return false;
+    *wall = n->log->read_wall;
+    return true;
+}
+
 int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, struct raft_node **out)
 {
     return raft_node_load(c, NULL, now, wall, out);

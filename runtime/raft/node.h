@@ -80,6 +80,9 @@ const struct raft *raft_node_raft(const struct raft_node *n);
 /* A message on one of our subscriptions. False: malformed, dropped. */
 bool raft_node_message(struct raft_node *n, int64_t now, slice subject, slice reply, slice body);
 void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall);
+/* Reads the Unix time at which an entry was appended, for monitoring. Returns false if the log cannot tell.
+ */
+bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall);
 /* Any other event. */
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index);
 /* Processed and applied so far. */

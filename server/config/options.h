@@ -335,6 +335,7 @@ struct options {
     int32_t max_payload;           /* 1 MiB; -1: unlimited */
     int64_t max_pending;           /* 64 MiB */
     int64_t max_traced_msg_len;    /* 0: unlimited */
+    int64_t prof_block_rate;       /* no effect */
 
     /* Of failed attempts to connect to another server, every how manieth is an error in the log: of a first
      * connection (3600), and of one after it (1). Below 0 as above. */

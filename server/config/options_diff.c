@@ -849,6 +849,7 @@ static void compare_last(struct compare *c)
                   b->write_deadline_ns);
     fixed_rows(c, "allow_non_tls write_timeout max_closed_clients lame_duck_duration lame_duck_grace_period");
     free_number(c, OPTIONS_AREA_CLIENTS, "max_traced_msg_len", a->max_traced_msg_len, b->max_traced_msg_len);
+    free_number(c, OPTIONS_AREA_CLIENTS, "prof_block_rate", a->prof_block_rate, b->prof_block_rate);
     free_number(c, OPTIONS_AREA_CLIENTS, "connect_error_reports", a->connect_reports, b->connect_reports);
     free_number(c, OPTIONS_AREA_CLIENTS, "reconnect_error_reports", a->reconnect_reports,
                 b->reconnect_reports);

@@ -72,18 +72,6 @@ static bool set_https(struct opt_reader *r, void *into, const struct cfg_entry *
     return true;
 }
 
-/* Go can note where its threads wait for each other. Here they wait for the network alone. */
-static bool set_prof_block_rate(struct opt_reader *r, void *into, const struct cfg_entry *e)
-{
-    int64_t rate;
-    (void)into;
-    if (!opt_integer(r, e->value, &rate))
-        return false;
-    if (rate > 0)
-        opt_error(r, e->value, "midge has no block profile: remove \"prof_block_rate\"");
-    return true;
-}
-
 static bool set_store_dir(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     return opt_set_store_dir(r, &((struct options *)into)->jetstream, e);
@@ -395,8 +383,8 @@ static const struct opt_key keys[] = {
             OPT_RESTART("MaxClosedClients"), "Closed connections that `/connz` remembers."),
     OPT_KEY("prof_port", OPT_FIELD(OPT_INT, prof_port), OPT_UNSET("off"), OPT_RESTART("ProfPort"),
             "Port that serves profiles in pprof format."),
-    OPT_KEY("prof_block_rate", OPT_SET("integer", set_prof_block_rate), OPT_UNSET("0"), OPT_LIVE,
-            "A Go runtime setting. A value above 0 is an error."),
+    OPT_KEY("prof_block_rate", OPT_FIELD(OPT_INTEGER, prof_block_rate), OPT_UNSET("0"), OPT_LIVE,
+            "A Go runtime setting, which has no effect."),
     OPT_KEY("debug", OPT_FIELD(OPT_BOOL, debug), OPT_NONE, OPT_LIVE, "Log at debug level."),
     OPT_KEY("trace", OPT_FIELD(OPT_BOOL, trace), OPT_NONE, OPT_LIVE,
             "Log the protocol of every connection, payloads included."),

@@ -75,6 +75,15 @@ static void put_revoked(struct codec_json_writer *w, const struct claim_revocati
     codec_json_object_end(w);
 }
 
+static void put_jwt(struct codec_json_writer *w, const struct jwt *claims)
+{
+    struct codec_out text = {.grow = delivery_text_grow};
+    jwt_write_text(&text, claims);
+    if (codec_out_ok(&text))
+        codec_json_put_string(w, "jwt", codec_out_slice(&text));
+    free(text.ptr);
+}
+
 static void put_detail(struct view_request *a, const struct account *acc)
 {
     struct codec_json_writer *w = &a->json;
@@ -93,10 +102,16 @@ static void put_detail(struct view_request *a, const struct account *acc)
     codec_json_put_uint(w, "subscriptions", stats.count);
     put_own_mappings(a, acc->name);
     put_sharing(w, account_share(acc));
+    if (claims != NULL && claims->json.len > 0)
+        put_jwt(w, claims);
     put_string_if(w, "issuer_key", claims == NULL ? SLICE_EMPTY : claims->issuer);
     codec_json_put_string(w, "name_tag", accounts_tag(accounts_of(a), acc));
     if (claims != NULL) {
         put_tags(w, &claims->tags);
+        if (claims->json.len > 0) {
+            codec_json_key(w, SLICE_LIT("decoded_jwt"));
+            codec_json_raw(w, claims->json);
+        }
         put_revoked(w, &claims->account.revocations);
     }
     put_object(w, "sublist_stats");

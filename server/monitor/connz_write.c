@@ -129,16 +129,18 @@ static void put_state(struct codec_json_writer *w, const struct client_view *v)
     codec_json_put_uint(w, "subscriptions", v->sub_count);
 }
 
-static void put_certificate(struct codec_json_writer *w, const struct client_cert_view *c)
+static void put_certificates(struct codec_json_writer *w, const struct client_cert_view *c)
 {
     if (c == NULL)
         return;
     put_array(w, "tls_peer_certs");
-    codec_json_object(w);
-    put_string_if(w, "subject", slice_make(c->subject, c->subject_len));
-    put_string_if(w, "spki_sha256", slice_str(c->spki));
-    put_string_if(w, "cert_sha256", slice_str(c->whole));
-    codec_json_object_end(w);
+    for (; c != NULL; c = c->next) {
+        codec_json_object(w);
+        put_string_if(w, "subject", slice_make(c->subject, c->subject_len));
+        put_string_if(w, "spki_sha256", slice_str(c->spki));
+        put_string_if(w, "cert_sha256", slice_str(c->whole));
+        codec_json_object_end(w);
+    }
     codec_json_array_end(w);
 }
 
@@ -159,7 +161,7 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
     put_string_if(w, "version", v->version);
     put_string_if(w, "tls_version", v->tls_version);
     put_string_if(w, "tls_cipher_suite", v->tls_cipher);
-    put_certificate(w, v->cert);
+    put_certificates(w, v->cert);
     put_true(w, "tls_first", v->tls_first);
     if (o->auth) {
         put_string_if(w, "authorized_user", v->user);

@@ -216,6 +216,11 @@ void account_searches_add(struct account_searches *s, struct account_load_reques
     enum account_need need = w->background ? NEED_BACKGROUND : NEED_LOGIN;
     forget_missing(s, s->loop->now);
     struct account_search *known = table_get(&s->all, slice_str(w->account));
+    if (known != NULL && known->state == SEARCH_MISSING && need < known->need) {
+        /* The failure of a search for an import refuses no login. */
+        account_searches_retry(s, slice_str(w->account));
+        known = NULL;
+    }
     struct account_search *q = known != NULL ? known : new_search(s, slice_str(w->account), need);
     if (q == NULL || q->state == SEARCH_MISSING || q->waiter_count == ACCOUNT_SEARCH_WAITERS_MAX) {
         w->busy = q == NULL || q->state != SEARCH_MISSING || q->busy;

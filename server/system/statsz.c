@@ -19,13 +19,18 @@
 struct js_config {
     slice max_memory, max_storage, sync_interval, sync_always, domain, compress_ok, unique_tag, strict;
 };
+struct meta {
+    slice name, leader, peer, replicas, size, quorum, rescue, pending, requests, infos, snapshot;
+};
 struct jetstream {
     struct js_config config;
-    slice stats, meta, limits;
+    struct meta meta;
+    slice stats, limits;
+    bool clustered;
     bool on; /* it has a configuration */
 };
 struct shared {
-    slice slow, stale;
+    slice name, slow, stale;
     struct jetstream jetstream;
 };
 
@@ -43,16 +48,32 @@ static const struct codec_json_field config_rows[] = {
 };
 static const struct codec_json_table config_table = CODEC_JSON_TABLE("config", struct js_config, config_rows);
 
+static const struct codec_json_field meta_rows[] = {
+    RAW(struct meta, name, "name"),
+    RAW(struct meta, leader, "leader"),
+    RAW(struct meta, peer, "peer"),
+    RAW(struct meta, replicas, "replicas"),
+    RAW(struct meta, size, "cluster_size"),
+    RAW(struct meta, quorum, "quorum_needed"),
+    RAW(struct meta, rescue, "rescue"),
+    RAW(struct meta, pending, "pending"),
+    RAW(struct meta, requests, "pending_requests"),
+    RAW(struct meta, infos, "pending_infos"),
+    RAW(struct meta, snapshot, "snapshot"),
+};
+static const struct codec_json_table meta_table = CODEC_JSON_TABLE("meta", struct meta, meta_rows);
+
 static const struct codec_json_field jetstream_rows[] = {
     CODEC_JSON_FIELD_OBJECT(struct jetstream, config, on, "config", 0, &config_table),
     RAW(struct jetstream, stats, "stats"),
-    RAW(struct jetstream, meta, "meta"),
+    CODEC_JSON_FIELD_OBJECT(struct jetstream, meta, clustered, "meta", 0, &meta_table),
     RAW(struct jetstream, limits, "limits"),
 };
 static const struct codec_json_table jetstream_table =
     CODEC_JSON_TABLE("jetstream", struct jetstream, jetstream_rows);
 
 static const struct codec_json_field shared_rows[] = {
+    RAW(struct shared, name, "server_name"),
     RAW(struct shared, slow, "slow_consumer_stats"),
     RAW(struct shared, stale, "stale_connection_stats"),
     {.name = "jetstream",
@@ -129,12 +150,15 @@ static void put_gateways(const struct fabric *f, struct codec_json_writer *w)
     codec_json_array_end(w);
 }
 
+/* The Go server's own connections count too: that of the system account, and those of streams. */
 static int64_t active_accounts(const struct system *s)
 {
     const struct accounts *t = accounts_now(&s->config.host->accounts);
     int64_t n = 0;
-    for (size_t i = 0; accounts_at(t, i) != NULL; i++)
-        n += ledger_used(&accounts_at(t, i)->connections) > 0;
+    for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
+        const struct account *a = accounts_at(t, i);
+        n += a == s->account || ledger_used(&a->connections) > 0 || atomic_load(&a->streams) > 0;
+    }
     return n;
 }
 
@@ -142,6 +166,16 @@ static void put_raw(struct codec_json_writer *w, const char *key, slice value)
 {
     codec_json_key(w, slice_str(key));
     codec_json_raw(w, value);
+}
+
+/* Only the meta leader knows whether its peers are current, so the others list none. */
+static void put_jetstream(struct codec_json_writer *w, struct jetstream js, slice server)
+{
+    if (!slice_eq(js.meta.leader, server)) {
+        js.meta.name = SLICE_LIT("\"_meta_\"");
+        js.meta.replicas = SLICE_EMPTY;
+    }
+    codec_json_write(w, &jetstream_table, &js);
 }
 
 static void put_statsz(struct system *s, const struct shared *shared, struct codec_json_writer *w)
@@ -183,7 +217,7 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
     codec_json_put_uint(w, "active_servers", 1 + v.remotes);
     if (shared->jetstream.on) {
         codec_json_key(w, SLICE_LIT("jetstream"));
-        codec_json_write(w, &jetstream_table, &shared->jetstream);
+        put_jetstream(w, shared->jetstream, shared->name);
     }
     if (memory_limit_of_environment() > 0)
         codec_json_put_int(w, "gomemlimit", memory_limit_of_environment());

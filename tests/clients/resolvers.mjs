@@ -105,6 +105,17 @@ async function anOverloadedAccountServerIsNoVerdictOnTheUser() {
     await web.close();
 }
 
+async function aLoginFetchesAgainWhatAnImportHasMissed() {
+    const exporter = new Account({ exports: [{ subject: 'news', type: 'stream' }] });
+    const importer = new Account({ imports: [{ account: exporter.key, subject: 'news', type: 'stream' }] });
+    const web = await accountServer(exporter, importer);
+    exporter.jwt = undefined;
+    assert.equal(await importer.login(web.peer), PONG);
+    exporter.issue();
+    assert.equal(await exporter.login(web.peer), PONG);
+    await web.close();
+}
+
 async function anExpiredAccountIsFetchedAgain() {
     const account = new Account();
     const web = await accountServer(account);
@@ -288,5 +299,6 @@ await runAll({
     loginsShareOneFetchAndAccountsAreFetchedSideBySide, anOverloadedAccountServerIsNoVerdictOnTheUser,
     anExpiredAccountIsFetchedAgain, noClientSeesItsAccountBeforeItsExporters, aCacheLearnsWhatItMissed,
     aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
+    aLoginFetchesAgainWhatAnImportHasMissed,
     aDeletionFromAnotherServerNeedsTheOperatorsSignature, importsOutliveThePushesThatDoNotChangeThem,
 });

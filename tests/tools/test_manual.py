@@ -196,6 +196,9 @@ def check_maps() -> None:
     for page in sorted(ROOT.glob("docs/differences/*.md")):
         check(f"]({page.relative_to(ROOT)})" in index,
               f"differences.md lacks {page.name}: run ./build.sh parity differences")
+        for line in page.read_text().partition("### Not shown")[0].splitlines():
+            check(not line.startswith("- ") or re.search(r"Tests?: ", line) is not None,
+                  f"{page.name}: a difference names no test: {line[:60]}")
 
 
 def main() -> int:

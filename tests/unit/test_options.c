@@ -496,7 +496,7 @@ static void test_users(void)
 static void test_rare_keys(void)
 {
     struct loaded l =
-        load_text("https_port: 8443, max_closed_clients: 7, prof_block_rate: 0\n"
+        load_text("https_port: 8443, max_closed_clients: 7, prof_block_rate: 1\n"
                   "jetstream {max_outstanding_catchup: 1mb}\n"
                   "tls {cert_file: certs/server.pem, key_file: certs/server-key.pem, verify: true\n"
                   "     ocsp_peer {verify: true, cache_ttl_when_next_update_unset: 90}}\n"

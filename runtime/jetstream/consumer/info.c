@@ -55,11 +55,20 @@ static struct consumer_position shown_floor(const struct consumer_state *s, enum
     return oldest > s->floor.consumer ? (struct consumer_position){oldest - 1, s->floor.stream} : s->floor;
 }
 
+/* As in the Go server, monitoring shows that a replicated consumer has passed other subjects. */
+static struct consumer_position passed_position(const struct consumer_state *s)
+{
+    uint64_t next = remarks_get(&s->remarks, REMARK_PASSED, REMARK_ONLY).a;
+    return next > s->delivered.stream ? (struct consumer_position){s->delivered.consumer, next - 1}
+                                      : s->delivered;
+}
+
 /* Where it is, and what is left to do. */
-static void put_progress(struct codec_json_writer *w, const struct consumer *c)
+static void put_progress(struct codec_json_writer *w, const struct consumer *c, bool monitors)
 {
     const struct consumer_state *s = state_of(c);
-    put_position(w, "delivered", s->delivered, c->last_delivery);
+    put_position(w, "delivered", monitors && c->sink->decided != NULL ? passed_position(s) : s->delivered,
+                 c->last_delivery);
     put_position(w, "ack_floor", shown_floor(s, c->settings.order_by), c->last_ack);
     codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
@@ -91,7 +100,10 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
         codec_json_key(w, SLICE_LIT("config"));
         consumer_config_write(w, &c->config);
     }
-    (begins ? put_beginning : put_progress)(w, c);
+    if (begins)
+        put_beginning(w, c);
+    else
+        put_progress(w, c, monitors);
     put_cluster(w, cluster);
     if (c->bound)
         codec_json_put_bool(w, "push_bound", true);
@@ -137,10 +149,10 @@ void consumer_follower_info_write(struct codec_json_writer *w, slice stream, sli
         codec_json_key(w, SLICE_LIT("config"));
         consumer_config_write(w, c);
     }
-    put_position(w, "delivered", s->delivered, STORE_TIME_NONE);
+    put_position(w, "delivered", passed_position(s), STORE_TIME_NONE);
     put_position(w, "ack_floor", shown_floor(s, consumer_settings_of(c).order_by), STORE_TIME_NONE);
     codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
-    codec_json_put_uint(w, "num_redelivered", c->max_deliver == 1 ? 0 : s->redelivered.count);
+    codec_json_put_uint(w, "num_redelivered", s->redelivered.count);
     codec_json_put_int(w, "num_waiting", 0);
     codec_json_put_uint(w, "num_pending", s->waiting);
     put_cluster(w, cluster);

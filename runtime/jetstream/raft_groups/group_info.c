@@ -184,18 +184,19 @@ static void put_true(struct codec_json_writer *w, const char *key, bool on)
         codec_json_put_bool(w, key, true);
 }
 
-/* The log as a stream's state. It does not know when its entries came. */
-static void put_log(struct codec_json_writer *w, const struct raft_status *s)
+/* The log as a stream's state.  */
+static void put_log(struct codec_json_writer *w, struct raft_node *n, const struct raft_status *s)
 {
+    int64_t at = 0;
     uint64_t count = s->pindex >= s->first_index ? s->pindex - s->first_index + 1 : 0;
     codec_json_key(w, SLICE_LIT("wal"));
     codec_json_object(w);
     codec_json_put_uint(w, "messages", count);
     codec_json_put_uint(w, "bytes", s->log_bytes);
     codec_json_put_uint(w, "first_seq", s->first_index);
-    js_time_put(w, "first_ts", STORE_TIME_NONE);
+    js_time_put(w, "first_ts", raft_node_time_of(n, s->first_index, &at) ? at : STORE_TIME_NONE);
     codec_json_put_uint(w, "last_seq", s->pindex);
-    js_time_put(w, "last_ts", STORE_TIME_NONE);
+    js_time_put(w, "last_ts", raft_node_time_of(n, s->pindex, &at) ? at : STORE_TIME_NONE);
     codec_json_put_int(w, "consumer_count", 0);
     codec_json_object_end(w);
 }
@@ -257,7 +258,7 @@ void js_group_put(const struct js_cluster *c, const struct raft_group *g, struct
     codec_json_put_string(w, "traffic_account", carries->name);
     for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++)
         codec_json_put_uint(w, queues[i], 0); /* what comes is dealt with at once */
-    put_log(w, &s);
+    put_log(w, raft_group_node(g), &s);
     put_peers(c, g, w);
     codec_json_object_end(w);
 }

@@ -165,6 +165,8 @@ const struct js_peers *js_cluster_peers(const struct js_cluster *);
 enum js_peer_mark { JS_MARK_LEAVING, JS_MARK_EVACUATED };
 /* [API loop] Marks the process with that server ID. Returns its peer ID, or 0 if it is unknown. */
 raft_id js_cluster_mark_peer(struct js_cluster *, slice server_id, enum js_peer_mark);
+/* [API loop] Records for monitoring how long the meta group's last snapshot took. */
+void js_cluster_note_snapshot(struct js_cluster *, int64_t ns);
 /* [any] Returns this server's id. */
 raft_id js_cluster_self(const struct js_cluster *);
 

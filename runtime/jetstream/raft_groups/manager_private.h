@@ -159,8 +159,9 @@ struct js_meta_group {
     unsigned campaigns;
     bool boots; /* the group had no files at startup */
     int64_t size_checked;
-    uint64_t saved;   /* index of the last snapshot */
-    int64_t saved_at; /* its Unix time in ns, if it was saved since startup */
+    uint64_t saved;    /* index of the last snapshot */
+    int64_t saved_at;  /* its Unix time in ns, if it was saved since startup */
+    int64_t save_took; /* ns, or 0 */
 };
 /* Opens or bootstraps the meta group. Returns 0 or -errno. */
 int js_meta_open(struct js_cluster *, unsigned expected);

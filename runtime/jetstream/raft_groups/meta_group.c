@@ -361,7 +361,14 @@ static void put_waiting(const struct js_cluster *c, const struct raft_status *s,
     codec_json_put_uint(w, "pending_entries", s->pindex - s->snapshot_index);
     codec_json_put_uint(w, "pending_size", s->log_bytes);
     js_time_put(w, "last_time", c->meta.saved_at);
+    if (c->meta.save_took > 0)
+        codec_json_put_int(w, "last_duration", c->meta.save_took);
     codec_json_object_end(w);
+}
+
+void js_cluster_note_snapshot(struct js_cluster *c, int64_t ns)
+{
+    c->meta.save_took = ns;
 }
 
 bool js_cluster_leads(const struct js_cluster *c)

@@ -23,11 +23,14 @@ static void save_now(struct js_clustered *c, bool force)
     enum raft_rc rc = RAFT_NO_MEMORY;
     if (g == NULL || !c->settled || c->failed || c->rebuilt != NULL)
         return;
+    int64_t began = env_mono_ns(l->env);
     js_deleted_save(c);
     if (meta_engine_save(c->table, &block, &len)) {
         rc = js_group_snapshot(g, slice_make(block, len), force);
         free(block);
     }
+    if (rc == RAFT_OK)
+        js_cluster_note_snapshot(c->node->cluster, env_mono_ns(l->env) - began);
     bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* nothing is new */
     c->entries = ok ? 0 : c->entries;
     net_arm(l, &c->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);

@@ -463,6 +463,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->requester.tell = describe_requester;
     atomic_init(&h->led_since, s->node->api_loop->now);
     h->turn.fn = run_turn;
+    atomic_fetch_add(&h->account->streams, 1);
     hash_name8(h->account->name, h->channel);
     hash_name8(name, h->channel + sizeof h->channel / 2);
     snprintf(h->name, sizeof h->name, "%.*s", (int)name.len, (const char *)name.ptr);
@@ -697,6 +698,7 @@ static void run_last(struct net_task *task, struct net_loop *l)
     h->awaits_unpin = h->pins > 0;
     if (h->awaits_unpin)
         return;
+    atomic_fetch_sub(&h->account->streams, 1);
     account_unref(h->account, &l->reader);
     free(h->subs);
     free(h->consumers.items);

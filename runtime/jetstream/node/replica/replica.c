@@ -129,6 +129,34 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 /* ---- the engine's callbacks ---- */
 
+static bool is_message(uint8_t op)
+{
+    return op == ENTRY_MESSAGE || op == ENTRY_MESSAGE_COMPRESSED || op == ENTRY_BATCH ||
+           op == ENTRY_BATCH_END;
+}
+
+/* As in the Go server, an account's statistics include the replication that the system account carries for
+ * it. */
+static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    const struct replica *r = ctx;
+    const struct hosted_stream *h = r->member.stream;
+    enum raft_rc rc = group_member_propose(ctx, term, entries, count);
+    if (rc != RAFT_OK || js_group_account(r->member.node->cluster, r->member.group) == h->account)
+        return rc;
+    struct account_peer_cell *routes = &h->account->cells[h->shard->delivery->slot].peers[ACCOUNT_ROUTES];
+    uint64_t copies = (uint64_t)stream_config(h->engine)->num_replicas - 1, msgs = 0, bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].type != RAFT_NORMAL || entries[i].data.len == 0 || !is_message(entries[i].data.ptr[0]))
+            continue;
+        msgs++;
+        bytes += entries[i].data.len;
+    }
+    atomic_fetch_add(&routes->out_msgs, copies * msgs);
+    atomic_fetch_add(&routes->out_bytes, copies * bytes);
+    return rc;
+}
+
 static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
 {
     struct replica *r = ctx;
@@ -681,7 +709,7 @@ static bool make_engine(struct replica *r, slice sync)
 {
     struct js_node *n = r->member.node;
     struct stream_group_options o = {.sink = {.ctx = r,
-                                              .propose = group_member_propose,
+                                              .propose = on_propose,
                                               .applied = group_member_applied,
                                               .snapshot = on_snapshot,
                                               .draft = on_draft,
