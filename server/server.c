@@ -112,7 +112,8 @@ static void hand_over_and_finish(void *ctx)
     struct server *s = ctx;
     if (s->jetstream != NULL)
         js_node_prepare_stop(s->jetstream);
-    s->handover_deadline = s->host.loops->loops[0].now + HANDOVER_MAX_NS;
+    s->handover_deadline =
+        s->host.loops->loops[0].now + (s->duck.grace > HANDOVER_MAX_NS ? s->duck.grace : HANDOVER_MAX_NS);
     finish(s);
 }
 

@@ -117,6 +117,43 @@ static void a_pull_keeps_its_remaining_batch_and_time(void)
     rig_close(&rig);
 }
 
+static void a_mirror_does_not_wait_for_missed_heartbeats(void)
+{
+    start();
+    CU_ASSERT(rig_expect(&rig, 1, "$JS.API.STREAM.CREATE.M",
+                         "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"},\"num_replicas\":3}", "did_create"));
+    CU_ASSERT(rig_await(&rig, 1, "$JS.API.STREAM.LEADER.STEPDOWN.M", "{\"placement\":{\"preferred\":\"s2\"}}",
+                        "already leader"));
+    rig_run(&rig, 5 * RIG_SECOND);
+    rig_stop(&rig, 0);
+    CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT(rig_expect(&rig, 1, "$JS.API.STREAM.INFO.M", "", "\"messages\":1,"));
+    rig_close(&rig);
+}
+
+static void more_watchers_move_than_may_move_at_once(void)
+{
+    enum { WATCHERS = 450 };
+    start();
+    struct sim_client *c = rig_client(&rig, 1, false);
+    for (unsigned i = 0; i < WATCHERS; i++) {
+        char body[160];
+        snprintf(body, sizeof body,
+                 "{\"stream_name\":\"S\",\"config\":{\"deliver_subject\":\"w.%u\",\"num_replicas\":1,\"mem_"
+                 "storage\":true}}",
+                 i);
+        sim_client_send(c, "SUB w.%u w%u\r\n", i, i);
+        ask(c, "$JS.API.CONSUMER.CREATE.S", body);
+    }
+    rig_run(&rig, RIG_SECOND);
+    rig_stop(&rig, 0);
+    CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), WATCHERS);
+    rig_close(&rig);
+}
+
 /* Creates six streams with one replica, and returns how many of them s3 got. */
 static unsigned count_placed_on_s3(char prefix)
 {
@@ -191,6 +228,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_without_a_quorum_says_that_the_result_is_unknown),
     UNIT_TEST(a_handover_that_cannot_finish_ends),
     UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
+    UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),
+    UNIT_TEST(more_watchers_move_than_may_move_at_once),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
     UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),
     UNIT_TEST(a_durable_with_one_replica_stays_and_is_listed),

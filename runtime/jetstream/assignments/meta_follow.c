@@ -252,15 +252,34 @@ static bool move_ephemeral(struct meta_lead *l, struct consumer_assignment a,
     return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
 }
 
-bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+static size_t count_moving(const struct meta_lead *l, slice peer)
 {
-    lead_refresh(l, false);
+    size_t count = 0;
     for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);) {
         for (size_t i = 0; i < w.stream->consumers.count; i++) {
             const struct asset_consumer *c = w.stream->consumers.items[i].value;
+            count += meta_homes_of_ephemeral(w.stream, c, peer) != NULL && c->now->group.has_desired;
+        }
+    }
+    return count;
+}
+
+/* Each move needs a Raft group for a while. Too many at once would all be unfinished when the server stops.
+ */
+bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+{
+    enum { MOVING_MAX = 100 };
+    size_t moving = count_moving(l, peer);
+    lead_refresh(l, false);
+    for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);) {
+        for (size_t i = 0; i < w.stream->consumers.count && moving < MOVING_MAX; i++) {
+            const struct asset_consumer *c = w.stream->consumers.items[i].value;
             const struct codec_json_strings *homes = meta_homes_of_ephemeral(w.stream, c, peer);
-            if (homes != NULL && !c->now->group.has_desired && !move_ephemeral(l, *c->now, homes, now, f))
+            if (homes == NULL || c->now->group.has_desired)
+                continue;
+            if (!move_ephemeral(l, *c->now, homes, now, f))
                 return false;
+            moving += c->now->group.has_desired;
         }
     }
     return true;

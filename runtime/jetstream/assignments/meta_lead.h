@@ -101,7 +101,7 @@ bool meta_lead_check_leave(struct meta_lead *, slice peer, bool wait, struct js_
  * one that it is moving to. Returns NULL for any other consumer. */
 const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stream *,
                                                          const struct asset_consumer *, slice peer);
-/* Moves each such consumer, with its state, to one of those servers that takes handovers. */
+/* Moves the next such consumers, with their state, to those of the servers that take handovers. */
 bool meta_lead_move_ephemerals(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
 /* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
  * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */

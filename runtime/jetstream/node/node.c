@@ -323,7 +323,7 @@ static void end_consumers(struct net_loop *l, void *ctx)
         js_cluster_leave(n->cluster, l->index);
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         for (size_t i = 0; i < h->consumers.count; i++)
-            consumer_end(((struct hosted_consumer *)h->consumers.items[i].value)->engine, CONSUMER_SHUTDOWN);
+            hosted_consumer_dismiss(h->consumers.items[i].value);
     }
 }
 

@@ -36,6 +36,7 @@ struct converging {
     int act;          /* an enum converge_act, or one of the steps above */
     bool absent;      /* the stream is open and idle, and has no such replica */
     unsigned waits;   /* consecutive steps that only waited */
+    int64_t pace;     /* between steps */
     unsigned reports; /* since the assignment last changed */
     const char *type;
     char text[160]; /* the description for js_converge_status */
@@ -408,7 +409,7 @@ static void step_done(struct net_task *task, struct net_loop *l)
         s == NULL || g->consumer.len == 0 ? NULL : meta_engine_consumer(s, g->consumer);
     if (s == NULL || (g->consumer.len > 0 && a == NULL))
         return; /* its end has not come here yet */
-    int64_t wait = g->waits < 4 ? SOON << g->waits : LATER;
+    int64_t wait = g->waits < LONG_WAIT && g->pace << g->waits < LATER ? g->pace << g->waits : LATER;
     g->led = g->act == CONVERGE_WAIT ? g->view.term != 0 : g->led;
     if (g->act != CONVERGE_WAIT)
         again(g, wait);
@@ -449,6 +450,7 @@ static bool add(struct js_clustered *c, slice account, slice stream, slice consu
         return false;
     uint8_t *to = g->bytes;
     g->clustered = c;
+    g->pace = SOON;
     g->account = bytes_keep(&to, account);
     g->name = bytes_keep(&to, stream);
     g->consumer = bytes_keep(&to, consumer);
@@ -487,12 +489,15 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     struct converging **at = find(c, m->account, s->config.name, consumer);
     bool needed = here && converge_needed(g, replicas_of(s, m->consumer));
     bool ok = true;
-    if (*at != NULL)
+    if (*at != NULL) {
         (*at)->reports = 0;
+        /* A server that stops waits for the moves of its ephemeral consumers. */
+        (*at)->pace = m->consumer != NULL && m->consumer->config.durable_name.len == 0 ? SOON / 5 : SOON;
+    }
     if (needed && *at == NULL)
         ok = add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)
-        again(*at, SOON);
+        again(*at, (*at)->pace);
     else if (!needed && *at != NULL)
         end(c, at);
     at =

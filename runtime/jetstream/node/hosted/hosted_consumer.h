@@ -172,6 +172,8 @@ bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, s
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Serves a request that a handover has held. Returns false if it has to be offered again. */
 bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
+/* Tells the consumer's readers that this server stops. */
+void hosted_consumer_dismiss(struct hosted_consumer *);
 /* Ends a pull that no leader has taken over. Acks have no negative reply, so their clients time out. */
 void hosted_consumer_refuse(const struct hosted_stream *, const struct internal_msg *);
 /* Gives the waiting pulls to the handover of the consumer's replica, which must hold requests. */
