@@ -117,6 +117,32 @@ static void a_pull_keeps_its_remaining_batch_and_time(void)
     rig_close(&rig);
 }
 
+/* Each round is timed differently, and some ack is served in the turn in which the consumer gets its log. */
+static void every_ack_is_confirmed_while_a_consumer_gets_replicas(void)
+{
+    enum { ACKS = 600 };
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        rig_open(&rig, seed, 3, "");
+        CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3"));
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                             "\"explicit\",\"num_replicas\":1}}",
+                             "num_pending"));
+        struct sim_client *c = rig_client(&rig, 0, false);
+        rig_run(&rig, 100 * RIG_MS);
+        ask(c, "$JS.API.CONSUMER.CREATE.S.C",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\",\"num_"
+            "replicas\":3}}");
+        for (unsigned i = 0; i < ACKS; i++) {
+            ask(c, "$JS.ACK.S.C.1.1.1.1.0", "+WPI");
+            rig_run(&rig, RIG_MS / 100);
+        }
+        rig_run(&rig, 2 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(c, "MSG _A.1 "), ACKS + 1);
+        rig_close(&rig);
+    }
+}
+
 static void a_mirror_does_not_wait_for_missed_heartbeats(void)
 {
     start();
@@ -228,6 +254,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_without_a_quorum_says_that_the_result_is_unknown),
     UNIT_TEST(a_handover_that_cannot_finish_ends),
     UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
+    UNIT_TEST(every_ack_is_confirmed_while_a_consumer_gets_replicas),
     UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),
     UNIT_TEST(more_watchers_move_than_may_move_at_once),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),

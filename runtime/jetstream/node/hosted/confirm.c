@@ -77,23 +77,25 @@ static void on_removal_durable(void *ctx, const struct js_failure *failure, uint
         hosted_stream_wake(c->stream);
 }
 
-/* An ack needs no state if its consumer was deleted since. One that has got a Raft log is confirmed when the
- * client repeats it. */
+/* An ack needs no state if its consumer was deleted since. One that has got a Raft log still has its store.
+ */
 static void start_waits(struct confirmation *c)
 {
     struct hosted_stream *h = c->stream;
     const struct hosted_consumer *consumer = hosted_consumer_find(h, c->consumer);
-    bool has_store = consumer != NULL && consumer->replica == NULL;
+    const struct consumer_replica *replica = c->fn == NULL ? consumer_replica_find(h, c->consumer) : NULL;
+    bool has_store = replica != NULL || (consumer != NULL && consumer->replica == NULL);
     bool removes = c->fn == NULL && stream_config(h->engine)->retention != RETENTION_LIMITS;
     c->waits = 1u + has_store + removes;
     c->saved.done = on_saved;
     if (has_store)
-        consumer_store_when_durable(consumer->instance.state, &c->saved, js_shard_wall(h->shard));
+        consumer_store_when_durable(replica != NULL ? replica->instance.state : consumer->instance.state,
+                                    &c->saved, js_shard_wall(h->shard));
     if (removes) {
         DLIST_PUSH(&h->awaiting_removal, c, next_removal, at_removal);
         stream_when_durable(h->engine, on_removal_durable, c, 0);
     }
-    bool deleted = consumer == NULL && c->fn == NULL && consumer_replica_find(h, c->consumer) == NULL;
+    bool deleted = consumer == NULL && c->fn == NULL;
     end_wait(c, has_store || deleted ? STORE_OK : STORE_CLOSED);
 }
 
