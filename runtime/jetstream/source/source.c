@@ -201,6 +201,12 @@ static struct upstream *add(struct sourcing *s, const struct stream_source *c, s
     return NULL;
 }
 
+static bool same_start(const struct stream_source *a, const struct stream_source *b)
+{
+    return a->opt_start_seq == b->opt_start_seq && a->has_opt_start_time == b->has_opt_start_time &&
+           (!a->has_opt_start_time || js_time_cmp(a->opt_start_time, b->opt_start_time) == 0);
+}
+
 /* The one of that name goes on, or there is a new one. Of two sources that are the same one counts. */
 static bool want(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
@@ -214,8 +220,8 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror,
         in = add(s, c, known);
     if (in != NULL && !in->wanted) {
         /* A consumer that still waits for the old start is replaced, as it would be by a restart. */
-        if (in->state == UPSTREAM_RUNNING && in->seq < in->config->opt_start_seq &&
-            c->opt_start_seq < in->config->opt_start_seq)
+        if (in->state == UPSTREAM_RUNNING && (in->seq == 0 || in->seq < in->config->opt_start_seq) &&
+            !same_start(c, in->config))
             upstream_renew(in, now);
         in->wanted = true;
         in->config = c;

@@ -259,6 +259,11 @@ static slice known_identity(const struct upstream *in)
     return take_word(&rest);
 }
 
+static bool has_stopped(const struct upstream *in)
+{
+    return known_identity(in).len < in->identity.len;
+}
+
 void verify_ancestry(struct upstream *in, slice ancestors)
 {
     while (ancestors.len > 0) {
@@ -389,7 +394,7 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64
 bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
-    bool stopped = known_identity(in).len < in->identity.len; /* Any origin passes that sequence one day. */
+    bool stopped = has_stopped(in); /* Any origin passes that sequence one day. */
     bool proven = k->probed && ((k->adjoins && !stopped) || !upstream_is_mirror(in));
     if (!proven && upstream_has_other_identity(in)) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);
@@ -404,7 +409,8 @@ bool verify_message(struct upstream *in, const struct codec_ack_reply *r, const 
 {
     const struct last_copied *last = &in->last;
     bool at_position = r->stream_seq == in->seq;
-    if (r->stream_seq > in->seq)
+    bool comparable = last->ts != STORE_TIME_NONE || !has_stopped(in);
+    if (r->stream_seq > in->seq || (at_position && !comparable))
         return verify_without_message(in, now);
     if (r->timestamp > last->latest ||
         (at_position && last->ts != STORE_TIME_NONE && r->timestamp != last->ts) ||
