@@ -49,7 +49,7 @@ static void move_to_new_subject(struct consumer *c, int64_t now)
     consumer_bound(c, false, now);
 }
 
-static void note_refiltered(struct consumer *c, int64_t now)
+void note_refiltered(struct consumer *c, int64_t now)
 {
     if (state_of(c)->pending.count + state_of(c)->redelivered.count > 0)
         (void)remark(c, (struct remark){REMARK_REFILTERED, REMARK_ONLY, .a = stored_cursor(c) - 1}, now);
@@ -60,8 +60,6 @@ void record_filters(struct consumer *c, int64_t now)
     uint64_t digest = consumer_config_filter_digest(&c->config), recorded = state_of(c)->filters;
     if (c->stream->config->retention != RETENTION_WORKQUEUE || digest == recorded)
         return;
-    if (recorded != 0) /* The previous leader may have failed during the update. */
-        note_refiltered(c, now);
     /* A state without a digest is taken to have had these filters, so its entry skips nothing. */
     const struct consumer_entry e = {
         .kind = CONSUMER_ENTRY_SKIPPED, .consumer = digest, .stream = recorded == 0 ? 1 : c->next};
@@ -215,7 +213,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
     follow_epochs(c, now);
     uint64_t unneeded = consumer_needs_none_through(c);
-    *at = seq > 0 ? seq : consumer_floor(c) + 1;
+    /* How far this leader has looked beyond the stored cursor depends on timing. */
+    *at = seq > 0 ? seq : state_of(c)->pending.count == 0 ? stored_cursor(c) : consumer_floor(c) + 1;
     bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     bool written = start_again(c, *at, now);

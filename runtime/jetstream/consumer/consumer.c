@@ -357,6 +357,8 @@ static void go_on(struct consumer *c, int64_t now)
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     apply_max_deliver(c, now);
     record_filters(c, now);
+    if (has_filter(c) && c->stream->config->num_replicas > 1) /* The old leader may have missed an update. */
+        note_refiltered(c, now);
     if (state_of(c)->delivered_at != 0) /* under the previous leader */
         c->last_delivery = state_of(c)->delivered_at;
     if (state_of(c)->acked_at != 0)

@@ -278,6 +278,8 @@ void consumer_log(const struct consumer *, int level, const char *fmt, ...)
 /* On a work queue, records filters that the state does not name yet. The jobs that the consumer has passed
  * with other filters then count as skipped. */
 void record_filters(struct consumer *, int64_t now);
+/* Records that the pending messages may not match the filters. */
+void note_refiltered(struct consumer *, int64_t now);
 
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */

@@ -6,6 +6,8 @@
  */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "store/tail.h"
+
 /* An element of `undo`, which is in the order of the removals. */
 struct undo_record {
     uint64_t mark; /* the store's `written` after the removal */
@@ -104,6 +106,8 @@ void undo_trim(struct consumer *c)
     struct store_progress p;
     size_t at = 0;
     store_progress(c->stream->store, &p);
+    if (c->undo_positions.len > 0 && store_is_loaded(store_local(c->stream->store)))
+        (void)trim_positions(c, p.durable);
     while (at < c->undo.len && record_at(c, at).mark <= p.durable &&
            is_gone(c, record_at(c, at).message.sseq))
         at += record_at(c, at).size;

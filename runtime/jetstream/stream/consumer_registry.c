@@ -230,7 +230,9 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     size_t at = 0;
     while (m->list[at] != who)
         at++;
-    uint64_t floor = who->ops->floor(who->consumer);
+    /* A consumer that starts with a list can hold messages below its floor (position_counts). */
+    uint64_t floor =
+        who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT ? 0 : who->ops->floor(who->consumer);
     remove_filters(m, who->config, filter_count(who->config), who);
     unlink_matches(m, who);
     list_dead_letters(m, who, false);
