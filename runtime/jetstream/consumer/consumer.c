@@ -94,6 +94,8 @@ enum store_rc consumer_apply(struct consumer_store *s, const struct consumer_ent
 
 void catch_up(struct consumer *c, int64_t now)
 {
+    if (c->undo_positions.len > 0)
+        undo_trim(c);
     follow_epochs(c, now);
     if (c->stream->report_removals != NULL)
         c->stream->report_removals(c->stream->owner, now);
