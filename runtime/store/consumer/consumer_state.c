@@ -223,8 +223,6 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
         return STORE_ACK_NONE;
     if (seqmap_get(&s->pending, sseq) == NULL) {
         bool exhausted = seqmap_remove(&s->redelivered, sseq);
-        if (exhausted && sseq > s->floor.stream)
-            consumer_state_raise_floor(s);
         return exhausted || dseq <= s->floor.consumer ? STORE_OK : STORE_NOT_FOUND;
     }
     if (p->ack == CONSUMER_ACK_EXPLICIT) {
