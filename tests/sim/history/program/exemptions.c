@@ -40,6 +40,8 @@ static const struct exemption exemptions[] = {
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
+    {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /message", "^tick",
+     {"<S> .*('max_msg_size':1|'discard':'new')", "'max_age':[1-9]|TTL"}},
     /* The messages of two origins have no order among each other. */
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
@@ -116,7 +118,7 @@ static const struct exemption exemptions[] = {
     {"mirror-with-other-limits-serves-gets", ALLOWED, "^S reply: ", "^direct", {"^(stream|update) M",
      "^api [SM] STREAM.(PURGE|MSG.DEL)|'retention'|" EVICTS}},
     /* A mirror need not have passed the sequences that it does not store, so its last one may differ. */
-    {"last-sequence-of-a-mirror", ALLOWED, "^M" DIFFERS, "^(update|api|direct) M.*(last>|'mirror':null|INFO)",
+    {"last-sequence-of-a-mirror", ALLOWED, "^M" DIFFERS, "^(update|api|direct) M.*(last>|'mirror':null|INFO|multi_last)",
      {NULL}},
     {"last-sequence-of-a-mirror", ALLOWED, "^M.C." DIFFERS, "^consumer M.*(:'last'|last>)",
      {"^stream M .*(filter_subject|transforms)"}},
