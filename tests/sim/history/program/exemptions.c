@@ -155,6 +155,9 @@ static const struct exemption exemptions[] = {
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
     {"wider-filter-meets-kept-messages", ALLOWED, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
      {"S .*'workqueue'", "^event G restore", "^(edit|drop) S"}},
+    /* A copy's ack removes a job that a reset has skipped, also if the log only repeats that ack. */
+    {"copy-removes-a-skipped-job", ALLOWED, "^. state: /message", EVENT,
+     {CLUSTER, "<S> .*'workqueue'", COPIED, "^api <S>.* CONSUMER.RESET.*'seq'"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
