@@ -129,6 +129,24 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
+static void run_notice(struct net_task *task, struct net_loop *l)
+{
+    struct arrival *a = CONTAINER_OF(task, struct arrival, task);
+    mqtt_link_tick(a->account, l);
+    free(a);
+}
+
+/* [any loop] The leader has stepped down. If the notice is not taken, the next tick finds that out. */
+static enum delivery_verdict take_notice(struct mqtt_account *account)
+{
+    struct arrival *a = malloc(sizeof *a);
+    if (a == NULL)
+        return DELIVERY_NO;
+    *a = (struct arrival){.task = {.fn = run_notice}, .account = account};
+    net_post(&account->host->clients->loops->loops[0], &a->task);
+    return DELIVERY_YES;
+}
+
 static struct mqtt_session *find_session(struct mqtt_account *a, slice hash)
 {
     pthread_mutex_lock(&a->lock);
@@ -147,6 +165,8 @@ static enum delivery_verdict take(struct delivery_service *service, struct deliv
     struct codec_ack_reply ack;
     slice subject = message_shown(m);
     (void)from;
+    if (m->reply.len == 0)
+        return take_notice(account);
     struct arrival *a =
         codec_ack_reply_read(m->reply, &ack) && ack.consumer.len == QUEUE_NAME ? malloc(sizeof *a) : NULL;
     if (a == NULL)

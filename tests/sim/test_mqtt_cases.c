@@ -336,7 +336,24 @@ static void the_last_of_many_retained_values_stays(void)
     end();
 }
 
+static void deliveries_go_on_at_once_after_a_step_down(void)
+{
+    grow_to(3);
+    struct sim_client *subscriber = log_in(0, 's', false), *publisher = log_in(1, 'p', false);
+    NEED(exchange(subscriber, SLICE_LIT("\x82\6\0\1\0\1t\1"), SLICE_LIT("\x90\3\0\1\1")));
+    for (int i = 0; i < 6; i++) {
+        size_t before = sim_client_received(subscriber).len;
+        NEED(api_says("$JS.API.STREAM.LEADER.STEPDOWN.$MQTT_msgs", "", "\"success\":true"));
+        sim_client_put(publisher, SLICE_LIT("\x32\6\0\1t\0\1m"));
+        sim_server_run(servers[0], SECOND / 5);
+        CU_ASSERT_TRUE(sim_client_received(subscriber).len > before);
+        sim_server_run(servers[0], SECOND / 2);
+    }
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(deliveries_go_on_at_once_after_a_step_down),
     UNIT_TEST(the_last_of_many_retained_values_stays),
     UNIT_TEST(expired_retained_messages_leave_the_stream_unread),
     UNIT_TEST(a_session_with_many_filters_keeps_only_its_messages_over_a_restart),

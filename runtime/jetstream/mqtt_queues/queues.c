@@ -379,6 +379,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
 {
     t->now = now;
     t->budget = TURN_BUDGET;
+    if (!leads && t->state != QUEUES_IDLE)
+        queues_notify_links(t);
     if (t->state == QUEUES_STALE || (!leads && t->state != QUEUES_IDLE))
         end_term(t);
     if (!leads)

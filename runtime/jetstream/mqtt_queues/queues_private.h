@@ -290,5 +290,7 @@ void queues_send_replies(struct queues *, struct queue_replies *, uint64_t throu
 void queues_free_replies(struct queue_replies *);
 /* Forgets the servers that have been silent for too long, and their readers. */
 void queues_expire_links(struct queues *);
+/* Tells the servers that this one no longer leads, so that they look for the next leader at once. */
+void queues_notify_links(struct queues *);
 
 #endif

@@ -146,6 +146,18 @@ static bool keep_link(void *queues, struct table_link *item)
     return false;
 }
 
+static bool notify_link(void *queues, struct table_link *item)
+{
+    struct queues *t = queues;
+    t->sink.reply(t->sink.ctx, CONTAINER_OF(item, struct queue_link, item.link)->item.key, SLICE_EMPTY);
+    return true;
+}
+
+void queues_notify_links(struct queues *t)
+{
+    table_sweep(&t->term.links, notify_link, t);
+}
+
 void queues_expire_links(struct queues *t)
 {
     table_sweep(&t->term.links, keep_link, t);

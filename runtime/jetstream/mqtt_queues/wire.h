@@ -15,7 +15,8 @@
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
  * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
- * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery. */
+ * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery.
+ * A message without a reply subject says that its sender no longer leads. */
 #ifndef JETSTREAM_QUEUES_WIRE_H
 #define JETSTREAM_QUEUES_WIRE_H
 
