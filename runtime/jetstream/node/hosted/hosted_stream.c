@@ -1,5 +1,7 @@
 #include "delivery/client_info.h"
 #include "delivery/msg_trace.h"
+#include "delivery/msg_trace_request.h"
+#include "jetstream/stream/headers.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
@@ -11,8 +13,9 @@
 #include "store/storage_edit.h"
 #include "jetstream/stream/loss.h"
 #include "base/memory_budget.h"
-
 #include "store/dispose.h"
+
+#include <midge/headers.h>
 
 /* Of direct gets, beside what may wait to be stored. */
 #define GETS_MSGS  100000
@@ -269,13 +272,31 @@ void hosted_stream_yield_batches(struct hosted_stream *h)
     stream_yield_batches(h->engine, keep_staged, &replica_member(h)->handover);
 }
 
+/* A copy has no trace, so the stream would store it with a header that starts one for each reader. */
+static enum handover_verdict hand_over_traced(struct handover *handover, const struct internal_msg *l)
+{
+    struct headers headers;
+    headers_read(&headers, l->hdr);
+    if (!header_found(&headers, HEADER_TRACE_DEST))
+        return handover_take(handover, l);
+    struct codec_out hdr = {.grow = delivery_text_grow};
+    struct internal_msg copy = *l;
+    codec_headers_set(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
+    if (codec_out_ok(&hdr))
+        copy.hdr = codec_out_slice(&hdr);
+    enum handover_verdict verdict = handover_take(handover, &copy);
+    free(hdr.ptr);
+    return verdict;
+}
+
 /* A message that is only traced must not be stored, which its copy would not show. */
 static enum handover_verdict ask_handover(struct hosted_stream *h, const struct internal_msg *l)
 {
     if (h->replica == NULL || l->tag == TAG_DIRECT || !handover_is_active(&replica_member(h)->handover) ||
         (l->traced != NULL && msg_trace_part_only(l->traced)))
         return HANDOVER_SERVE;
-    return handover_take(&replica_member(h)->handover, l);
+    struct handover *handover = &replica_member(h)->handover;
+    return l->traced != NULL ? hand_over_traced(handover, l) : handover_take(handover, l);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
