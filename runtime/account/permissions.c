@@ -47,6 +47,8 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
 {
     if ((rules->allow.count > 0 || rules->restricted) && !compile_list(&rules->allow, &out->allow, bad))
         return false;
+    for (size_t i = 0; i < rules->allow.count; i++)
+        out->allows_by_queue |= rules->allow.items[i].queue.len > 0;
     return compile_named(&rules->allow, &out->named) &&
            (rules->deny.count == 0 || compile_list(&rules->deny, &out->deny, bad));
 }
@@ -283,9 +285,9 @@ bool permissions_reserved_reply(slice reply)
            (slice_starts(reply, SLICE_LIT("$JS.ACK.")) && reply.len > sizeof("$JS.ACK.") - 1);
 }
 
-/* ---- subscribing ---- */
+/* ---- receiving ---- */
 
-bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
+bool permissions_receive(const struct permissions *p, slice subject, slice queue)
 {
     if (p == NULL)
         return true;
@@ -323,6 +325,8 @@ bool permissions_needs_filter(const struct permissions *p, slice subject, slice 
 {
     if (permissions_exceeds_allow(p, subject, queue))
         return true;
+    if (p != NULL && p->subscribe.allows_by_queue && queue.len > 0 && codec_subject_has_wildcard(subject))
+        return true;
     if (p == NULL || p->subscribe.deny == NULL)
         return false;
     if (codec_subject_collide(reply_prefix_strip(subject), SLICE_LIT("$MQTT.>")))
@@ -348,16 +352,6 @@ bool permissions_deliver(const struct permissions *p, slice subject, slice queue
     slice behind = reply_prefix_strip(subject);
     return !denies_delivery(p, subject, queue) &&
            (behind.len == subject.len || !denies_delivery(p, behind, queue));
-}
-
-bool permissions_receive(const struct permissions *p, slice subject, slice queue)
-{
-    if (p != NULL && p->subscribe.allow != NULL) {
-        struct subject_set_hit hit = subject_set_ask(p->subscribe.allow, subject, queue);
-        if (!hit.plain && (queue.len == 0 || !hit.queue_match))
-            return false;
-    }
-    return permissions_deliver(p, subject, queue);
 }
 
 bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue)

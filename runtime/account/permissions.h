@@ -5,9 +5,9 @@
  * What is per connection stands apart: a cache of publish verdicts (the owner loop's), and the reply subjects
  * that allow_responses opened (guarded by the lock of the connection, deliverers write it).
  *
- * The rules are those of docs/spec/client-protocol.md section 10 and accounts-auth.md section 11. A
- * subscription is matched as if its wildcards were literal tokens, so allow `foo.*` accepts SUB foo.>. Each
- * message for such a subscription must therefore be checked too (permissions_needs_filter). */
+ * Two functions decide about messages: permissions_publish about each one that comes in, and
+ * permissions_receive about each one that goes out. The functions about subscriptions only refuse one early,
+ * or show that its messages need no check. See docs/spec/client-protocol.md 10 and accounts-auth.md 11. */
 #ifndef ACCOUNT_PERMISSIONS_H
 #define ACCOUNT_PERMISSIONS_H
 
@@ -121,14 +121,22 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
 bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                                int64_t now);
 
-/* ---- subscribing ---- */
+/* ---- receiving ---- */
 
-/* [any] May the connection subscribe? queue is empty for a plain subscription; the queue `_sys_` is the
- * caller's to refuse. p may be NULL. */
-bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
+/* [any] Returns whether a message on this subject may go to a subscription with this queue, or with none: it
+ * matches the allow list and no deny entry. Where allow entries with a queue match the subject, a queue
+ * member needs one of those. p may be NULL. */
+bool permissions_receive(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether a subscription is accepted. Its wildcards count as literal tokens, so the allow entry
+ * `foo.*` accepts `foo.>`, whose messages must then be checked (permissions_needs_filter). */
+static inline bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
+{
+    return permissions_receive(p, subject, queue);
+}
 
 /* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
- * The caller must then check the subject of each message with permissions_subscribe. */
+ * The caller must then check the subject of each message with permissions_receive. */
 bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue);
 
 /* [any] Returns whether the allow list for publishing, or for subscribing, has an entry that begins with "$"
@@ -141,9 +149,6 @@ bool permissions_exceeds_allow(const struct permissions *p, slice subject, slice
 /* [any] Returns whether an accepted subscription can match subjects that the lists forbid. The caller must
  * then check each of its messages. */
 bool permissions_needs_filter(const struct permissions *p, slice subject, slice queue);
-
-/* [any] Returns whether the subject on which a message is routed matches the allow list and no deny entry. */
-bool permissions_receive(const struct permissions *p, slice subject, slice queue);
 
 /* [any] Returns whether no deny entry keeps this subject from a subscription with this queue, or with none.
  */

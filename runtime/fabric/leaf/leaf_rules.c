@@ -190,14 +190,13 @@ static bool may_send_topic(const struct permissions *p, slice subject, slice top
 
 static bool may_get(const struct permissions *p, slice subject, slice queue)
 {
-    return is_mqtt(subject) ? permissions_deliver(p, subject, queue)
-                            : permissions_subscribe(p, subject, queue);
+    return is_mqtt(subject) ? permissions_deliver(p, subject, queue) : permissions_receive(p, subject, queue);
 }
 
 static bool may_get_topic(const struct permissions *p, slice subject, slice topic)
 {
-    return topic.len == 0 || permissions_subscribe(p, topic, SLICE_EMPTY) ||
-           (permissions_subscribe(p, subject, SLICE_EMPTY) && permissions_deliver(p, topic, SLICE_EMPTY));
+    return topic.len == 0 || permissions_receive(p, topic, SLICE_EMPTY) ||
+           (permissions_receive(p, subject, SLICE_EMPTY) && permissions_deliver(p, topic, SLICE_EMPTY));
 }
 
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
@@ -235,7 +234,7 @@ bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject)
 
 bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject)
 {
-    return permissions_subscribe(r->user, subject, SLICE_EMPTY) &&
+    return permissions_receive(r->user, subject, SLICE_EMPTY) &&
            permissions_deliver(r->quiet, subject, SLICE_EMPTY);
 }
 
@@ -275,7 +274,7 @@ static bool allows_mqtt_api(const struct codec_permission *p)
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer)
 {
     if (!is_mqtt(subject) || (from_peer ? permissions_publish(r->user, NULL, subject)
-                                        : permissions_subscribe(r->user, subject, SLICE_EMPTY)))
+                                        : permissions_receive(r->user, subject, SLICE_EMPTY)))
         return false;
     /* The subscribe list counts because this server may be the one that uses the other's JetStream. */
     return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);
