@@ -31,6 +31,7 @@ struct account_cell {
     _Atomic uint64_t out_msgs;
     _Atomic uint64_t out_bytes;
     _Atomic uint64_t slow_consumers;
+    _Atomic uint64_t withheld;                     /* delivery/withheld.h */
     struct account_peer_cell peers[ACCOUNT_PEERS]; /* not included above */
 };
 

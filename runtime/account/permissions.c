@@ -4,9 +4,11 @@
 #include "account/reply_prefix.h"
 
 #include "base/hash.h"
+#include "base/log.h"
 #include <midge/json.h>
 #include <midge/subject.h>
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- compiling ---- */
@@ -365,4 +367,28 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
     if (slice_starts(subject, retained))
         return denies_delivery(p, slice_from(subject, retained.len), queue);
     return true;
+}
+
+/* ---- for the log ---- */
+
+const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
+                             char text[PERMISSIONS_RULE_TEXT])
+{
+    static const struct compiled_rules none;
+    const struct compiled_rules *r = p == NULL ? &none : publish ? &p->publish : &p->subscribe;
+    const slice forms[] = {subject, reply_prefix_strip(subject)};
+    for (size_t i = 0; r->deny != NULL && i < 2; i++) {
+        slice entry = subject_set_find(r->deny, forms[i], queue);
+        if (entry.len > 0) {
+            snprintf(text, PERMISSIONS_RULE_TEXT, "deny entry \"%.*s\"", LOG_SLICE(entry));
+            return text;
+        }
+    }
+    if (permissions_reads_too_much(p, publish, subject, queue))
+        return "the lists do not allow its whole filter";
+    if (publish ? !permissions_publish(p, NULL, subject) : !permissions_receive(p, subject, queue))
+        return "not in the allow list";
+    return r->deny != NULL && slice_starts(forms[1], SLICE_LIT("$MQTT."))
+               ? "the deny list also applies below $MQTT."
+               : "reserved for the server";
 }

@@ -159,4 +159,13 @@ bool permissions_deliver(const struct permissions *p, slice subject, slice queue
  * can hold any topic's payload, so every deny list hides it. */
 bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice queue);
 
+/* ---- for the log ---- */
+
+enum { PERMISSIONS_RULE_TEXT = 256 };
+
+/* [any] Describes the rule by which the publish or subscribe lists have refused a subject, such as
+ * `deny entry "a.>"`. Returns `text` or a constant. Takes time in proportion to the deny list. */
+const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
+                             char text[PERMISSIONS_RULE_TEXT]);
+
 #endif

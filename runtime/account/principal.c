@@ -19,6 +19,8 @@ struct principal_login {
 void principal_set_permissions(struct principal *p, struct outbox *o, struct permissions *perms)
 {
     struct permissions *old = p->perms;
+    if (old != NULL && (perms == NULL || !slice_eq(permissions_json(old), permissions_json(perms))))
+        atomic_store(&p->withheld_logged, 0);
     outbox_lock(o);
     p->perms = perms;
     if (!permissions_tracks_replies(perms)) /* Otherwise the requests that it holds may still be answered. */

@@ -22,6 +22,7 @@ struct principal {
     struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
     uint32_t max_payload;               /* bytes; UINT32_MAX: no limit */
+    atomic_uint withheld_logged;        /* delivery/withheld.h */
     uint32_t max_subs;                  /* 0: no limit, unless ... */
     bool no_subs;                       /* ... its JWT or its account's allows no subscription at all */
 };

@@ -59,8 +59,6 @@ void client_err(struct client *c, const char *fmt, ...)
     client_send(c, slice_make(line, len + after.len));
 }
 
-enum { LOG_CLIENTS_BURST = 1000, LOG_CLIENTS_RATE = 20 };
-
 bool client_may_log(struct client *c, enum log_level level)
 {
     if (level == LOG_DBG || level == LOG_TRC)

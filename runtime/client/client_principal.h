@@ -38,7 +38,22 @@ static inline bool client_may_subscribe(const struct client *c, slice subject, s
     return permissions_subscribe(c->principal.perms, subject, queue);
 }
 
-/* [the same] Returns whether they admit at least a part of it (permissions_subscribe_part). */
+/* [the same] Counts a message that the lists have refused, and logs the connection's first one. `d` is the
+ * calling loop's, and `a` the message's account. */
+void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
+                     slice queue);
+
+/* [the same] Returns whether the lists let a message pass to a subscription, and counts it otherwise. */
+static inline bool client_may_receive(struct client *c, const struct delivery *d, struct account *a,
+                                      slice subject, slice queue)
+{
+    if (permissions_receive(c->principal.perms, subject, queue))
+        return true;
+    client_withhold(c, d, a, subject, queue);
+    return false;
+}
+
+/* [the same] Returns whether the lists admit a part of a subscription (permissions_subscribe_part). */
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
     return permissions_subscribe_part(c->principal.perms, subject, queue);

@@ -62,10 +62,11 @@ static void refuse(struct client *c, const char *what, const char *subject)
 
 void client_refuse_subject(struct client *c, slice subject)
 {
-    char q[CLIENT_QUOTE_MAX];
+    char q[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
     client_quote(subject, q);
     refuse(c, "Publish to", q);
-    client_log(c, LOG_ERR, "Publish Violation - Subject %s", q);
+    client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q,
+               permissions_rule(c->principal.perms, true, subject, SLICE_EMPTY, rule));
 }
 
 static void refuse_reply(struct client *c, slice reply)
@@ -73,7 +74,7 @@ static void refuse_reply(struct client *c, slice reply)
     char q[CLIENT_QUOTE_MAX];
     client_quote(reply, q);
     refuse(c, "Publish with Reply of", q);
-    client_log(c, LOG_ERR, "Publish Violation - Reply %s", q);
+    client_log(c, LOG_ERR, "Publish Violation - Reply %s (reserved for the server)", q);
 }
 
 /* The permissions, or an answer to a request that was delivered here. */

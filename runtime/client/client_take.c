@@ -1,6 +1,8 @@
 /* A client as the target of subscriptions. Everything here runs on the loop of whoever publishes. */
 #include "client/client_private.h"
+#include "client/client_principal.h"
 #include "delivery/msg_trace.h"
+#include "delivery/withheld.h"
 
 #include <stdlib.h>
 
@@ -64,9 +66,34 @@ static bool denies(const struct client *to, const struct sub *sub, const struct 
            permissions_hides_mqtt(p, m->subject, sub_queue(sub));
 }
 
+void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
+                     slice queue)
+{
+    char quoted[CLIENT_QUOTE_MAX], user[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
+    const struct permissions *p = c->principal.perms;
+    if (!withheld_count(d, a, &c->principal.withheld_logged, permissions_deliver(p, subject, queue)) ||
+        !log_budget_take(&c->host->log_budget, d->loop->now, LOG_CLIENTS_BURST, LOG_CLIENTS_RATE))
+        return;
+    const struct codec_connect *said = c->speech != NULL ? client_said(c) : NULL; /* Its label has no user. */
+    log_wrn(c->host->log, "%s%s%s - Withheld a message on %s (%s); further ones are only counted", c->label,
+            said != NULL ? " - User " : "", said != NULL ? client_quote(said->user, user) : "",
+            client_quote(subject, quoted), permissions_rule(p, false, subject, queue, rule));
+}
+
+static __attribute__((noinline)) bool withholds(const struct delivery *d, struct client *to,
+                                                const struct sub *sub, const struct message *m)
+{
+    if (!denies(to, sub, m))
+        return false;
+    bool routed = permissions_receive(to->principal.perms, m->subject, sub_queue(sub));
+    client_withhold(to, d, d->account, routed ? message_shown(m) : m->subject, sub_queue(sub));
+    return true;
+}
+
 /* What the outbox's state says of this delivery; its lock is held. */
-static inline enum delivery_verdict judge(const struct client *to, const struct origin *from,
-                                          const struct sub *sub, const struct message *m)
+static inline enum delivery_verdict judge(const struct delivery *d, struct client *to,
+                                          const struct origin *from, const struct sub *sub,
+                                          const struct message *m)
 {
     const struct outbox *o = &to->conn.out;
     if (o->state != OUTBOX_OPEN || sub_closed(sub))
@@ -76,7 +103,7 @@ static inline enum delivery_verdict judge(const struct client *to, const struct 
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
         return DELIVERY_NO;
-    if ((sub->flags & CLIENT_SUB_FILTERED) && denies(to, sub, m))
+    if ((sub->flags & CLIENT_SUB_FILTERED) && withholds(d, to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -101,7 +128,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
         return DELIVERY_NO;
     struct outbox *o = &to->conn.out;
     outbox_lock(o);
-    enum delivery_verdict verdict = judge(to, from, sub, m);
+    enum delivery_verdict verdict = judge(d, to, from, sub, m);
     if (o->stalls && verdict != DELIVERY_NO)
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
@@ -128,7 +155,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     if ((const void *)to == from->self && from->no_echo)
         return 0;
     outbox_lock(o);
-    if (judge(to, from, sub, &(struct message){.subject = run.items[0].subject}) != DELIVERY_YES) {
+    if (judge(d, to, from, sub, &(struct message){.subject = run.items[0].subject}) != DELIVERY_YES) {
         outbox_unlock(o);
         return 0;
     }

@@ -247,16 +247,28 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
     return hit;
 }
 
-bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
+static slice find_entry(const struct subject_set *set, slice subject, slice queue,
+                        bool (*fits)(slice pattern, slice subject))
 {
     for (const struct entry *e = set->entries; e != NULL; e = e->next) {
+        slice pattern = slice_make(e->bytes, e->subject_len);
         slice own = slice_make(e->bytes + e->subject_len, e->queue_len);
         if (own.len > 0 && (queue.len == 0 || !queue_matches(queue, own)))
             continue;
-        if (codec_subject_collide(slice_make(e->bytes, e->subject_len), pattern))
-            return true;
+        if (fits(pattern, subject))
+            return pattern;
     }
-    return false;
+    return SLICE_EMPTY;
+}
+
+bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
+{
+    return find_entry(set, pattern, queue, codec_subject_collide).len > 0;
+}
+
+slice subject_set_find(const struct subject_set *set, slice subject, slice queue)
+{
+    return find_entry(set, subject, queue, codec_subject_matches);
 }
 
 static bool node_covers(const struct node *n, slice rest, slice queue)

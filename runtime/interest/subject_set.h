@@ -40,4 +40,8 @@ bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice qu
 /* Returns whether one entry matches every subject of the pattern. Queues count as in subject_set_overlaps. */
 bool subject_set_covers(const struct subject_set *set, slice pattern, slice queue);
 
+/* Returns the pattern of an entry that matches the subject, or an empty slice. The set owns it. Queues count
+ * as in subject_set_overlaps. Walks the whole list. */
+slice subject_set_find(const struct subject_set *set, slice subject, slice queue);
+
 #endif

@@ -205,9 +205,10 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
            codec_headers_get(hdr, SLICE_LIT("Nmqtt-Retain"), &value);
 }
 
-static bool denies(const struct client *to, const struct sub *sub, slice subject)
+static bool denies(const struct delivery *d, struct client *to, const struct sub *sub, slice subject)
 {
-    return (sub->flags & CLIENT_SUB_FILTERED) && !client_may_subscribe(to, subject, sub_queue(sub));
+    return (sub->flags & CLIENT_SUB_FILTERED) &&
+           !client_may_receive(to, d, d->account, subject, sub_queue(sub));
 }
 
 static bool begins(slice s, const char *with)
@@ -265,7 +266,7 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
                          .options = sub->max,
                          .flags = mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
-    bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(to, sub, p.subject);
+    bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(d, to, sub, p.subject);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;

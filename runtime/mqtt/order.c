@@ -50,7 +50,8 @@ static void end_first(struct mqtt_session *s)
     struct client *c = s->client;
     s->order.first = m->next;
     s->order.bytes -= m->size;
-    if (!s->closed && client_may_subscribe(c, m->out.subject, SLICE_EMPTY)) {
+    if (!s->closed &&
+        client_may_receive(c, client_delivery(c), client_account(c), m->out.subject, SLICE_EMPTY)) {
         outbox_lock(&c->conn.out);
         if (c->conn.out.state == OUTBOX_OPEN)
             mqtt_put_publish(c, &m->out, NULL, &s->loop->touched);

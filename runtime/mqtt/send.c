@@ -180,10 +180,9 @@ static bool needs_load(const struct mqtt_entry *e)
 
 /* ---- sending ---- */
 
-/* A filter may be wider than the allow list, so each message is checked by its own subject. */
-static bool is_allowed(const struct mqtt_session *s, const struct mqtt_entry *e, slice subject)
+static slice group_of(const struct mqtt_entry *e)
 {
-    return client_may_subscribe(s->client, subject, e->filter != NULL ? e->filter->group : SLICE_EMPTY);
+    return e->filter != NULL ? e->filter->group : SLICE_EMPTY;
 }
 
 /* Returns false when the message cannot be sent to this client at all. */
@@ -192,7 +191,7 @@ static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct
     struct client *c = s->client;
     struct codec_out ids = {.grow = delivery_text_grow};
     struct mqtt_match all = {.options = e->options};
-    if (!is_allowed(s, e, m->subject))
+    if (!client_may_receive(c, client_delivery(c), client_account(c), m->subject, group_of(e)))
         return false;
     if (e->overlaps)
         mqtt_match_stored(s, e->source.seq, m, &all, &ids);
@@ -216,7 +215,8 @@ static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct
 /* Ends an entry that `put` has not sent. */
 static void decline(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
 {
-    mqtt_entry_decline(s, e, is_allowed(s, e, m->subject) ? MQTT_DECLINE_UNFIT : MQTT_DECLINE_DENIED);
+    bool allowed = client_may_subscribe(s->client, m->subject, group_of(e));
+    mqtt_entry_decline(s, e, allowed ? MQTT_DECLINE_UNFIT : MQTT_DECLINE_DENIED);
 }
 
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
@@ -343,7 +343,8 @@ static bool admit_next(struct mqtt_session *s)
         mqtt_entry_finish(s, e);
         return true;
     }
-    if (!is_allowed(s, e, e->message->subject)) {
+    if (!client_may_receive(s->client, client_delivery(s->client), client_account(s->client),
+                            e->message->subject, group_of(e))) {
         mqtt_entry_decline(s, e, MQTT_DECLINE_DENIED);
         return true;
     }

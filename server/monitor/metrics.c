@@ -41,7 +41,10 @@ static void put_subsz(const struct metrics *m, const struct sublist_stats *s, ui
 static double number_of(const struct account *a, size_t which)
 {
     struct account_traffic t;
+    uint64_t withheld = 0;
     account_traffic(a, &t);
+    for (unsigned i = 0; i < a->slots; i++)
+        withheld += atomic_load_explicit(&a->cells[i].withheld, memory_order_relaxed);
     const double all[] = {
         (double)account_clients(a),
         (double)ledger_used(&a->connections),
@@ -54,6 +57,7 @@ static double number_of(const struct account *a, size_t which)
         (double)t.slow_consumers,
         (double)atomic_load(&a->rates.waits),
         (double)atomic_load(&a->rates.wait_ns) / 1e9,
+        (double)withheld,
     };
     return all[which];
 }
@@ -154,6 +158,8 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
         {"accstatz_slow_consumers", "Times that a connection of the account did not read fast enough."},
         {"accstatz_rate_limit_waits", "Times that a message of the account waited for a rate limit."},
         {"accstatz_rate_limit_wait_seconds", "Time that its connections waited for rate limits in all."},
+        {"accstatz_withheld_messages",
+         "Times that a connection's permissions dropped a message without an error."},
     };
     const struct account *chosen[METRICS_ACCOUNTS];
     size_t total, count = choose_accounts(t, chosen, &total);

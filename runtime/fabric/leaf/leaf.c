@@ -145,9 +145,11 @@ void leaf_hold(struct link *l, int64_t ns)
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
     struct codec_out line = {.grow = delivery_text_grow};
+    char rule[PERMISSIONS_RULE_TEXT];
     leaf_hold(&f->link, LEAF_HOLD);
-    link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
-             publishes ? "Publish" : "Subscription", LOG_SLICE(subject));
+    link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration (user \"%s\": %s)",
+             publishes ? "Publish" : "Subscription", LOG_SLICE(subject), f->user,
+             permissions_rule(f->principal.perms, publishes, subject, SLICE_EMPTY, rule));
     codec_out_put(&line, slice_str(publishes ? "-ERR 'Permissions Violation for Publish to \""
                                              : "-ERR 'Permissions Violation for Subscription to \""));
     codec_out_put(&line, subject);

@@ -62,7 +62,8 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
                  : said->user.len > 0  ? said->user
                  : login->user != NULL ? login->user->subject
                                        : SLICE_EMPTY;
-    snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
+    if (!c->again) /* Other loops read the name. */
+        snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
     if (c->again || login->user == NULL || login->called_out)
         return;
     f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);

@@ -29,12 +29,15 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     const struct leaf_rules *rules = leaf_rules_of(f);
     slice topic = leaf_rules_topic(m);
-    if (leaf_withholds_mqtt_state(f, m->subject, topic))
-        return false;
     slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
-    return leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
-           (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
-            leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject));
+    bool allowed =
+        !leaf_withholds_mqtt_state(f, m->subject, topic) &&
+        (leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
+         (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
+          leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject)));
+    if (!allowed)
+        leaf_withhold(f, d, a, m->subject, queue, topic);
+    return allowed;
 }
 
 /* A peer closes the connection when it gets more than its max_payload, so such a message is dropped here. */
@@ -77,7 +80,11 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
 {
-    return leaf_may_get(leaf_of(link_of_peer(to)), subject, queue, SLICE_EMPTY, d->loop->now);
+    struct leaf *f = leaf_of(link_of_peer(to));
+    bool allowed = leaf_may_get(f, subject, queue, SLICE_EMPTY, d->loop->now);
+    if (!allowed)
+        leaf_withhold(f, d, d->account, subject, queue, SLICE_EMPTY);
+    return allowed;
 }
 
 const struct delivery_ops leaf_delivery_ops = {.send = send_message, .accepts = accepts};

@@ -1,6 +1,7 @@
 /* Authorizes the messages of a leaf connection in both directions, by its rules (leaf_rules_private.h) and by
  * the grants that earlier messages have created. docs/internals/prefixes.md lists the cases. */
 #include "account/reply_prefix.h"
+#include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 
 static bool is_import_reply(slice subject)
@@ -75,6 +76,40 @@ static bool hides_mqtt_state(const struct leaf *f, slice subject, slice topic, b
            !may_extend_jetstream(f);
 }
 
+/* ---- what is withheld ---- */
+
+enum reason { TO_PEER, BY_REMOTE, MQTT_SESSION, MQTT_TOPIC, REPLY, WIDE_FILTER, LOST_RIGHT };
+
+static void withhold(struct leaf *f, const struct delivery *d, struct account *a, enum reason reason,
+                     slice subject, slice queue, slice topic)
+{
+    static const char *const texts[] = {
+        [TO_PEER] = "Withheld a message",
+        [BY_REMOTE] = "Dropped a message of the hub",
+        [MQTT_SESSION] =
+            "an MQTT session message was dropped, its user may use neither JetStream nor $MQTT.>",
+        [MQTT_TOPIC] = "an MQTT message was dropped, its user may not publish to the topic",
+        [REPLY] = "a reply or ack was dropped, its user may not publish to the subject",
+        [WIDE_FILTER] = "a request was dropped, its user may not read all subjects of the filter",
+        [LOST_RIGHT] = "a message was dropped, its user may no longer publish to the subject",
+    };
+    char rule[PERMISSIONS_RULE_TEXT];
+    if ((reason <= BY_REMOTE && leaf_is_domain_subject(f, subject)) ||
+        !withheld_count(d, a, &f->principal.withheld_logged, reason))
+        return;
+    bool named = f->user[0] != '\0';
+    link_log(&f->link, LOG_WRN, "%s%s - %s%s%sSubject \"%.*s\" (%s); further ones are only counted",
+             reason > BY_REMOTE ? "Publish Violation: " : "", texts[reason], named ? "User \"" : "", f->user,
+             named ? "\", " : "", LOG_SLICE(slice_first(topic.len > 0 ? topic : subject, 256)),
+             leaf_rules_why(leaf_rules_of(f), reason != TO_PEER, subject, queue, topic, rule));
+}
+
+void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, slice subject, slice queue,
+                   slice topic)
+{
+    withhold(f, d, a, TO_PEER, reply_prefix_strip(subject), queue, topic);
+}
+
 /* ---- to the peer ---- */
 
 bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now)
@@ -107,10 +142,12 @@ static bool has_grant(struct leaf *f, slice subject, slice payload)
            is_granted(f, &f->may_send, subject, f->link.conn.loop->now);
 }
 
-static void log_dropped(const struct link *l, const char *why)
+/* Accounts for a message of the peer that is dropped without an error. Returns false. */
+static bool drop(struct leaf *f, enum reason reason, slice subject, slice topic)
 {
-    log_limited_key(l->params->log, LOG_WRN, slice_str(l->label), "%s - Publish Violation: %s", l->label,
-                    why);
+    withhold(f, delivery_on(f->link.params->delivery, f->link.conn.loop), f->principal.account, reason,
+             subject, SLICE_EMPTY, topic);
+    return false;
 }
 
 bool leaf_may_send(struct leaf *f, const struct message *m)
@@ -122,26 +159,21 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
     if (prefixed && slice_starts(subject, SLICE_LIT("$JS.API.")))
         return false;
     enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject, topic);
-    if (v == LEAF_ALLOW && hides_mqtt_state(f, subject, topic, true)) {
-        log_dropped(l, "an MQTT session message was dropped, its user may use neither JetStream nor $MQTT.>");
-        return false;
-    }
+    if (v == LEAF_ALLOW && hides_mqtt_state(f, subject, topic, true))
+        return drop(f, MQTT_SESSION, subject, topic);
     if (v == LEAF_ALLOW || has_grant(f, subject, m->data))
         return true;
-    if (v == LEAF_BAD_TOPIC)
-        log_dropped(l, "an MQTT message was dropped, its user may not publish to the topic");
     if (v != LEAF_VIOLATION)
-        return false;
+        return drop(f, v == LEAF_BAD_TOPIC ? MQTT_TOPIC : BY_REMOTE, subject, topic);
     if (principal_may_respond(&f->principal, &l->conn.out, subject, l->conn.loop->now, true))
         return true;
     /* A correct peer sends these too: after a reconnect, or if it is midge 0.2.0. The connection stays. */
     if (prefixed || is_import_reply(subject) || is_ack(subject) || slice_starts(subject, SLICE_LIT("$LDS.")))
-        log_dropped(l, "a reply or ack was dropped, its user may not publish to the subject");
-    else if (permissions_is_wildcard_read(subject))
-        log_dropped(l, "a request was dropped, its user may not read all subjects of the filter");
-    else if (f->narrowed)
-        log_dropped(l, "a message was dropped, its user may no longer publish to the subject");
-    else
-        leaf_permission_violation(f, true, subject);
+        return drop(f, REPLY, subject, topic);
+    if (permissions_is_wildcard_read(subject))
+        return drop(f, WIDE_FILTER, subject, topic);
+    if (f->narrowed)
+        return drop(f, LOST_RIGHT, subject, topic);
+    leaf_permission_violation(f, true, subject);
     return false;
 }

@@ -1,6 +1,7 @@
 /* Which subjects cross a leaf connection: docs/spec/fabric.md 5.6 and 5.12. */
 #include "fabric/leaf/leaf_private.h"
 
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,6 +12,19 @@ static const struct {
 } own[] = {{"$JS.API.>", false}, {"$KV.>", false}, {"$OBJ.>", false}, {"$JSC.>", true}, {"$NRG.>", true}};
 
 enum { OWN = sizeof own / sizeof own[0] };
+
+bool leaf_is_domain_subject(const struct leaf *f, slice subject)
+{
+    slice domain = leaf_nodes_of(f)->options.info.domain, rest = slice_from(subject, sizeof "$JS." - 1);
+    if (!slice_starts(subject, SLICE_LIT("$")))
+        return false;
+    for (size_t i = 0; i < OWN; i++) {
+        if (codec_subject_matches(slice_str(own[i].subject), subject))
+            return true;
+    }
+    return slice_starts(subject, SLICE_LIT("$JS.")) && slice_starts(rest, domain) &&
+           slice_starts(slice_from(rest, domain.len), SLICE_LIT(".API."));
+}
 
 struct denied {
     slice *items;

@@ -305,6 +305,12 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
 bool leaf_may_send(struct leaf *f, const struct message *m);
 /* [any, online] Returns whether the peer may get a message. The arguments are those of leaf_rules_to_peer. */
 bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now);
+/* [any, online] Counts a message of the account that the peer may not get, and logs the first one. */
+void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, slice subject, slice queue,
+                   slice topic);
+/* Returns whether the subject is one of those that keep two JetStream domains apart, and so no matter of
+ * permissions. */
+bool leaf_is_domain_subject(const struct leaf *f, slice subject);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */

@@ -227,6 +227,21 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
            !permissions_reads_too_much(r->quiet, false, subject, queue);
 }
 
+const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,
+                           slice topic, char text[PERMISSIONS_RULE_TEXT])
+{
+    const struct permissions *const lists[] = {r->user, r->quiet};
+    for (size_t i = 0; i < 2; i++) {
+        const struct permissions *p = lists[i];
+        if (!(from_peer ? may_send(p, subject) : may_get(p, subject, queue)) ||
+            permissions_reads_too_much(p, from_peer, subject, queue))
+            return permissions_rule(p, from_peer, subject, queue, text);
+        if (!(from_peer ? may_send_topic : may_get_topic)(p, subject, topic))
+            return permissions_rule(p, from_peer, topic, SLICE_EMPTY, text);
+    }
+    return permissions_rule(r->user, from_peer, subject, queue, text);
+}
+
 bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject)
 {
     return !permissions_forbids(r->user, subject) && !permissions_forbids(r->quiet, subject);

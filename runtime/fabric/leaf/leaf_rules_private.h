@@ -74,6 +74,9 @@ bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice top
 /* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
  * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);
+/* Describes the rule that has refused a message, as permissions_rule does. */
+const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,
+                           slice topic, char text[PERMISSIONS_RULE_TEXT]);
 /* Returns `same_domain` of the configuration. */
 bool leaf_rules_same_domain(const struct leaf_rules *r);
 /* Returns whether the server that we have dialled would treat this interest as a permissions violation. */

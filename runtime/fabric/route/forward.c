@@ -4,6 +4,7 @@
 #include "fabric/traced.h"
 
 #include "delivery/peers.h"
+#include "delivery/withheld.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,13 +39,28 @@ static void pace(struct origin *from, size_t waits, const struct message *m)
         from->stall = ORIGIN_PACING_NS;
 }
 
+enum list { OWN_IMPORT, OWN_EXPORT, PEER_IMPORT };
+
+static bool passes(const struct delivery *d, struct account *a, struct route *r, enum list which,
+                   const struct codec_permission *list, slice subject)
+{
+    static const char *const names[] = {"this server's import", "this server's export", "the peer's import"};
+    if (list == NULL || route_passes(list, subject))
+        return true;
+    if (withheld_count(d, a, &r->withheld_logged, which))
+        link_log(&r->link, LOG_WRN,
+                 "Withheld a message on \"%.*s\" (%s permissions); further ones are only counted",
+                 LOG_SLICE(slice_first(subject, 256)), names[which]);
+    return false;
+}
+
 /* The peer drops what it does not import. Checking that here too leaves the message to another queue member.
  */
-static bool is_exported(const struct route *r, slice subject)
+static bool is_exported(const struct delivery *d, struct account *a, struct route *r, slice subject)
 {
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
-    return route_passes(route_permissions_of(fabric_of(r))->export, subject) &&
-           (peer == NULL || peer->import.len == 0 || route_passes(&peer->in, subject));
+    return passes(d, a, r, OWN_EXPORT, route_permissions_of(fabric_of(r))->export, subject) &&
+           (peer == NULL || peer->import.len == 0 || passes(d, a, r, PEER_IMPORT, &peer->in, subject));
 }
 
 /* `mark` goes before the queue groups; it may be empty. */
@@ -54,7 +70,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct route *r = route_of(link_of_peer(to->peer));
     if (from->after != NULL)
         r = beside(r, from->after);
-    if (!is_exported(r, whole->subject))
+    if (!is_exported(d, a, r, whole->subject))
         return false;
     message_share(whole); /* once for all peers */
     struct message bare, *m = whole;
@@ -140,9 +156,8 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
 {
-    (void)d;
     (void)queue;
-    return is_exported(route_of(link_of_peer(to)), subject);
+    return is_exported(d, d->account, route_of(link_of_peer(to)), subject);
 }
 
 const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts = accepts};
@@ -150,13 +165,13 @@ const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts =
 void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
-    const struct route *r = route_of(l);
+    struct route *r = route_of(l);
     slice name = r->account[0] != '\0' ? slice_str(r->account) : in->account;
     struct account *a = accounts_find(accounts_now(l->params->accounts), name);
     struct origin from = {.from = FROM_ROUTE, .self = &l->peer, .cluster = in->origin};
     struct frame_message f;
     struct traced t;
-    if (a == NULL || !route_passes(route_permissions_of(fabric_of(r))->import, in->subject) ||
+    if (a == NULL || !passes(d, a, r, OWN_IMPORT, route_permissions_of(fabric_of(r))->import, in->subject) ||
         !frame_read(&f, &from, in, payload, body))
         return;
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);

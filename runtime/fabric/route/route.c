@@ -75,6 +75,7 @@ void route_follow(struct route *r)
     if (r->link.conn.closing || r->permissions_version == number)
         return;
     r->permissions_version = number;
+    atomic_store(&r->withheld_logged, 0);
     route_drop_unexported(r);
     route_send_info(r);
     route_readvertise(r, false);

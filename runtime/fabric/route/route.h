@@ -50,6 +50,7 @@ struct route {
     struct account_link *replay_at; /* the account that the walk is in */
     bool readvertises;              /* the walk also repeats interest that was already advertised */
     uint64_t permissions_version;   /* the version of this server's permissions that it applies */
+    atomic_uint withheld_logged;    /* delivery/withheld.h */
     /* The route's place in the pool (pool.c). Set before registration. */
     bool pooled;
     unsigned slot, slots;     /* its index, and the pool size agreed with the peer */
