@@ -19,4 +19,17 @@ static inline bool withheld_count(const struct delivery *d, struct account *a, a
            (atomic_fetch_or(logged, bit) & bit) == 0;
 }
 
+/* MQTT's readers number their deliveries, and take a gap for a loss. A leaf connection therefore replaces a
+ * delivery that it withholds by a *placeholder*, which keeps only the reply subject and the size. */
+struct placeholder {
+    struct message message;
+    struct message_sizes sizes;
+    char hdr[64];
+};
+
+/* Returns the placeholder of a delivery. It points into `room` and `m`. */
+struct message *placeholder_make(struct placeholder *room, const struct message *m);
+/* Returns whether the message is a placeholder, and then sets *size to that of the withheld message. */
+bool placeholder_read(const struct message *m, uint32_t *size);
+
 #endif

@@ -1,6 +1,7 @@
 /* Feeds: their lifetime, the order of their requests to JetStream, and what their consumers deliver. */
 #include "mqtt/session_private.h"
 
+#include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -282,6 +283,7 @@ struct arrival {
     struct mqtt_entry *entry; /* NULL: the status message that ends a pull request */
     uint64_t consumer_seq, delivered, pending;
     bool timed_out; /* the status is 408 */
+    bool withheld;  /* it is a placeholder */
 };
 
 /* A route can lose deliveries. The later ones are then ignored, and the consumer is rewound. */
@@ -296,6 +298,21 @@ static bool is_in_order(struct mqtt_feed *f, const struct arrival *a)
     f->gap = false;
     f->next_delivery = a->consumer_seq + 1;
     return true;
+}
+
+/* Settles a message that a leaf connection has withheld. A member of the group elsewhere may still read it.
+ */
+static void skip(struct mqtt_feed *f, struct mqtt_entry *e, uint64_t delivered)
+{
+    enum { DOUBLINGS_MAX = 8 };
+    struct mqtt_session *s = f->session;
+    char body[64] = "";
+    if (f->shared)
+        snprintf(body, sizeof body, "-NAK {\"delay\":%lld}",
+                 (long long)MQTT_SECOND / 4 << (delivered < DOUBLINGS_MAX ? delivered : DOUBLINGS_MAX));
+    mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, slice_str(body));
+    mqtt_entry_free(s, e);
+    mqtt_session_wake(s);
 }
 
 static void arrive(struct mqtt_feed *f, const struct arrival *a)
@@ -316,7 +333,10 @@ static void arrive(struct mqtt_feed *f, const struct arrival *a)
             use_credit(f, 1);
         else if (a->delivered == 1)
             mqtt_queue_set_backlog(f, a->pending > 0 && (f->kind != MQTT_FEED_PUBREL || f->backlog));
-        mqtt_queue_accept(s, e, a->delivered);
+        if (a->withheld)
+            skip(f, e, a->delivered);
+        else
+            mqtt_queue_accept(s, e, a->delivered);
     }
 }
 
@@ -355,6 +375,7 @@ static enum delivery_verdict take(struct delivery_service *service, struct deliv
 {
     struct mqtt_feed *f = CONTAINER_OF(service, struct mqtt_listener, service)->feed;
     struct codec_ack_reply ack = {.delivered = 0};
+    uint32_t size;
     (void)d;
     (void)from;
     bool is_status = m->reply.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 "));
@@ -370,6 +391,7 @@ static enum delivery_verdict take(struct delivery_service *service, struct deliv
                           .consumer_seq = ack.consumer_seq,
                           .delivered = ack.delivered,
                           .pending = ack.pending,
+                          .withheld = placeholder_read(m, &size),
                           .timed_out = slice_starts(m->hdr, SLICE_LIT("NATS/1.0 408"))};
     net_post(f->session->loop, &a->task);
     return DELIVERY_YES;

@@ -2,6 +2,7 @@
  * takes the deliveries for all sessions on this server, and one ping finds a change of leader for all. */
 #include "mqtt/session_private.h"
 
+#include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -177,6 +178,8 @@ static enum delivery_verdict take(struct delivery_service *service, struct deliv
                                        .seq = ack.stream_seq,
                                        .number = ack.consumer_seq,
                                        .newest = ack.pending}};
+    if (!placeholder_read(m, &a->delivery.size))
+        a->delivery.size = (uint32_t)message_size(m);
     memcpy(a->name, ack.consumer.ptr, QUEUE_NAME);
     if (slice_starts(subject, SLICE_LIT(QUEUES_TOPICS))) {
         a->delivery.message = mqtt_message_new(slice_from(subject, sizeof QUEUES_TOPICS - 1), m->hdr, m->data,

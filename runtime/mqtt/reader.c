@@ -459,7 +459,7 @@ void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d)
         if (s->closed)
             return;
         r->received.messages++;
-        r->received.bytes += d->message != NULL ? mqtt_message_size(d->message) : 0;
+        r->received.bytes += d->size;
         r->last = d->seq;
         r->newest = d->newest;
         mqtt_order_update(s);

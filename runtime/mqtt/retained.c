@@ -1,6 +1,7 @@
 #include "mqtt/retained.h"
 
 #include "mqtt/retained_tree.h"
+#include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <midge/headers.h>
 #include <stdio.h>
@@ -314,13 +315,39 @@ static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const 
     return copy;
 }
 
+/* The lock is held. */
+static void note_delivery(struct mqtt_retained *r, const struct codec_ack_reply *ack, int64_t now)
+{
+    r->suspect = r->suspect || ack->consumer_seq > r->deliveries + 1; /* A route has lost some. */
+    r->deliveries = ack->consumer_seq;
+    r->last_seq = ack->stream_seq;
+    r->progress_at = now;
+    if (r->loading && ack->pending == 0)
+        end_load(r);
+}
+
+static enum delivery_verdict take_placeholder(struct mqtt_retained *r, const struct codec_ack_reply *ack,
+                                              int64_t now)
+{
+    pthread_mutex_lock(&r->lock);
+    if (slice_eq_str(ack->consumer, r->consumer))
+        note_delivery(r, ack, now);
+    pthread_mutex_unlock(&r->lock);
+    return DELIVERY_YES;
+}
+
 static enum delivery_verdict take(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
     struct mqtt_retained *r = CONTAINER_OF(s, struct mqtt_retained, service);
     struct codec_ack_reply ack;
+    uint32_t size;
     (void)from;
-    if (!codec_ack_reply_read(m->reply, &ack) || message_shown(m).len < sizeof MQTT_RETAINED_PREFIX ||
+    if (!codec_ack_reply_read(m->reply, &ack))
+        return DELIVERY_NO;
+    if (placeholder_read(m, &size))
+        return take_placeholder(r, &ack, d->loop->now);
+    if (message_shown(m).len < sizeof MQTT_RETAINED_PREFIX ||
         !slice_starts(message_shown(m), SLICE_LIT(MQTT_RETAINED_PREFIX)))
         return DELIVERY_NO;
     slice subject = slice_from(message_shown(m), sizeof MQTT_RETAINED_PREFIX - 1);
@@ -329,12 +356,7 @@ static enum delivery_verdict take(struct delivery_service *s, struct delivery *d
     struct mqtt_node *n = slice_eq_str(ack.consumer, r->consumer) ? mqtt_tree_make(r->root, subject) : NULL;
     if (n != NULL) {
         apply(r, n, ack.stream_seq, copy);
-        r->suspect = r->suspect || ack.consumer_seq > r->deliveries + 1; /* a route has lost some */
-        r->deliveries = ack.consumer_seq;
-        r->last_seq = ack.stream_seq;
-        r->progress_at = d->loop->now;
-        if (r->loading && ack.pending == 0)
-            end_load(r);
+        note_delivery(r, &ack, d->loop->now);
     }
     pthread_mutex_unlock(&r->lock);
     if (n == NULL)

@@ -241,6 +241,7 @@ struct mqtt_reading {
 /* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
 struct mqtt_delivery {
     uint64_t ticket, seq, number, newest;
+    uint32_t size;                /* what the queue has counted against the credit */
     struct mqtt_message *message; /* NULL: there is none */
 };
 

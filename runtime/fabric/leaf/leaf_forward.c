@@ -1,10 +1,16 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
 
 #include <stdlib.h>
+
+static bool is_mqtt_delivery(const struct message *m)
+{
+    return slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && m->shown.len > 0;
+}
 
 /* ---- to the peer ---- */
 
@@ -54,12 +60,10 @@ static bool fits(const struct leaf *f, const struct message *m)
     return false;
 }
 
-static bool send_message(struct delivery *d, struct origin *from, struct account *a,
-                         const struct delivery_frame *to, struct message *whole)
+static bool send_frame(struct delivery *d, struct origin *from, struct account *a,
+                       const struct delivery_frame *to, struct message *whole)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
-    if (!may_get(d, a, to, whole))
-        return false;
     message_share(whole);
     struct message copy = *whole, *m = &copy;
     struct codec_out hdr = {.grow = delivery_text_grow};
@@ -76,6 +80,35 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
         frame_count_out(d, a, ACCOUNT_LEAFS, m);
     free(hdr.ptr);
     return sent;
+}
+
+/* Lets the peer's MQTT reader go on after a delivery that it cannot get. The Go server knows no placeholders
+ * and counts no gaps, so its delivery is acknowledged here. */
+static bool skip_delivery(struct delivery *d, struct origin *from, struct account *a,
+                          const struct delivery_frame *to, const struct message *m)
+{
+    struct leaf *f = leaf_of(link_of_peer(to->peer));
+    struct placeholder room;
+    struct message *placeholder = placeholder_make(&room, m);
+    if (!wants_literally(d, f, a, m->subject) || !may_get(d, a, to, placeholder))
+        return false;
+    if (f->link.header_allowance > 0) /* The peer is midge. */
+        return send_frame(d, from, a, to, placeholder);
+    if (from->from == FROM_LEAF) /* It has chosen the reply subject, and may have no right to it. */
+        return false;
+    struct message ack = {.subject = m->reply};
+    message_sizes(&ack, &room.sizes);
+    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &ack);
+    return true;
+}
+
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *m)
+{
+    bool allowed = may_get(d, a, to, m);
+    if (is_mqtt_delivery(m) && !(allowed && fits(leaf_of(link_of_peer(to->peer)), m)))
+        return skip_delivery(d, from, a, to, m);
+    return allowed && send_frame(d, from, a, to, m);
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
@@ -130,6 +163,17 @@ static bool is_within_limit(const struct leaf *f, uint32_t size)
     return false;
 }
 
+/* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
+static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
+{
+    if (is_within_limit(f, (uint32_t)message_size(m)) && leaf_may_send(f, m))
+        return true;
+    if (!is_mqtt_delivery(m) || f->link.conn.closing)
+        return false;
+    *m = *placeholder_make(room, m);
+    return leaf_may_send(f, m);
+}
+
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -139,10 +183,11 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                           .cluster = l->peer.cluster,
                           .client = &f->who};
     struct frame_message m;
+    struct placeholder room;
     struct traced t;
-    if (f->at == NULL || !is_within_limit(f, in->size) || !frame_read(&m, &from, in, payload, body))
+    if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
         return;
-    if (!leaf_may_send(f, &m.message)) {
+    if (!admit(f, &m.message, &room)) {
         frame_read_free(&m, &from);
         return;
     }
