@@ -138,14 +138,32 @@ static bool is_from_own_cluster(const struct leaf *f, slice via)
     return own;
 }
 
-static bool allows(void *leaf, slice subject)
+struct requester {
+    struct leaf *leaf;
+    slice sent, mapped; /* the request's subject before and after the account's mappings */
+};
+
+/* The lists judge subjects as they cross the connection. So if the peer has reached the API through a
+ * mapping, such as its domain's, it needs a related call under that prefix too. */
+static bool allows(void *ctx, slice subject)
 {
-    return leaf_peer_may_publish(&((struct leaf *)leaf)->link, subject);
+    const struct requester *r = ctx;
+    const slice api = SLICE_LIT("$JS.API."), call = slice_from(r->mapped, api.len);
+    if (!slice_starts(subject, api) || !slice_starts(r->mapped, api) || r->sent.len < call.len ||
+        !slice_eq(slice_from(r->sent, r->sent.len - call.len), call))
+        return leaf_peer_may_publish(&r->leaf->link, subject);
+    struct codec_out related = {.grow = delivery_text_grow};
+    codec_out_put(&related, slice_first(r->sent, r->sent.len - call.len));
+    codec_out_put(&related, slice_from(subject, api.len));
+    bool allowed = codec_out_ok(&related) && leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
+    free(related.ptr);
+    return allowed;
 }
 
-static void publish(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
+static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    const struct delivery_publisher p = {f->principal.perms, allows, f};
+    struct requester requester = {f, sent, m->subject};
+    const struct delivery_publisher p = {f->principal.perms, allows, &requester};
     uint32_t takers;
     if (!delivery_screens(d, m->subject) || !d->host->screen(d, from, f->principal.account, m, &p, &takers))
         delivery_publish(d, from, f->principal.account, m);
@@ -206,7 +224,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0)
-            publish(f, d, &from, &m.message);
+            publish(f, d, &from, before, &m.message);
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);
