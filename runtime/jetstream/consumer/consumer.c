@@ -419,7 +419,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     if (consumer_paused(c, now))
         set_timer(c, TIMER_PAUSE, monotonic_of(c->stream, paused_until(c)));
     if (c->config.flow_control)
-        set_flow_window(c, FLOW_WINDOW_MIN);
+        begin_flow_control(c);
     count_restart(c);
     make_ready(c);
     request_wake(c);

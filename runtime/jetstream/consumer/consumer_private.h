@@ -88,11 +88,13 @@ struct last_list {
 
 /* The flow control state of a push consumer. */
 struct flow {
-    int64_t bytes;  /* delivered and not yet confirmed */
-    int64_t asked;  /* the part of `bytes` that the outstanding request covers */
-    int64_t window; /* 0: no flow control */
-    uint8_t id[4];  /* end of the outstanding request's subject */
-    bool open;      /* a request is outstanding */
+    int64_t bytes;    /* delivered and not yet confirmed */
+    int64_t asked;    /* the part of `bytes` that the outstanding request covers */
+    int64_t window;   /* 0: no flow control */
+    int64_t asked_at; /* when the outstanding request was sent */
+    int64_t fastest;  /* the shortest time in which a request was answered; 0: none was */
+    uint8_t id[4];    /* end of the outstanding request's subject */
+    bool open;        /* a request is outstanding */
 };
 
 struct consumer {
@@ -527,10 +529,9 @@ void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
 
 /* ---- push.c: flow control, heartbeats and pacing ---- */
 bool window_is_full(const struct consumer *);
-void set_flow_window(struct consumer *, int64_t bytes);
+void begin_flow_control(struct consumer *);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
-void count_flow(struct consumer *, size_t size);
-void request_flow_control(struct consumer *);
+void count_flow(struct consumer *, size_t size, int64_t now);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
 void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update

@@ -2,8 +2,18 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/memory_budget.h"
+#include "jetstream/config/metadata.h"
 
 #include <midge/headers.h>
+
+/* A copy in another domain is fed over a leaf connection, which may be narrow or have a rate limit, and which
+ * carries everything else too. Its window starts small, and follows the time that its replies take. */
+#define REMOTE_WINDOW_MIN (4 << 10)
+#define REMOTE_QUEUEING   (SEC / 2)  /* what the window may add to a round trip */
+#define FIRST_REPLY_WAIT  (30 * SEC) /* after this, permissions probably keep the replies away */
+
+static void set_flow_window(struct consumer *c, int64_t bytes);
+static void request_flow_control(struct consumer *c, int64_t now);
 
 /* ---- interest ---- */
 
@@ -52,7 +62,12 @@ void push_heartbeat(struct consumer *c, int64_t now)
         return;
     send_heartbeat(c, c->config.deliver_subject);
     if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
-        request_flow_control(c);
+        request_flow_control(c, now);
+    if (c->flow.open && c->flow.fastest == 0 && now - c->flow.asked_at >= FIRST_REPLY_WAIT &&
+        c->flow.window < FLOW_WINDOW_MIN) {
+        set_flow_window(c, FLOW_WINDOW_MIN);
+        make_ready(c);
+    }
     set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
 }
 
@@ -64,23 +79,49 @@ bool window_is_full(const struct consumer *c)
 }
 
 /* The window of a mirror or source waits in a server's memory whenever that stream's disk is behind. */
-void set_flow_window(struct consumer *c, int64_t bytes)
+static void set_flow_window(struct consumer *c, int64_t bytes)
 {
     bool feeds_stream = c->config.direct || c->config.sourcing;
     c->flow.window = feeds_stream ? memory_budget_share(c->stream->memory, 256, bytes) : bytes;
 }
 
-void request_flow_control(struct consumer *c)
+static bool feeds_other_domain(const struct consumer *c)
+{
+    const struct codec_json_map *m = &c->config.metadata;
+    bool mirror = js_metadata_get(m, "_nats.mirror.stream").len > 0;
+    slice domain = js_metadata_get(m, mirror ? "_nats.mirror.domain" : "_nats.src.domain");
+    return (mirror || js_metadata_get(m, "_nats.src.stream").len > 0) && !slice_eq(domain, c->stream->domain);
+}
+
+void begin_flow_control(struct consumer *c)
+{
+    set_flow_window(c, feeds_other_domain(c) ? REMOTE_WINDOW_MIN : FLOW_WINDOW_MIN);
+}
+
+/* Resizes the window after a reply that has taken so long. */
+static void adapt_window(struct consumer *c, int64_t took)
+{
+    struct flow *f = &c->flow;
+    f->fastest = f->fastest == 0 || took < f->fastest ? took : f->fastest;
+    int64_t queued = took - (f->fastest < SEC ? f->fastest : SEC);
+    if (!feeds_other_domain(c) || (queued < REMOTE_QUEUEING / 2 && window_is_full(c)))
+        set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
+    else if (queued > REMOTE_QUEUEING && f->window / 2 >= REMOTE_WINDOW_MIN)
+        set_flow_window(c, f->window / 2);
+}
+
+static void request_flow_control(struct consumer *c, int64_t now)
 {
     uint8_t text[REPLY_MAX];
     random_text(c, c->flow.id, sizeof c->flow.id);
     c->flow.open = true;
+    c->flow.asked_at = now;
     c->flow.asked = c->flow.bytes;
     c->sink->answer(c->ctx, c->config.deliver_subject, flow_subject(c, text),
                     SLICE_LIT("NATS/1.0 100 FlowControl Request\r\n\r\n"));
 }
 
-void count_flow(struct consumer *c, size_t size)
+void count_flow(struct consumer *c, size_t size, int64_t now)
 {
     struct flow *f = &c->flow;
     if (f->window == 0)
@@ -89,7 +130,7 @@ void count_flow(struct consumer *c, size_t size)
     bool acks_are_due = c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->config.max_ack_pending > 0 &&
                         state_of(c)->pending.count >= (uint64_t)c->config.max_ack_pending;
     if (!f->open && (f->bytes > f->window / 2 || acks_are_due))
-        request_flow_control(c);
+        request_flow_control(c, now);
     else if (f->open && f->bytes - f->asked >= f->window)
         f->asked += (int64_t)size;
 }
@@ -122,10 +163,12 @@ void consumer_flow(struct consumer *c, const struct consumer_request *r, int64_t
     uint64_t dseq, seq;
     if (!answers_ours(c, r->subject))
         return;
-    set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
+    adapt_window(c, now > f->asked_at ? now - f->asked_at : 1);
     f->bytes = f->bytes > f->asked ? f->bytes - f->asked : 0;
     f->asked = 0;
     f->open = false;
+    if (window_is_full(c)) /* No delivery would cause the next request. */
+        request_flow_control(c, now);
     make_ready(c);
     if (c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL)
         return;

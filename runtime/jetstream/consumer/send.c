@@ -73,7 +73,7 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
     enum sent sent = record(c, m, now);
     if (c->config.idle_heartbeat > 0)
         set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat));
-    count_flow(c, to.len + reply.len + msg->hdr.len + msg->data.len);
+    count_flow(c, to.len + reply.len + msg->hdr.len + msg->data.len, now);
     return sent;
 }
 
