@@ -1,8 +1,10 @@
 #include "account/principal.h"
 
 #include "account/callout.h"
+#include "account/reply_prefix.h"
 
 #include <errno.h>
+#include <midge/subject.h>
 #include <stdlib.h>
 
 #define SECOND INT64_C(1000000000)
@@ -98,8 +100,12 @@ bool principal_set_rate(struct principal *p, struct net_conn *c, const struct ac
     bool changed;
     if (!rate_gate_set(&p->rate, &p->account->rates, u.name, &u.rate, &account, c->loop->now, &changed))
         return false;
-    if (changed)
-        net_conn_end_pause(c);
+    if (!changed)
+        return true;
+    outbox_lock(&c->out);
+    p->limited = p->rate != NULL;
+    outbox_unlock(&c->out);
+    net_conn_end_pause(c);
     return true;
 }
 
@@ -117,6 +123,26 @@ bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t siz
     else if (until != 0 && !net_conn_pause(c, until))
         c->handler->down(c, NET_DOWN_NO_MEMORY, -ENOMEM);
     return until == 0;
+}
+
+static bool is_ack(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$JS.ACK.")) || slice_starts(subject, SLICE_LIT("$JS.FC.")) ||
+           (slice_starts(subject, SLICE_LIT("$MQTT.")) &&
+            codec_subject_matches(SLICE_LIT("$MQTT.queues.*.ack"), subject));
+}
+
+bool principal_take_free_ack(struct principal *p, struct outbox *o, slice subject, slice reply, uint32_t size)
+{
+    /* With an ack's subject as its reply subject, the message would earn its receiver further free ones. */
+    if (size > PRINCIPAL_ACK_BYTES || !is_ack(reply_prefix_strip(subject)) ||
+        is_ack(reply_prefix_strip(reply)) || rate_gate_is_holding(p->rate))
+        return false;
+    outbox_lock(o);
+    bool paid = p->free_acks > 0;
+    p->free_acks -= paid;
+    outbox_unlock(o);
+    return paid;
 }
 
 bool principal_finish_input(struct principal *p, struct net_conn *c)

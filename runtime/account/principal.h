@@ -22,9 +22,11 @@ struct principal {
     struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
     uint32_t max_payload;               /* bytes; UINT32_MAX: no limit */
-    atomic_uint withheld_logged;        /* delivery/withheld.h */
-    uint32_t max_subs;                  /* 0: no limit, unless ... */
-    bool no_subs;                       /* ... its JWT or its account's allows no subscription at all */
+    uint32_t free_acks; /* acks that may pass the rate limits; under the outbox lock, as is the next */
+    bool limited;       /* it has `rate` */
+    atomic_uint withheld_logged; /* delivery/withheld.h */
+    uint32_t max_subs;           /* 0: no limit, unless ... */
+    bool no_subs;                /* ... its JWT or its account's allows no subscription at all */
 };
 
 /* ---- permissions ---- */
@@ -36,10 +38,17 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
  * uses up one response. `now` is monotonic. */
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count);
 
+/* A delivery may be answered by a progress report and an ack. */
+enum { PRINCIPAL_ACKS_PER_DELIVERY = 2, PRINCIPAL_FREE_ACKS_MAX = 1 << 20, PRINCIPAL_ACK_BYTES = 256 };
+
 /* [any loop, under the outbox lock] Records the reply subject of a message delivered to the connection. */
 static inline void principal_note_reply(struct principal *p, slice reply, int64_t now)
 {
-    if (reply.len > 0 && p->perms != NULL && permissions_tracks_replies(p->perms))
+    if (reply.len == 0)
+        return;
+    if (p->limited && p->free_acks < PRINCIPAL_FREE_ACKS_MAX && slice_starts(reply, SLICE_LIT("$JS.ACK.")))
+        p->free_acks += PRINCIPAL_ACKS_PER_DELIVERY;
+    if (p->perms != NULL && permissions_tracks_replies(p->perms))
         permissions_note_reply(p->perms, &p->replies, reply, now);
 }
 
@@ -75,6 +84,11 @@ void principal_end_rate(struct principal *p);
  * connection is paused, and the caller must leave the message unread and ask again when it is offered next.
  */
 bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size);
+/* For a principal with `rate`: returns whether the message is an ack or a flow control reply for which an
+ * earlier delivery has paid, and counts it. It then passes without principal_within_rate, because a timer
+ * waits for it. */
+bool principal_take_free_ack(struct principal *p, struct outbox *o, slice subject, slice reply,
+                             uint32_t size);
 /* For a held connection that is to be closed. If its peer has closed already, lets the remaining input pass
  * on credit and returns true: the connection then ends by itself, after that input or when the credit is
  * spent. */

@@ -258,6 +258,11 @@ bool rate_gate_has_credit(const struct rate_gate *g)
     return g->credit_ns > 0;
 }
 
+bool rate_gate_is_holding(const struct rate_gate *g)
+{
+    return g != NULL && g->reserved > 0;
+}
+
 bool rate_gate_held_since(const struct rate_gate *g, int64_t since)
 {
     return g != NULL && g->waits > 0 && g->held_until > since;

@@ -70,6 +70,8 @@ bool rate_gate_begin_draining(struct rate_gate *g);
 void rate_gate_grant_credit(struct rate_gate *g);
 bool rate_gate_has_credit(const struct rate_gate *g);
 
+/* Returns whether a message has reserved its share and not passed yet. NULL is allowed. */
+bool rate_gate_is_holding(const struct rate_gate *g);
 /* Returns whether a message has waited at any time after `since`. NULL is allowed. */
 bool rate_gate_held_since(const struct rate_gate *g, int64_t since);
 

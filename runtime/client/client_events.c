@@ -289,15 +289,20 @@ static void begin_read(struct client *c)
 }
 
 /* Returns whether the next event of `in` may be handled now. A copy of the parser looks at it, so a publish
- * that must wait for the rate limit stays unread, with its payload. */
+ * that must wait for the rate limit stays unread. It is charged only when its payload is complete. */
 static __attribute__((noinline)) bool is_within_rate(struct client *c, slice in)
 {
     struct codec_client parser = c->parser;
     struct codec_client_event ev;
-    if (codec_client_next(&parser, &in, &ev) != CODEC_EVENT ||
-        (ev.kind != CODEC_CLIENT_PUB && ev.kind != CODEC_CLIENT_HPUB && ev.kind != CODEC_CLIENT_HMSG))
+    if (codec_client_next(&parser, &in, &ev) != CODEC_EVENT)
         return true;
-    return ev.pub.size > c->principal.max_payload || client_within_rate(c, ev.pub.size);
+    bool is_pub = ev.kind == CODEC_CLIENT_PUB || ev.kind == CODEC_CLIENT_HPUB || ev.kind == CODEC_CLIENT_HMSG;
+    if (is_pub ? !ev.pub.payload_complete || ev.pub.size > c->principal.max_payload
+               : ev.kind != CODEC_CLIENT_PAYLOAD)
+        return true;
+    const struct codec_client_pub *pub = is_pub ? &ev.pub : &c->pending->pub;
+    return principal_take_free_ack(&c->principal, &c->conn.out, pub->subject, pub->reply, pub->size) ||
+           client_within_rate(c, pub->size);
 }
 
 size_t client_bytes(struct net_conn *conn, slice all)

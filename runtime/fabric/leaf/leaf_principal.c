@@ -48,10 +48,11 @@ static void apply_rate(struct leaf *f)
 
 #define REASSURE_EVERY INT64_C(500000000)
 
-bool leaf_admits(struct link *l, uint32_t size)
+bool leaf_admits(struct link *l, const struct codec_fabric_msg *m)
 {
     struct leaf *f = leaf_of(l);
-    if (principal_within_rate(&f->principal, &l->conn, size))
+    if (principal_take_free_ack(&f->principal, &l->conn.out, m->subject, m->reply, m->size) ||
+        principal_within_rate(&f->principal, &l->conn, m->size))
         return true;
     if (l->conn.closing)
         return false;

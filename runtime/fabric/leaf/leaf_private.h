@@ -242,7 +242,7 @@ void leaf_expired(void *leaf, bool account);
 /* Applies the limits of its server, account and user. Closes a connection that has too many subscriptions. */
 void leaf_apply_limits(struct leaf *f);
 /* The link_kind callbacks of the rate limit. */
-bool leaf_admits(struct link *l, uint32_t size);
+bool leaf_admits(struct link *l, const struct codec_fabric_msg *m);
 bool leaf_held_since(const struct link *l, int64_t since);
 /* Returns whether the peer may add a subscription, and sends it an error if not. */
 bool leaf_has_room_for_sub(struct leaf *f);

@@ -541,8 +541,12 @@ static __attribute__((noinline)) bool admits_next(struct link *l, slice in)
 {
     struct codec_fabric parser = l->parser;
     struct codec_fabric_event e;
-    return codec_fabric_next(&parser, &in, &e) != CODEC_EVENT || e.kind != CODEC_FABRIC_MSG ||
-           is_too_large(l, &e.msg) || l->kind->admits(l, e.msg.size);
+    if (codec_fabric_next(&parser, &in, &e) != CODEC_EVENT)
+        return true;
+    if (e.kind == CODEC_FABRIC_PAYLOAD)
+        return l->kind->admits(l, &l->pending->msg);
+    return e.kind != CODEC_FABRIC_MSG || !e.msg.payload_complete || is_too_large(l, &e.msg) ||
+           l->kind->admits(l, &e.msg);
 }
 
 static size_t on_bytes(struct net_conn *conn, slice all)

@@ -99,9 +99,9 @@ struct link_kind {
     /* Announces a line that on_interest will get soon, so that the kind can prefetch. Changes no state. */
     void (*prefetch_interest)(struct link *l, const struct codec_fabric_interest *in);
     void (*on_account)(struct link *l, slice account, bool gained); /* A+ and A-; NULL ignores them */
-    /* With link.rate_limited: returns whether a message of `size` bytes may be read now. If not, it has
+    /* With link.rate_limited: returns whether a complete message may be handled now. If not, it has
      * paused the connection, and is asked again about the same message. */
-    bool (*admits)(struct link *l, uint32_t size);
+    bool (*admits)(struct link *l, const struct codec_fabric_msg *m);
     /* With `admits`: returns whether it has refused a message after the monotonic time `since`. */
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
