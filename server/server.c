@@ -82,6 +82,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
         fabric_stop(s->fabric);
     if (s->gateways != NULL)
         gateways_stop(s->gateways);
+    rate_drain_stop(&s->drain, l);
     claims_stop(s->claims);
     jwt_accounts_stop(s->jwt_accounts);
     if (s->leafs != NULL)
@@ -127,6 +128,12 @@ static void save_and_finish(void *ctx)
         hand_over_and_finish(s);
 }
 
+static void drain_and_finish(void *ctx)
+{
+    struct server *s = ctx;
+    rate_drain_start(&s->drain, &s->host, save_and_finish, s);
+}
+
 static void run_lame_duck(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
@@ -142,7 +149,7 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
-    s->duck.done = save_and_finish;
+    s->duck.done = drain_and_finish;
     s->duck.ctx = s;
     lame_duck_start(&s->duck);
 }
@@ -166,7 +173,7 @@ bool server_in_lame_duck(const struct server *s)
 static void run_end(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    save_and_finish(CONTAINER_OF(task, struct control_task, task)->server);
+    drain_and_finish(CONTAINER_OF(task, struct control_task, task)->server);
 }
 
 void server_end(struct server *s)

@@ -19,6 +19,7 @@
 #include "server/wiring/gateways.h"
 #include "server/wiring/jetstream.h"
 #include "server/lame_duck.h"
+#include "server/rate_drain.h"
 #include "server/wiring/leafnodes.h"
 #include "server/monitor/monitor.h"
 #include "server/wiring/mqtt.h"
@@ -66,6 +67,7 @@ struct server {
     struct fabric *_Atomic fabric;    /* NULL: no routes, gateways or leaf nodes */
     struct leaf_nodes *_Atomic leafs; /* NULL: no leaf node listener or remotes */
     struct gateways *gateways;        /* NULL: no gateways */
+    struct rate_drain drain;
     struct lame_duck duck;
     struct net_timer handover_poll; /* while the server waits for its handovers before it ends */
     int64_t handover_deadline;

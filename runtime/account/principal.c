@@ -11,7 +11,11 @@
 
 struct principal_login {
     struct login login;
+    struct principal *principal;
+    struct net_conn *conn;
     struct net_timer expiry;
+    int64_t ends_at; /* monotonic */
+    bool on_credit;
     principal_expired_fn expired;
     void *ctx;
 };
@@ -118,7 +122,7 @@ void principal_end_rate(struct principal *p)
 bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t size)
 {
     int64_t until = rate_gate_take(p->rate, size, c->loop->now);
-    if (until != 0 && rate_gate_has_credit(p->rate))
+    if (until != 0 && rate_gate_has_credit(p->rate) && env_pipe_peer_closed(c->pipe))
         c->handler->down(c, NET_DOWN_EOF, 0);
     else if (until != 0 && !net_conn_pause(c, until))
         c->handler->down(c, NET_DOWN_NO_MEMORY, -ENOMEM);
@@ -166,6 +170,8 @@ void principal_end_login(struct principal *p, struct net_loop *loop)
     if (p->login == NULL)
         return;
     net_disarm(loop, &p->login->expiry);
+    if (p->login->on_credit && p->rate != NULL)
+        rate_gate_revoke_credit(p->rate);
     login_drop(&p->login->login);
     free(p->login);
     p->login = NULL;
@@ -177,19 +183,32 @@ static void on_expired(void *ctx)
     l->expired(l->ctx, l->login.account_expires);
 }
 
+static void on_last_second(void *ctx)
+{
+    struct principal_login *l = ctx;
+    l->on_credit = l->principal->rate != NULL;
+    if (l->on_credit) {
+        rate_gate_grant_credit(l->principal->rate);
+        net_conn_end_pause(l->conn);
+    }
+    if (!net_arm(l->conn->loop, &l->expiry, l->ends_at, on_expired, l))
+        on_expired(l);
+}
+
 /* The expiry is Unix time, but the timer is monotonic: a wall clock that jumps later does not move it. */
 static bool arm(struct principal_login *l, struct net_loop *loop, struct env *env)
 {
     if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * SECOND))
         return true; /* never, or not in the lifetime of this process */
     int64_t left = l->login.expires * SECOND - env_wall_ns(env);
-    return net_arm(loop, &l->expiry, loop->now + (left > 0 ? left : 0), on_expired, l);
+    l->ends_at = loop->now + (left > 0 ? left : 0);
+    return net_arm(loop, &l->expiry, left > SECOND ? l->ends_at - SECOND : loop->now, on_last_second, l);
 }
 
-bool principal_begin_login(struct principal *p, struct net_loop *loop, struct env *env, struct login *login,
+bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx)
 {
-    principal_end_login(p, loop);
+    principal_end_login(p, c->loop);
     if (login->user == NULL)
         return true;
     p->login = malloc(sizeof *p->login);
@@ -197,9 +216,10 @@ bool principal_begin_login(struct principal *p, struct net_loop *loop, struct en
         login_drop(login);
         return false;
     }
-    *p->login = (struct principal_login){.login = *login, .expired = expired, .ctx = ctx};
+    *p->login =
+        (struct principal_login){.login = *login, .principal = p, .conn = c, .expired = expired, .ctx = ctx};
     *login = (struct login){.user = NULL};
-    return arm(p->login, loop, env);
+    return arm(p->login, c->loop, env);
 }
 
 /* ---- review ---- */

@@ -99,10 +99,10 @@ bool principal_finish_input(struct principal *p, struct net_conn *c);
 /* `account`: it is the account's JWT that has expired, not the user's. */
 typedef void (*principal_expired_fn)(void *ctx, bool account);
 
-/* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. A
- * login without a user JWT only ends the one before. Returns false on allocation failure: the connection must
- * then be closed. */
-bool principal_begin_login(struct principal *p, struct net_loop *loop, struct env *env, struct login *login,
+/* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. In
+ * the last second, the input that a rate limit holds passes on credit. A login without a user JWT only ends
+ * the one before. Returns false on allocation failure: the connection must then be closed. */
+bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx);
 void principal_end_login(struct principal *p, struct net_loop *loop);
 /* NULL: it logged in without a JWT. */

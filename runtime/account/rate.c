@@ -29,7 +29,7 @@ struct rate_gate {
     int64_t burst_ns[LEVELS];
     unsigned reserved; /* the levels at which the waiting message has reserved its share */
     uint32_t size;     /* of that message */
-    bool draining;
+    bool draining, lifted;
     int64_t credit_ns;
     int64_t held_until;
     uint64_t waits;
@@ -129,6 +129,12 @@ void rate_buckets_free(struct rate_buckets *b)
     table_free_items(&b->users);
 }
 
+uint64_t rate_buckets_lift(struct rate_buckets *b)
+{
+    atomic_store(&b->lifted, true);
+    return atomic_load(&b->waits) + atomic_load(&b->passed);
+}
+
 /* ---- gates ---- */
 
 static struct rate_bucket *bucket_of(struct rate_gate *g, unsigned level)
@@ -220,6 +226,11 @@ static int64_t begin_wait(struct rate_gate *g, int64_t until, int64_t now)
 
 int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
 {
+    if (g->lifted || atomic_load_explicit(&g->buckets->lifted, memory_order_relaxed)) {
+        atomic_fetch_add_explicit(&g->buckets->passed, g->waits > 0, memory_order_relaxed);
+        g->reserved = 0;
+        return 0;
+    }
     if (now + g->credit_ns < g->held_until)
         return g->held_until;
     g->size = size;
@@ -251,6 +262,18 @@ bool rate_gate_begin_draining(struct rate_gate *g)
 void rate_gate_grant_credit(struct rate_gate *g)
 {
     g->credit_ns = CREDIT_NS;
+}
+
+void rate_gate_revoke_credit(struct rate_gate *g)
+{
+    g->credit_ns = 0;
+}
+
+void rate_gate_lift(struct rate_gate *g, int64_t now)
+{
+    if (!g->lifted)
+        g->held_until = now;
+    g->lifted = true;
 }
 
 bool rate_gate_has_credit(const struct rate_gate *g)

@@ -34,9 +34,14 @@ struct rate_buckets {
     uint64_t sweep;                  /* the cursor of the search for unused buckets */
     unsigned draining;               /* the gates for which rate_gate_begin_draining has succeeded */
     _Atomic uint64_t waits, wait_ns; /* the sums of all gates, for monitoring */
+    atomic_bool lifted;
+    _Atomic uint64_t passed; /* the messages of gates that had waited, since the limits were lifted */
 };
 
 void rate_buckets_free(struct rate_buckets *b);
+/* [any] Lifts the account's limits for good, because the server stops. Returns a number that is 0 if no
+ * message has ever waited, and that grows while backlogs pass. */
+uint64_t rate_buckets_lift(struct rate_buckets *b);
 
 /* What monitoring shows of a gate. All zeroes for a connection without one. */
 struct rate_view {
@@ -68,7 +73,10 @@ bool rate_gate_begin_draining(struct rate_gate *g);
 /* Lets the remaining messages of a connection that must end pass up to a minute early. They are charged as
  * usual, so the user's later messages wait for them. */
 void rate_gate_grant_credit(struct rate_gate *g);
+void rate_gate_revoke_credit(struct rate_gate *g);
 bool rate_gate_has_credit(const struct rate_gate *g);
+/* Lifts one connection's limits for good, because the server is about to close it. */
+void rate_gate_lift(struct rate_gate *g, int64_t now);
 
 /* Returns whether a message has reserved its share and not passed yet. NULL is allowed. */
 bool rate_gate_is_holding(const struct rate_gate *g);

@@ -208,6 +208,8 @@ void client_close(struct client *c, enum close_reason why)
     if (c->conn.closing)
         return;
     c->reason = why;
+    if (rate_gate_is_holding(c->principal.rate))
+        client_log(c, LOG_WRN, "The input that waited for the rate limit is discarded");
     struct net_loop *l = c->conn.loop;
     net_disarm(l, &c->auth_timer);
     net_disarm(l, &c->ping_timer);

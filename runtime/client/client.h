@@ -94,4 +94,8 @@ uint64_t client_number_in(const struct client *c, uint64_t account);
 /* Close it when it is, for that account has too many. */
 bool client_shed_by(struct client *c, uint64_t account);
 
+/* For a client that the server is about to close. If its rate limit has held it within the last second, lifts
+ * that limit and returns true: the caller then asks again later. */
+bool client_flush_backlog(struct client *c);
+
 #endif

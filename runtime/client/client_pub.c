@@ -109,6 +109,16 @@ bool client_within_rate(struct client *c, uint32_t size)
     return false;
 }
 
+bool client_flush_backlog(struct client *c)
+{
+    int64_t now = c->conn.loop->now;
+    if (!rate_gate_held_since(c->principal.rate, now - INT64_C(1000000000)))
+        return false;
+    rate_gate_lift(c->principal.rate, now);
+    net_conn_end_pause(&c->conn);
+    return true;
+}
+
 bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice have)
 {
     if (pub->size > c->principal.max_payload) {

@@ -174,9 +174,8 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;
     }
-    bool known =
-        adopt_identity(c, &t->auth) && keep_proxy(c, &t->auth) &&
-        principal_begin_login(&c->principal, c->conn.loop, c->host->env, &t->auth.login, on_expired, c);
+    bool known = adopt_identity(c, &t->auth) && keep_proxy(c, &t->auth) &&
+                 principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);
     bool bound = client_bind(c, t->auth.account, t->auth.permissions);
     account_unref(t->auth.account, &c->conn.loop->reader);
     login_drop(&t->auth.login); /* nothing, when it was taken */

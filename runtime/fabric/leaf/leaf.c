@@ -88,6 +88,8 @@ static void end(struct link *l)
         ((struct leaf_dial *)l->dial)->leaf = NULL;
     leaf_remember(f);
     leaf_drop_interest(f);
+    if (rate_gate_is_holding(f->principal.rate))
+        link_log(l, LOG_WRN, "The input that waited for the rate limit is discarded");
     principal_end_rate(&f->principal);
     if (f->principal.account != NULL) {
         ledger_release(&f->principal.account->leafnodes, 1);

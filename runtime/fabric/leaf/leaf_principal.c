@@ -21,7 +21,7 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     free((void *)(uintptr_t)f->rate_user.name.ptr);
     f->rate_user = (struct principal_user){name == NULL ? SLICE_EMPTY : slice_str(name), a->rate};
     if (name == NULL ||
-        !principal_begin_login(&f->principal, l->conn.loop, l->params->env, &a->login, leaf_expired, f))
+        !principal_begin_login(&f->principal, &l->conn, l->params->env, &a->login, leaf_expired, f))
         link_refuse(l, "Authentication Failure", "out of memory");
     return !l->conn.closing;
 }

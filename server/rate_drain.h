@@ -1,0 +1,24 @@
+/* rate_drain.h: lets the input that rate limits hold back pass before the server stops.
+ *
+ * It lifts the limits of all accounts, and waits until the limited connections have published nothing for a
+ * moment, but for two seconds at most. It belongs to the first loop, and starts as {0}. */
+#ifndef SERVER_RATE_DRAIN_H
+#define SERVER_RATE_DRAIN_H
+
+#include "client/host.h"
+
+struct rate_drain { /* private */
+    struct client_host *host;
+    struct net_timer timer;
+    int64_t deadline;
+    uint64_t passed;
+    void (*done)(void *ctx);
+    void *ctx;
+};
+
+/* Calls `done` when the input has passed, and at once if no message has ever waited. */
+void rate_drain_start(struct rate_drain *d, struct client_host *host, void (*done)(void *ctx), void *ctx);
+/* Cancels the wait when the loop stops. */
+void rate_drain_stop(struct rate_drain *d, struct net_loop *first);
+
+#endif
