@@ -201,6 +201,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .max_requests = size_clamp(js->request_queue),
         .max_infos = size_clamp(js->info_queue),
         .ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
+        .api_reply_v2 = options_feature(o, OPT_FEATURE_API_REPLY_V2),
         .clustering = {.on = shared,
                        .name = o->cluster.name.len > 0         ? o->cluster.name
                                : shared                        ? client_settings(h)->info.server_name

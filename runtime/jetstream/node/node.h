@@ -68,6 +68,7 @@ struct js_node_options {
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */
     bool ack_v2;                    /* feature flag js_ack_fc_v2: ack subjects name domain and account */
+    bool api_reply_v2;              /* feature flag js_api_reply_v2: see sourcing_options.scoped_replies */
     struct js_node_clustering clustering;
 };
 

@@ -4,8 +4,10 @@
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/probe.h"
+#include "store/format/hash.h"
 
 #include <midge/headers.h>
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,6 +23,7 @@
 #define METADATA_MAX    3
 /* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
 #define UNREACHABLE_FAILS 2
+#define PROBE_TIMEOUTS    2 /* in a row, after which the real consumer is tried without a probe */
 
 static slice text_of(const struct codec_out *out)
 {
@@ -185,11 +188,42 @@ static bool name_request(const struct upstream *in, const char *prefix, slice co
 
 /* ---- asking ---- */
 
-static bool listen_for_answer(struct upstream *in, struct codec_out *reply)
+/* Appends "DOMAIN.ACCOUNT_HASH.STREAM.CONSUMER." for a request on PREFIX.CONSUMER.VERB.STREAM[.CONSUMER]. The
+ * domain is the second token of an external prefix, and otherwise "_". */
+static void put_scope(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
+{
+    char hash[HASH_LEN];
+    slice rest = request, token, domain = SLICE_LIT("_"), stream = SLICE_EMPTY;
+    for (unsigned i = 0; codec_subject_token(&rest, &token) && !slice_eq_str(token, "CONSUMER"); i++) {
+        if (i == 1 && !slice_starts(request, SLICE_LIT("$JS.API.")))
+            domain = token;
+    }
+    if (codec_subject_token(&rest, &token))
+        codec_subject_token(&rest, &stream);
+    hash_name8(text_of(&s->account), hash);
+    const slice parts[] = {domain, slice_make(hash, sizeof hash), stream, consumer.len > 0 ? consumer : rest};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        codec_out_put(reply, parts[i]);
+        codec_out_byte(reply, '.');
+    }
+}
+
+/* `consumer` may be empty if the request's subject ends with it. */
+static void name_reply(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
+{
+    codec_out_put(reply, SLICE_LIT("$JSC.R."));
+    if (s->options.scoped_replies)
+        put_scope(s, request, consumer, reply);
+    source_random(s, reply);
+}
+
+static bool listen_for_answer(struct upstream *in, slice request, struct codec_out *reply)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
-    codec_out_put(reply, SLICE_LIT("$JSC.R."));
-    source_random(in->all, reply);
+    slice consumer = text_of(&in->consumer);
+    if (in->level == LEVEL_PLAIN) /* Permissions cannot know its random suffix. */
+        consumer.len = (size_t)((const uint8_t *)memrchr(consumer.ptr, '_', consumer.len) - consumer.ptr);
+    name_reply(in->all, request, consumer, reply);
     if (!codec_out_ok(reply))
         return false;
     upstream_unsubscribe(in, &in->answers);
@@ -215,6 +249,23 @@ static int64_t answer_wait(const struct upstream *in)
     return wait < ANSWER_WAIT_MAX ? wait : ANSWER_WAIT_MAX;
 }
 
+static void request_next(struct upstream *in, int64_t now);
+
+/* The subject of a request with one filter has the consumer's name, which is random for a probe. Permissions
+ * or an import that name the real consumer do not let it pass. If that can be so, this function requests the
+ * real consumer at once and returns true. An origin that replies to only that request is judged without a
+ * probe. */
+static bool skip_probe(struct upstream *in, int64_t now)
+{
+    const struct stream_source *o = in->config;
+    if (in->check.step != CHECK_PROBE || !o->has_external ||
+        (o->filter_subject.len == 0 && o->subject_transforms.count != 1))
+        return false;
+    in->check.step = CHECK_REREAD;
+    request_next(in, now);
+    return true;
+}
+
 static void send_request(struct upstream *in, int64_t now)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
@@ -227,7 +278,7 @@ static void send_request(struct upstream *in, int64_t now)
                                          filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
     if (!durable || !upstream_is_mirror(in))
         put_headers(in, &hdr);
-    ok = ok && codec_out_ok(&hdr) && listen_for_answer(in, &reply);
+    ok = ok && codec_out_ok(&hdr) && listen_for_answer(in, text_of(&to), &reply);
     const struct stream_message m = {.subject = codec_out_slice(&to),
                                      .reply = codec_out_slice(&reply),
                                      .hdr = codec_out_slice(&hdr),
@@ -236,7 +287,7 @@ static void send_request(struct upstream *in, int64_t now)
     in->at = now + (durable ? ANSWER_WAIT_MIN : answer_wait(in));
     if (!ok) {
         fail(in, setup_error(in), "insufficient resources", now);
-    } else if (!sink->send(sink->ctx, &m)) {
+    } else if (!sink->send(sink->ctx, &m) && !skip_probe(in, now)) {
         /* Nothing left this server, so trying often is cheap, and a link that returns is used at once. */
         in->fails = in->fails < UNREACHABLE_FAILS ? in->fails : UNREACHABLE_FAILS;
         upstream_retry(in, true, now);
@@ -323,8 +374,7 @@ void *source_request(const struct sourcing *s, slice subject, uint32_t tag)
 {
     const struct sourcing_sink *sink = &s->options.sink;
     struct codec_out reply = js_out();
-    codec_out_put(&reply, SLICE_LIT("$JSC.R."));
-    source_random(s, &reply);
+    name_reply(s, subject, SLICE_EMPTY, &reply);
     void *sub =
         codec_out_ok(&reply) && tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
     if (codec_out_ok(&reply))
@@ -612,6 +662,13 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
     slice identity = SLICE_EMPTY;
     upstream_unsubscribe(in, &in->answers);
     in->unanswered = 0;
+    bool is_news = in->check.probe_timed_out && !in->ignores_probes;
+    in->ignores_probes = in->check.probe_timed_out;
+    if (is_news) { /* The link may just have returned, so the probe gets one more try. */
+        in->unanswered = PROBE_TIMEOUTS - 1;
+        upstream_retry(in, false, now);
+        return;
+    }
     if (!js_document_read(&answer_table, &a, l->data, false, &why)) {
         in->error = why;
         upstream_retry(in, true, now);
@@ -639,5 +696,8 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
 void upstream_on_timeout(struct upstream *in, int64_t now)
 {
     in->unanswered++;
-    upstream_retry(in, true, now);
+    if (in->unanswered >= PROBE_TIMEOUTS && skip_probe(in, now))
+        in->check.probe_timed_out = true;
+    else
+        upstream_retry(in, true, now);
 }

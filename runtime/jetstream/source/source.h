@@ -42,8 +42,9 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice mirrored; /* the origin's identity if the history lacks it, or empty */
-    bool at_once;   /* the stream is new: skip the jitter that spreads the requests at startup */
+    slice mirrored;      /* the origin's identity if the history lacks it, or empty */
+    bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
+    bool scoped_replies; /* reply subjects name the origin and the consumer, so that permissions can too */
     struct sourcing_sink sink;
 };
 

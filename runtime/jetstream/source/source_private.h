@@ -52,6 +52,7 @@ struct origin_check {
     bool descends;   /* see verify_ancestry */
     uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;    /* the origin's first newer message is the one after the position */
+    bool probe_timed_out;
 };
 
 /* The search for the last copy of each position that lacks the origin's times, backward from the stream's
@@ -116,10 +117,11 @@ struct upstream {
     struct codec_out offered;  /* of the origin that replies now; may be empty */
     struct last_copied last;
     struct origin_check check;
-    bool unrecorded;  /* the stream's history may lack a change of its state */
-    bool recreated;   /* the position has gone back, and nothing has been stored since */
-    const char *full; /* the limit of this stream that refused the last message, or NULL */
-    bool reported;    /* the log has said that the upstream is full or cannot reach its origin */
+    bool unrecorded;     /* the stream's history may lack a change of its state */
+    bool recreated;      /* the position has gone back, and nothing has been stored since */
+    bool ignores_probes; /* its last reply followed a probe that timed out */
+    const char *full;    /* the limit of this stream that refused the last message, or NULL */
+    bool reported;       /* the log has said that the upstream is full or cannot reach its origin */
     struct js_failure error;
 
     /* A flow control reply that waits until sequence `safe` is visible. */

@@ -174,6 +174,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
         .domain = h->shard->node->options.domain,
         .mirrored = buf_view(&identity),
         .at_once = h->just_created || stream_wall(h->engine, now) - stream_created(h->engine) < YOUNG,
+        .scoped_replies = h->shard->node->options.api_reply_v2,
         .sink = {.ctx = s,
                  .send = send_message,
                  .subscribe = subscribe,
