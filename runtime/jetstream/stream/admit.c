@@ -106,6 +106,16 @@ static enum verdict admit_limits(struct incoming *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
+/* A message that is committed without a sequence left for it would fail on every replica. */
+static enum verdict admit_sequence(struct incoming *d)
+{
+    struct store_state st;
+    store_state(d->s->store, &st);
+    if (st.last + d->s->inflight.msgs + d->batch->msgs < STORE_SEQUENCE_MAX)
+        return VERDICT_PASS;
+    return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_INVALID));
+}
+
 enum {
     DIRECT = 1,
     STAGED = 2,
@@ -143,6 +153,7 @@ static const struct rule {
     {admit_id, DIRECT | HEADERS},
     {rule_expected_last_id, DIRECT | APPLIED | HEADERS}, /* staged: admit_last_id */
     {admit_rollup, BOTH | APPLIED | HEADERS},
+    {admit_sequence, STAGED},          /* direct: the store checks it */
     {admit_limits, STAGED},            /* direct: the store checks them */
     {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
