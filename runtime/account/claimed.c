@@ -5,6 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Notes a time at which the accounts must be described again, unless it has passed. */
+static void changes_at(struct claimed_world *w, int64_t time)
+{
+    if (time > w->now && (w->next == 0 || time < w->next))
+        w->next = time;
+}
+
 /* ---- limits ---- */
 
 static int64_t clamp(int64_t n)
@@ -138,8 +145,8 @@ static bool is_activated(struct claimed_world *w, const struct jwt *importer, si
     const struct jwt *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
     const struct jwt *t = exporter == NULL ? NULL : jwt_activation(importer, i);
     bool ok = t != NULL && activates(t, exporter, im, subject, importer->subject, w->now);
-    if (ok && t->expires > 0 && (w->next == 0 || t->expires < w->next))
-        w->next = t->expires;
+    if (t != NULL)
+        changes_at(w, ok ? t->expires : t->not_before);
     return ok;
 }
 
@@ -230,6 +237,12 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
         out->trace_dest = t->account.trace.destination;
         out->trace_sampling = sampling < 1 || sampling > 100 ? 100 : (int)sampling;
     }
+    /* The streams and consumers of an expired account go on, so it must not share subjects until its renewal.
+     */
+    if (t->expires > 0 && t->expires <= w->now)
+        return take_mappings(w, &t->account, out);
+    if (t->account.exports.count + t->account.imports.count > 0)
+        changes_at(w, t->expires);
     return take_exports(w, &t->account, out) && take_imports(w, t, out) && take_mappings(w, &t->account, out);
 }
 
