@@ -84,6 +84,21 @@ static void restore(const struct jwt_account_work *w, const struct jwt *t)
         deletions_restore(resolver_deletions(w->resolver), t->subject);
 }
 
+#define UNTRUSTED "not signed by a trusted operator, so the account keeps its present JWT"
+
+/* Returns whether saving the JWT would lock its account out at the next start. */
+static bool displaces_trusted(const struct jwt_account_work *w, const struct jwt *t)
+{
+    char err[RESOLVER_ERROR_MAX];
+    if (!is_dir_resolver(w) || trust_has(w->set->trust, t->issuer))
+        return false;
+    struct jwt *kept = resolver_load(w->resolver, t->subject, w->now, err);
+    bool trusted =
+        kept != NULL ? trust_has(w->set->trust, kept->issuer) : resolver_has(w->resolver, t->subject);
+    jwt_unref(kept);
+    return trusted;
+}
+
 static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt *t)
 {
     const struct words *say = words_of(resolver_kind(w->resolver));
@@ -102,8 +117,10 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
         tell(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
     } else if (is_dir_resolver(w) && !claimed_mappings_check(t, mapping)) {
         tell(c, t->subject, say->invalid, "%s", mapping);
+    } else if (displaces_trusted(w, t)) {
+        tell(c, t->subject, say->invalid, UNTRUSTED);
     } else {
-        /* A folder keeps what it may not use: its operator may be trusted later. Memory does not. */
+        /* A directory keeps a new account that it cannot use, because its operator may be trusted later. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? take_in(w, t) : NULL;
         if (why == NULL)
@@ -364,7 +381,7 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
                                char err[JWT_ERROR_MAX])
 {
-    const char *why = resolver_save(w->resolver, text, t, true, w->now);
+    const char *why = displaces_trusted(w, t) ? UNTRUSTED : resolver_save(w->resolver, text, t, true, w->now);
     struct jwt *newest = NULL;
     if (why != NULL)
         snprintf(err, JWT_ERROR_MAX, "%s", why);
