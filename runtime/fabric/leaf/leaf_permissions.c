@@ -121,6 +121,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
                                        .sends = info != NULL && info->has_import ? &info->may_import : NULL,
                                        .gets = info != NULL && info->has_export ? &info->may_export : NULL,
                                        .accepted = remote == NULL,
+                                       .hub_knows_queues = f->peer_is_midge,
                                        .same_domain = slice_eq(ours, domain),
                                        .deny_sends = sends.items,
                                        .deny_sends_count = sends.count,

@@ -32,7 +32,7 @@ struct leaf_rules {
         *asks;            /* `subscribe` is what our hub lets us subscribe to; NULL: we have no such list */
     struct rights rights; /* of the user */
     struct codec_permission sends; /* what is observed, as lists */
-    bool same_domain;
+    bool same_domain, hub_knows_queues;
 };
 
 /* ---- making them ---- */
@@ -112,6 +112,7 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
         free(r);
         return NULL;
     }
+    r->hub_knows_queues = c->hub_knows_queues;
     r->same_domain = c->same_domain;
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
     if ((r->user == NULL || read_rights(r, permissions_json(r->user))) && compile(r, c))
@@ -330,7 +331,9 @@ bool leaf_rules_same_domain(const struct leaf_rules *r)
 
 bool leaf_rules_peer_refuses(const struct leaf_rules *r, slice subject, slice queue)
 {
-    return r->asks != NULL && !codec_subject_has_wildcard(subject) && !may_get(r->asks, subject, queue);
+    return r->asks != NULL && !codec_subject_has_wildcard(subject) &&
+           (!may_get(r->asks, subject, queue) ||
+            (!r->hub_knows_queues && !may_get(r->asks, subject, SLICE_EMPTY)));
 }
 
 bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice queue)

@@ -23,7 +23,8 @@ struct leaf_rules_config {
     /* This server accepted the connection: `deny_sends` then filters only interest, so the peer may send
      * JetStream requests. */
     bool accepted;
-    bool same_domain; /* the peer has named this server's JetStream domain */
+    bool hub_knows_queues; /* our hub is midge; the Go server judges queue interest as if it were plain */
+    bool same_domain;      /* the peer has named this server's JetStream domain */
     /* Subject patterns that the peer may not send, and may not receive. */
     const slice *deny_sends, *deny_gets;
     size_t deny_sends_count, deny_gets_count;
