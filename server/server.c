@@ -82,6 +82,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
         fabric_stop(s->fabric);
     if (s->gateways != NULL)
         gateways_stop(s->gateways);
+    log_summary_stop(&s->host);
     rate_drain_stop(&s->drain, l);
     claims_stop(s->claims);
     jwt_accounts_stop(s->jwt_accounts);

@@ -59,6 +59,8 @@ void client_err(struct client *c, const char *fmt, ...)
     client_send(c, slice_make(line, len + after.len));
 }
 
+enum { LOG_CLIENTS_BURST = 1000, LOG_CLIENTS_RATE = 20 };
+
 bool client_may_log(struct client *c, enum log_level level)
 {
     if (level == LOG_DBG || level == LOG_TRC)
@@ -67,8 +69,7 @@ bool client_may_log(struct client *c, enum log_level level)
     if (log_budget_take(&c->log_budget, now, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE) &&
         log_budget_take(&c->host->log_budget, now, LOG_CLIENTS_BURST, LOG_CLIENTS_RATE))
         return true;
-    log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("client log"),
-                    "%s - Too many errors, some are not logged", c->label);
+    log_summary_add(c->host, c->ip);
     return false;
 }
 

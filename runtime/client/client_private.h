@@ -40,8 +40,6 @@ static inline struct client_loop *client_loop(const struct client *c)
     return c->conn.loop->user;
 }
 
-enum { LOG_CLIENTS_BURST = 1000, LOG_CLIENTS_RATE = 20 }; /* of client_host.log_budget */
-
 /* Add to a counter that only this loop writes. */
 static inline void counter_add(_Atomic uint64_t *n, uint64_t by)
 {

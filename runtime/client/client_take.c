@@ -72,7 +72,7 @@ void client_withhold(struct client *c, const struct delivery *d, struct account 
     char quoted[CLIENT_QUOTE_MAX], user[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
     const struct permissions *p = c->principal.perms;
     if (!withheld_count(d, a, &c->principal.withheld_logged, permissions_deliver(p, subject, queue)) ||
-        !log_budget_take(&c->host->log_budget, d->loop->now, LOG_CLIENTS_BURST, LOG_CLIENTS_RATE))
+        !client_may_log(c, LOG_WRN))
         return;
     const struct codec_connect *said = c->speech != NULL ? client_said(c) : NULL; /* Its label has no user. */
     log_wrn(c->host->log, "%s%s%s - Withheld a message on %s (%s); further ones are only counted", c->label,

@@ -12,6 +12,7 @@
 #include "base/ledger.h"
 #include "base/log.h"
 #include "base/log_budget.h"
+#include "client/log_summary.h"
 #include "client/login_queue.h"
 #include "delivery/delivery.h"
 #include "net/tls.h"
@@ -152,9 +153,16 @@ struct client_host {
     _Atomic int64_t tls_window_start; /* the rate limit's fixed window */
     _Atomic int64_t tls_window_count, tls_rejected;
     struct log_budget log_budget; /* of all clients together */
+    struct log_summary log_summary;
     struct client_loop *per_loop; /* one for each loop of the group */
     struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp/ocsp.h */
 };
+
+/* Returns the share of a loop that serves connections. */
+static inline struct client_loop *client_loop_of(const struct net_loop *l)
+{
+    return l->user;
+}
 
 static inline const struct client_settings *client_settings(struct client_host *h)
 {

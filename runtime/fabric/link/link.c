@@ -1,5 +1,6 @@
 #include "fabric/link/link.h"
 
+#include "client/host.h"
 #include "account/auth.h"
 #include "base/container_of.h"
 #include "fabric/link/s2_layer_private.h"
@@ -44,13 +45,14 @@ static bool may_log(const struct link *l, enum log_level level)
 {
     bool is_fault = level == LOG_ERR || level == LOG_WRN;
     if (is_fault && !take_line(l, &l->log_budget, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE)) {
-        log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("link log"),
-                        "%s - Too many errors, some are not logged", l->label);
+        log_summary_add(client_loop_of(l->conn.loop)->host, l->ip);
         return false;
     }
     if ((!is_fault && level != LOG_INF) || l->dial != NULL ||
         take_line(l, &l->params->log_budgets[l->authenticated], LOG_PORT_BURST, LOG_PORT_RATE))
         return true;
+    if (is_fault)
+        log_summary_add(client_loop_of(l->conn.loop)->host, l->ip);
     log_limited_key(l->params->log, LOG_WRN, slice_str(l->kind->tls_name),
                     "Too many %s connections, some are not logged", l->kind->tls_name);
     return false;
