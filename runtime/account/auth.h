@@ -50,6 +50,14 @@ struct auth_request {
     bool no_connect; /* another verb came first: only a no_auth_user with a password form helps */
 };
 
+/* Returns the name under which wrong guesses are counted. Beside a token, a client could vary it at will. */
+static inline slice auth_guessed_name(const struct accounts *t, const struct auth_request *req)
+{
+    bool by_token =
+        req->own != NULL && req->own->on ? req->own->token.len > 0 : accounts_single(t)->token.len > 0;
+    return by_token ? SLICE_EMPTY : req->user;
+}
+
 enum auth_verdict {
     AUTH_OK,
     AUTH_REFUSED, /* -ERR 'Authorization Violation' */

@@ -388,14 +388,47 @@ static struct auth_attempt *new_attempt(struct client *c)
     return t;
 }
 
+static void end_delay(void *ctx)
+{
+    struct auth_attempt *t = ctx;
+    struct client *c = t->client;
+    if (c == NULL) {
+        free(t);
+        return;
+    }
+    c->auth = NULL;
+    client_fill_request(c, &t->request); /* A reload may have replaced the settings. */
+    attempt(c, t);
+    if (c->auth == NULL)
+        net_conn_resume(&c->conn);
+}
+
+/* Checks the credentials that the client has just sent, after a delay if it seems to be guessing. */
+static void attempt_login(struct client *c, struct auth_attempt *t)
+{
+    struct net_loop *l = c->conn.loop;
+    client_fill_request(c, &t->request);
+    slice name = auth_guessed_name(accounts_now(&c->host->accounts), &t->request);
+    t->entry = (struct login_entry){.done = end_delay, .ctx = t};
+    if (!guesses_must_wait(&c->host->guesses, c->ip, name, l->now) ||
+        !login_queue_delay(&client_loop(c)->logins, l, &t->entry)) {
+        attempt(c, t);
+        return;
+    }
+    t->client = c;
+    t->loop = l;
+    t->parked = true;
+    c->auth = t;
+    net_conn_park(&c->conn);
+}
+
 void client_authenticate(struct client *c, bool first_connect)
 {
     struct auth_attempt *t = new_attempt(c);
     if (t == NULL)
         return;
     t->first_connect = first_connect;
-    client_fill_request(c, &t->request);
-    attempt(c, t);
+    attempt_login(c, t);
 }
 
 void client_login_again(struct client *c, const struct codec_connect *said)
@@ -410,8 +443,7 @@ void client_login_again(struct client *c, const struct codec_connect *said)
         return;
     }
     t->again = true;
-    client_fill_request(c, &t->request);
-    attempt(c, t);
+    attempt_login(c, t);
 }
 
 void client_identity(struct client *c, char text[AUTH_NOTE_MAX])

@@ -167,6 +167,11 @@ void client_conclude(struct client *c, struct auth_attempt *t)
     note(c, &t->auth);
     c->principal.judged_by = t->auth.generation;
     if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
+        if (!t->reload && t->request.password.len + t->request.token.len > 0) {
+            client_fill_request(c, &t->request); /* A reload may have replaced the settings. */
+            guesses_add(&c->host->guesses, c->ip,
+                        auth_guessed_name(accounts_now(&c->host->accounts), &t->request), c->conn.loop->now);
+        }
         if (t->auth.certificate)
             t->request.user = t->auth.unnamed->name;
         if (!is_dismissed(c, t))

@@ -12,6 +12,7 @@
 #include "base/ledger.h"
 #include "base/log.h"
 #include "base/log_budget.h"
+#include "client/guesses.h"
 #include "client/log_summary.h"
 #include "client/login_queue.h"
 #include "delivery/delivery.h"
@@ -156,6 +157,7 @@ struct client_host {
     struct log_summary log_summary;
     struct client_loop *per_loop; /* one for each loop of the group */
     struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp/ocsp.h */
+    struct guesses guesses;
 };
 
 /* Returns the share of a loop that serves connections. */

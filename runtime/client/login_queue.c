@@ -1,5 +1,7 @@
 #include "client/login_queue.h"
 
+#include "client/guesses.h"
+
 #define SECOND      INT64_C(1000000000)
 #define RETRY_NS    (SECOND / 100) /* after the job pool was full */
 #define IN_ORDER_NS SECOND
@@ -101,10 +103,45 @@ void login_queue_add(struct login_queue *q, struct net_loop *loop, struct login_
     start_jobs(q);
 }
 
+static void end_first_delay(struct login_queue *q)
+{
+    struct login_entry *e = q->delayed.oldest;
+    q->delayed.oldest = e->newer;
+    e->done(e->ctx);
+}
+
+static void end_delays(void *ctx)
+{
+    struct login_queue *q = ctx;
+    net_enter(q->loop);
+    while (q->delayed.oldest != NULL) {
+        int64_t due = q->delayed.oldest->since + GUESS_DELAY_NS;
+        if (due > q->loop->now && net_arm(q->loop, &q->delay, due, end_delays, q))
+            return;
+        end_first_delay(q);
+    }
+}
+
+bool login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e)
+{
+    q->loop = loop;
+    if (q->delayed.oldest == NULL && !net_arm(loop, &q->delay, loop->now + GUESS_DELAY_NS, end_delays, q))
+        return false;
+    e->since = loop->now;
+    e->newer = NULL;
+    *(q->delayed.oldest != NULL ? &q->delayed.newest->newer : &q->delayed.oldest) = e;
+    q->delayed.newest = e;
+    return true;
+}
+
 void login_queue_stop(struct login_queue *q)
 {
-    if (q->loop != NULL)
-        net_disarm(q->loop, &q->retry);
+    if (q->loop == NULL)
+        return;
+    net_disarm(q->loop, &q->retry);
+    net_disarm(q->loop, &q->delay);
+    while (q->delayed.oldest != NULL)
+        end_first_delay(q);
     for (struct login_lane *lane = q->lanes; lane <= q->lanes + LOGIN_LANES; lane++) {
         while (lane->oldest != NULL) {
             struct login_entry *e = lane->oldest;

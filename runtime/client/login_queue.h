@@ -50,13 +50,16 @@ struct login_verified {
 /* All members are private. */
 struct login_queue {
     struct net_loop *loop;
-    struct net_timer retry;
+    struct net_timer retry, delay;
     size_t waiting, running, turn;
-    struct login_lane lanes[LOGIN_LANES + 1];
+    struct login_lane lanes[LOGIN_LANES + 1], delayed;
     struct login_verified verified[LOGIN_VERIFIED];
 };
 
 void login_queue_add(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
+/* Only calls `done`, after GUESS_DELAY_NS (guesses.h). Returns false on allocation failure, and then keeps
+ * nothing. */
+bool login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
 /* Calls `done` for the entries that still wait. Their connections must have closed. */
 void login_queue_stop(struct login_queue *q);
 

@@ -22,7 +22,9 @@ struct credentials {
     uint8_t text[HTTP_AUTHORIZATION_MAX];
 };
 
-/* A request that needs bcrypt. */
+#define GUESSER "monitoring" /* All addresses share the attempts at the one password. */
+
+/* A request that needs bcrypt, or waits because of wrong guesses. */
 struct attempt {
     struct work work; /* first */
     struct monitor *monitor;
@@ -114,13 +116,18 @@ static void reply(struct http_request *r, int status, const char *sentence)
 /* Browsers first ask without credentials, so that is not logged. Nothing of the header is ever logged. */
 static void refuse(struct monitor *m, struct http_request *r)
 {
-    if (r->authorization.len > 0)
+    if (r->authorization.len > 0) {
+        guesses_add(&m->config.host->guesses, GUESSER, SLICE_EMPTY, http_loop(r)->now);
         log_limited(m->config.host->log, LOG_WRN,
                     "Monitoring refused a request with a wrong user or password");
+    }
     reply(r, 401, "401 Unauthorized");
 }
 
 /* ---- bcrypt ---- */
+
+static void check_now(struct monitor *m, struct http_request *r,
+                      void (*serve)(struct monitor *m, struct http_request *r));
 
 enum outcome { CHECK_AGAIN, WRONG, BUSY };
 
@@ -137,7 +144,7 @@ static void conclude(struct attempt *t, enum outcome outcome)
     m->access.waiting--;
     pthread_mutex_unlock(&m->access.lock);
     if (outcome == CHECK_AGAIN)
-        access_check(m, r, serve);
+        check_now(m, r, serve);
     else if (outcome == WRONG)
         refuse(m, r);
     else
@@ -222,8 +229,8 @@ static void start_attempt(struct monitor *m, struct http_request *r, const struc
     stepper_add(&m->stepper[http_loop(r)->slot], &t->work);
 }
 
-void access_check(struct monitor *m, struct http_request *r,
-                  void (*serve)(struct monitor *m, struct http_request *r))
+static void check_now(struct monitor *m, struct http_request *r,
+                      void (*serve)(struct monitor *m, struct http_request *r))
 {
     const struct options *o = client_settings(m->config.host)->owner;
     struct credentials given;
@@ -245,4 +252,30 @@ void access_check(struct monitor *m, struct http_request *r,
         start_attempt(m, r, o, serve);
     else
         refuse(m, r);
+}
+
+static bool end_delay(struct work *w, struct net_loop *l)
+{
+    struct attempt *t = CONTAINER_OF(w, struct attempt, work);
+    if (l->stopping)
+        reply(t->request, 503, "503 the server is stopping");
+    else
+        check_now(t->monitor, t->request, t->serve);
+    free(t);
+    return false;
+}
+
+void access_check(struct monitor *m, struct http_request *r,
+                  void (*serve)(struct monitor *m, struct http_request *r))
+{
+    struct net_loop *l = http_loop(r);
+    bool waits =
+        r->authorization.len > 0 && guesses_must_wait(&m->config.host->guesses, GUESSER, SLICE_EMPTY, l->now);
+    struct attempt *t = waits ? malloc(sizeof *t) : NULL;
+    if (t == NULL) {
+        check_now(m, r, serve);
+        return;
+    }
+    *t = (struct attempt){.work = {.step = end_delay}, .monitor = m, .request = r, .serve = serve};
+    stepper_add_at(&m->stepper[l->slot], &t->work, l->now + GUESS_DELAY_NS);
 }

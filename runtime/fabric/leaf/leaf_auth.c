@@ -13,6 +13,16 @@ static const struct accounts *table_of(const struct leaf *f)
     return accounts_now(f->link.params->accounts);
 }
 
+static struct guesses *guesses_of(const struct leaf *f)
+{
+    return &leaf_nodes_of(f)->options.client_host->guesses;
+}
+
+static slice guessed_name(const struct leaf_check *c)
+{
+    return c->request.token.len > 0 ? SLICE_EMPTY : c->request.user;
+}
+
 static void refuse(struct leaf *f, const struct leaf_check *c)
 {
     const struct auth *a = &c->auth;
@@ -28,6 +38,8 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
         link_refuse(&f->link, "Credentials Revoked", "User Authentication Revoked");
     if (f->link.conn.closing)
         return;
+    if (!c->again && c->request.password.len + c->request.token.len > 0)
+        guesses_add(guesses_of(f), f->link.ip, guessed_name(c), c->loop->now);
     auth_error_text(&c->request, text, sizeof text);
     link_log(&f->link, LOG_ERR, "%s", text);
     net_conn_send(&f->link.conn, SLICE_LIT("-ERR 'Authorization Violation'\r\n"));
@@ -379,6 +391,19 @@ static bool check_websocket_pin(struct leaf *f)
     return false;
 }
 
+static void end_delay(void *ctx)
+{
+    struct leaf_check *c = ctx;
+    struct leaf *f = c->leaf;
+    if (f == NULL) {
+        free(c);
+        return;
+    }
+    attempt(c, true);
+    if (f->check == NULL)
+        net_conn_resume(&f->link.conn);
+}
+
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
 {
     const struct codec_leaf_connect *said = &c->connect;
@@ -404,7 +429,12 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
     c->request.tls_map = leaf_inbound_state_of(f)->inbound.tls_map;
     env_random(f->link.params->env, &c->request.seed, sizeof c->request.seed);
     f->check = c;
-    attempt(c, false);
+    c->entry = (struct login_entry){.done = end_delay, .ctx = c};
+    if (guesses_must_wait(guesses_of(f), f->link.ip, guessed_name(c), c->loop->now) &&
+        login_queue_delay(&client_loop_of(c->loop)->logins, c->loop, &c->entry))
+        net_conn_park(&f->link.conn);
+    else
+        attempt(c, false);
 }
 
 /* A connection that this server dialled has no login here: it lasts as long as its local account. */

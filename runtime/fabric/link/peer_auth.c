@@ -2,6 +2,7 @@
 
 #include "account/auth.h"
 #include "account/certmap.h"
+#include "client/host.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -71,6 +72,8 @@ static void work(void *ctx)
 static void conclude(struct peer_check *c)
 {
     c->link->check = NULL;
+    if (!c->welcome)
+        guesses_add(&client_loop_of(c->loop)->host->guesses, c->link->ip, c->connect.user, c->loop->now);
     c->on_result(c->link, &c->connect, c->welcome);
     free(c);
 }
@@ -86,6 +89,25 @@ static void done(void *ctx)
     }
     conclude(c);
     net_conn_resume(&l->conn);
+}
+
+/* Returns whether a job now checks the password's hash. */
+static bool start_job(struct peer_check *c)
+{
+    const struct env_job job = {.work = work, .done = done, .ctx = c};
+    if (c->hash[0] != '\0' && env_job(c->loop->el, &job) == 0)
+        return true;
+    c->welcome = c->welcome && c->hash[0] == '\0'; /* If the job queue is full, the peer will try again. */
+    return false;
+}
+
+static void end_delay(void *ctx)
+{
+    struct peer_check *c = ctx;
+    if (c->link == NULL)
+        free(c);
+    else if (!start_job(c))
+        done(c);
 }
 
 void peer_auth_cancel(struct link *l)
@@ -114,11 +136,11 @@ void peer_authenticate(struct link *l, slice json, void (*check_login)(struct li
     c->on_result = on_result;
     l->check = c;
     check_login(l, c);
-    const struct env_job job = {.work = work, .done = done, .ctx = c};
-    if (c->hash[0] != '\0' && env_job(c->loop->el, &job) == 0) {
+    struct client_loop *clients = client_loop_of(c->loop);
+    c->delay = (struct login_entry){.done = end_delay, .ctx = c};
+    bool waits = guesses_must_wait(&clients->host->guesses, l->ip, c->connect.user, c->loop->now);
+    if ((waits && login_queue_delay(&clients->logins, c->loop, &c->delay)) || start_job(c))
         net_conn_park(&l->conn);
-        return;
-    }
-    c->welcome = c->welcome && c->hash[0] == '\0'; /* too many wait: it will try again */
-    conclude(c);
+    else
+        conclude(c);
 }

@@ -6,6 +6,7 @@
 #ifndef FABRIC_PEER_AUTH_H
 #define FABRIC_PEER_AUTH_H
 
+#include "client/login_queue.h"
 #include "fabric/link/link.h"
 #include <midge/connect.h>
 
@@ -16,6 +17,7 @@ enum { PEER_HASH_MAX = 128 };
 struct peer_check {
     struct link *link; /* NULL: the connection has closed */
     struct net_loop *loop;
+    struct login_entry delay;
     /* the credentials are accepted so far */
     bool welcome;
     char hash[PEER_HASH_MAX]; /* if not empty, a bcrypt hash that the password must also match */
