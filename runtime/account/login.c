@@ -200,6 +200,7 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
     out->account = jwt_ref((struct jwt *)(uintptr_t)j.account);
     out->subscriptions = j.limits->subscriptions;
     out->payload = j.limits->payload;
+    out->bearer = j.limits->bearer || ask->user->user.limits.bearer;
     out->called_out = j.called_out;
     if (j.called_out)
         login_take_callout_limits(out, j.limits);

@@ -17,6 +17,7 @@ struct login {
     int64_t expires;                /* Unix seconds; 0: never */
     bool account_expires;           /* it is the account's time that ends first */
     bool called_out;                /* an auth callout service gave it the token */
+    bool bearer; /* by its own claims or by its signing key's scope, the JWT alone is enough to log in */
 };
 
 struct login_ask {

@@ -202,13 +202,21 @@ bool permissions_is_wildcard_read(slice subject)
            memmem(subject.ptr, subject.len, create, sizeof create - 1) != NULL;
 }
 
+static bool allows_all(const struct compiled_rules *r, slice pattern, slice queue)
+{
+    return (r->allow == NULL || subject_set_covers(r->allow, pattern, queue)) &&
+           (r->deny == NULL || !subject_set_overlaps(r->deny, pattern, queue));
+}
+
+bool permissions_publish_all(const struct permissions *p, slice pattern)
+{
+    return p == NULL || allows_all(&p->publish, pattern, SLICE_EMPTY);
+}
+
 bool permissions_reads_too_much(const struct permissions *p, bool publish, slice subject, slice queue)
 {
-    if (p == NULL || !permissions_is_wildcard_read(subject))
-        return false;
-    const struct compiled_rules *r = publish ? &p->publish : &p->subscribe;
-    return (r->allow != NULL && !subject_set_covers(r->allow, subject, queue)) ||
-           (r->deny != NULL && subject_set_overlaps(r->deny, subject, queue));
+    return p != NULL && permissions_is_wildcard_read(subject) &&
+           !allows_all(publish ? &p->publish : &p->subscribe, subject, queue);
 }
 
 bool permissions_publish_static(const struct permissions *p, slice subject)

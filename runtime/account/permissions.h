@@ -75,6 +75,8 @@ void permissions_cache_free(struct permissions_cache *c);
 /* [owner loop] May this subject (after mapping) be published, responses apart? `cache` may be NULL. p may be
  * NULL: everything is allowed. */
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
+/* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
+bool permissions_publish_all(const struct permissions *p, slice pattern);
 /* [any] Does an entry forbid it, whatever the allowed ones are? */
 bool permissions_forbids(const struct permissions *p, slice subject);
 /* [any] Returns whether there is a deny list for publishing. */

@@ -248,6 +248,27 @@ int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
     return 0;
 }
 
+void rate_gate_charge(struct rate_gate *g, uint32_t size, int64_t now)
+{
+    for (unsigned level = 0; g != NULL && level < LEVELS; level++) {
+        latch_take(&g->buckets->lock);
+        charge(bucket_of(g, level), &g->limits[level], size, now);
+        latch_release(&g->buckets->lock);
+    }
+}
+
+bool rate_gate_is_overdrawn(struct rate_gate *g, int64_t now)
+{
+    bool overdrawn = false;
+    for (unsigned level = 0; g != NULL && level < LEVELS; level++) {
+        int64_t most = now + g->burst_ns[level] + CREDIT_NS;
+        latch_take(&g->buckets->lock);
+        overdrawn |= bucket_of(g, level)->used_until[0] > most || bucket_of(g, level)->used_until[1] > most;
+        latch_release(&g->buckets->lock);
+    }
+    return overdrawn;
+}
+
 bool rate_gate_begin_draining(struct rate_gate *g)
 {
     latch_take(&g->buckets->lock);

@@ -65,6 +65,11 @@ void rate_gate_free(struct rate_gate *g);
  * ask again for the same message. */
 int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now);
 
+/* Charges a message that cannot wait, so later ones wait for it. NULL is allowed, as in the next function. */
+void rate_gate_charge(struct rate_gate *g, uint32_t size, int64_t now);
+/* Returns whether a message would now have to wait for more than a minute. */
+bool rate_gate_is_overdrawn(struct rate_gate *g, int64_t now);
+
 /* Counts the gate as that of a connection whose peer has closed. Returns false if the account has
  * RATE_DRAINING_MAX of those. */
 enum { RATE_DRAINING_MAX = 256 };

@@ -6,6 +6,7 @@
 #include "account/callout.h"
 #include "base/container_of.h"
 #include "client/client_private.h"
+#include "account/claimed.h"
 #include "client/client_view.h"
 #include "client/urls.h"
 #include "delivery/internal_sub.h"
@@ -148,6 +149,14 @@ static void judge(struct callout *q)
     struct client_callout_result r = {.reason = ""};
     const struct accounts *t = accounts_now(&q->host->accounts);
     r.verdict = callout_judge(&q->answer, &q->asked, t, &r.login, &r.account, &r.permissions, wanted);
+    if (r.verdict == LOGIN_OK && client_settings(q->host)->hardening.require_callout_permissions &&
+        accounts_trust(t) == NULL && !claimed_has_rules(&q->answer.user->user.limits.permissions)) {
+        permissions_unref(r.permissions);
+        login_drop(&r.login);
+        refuse_as(q, LOGIN_REFUSED,
+                  "user JWT has no permissions, which hardening.require_callout_permissions demands");
+        return;
+    }
     if (r.verdict == LOGIN_OK) {
         r.name = q->answer.user->name;
         end(q, &r);

@@ -28,7 +28,11 @@ bool client_within_rate(struct client *c, uint32_t size);
  */
 bool client_may_publish(struct client *c, slice subject);
 
-/* The same, but uses up no response: for a check ahead of the publish. */
+/* Returns whether the client may use the subjects that the message names (delivery/targets.h). If not, it
+ * reports a violation. */
+bool client_may_use_targets(struct client *c, const struct message *m);
+
+/* Like client_may_publish, but uses up no response: for a check ahead of the publish. */
 bool client_could_publish(struct client *c, slice subject);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the allow and deny lists admit this

@@ -2,15 +2,17 @@
  * It comes behind our INFO and before every byte of the client, those of TLS among them. */
 #include "client/client_private.h"
 
+#include "identity/restrictions.h"
 #include <midge/proxy.h>
 
 #define HEADER_TIMEOUT_NS INT64_C(5000000000)
 
 static void fail(struct client *c, const char *before, const char *why)
 {
-    log_wrn(c->host->log, "Error reading PROXY protocol header from %s%s%s:%u: %s%s",
-            strchr(c->ip, ':') != NULL ? "[" : "", c->ip, strchr(c->ip, ':') != NULL ? "]" : "", c->port,
-            before, why);
+    if (client_may_log(c, LOG_WRN))
+        log_wrn(c->host->log, "Error reading PROXY protocol header from %s%s%s:%u: %s%s",
+                strchr(c->ip, ':') != NULL ? "[" : "", c->ip, strchr(c->ip, ':') != NULL ? "]" : "", c->port,
+                before, why);
     client_close(c, CLOSE_PROTOCOL);
 }
 
@@ -63,6 +65,10 @@ bool client_read_proxy(struct client *c, slice *in)
     }
     net_disarm(c->conn.loop, &c->auth_timer);
     if (e.family != CODEC_PROXY_UNSPEC) {
+        if (!restriction_allows_address(&client_settings(c->host)->proxy_senders, c->ip)) {
+            fail(c, "", "the sender is not in proxy_protocol_from");
+            return false;
+        }
         codec_proxy_address(e.family, e.source, c->ip);
         c->port = e.source_port;
     }

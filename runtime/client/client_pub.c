@@ -3,6 +3,7 @@
 #include "codec/bytes.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
+#include "delivery/targets.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -193,6 +194,24 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return false;
 }
 
+static bool checks_targets(const struct client *c)
+{
+    return c->principal.perms != NULL && client_settings(c->host)->hardening.check_targets;
+}
+
+__attribute__((noinline)) bool client_may_use_targets(struct client *c, const struct message *m)
+{
+    char q[CLIENT_QUOTE_MAX];
+    if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c)))
+        return true;
+    struct targets_check check = {.permissions = c->principal.perms};
+    if (targets_allow_dead_letter(&check, m->hdr) && (!checks_targets(c) || targets_allowed(&check, m)))
+        return true;
+    refuse(c, "Publish to", client_quote(m->subject, q));
+    client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
+    return false;
+}
+
 /* Map the subject, and ask whether it may be published: permissions are about the mapped one. */
 static inline bool admit(struct client *c, const struct share *share, slice *subject)
 {
@@ -265,6 +284,12 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         refuse_reply(c, pub->reply);
         return;
     }
+    if (c->principal.perms != NULL &&
+        !client_may_use_targets(c, &(struct message){.subject = subject,
+                                                     .reply = pub->reply,
+                                                     .hdr = slice_first(payload, pub->hdr_size),
+                                                     .data = slice_from(payload, pub->hdr_size)}))
+        return;
     if (c->verbose)
         client_ok(c);
     uint32_t copies =
@@ -281,7 +306,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
 static bool allows_runs(struct client *c)
 {
     const struct share *share = account_share(c->principal.account);
-    return !c->verbose && c->principal.rate == NULL && !client_tracing(c) &&
+    return !c->verbose && c->principal.rate == NULL && !client_tracing(c) && !checks_targets(c) &&
            (share == NULL || share->mappings == NULL) && codec_client_at_verb(&c->parser);
 }
 

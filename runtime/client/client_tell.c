@@ -28,7 +28,8 @@ static void tell(const struct origin_client *who, struct client_info *out)
     if (login != NULL && login->expires > 0)
         out->stays = (login->expires - env_wall_ns(c->host->env) / INT64_C(1000000000)) * INT64_C(1000000000);
     if (login != NULL && !login->called_out) {
-        out->jwt = said == NULL ? SLICE_EMPTY : said->jwt;
+        bool hidden = client_settings(c->host)->hardening.hide_bearer_jwts && login->bearer;
+        out->jwt = said == NULL || hidden ? SLICE_EMPTY : said->jwt;
         out->issuer_key = login->user->issuer;
         out->name_tag = login->user->name;
         out->tags = login->user->tags;

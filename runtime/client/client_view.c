@@ -59,7 +59,7 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
     v->account_tag =
         keep(arena, account != NULL ? accounts_tag(accounts_now(&c->host->accounts), account) : SLICE_EMPTY);
     if (client_login_of(c) != NULL && !client_login_of(c)->called_out) {
-        bool secret = client_login_of(c)->user->user.limits.bearer; /* it lets in whoever has it */
+        bool secret = client_login_of(c)->bearer; /* it lets in whoever has it */
         v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
         v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
         v->issuer_key = keep(arena, client_login_of(c)->user->issuer);

@@ -8,6 +8,7 @@
 
 #include "account/accounts.h"
 #include "account/auth.h"
+#include "account/hardening.h"
 #include "account/loader.h"
 #include "base/ledger.h"
 #include "base/log.h"
@@ -68,7 +69,9 @@ struct client_settings {
     bool trace_headers;
     uint32_t max_traced_msg_len; /* 0: no limit */
 
-    bool proxy_protocol; /* a load balancer may say who the client is */
+    bool proxy_protocol;                     /* a load balancer may say who the client is */
+    struct codec_json_strings proxy_senders; /* the networks of those; none: all */
+    struct hardening hardening;
     enum client_tls_mode tls_mode;
     struct net_tls_context *tls;
     int64_t tls_timeout; /* ns */

@@ -274,7 +274,8 @@ static void on_let_in(struct client *c)
     }
     if (m->keep_alive > 0)
         net_arm(c->conn.loop, &c->ping_timer, c->conn.loop->now + m->keep_alive, on_keep_alive, c);
-    mqtt_begin_session(c);
+    if (mqtt_will_admit(c))
+        mqtt_begin_session(c);
 }
 
 static void on_refused(struct client *c)

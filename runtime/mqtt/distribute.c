@@ -41,6 +41,24 @@ static slice pub_header(const struct mqtt_publisher *s, const struct mqtt_public
     return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
+bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
+{
+    struct codec_out hdr = {.grow = delivery_text_grow};
+    if (c->principal.perms == NULL)
+        return true;
+    if (p->lines.len > 0) {
+        codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\n"));
+        mqtt_properties_expose(p->lines, may_trace, c, &hdr);
+    }
+    bool allowed =
+        codec_out_ok(&hdr) && client_may_use_targets(c, &(struct message){.subject = p->subject,
+                                                                          .reply = p->reply,
+                                                                          .hdr = codec_out_slice(&hdr),
+                                                                          .data = p->payload});
+    free(hdr.ptr);
+    return allowed;
+}
+
 /* `prefix` and the subject, to be freed; NULL when out of memory. */
 static char *under(const char *prefix, slice subject, size_t *len)
 {

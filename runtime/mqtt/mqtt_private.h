@@ -568,6 +568,11 @@ void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *s
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
 /* Opens the session of an authenticated client. The connection is parked until CONNACK has been sent. */
 void mqtt_begin_session(struct client *c);
+/* Applies client_may_use_targets to a publication. Returns false on allocation failure too. */
+bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p);
+/* Applies the account's mappings and rate limits to the will, as far as the hardening demands. Returns false
+ * if it has refused the login. */
+bool mqtt_will_admit(struct client *c);
 
 /* enhanced_auth.c: enhanced authentication */
 #define MQTT_AUTH_METHOD "nkey"

@@ -183,7 +183,7 @@ bool mqtt_admit(struct client *c, struct message *m)
 static void publish(struct client *c, const struct mqtt_publication *said, struct mqtt_ack *a)
 {
     struct message m = {.subject = said->subject, .hdr = MQTT_COUNTED_HDR, .data = said->payload};
-    if (mqtt_admit(c, &m)) {
+    if (mqtt_admit(c, &m) && mqtt_may_use_targets(c, said)) {
         const struct mqtt_publisher publisher = mqtt_publisher_of(c);
         struct mqtt_publication p = *said;
         p.subject = m.subject;
@@ -281,14 +281,25 @@ static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
     return before;
 }
 
+/* The targets are checked now, because the connection may be gone when the message is released. */
+static bool may_stage(struct client *c, const struct codec_mqtt_publish *p, slice subject, slice lines,
+                      slice reply)
+{
+    if (!is_refused(c, subject))
+        return mqtt_may_use_targets(
+            c, &(struct mqtt_publication){
+                   .subject = subject, .payload = p->payload, .lines = lines, .reply = reply});
+    client_refuse_subject(c, subject);
+    return false;
+}
+
 /* `said`: the subject before it was mapped. */
 static void stage(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject,
-                  slice lines)
+                  slice lines, slice reply)
 {
     char *to;
-    if (is_refused(c, subject)) {
+    if (!may_stage(c, p, subject, lines, reply)) {
         struct mqtt_ack *refusal = add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
-        client_refuse_subject(c, subject);
         if (refusal != NULL) {
             refusal->reason = MQTT_NOT_AUTHORIZED;
             send_acks(c);
@@ -502,7 +513,7 @@ static void take_publish(struct client *c, const struct codec_mqtt_publish *p, s
     if (!codec_out_ok(&lines) || !codec_out_ok(&reply))
         mqtt_fail(c, "out of memory");
     else if (p->qos == 2)
-        stage(c, p, said, subject, pub.lines);
+        stage(c, p, said, subject, pub.lines, pub.reply);
     else if (p->qos == 0 || a != NULL)
         publish(c, &pub, a);
     if (a != NULL && !c->conn.closing)

@@ -12,7 +12,8 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
     struct codec_mqtt_property delay;
     uint8_t *text = malloc(MQTT_SUBJECT_ROOM(p->will_topic.len));
     slice said = text == NULL ? SLICE_EMPTY : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
-    slice subject = said.len == 0 ? said : client_map_subject(c, said);
+    slice subject =
+        said.len == 0 || client_settings(c->host)->hardening.map_wills ? said : client_map_subject(c, said);
     struct mqtt_will *w =
         text == NULL ? NULL : malloc(sizeof *w + subject.len + p->will_payload.len + p->will_properties.len);
     if (w != NULL) {
@@ -58,6 +59,36 @@ void mqtt_free_will(struct client *c)
 {
     mqtt_will_free(mqtt_of(c)->will);
     mqtt_of(c)->will = NULL;
+}
+
+/* Returns false on allocation failure. */
+static bool map_will(struct client *c)
+{
+    struct mqtt_will mapped = *mqtt_of(c)->will;
+    mapped.subject = client_map_subject(c, mapped.subject);
+    struct mqtt_will *w = mapped.subject.len == 0 ? NULL : mqtt_will_copy(&mapped, SLICE_EMPTY);
+    mqtt_free_will(c);
+    if (w == NULL)
+        return mapped.subject.len == 0;
+    free(w->user); /* It is set when the connection closes. */
+    w->user = NULL;
+    mqtt_of(c)->will = w;
+    return true;
+}
+
+bool mqtt_will_admit(struct client *c)
+{
+    const struct hardening *h = &client_settings(c->host)->hardening;
+    if (mqtt_of(c)->will == NULL)
+        return true;
+    bool overdrawn = h->charge_wills && rate_gate_is_overdrawn(c->principal.rate, c->conn.loop->now);
+    if (!overdrawn && (!h->map_wills || map_will(c)))
+        return true;
+    mqtt_free_will(c);
+    mqtt_send_connack(c, false, MQTT_UNAVAILABLE);
+    mqtt_fail(c, "unable to connect: %s",
+              overdrawn ? "the rate limit has no room for a will (hardening.charge_wills)" : "out of memory");
+    return false;
 }
 
 static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
@@ -121,6 +152,20 @@ void mqtt_will_settle(struct mqtt_session *s)
     s->will = NULL;
 }
 
+static bool may_use_targets(struct client *c, const struct mqtt_will *w)
+{
+    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    mqtt_properties_read(w->properties, 0, &lines, &reply);
+    bool allowed = codec_out_ok(&lines) && codec_out_ok(&reply) &&
+                   mqtt_may_use_targets(c, &(struct mqtt_publication){.subject = w->subject,
+                                                                      .payload = w->payload,
+                                                                      .lines = codec_out_slice(&lines),
+                                                                      .reply = codec_out_slice(&reply)});
+    free(lines.ptr);
+    free(reply.ptr);
+    return allowed;
+}
+
 /* A user that was removed or revoked publishes nothing more. */
 static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_reason why)
 {
@@ -134,7 +179,7 @@ static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_
                    client_max_payload(c));
         return false;
     }
-    return mqtt_admit(c, &m);
+    return mqtt_admit(c, &m) && may_use_targets(c, w);
 }
 
 static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -155,6 +200,9 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     struct mqtt_will *w = m->will;
     if (w == NULL || !may_publish(c, w, why))
         return;
+    if (client_settings(c->host)->hardening.charge_wills)
+        rate_gate_charge(c->principal.rate, (uint32_t)(w->payload.len + w->properties.len),
+                         c->conn.loop->now);
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
     bool outlasts = !s->abandoned && mqtt_will_can_outlast(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))

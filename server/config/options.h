@@ -15,6 +15,7 @@
 
 #include "fabric/fabric.h"
 #include "account/accounts.h"
+#include "account/hardening.h"
 #include "server/config/options_operator.h"
 #include <midge/slice.h>
 
@@ -325,6 +326,8 @@ struct options {
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
+    slice prof_host;                /* empty: the client host */
+    bool prof_tls;
 
     /* limits */
     int64_t max_connections;       /* 65536; 0 (0 or less in the file): all are refused, as in Go */
@@ -352,6 +355,7 @@ struct options {
     struct rate_limit rate_limit; /* the default of users */
     bool allow_non_tls;
     bool proxy_protocol;
+    struct opt_list proxy_senders; /* proxy_protocol_from; none: all */
     int64_t lame_duck_duration_ns; /* 2 minutes */
     int64_t lame_duck_grace_ns;    /* lame_duck_grace_period, 10 s */
 
@@ -379,6 +383,8 @@ struct options {
     bool no_system_account;
     struct opt_operator operator;         /* or users bring tokens */
     const struct callout_config *callout; /* auth_callout; NULL: none */
+    bool has_default_permissions;         /* in any block */
+    struct hardening hardening;
 
     struct opt_cluster cluster;
     struct opt_leafnodes leafnodes;
@@ -416,6 +422,10 @@ const char *options_check(const struct options *o);
 
 /* What is allowed but hardly meant, for the log and -t: the texts from i = 0 on, then NULL. */
 const char *options_advice(const struct options *o, size_t i);
+
+/* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
+ */
+bool options_websocket_asks_less(const struct options *o, const struct opt_tls *own);
 
 /* client_advertise taken apart: "host", "host:port" or "[v6]:port"; port 0, -1 or none is default_port. The
  * host points into the options. NULL, or what Go says is wrong with it, in the arena of the options. */

@@ -40,6 +40,7 @@ static bool set_users(struct opt_reader *r, void *into, const struct cfg_entry *
 static bool set_defaults(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     ((struct authorization *)into)->defaults = opt_read_permissions(r, e->value);
+    r->o->has_default_permissions = true;
     return true;
 }
 
@@ -154,6 +155,7 @@ static bool set_account_users(struct opt_reader *r, void *into, const struct cfg
 static bool set_account_defaults(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     ((struct account_block *)into)->defaults = opt_read_permissions(r, e->value);
+    r->o->has_default_permissions = true;
     return true;
 }
 

@@ -1,14 +1,14 @@
 /* What is allowed, and hardly meant. */
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
-#include "server/config/options.h"
+#include "server/config/options_read_private.h"
 
 static bool is_open(const struct options *o)
 {
     return (o->blank_login || o->password.len > 0) && !options_auth_required(o);
 }
 
-static bool is_loopback(slice host)
+bool opt_is_loopback(slice host)
 {
     return slice_starts(host, SLICE_LIT("127.")) || slice_eq_str(host, "::1") ||
            slice_eq_str(host, "localhost");
@@ -25,12 +25,12 @@ static bool bypasses_mqtt_login(const struct options *o)
 
 static bool bypasses_mqtt_login_locally(const struct options *o)
 {
-    return bypasses_mqtt_login(o) && is_loopback(o->host);
+    return bypasses_mqtt_login(o) && opt_is_loopback(o->host);
 }
 
 static bool bypasses_mqtt_login_remotely(const struct options *o)
 {
-    return bypasses_mqtt_login(o) && !is_loopback(o->host);
+    return bypasses_mqtt_login(o) && !opt_is_loopback(o->host);
 }
 
 static bool refuses_all(const struct options *o)
@@ -104,5 +104,5 @@ const char *options_advice(const struct options *o, size_t i)
         if (rules[rule].holds(o) && i-- == 0)
             return rules[rule].text;
     }
-    return NULL;
+    return opt_open_guard(o, i);
 }

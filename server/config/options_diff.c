@@ -344,6 +344,12 @@ static void compare_proxies(struct compare *c)
         changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: proxies trusted keys [%.*s] were removed", S(removed));
     if (added.len > 0)
         changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: proxies trusted keys [%.*s] were added", S(added));
+    const struct opt_list *from = &c->a->proxy_senders, *to = &c->b->proxy_senders;
+    bool same = from->count == to->count;
+    for (size_t i = 0; same && i < to->count; i++)
+        same = slice_eq(from->items[i], to->items[i]);
+    if (!same)
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: proxy_protocol_from");
 }
 
 static void compare_monitoring(struct compare *c)

@@ -292,6 +292,11 @@ static const struct opt_key keys[] = {
     OPT_KEY("proxy_protocol", OPT_FIELD(OPT_BOOL, proxy_protocol), OPT_NONE, OPT_RESTART("ProxyProtocol"),
             "Accept a PROXY protocol header (version 1 or 2) on client connections, and take the client's "
             "address from it."),
+    OPT_KEY("proxy_protocol_from", OPT_SET("list", opt_read_proxy_senders), OPT_UNSET("all"), OPT_LIVE,
+            "midge only. The networks, such as `10.0.0.0/24`, from which a PROXY header is accepted."),
+    OPT_KEY("hardening", OPT_BLOCK("block", opt_read_hardening, opt_hardening_block), OPT_NONE, OPT_PARTLY,
+            "midge only. [Closes ways past a guard](security.md#a-hardened-server) that the Go server leaves "
+            "open."),
     OPT_KEY("lame_duck_duration", OPT_FIELD_SET(OPT_DURATION, lame_duck_duration_ns, set_lame_duck_duration),
             OPT_DEFAULT(OPT_SECONDS(120)), OPT_RESTART("LameDuckDuration"),
             "Time over which lame duck mode closes the clients. At least 30 seconds."),
@@ -385,6 +390,10 @@ static const struct opt_key keys[] = {
             "Port that serves profiles in pprof format."),
     OPT_KEY("prof_block_rate", OPT_FIELD(OPT_INTEGER, prof_block_rate), OPT_UNSET("0"), OPT_LIVE,
             "A Go runtime setting, which has no effect."),
+    OPT_KEY("prof_host", OPT_FIELD(OPT_STRING, prof_host), OPT_UNSET("`host`"), OPT_RESTART("ProfHost"),
+            "midge only. Address on which `prof_port` listens."),
+    OPT_KEY("prof_tls", OPT_FIELD(OPT_BOOL, prof_tls), OPT_NONE, OPT_RESTART("ProfTLS"),
+            "midge only. Serve `prof_port` with the certificate of `https`."),
     OPT_KEY("debug", OPT_FIELD(OPT_BOOL, debug), OPT_NONE, OPT_LIVE, "Log at debug level."),
     OPT_KEY("trace", OPT_FIELD(OPT_BOOL, trace), OPT_NONE, OPT_LIVE,
             "Log the protocol of every connection, payloads included."),

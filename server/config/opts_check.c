@@ -160,7 +160,7 @@ const char *options_check(const struct options *o)
         check_no_auth_user, check_system_account, opt_check_default_domains,
         check_domain,       opt_check_gateway,    check_cluster,
         opt_check_mqtt,     check_jetstream,      opt_check_websocket,
-        check_ocsp,         check_http_login,
+        check_ocsp,         check_http_login,     opt_check_hardening,
     };
     const char *text = NULL;
     for (size_t i = 0; i < sizeof checks / sizeof checks[0] && text == NULL; i++)

@@ -285,7 +285,7 @@ static bool make_tls(struct monitor *m, const struct options *o, char err[SETTIN
 bool monitor_listen(struct monitor *m)
 {
     const struct options *o = options_of(m);
-    if (!profiling_listen(m))
+    if (!profiling_listen(m, take_tls))
         return false;
     if (o->http_port == 0 && o->https_port == 0)
         return true;

@@ -78,14 +78,15 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
 {
     struct env_addr addr, bound;
     char why[400], reason[ERRTEXT_MAX];
-    bool v6 = memchr(o->host.ptr, ':', o->host.len) != NULL;
-    int err = net_addr_to_listen(m->config.host->env, (const char *)o->host.ptr, (uint16_t)port, &addr);
+    slice host = o->prof_host.len > 0 ? o->prof_host : o->host;
+    bool v6 = memchr(host.ptr, ':', host.len) != NULL;
+    int err = net_addr_to_listen(m->config.host->env, (const char *)host.ptr, (uint16_t)port, &addr);
     const char *step = err < 0 ? "lookup" : "bind";
     if (err >= 0)
         err = http_server_listen(m->profiling, &addr, &bound);
     if (err < 0) {
-        snprintf(why, sizeof why, " %s%.*s%s:%d: %s: %s", v6 ? "[" : "", LOG_SLICE(o->host), v6 ? "]" : "",
-                 port, step, err == -ENOENT ? "no such host" : errtext(err, reason));
+        snprintf(why, sizeof why, " %s%.*s%s:%d: %s: %s", v6 ? "[" : "", LOG_SLICE(host), v6 ? "]" : "", port,
+                 step, err == -ENOENT ? "no such host" : errtext(err, reason));
         return cannot_listen(m, why);
     }
     atomic_store(&m->profiling_port, net_addr_port(&bound));
@@ -93,7 +94,7 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
     return true;
 }
 
-bool profiling_listen(struct monitor *m)
+bool profiling_listen(struct monitor *m, struct net_tls_context *(*tls)(void *monitor))
 {
     const struct options *o = client_settings(m->config.host)->owner;
     char why[64];
@@ -103,8 +104,11 @@ bool profiling_listen(struct monitor *m)
         snprintf(why, sizeof why, ": address %d: invalid port", o->prof_port);
         return cannot_listen(m, why);
     }
-    struct http_config config = {
-        .loops = m->config.host->loops, .log = m->config.host->log, .answer = on_request, .ctx = m};
+    struct http_config config = {.loops = m->config.host->loops,
+                                 .log = m->config.host->log,
+                                 .tls = o->prof_tls ? tls : NULL,
+                                 .answer = on_request,
+                                 .ctx = m};
     m->profiling = http_server_new(&config);
     if (m->profiling == NULL)
         return cannot_listen(m, ": out of memory");

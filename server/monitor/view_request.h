@@ -101,7 +101,7 @@ void view_begin_heavy(struct view_request *a, void (*begin)(struct view_request 
 void view_end_in_job(struct view_request *a, struct net_loop *here, void (*write)(void *ctx), void *ctx);
 
 /* profiling.c: [first loop] listens on `prof_port`, if that is set. Returns false after logging a failure. */
-bool profiling_listen(struct monitor *m);
+bool profiling_listen(struct monitor *m, struct net_tls_context *(*tls)(void *monitor));
 
 /* Writes a member `"path": count` for each endpoint that was requested over HTTP. */
 void monitor_put_requests(const struct monitor *m, struct codec_json_writer *w);

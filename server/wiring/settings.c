@@ -250,6 +250,8 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->headers = !o->no_header_support;
     s->auth_timeout = above_0((int64_t)(o->auth_timeout_s * NS_PER_S), DEFAULT_TIMEOUT_NS);
     s->proxy_protocol = o->proxy_protocol;
+    s->proxy_senders = (struct codec_json_strings){o->proxy_senders.items, o->proxy_senders.count};
+    s->hardening = o->hardening;
     s->trace_headers = o->trace_headers;
     s->max_traced_msg_len = o->max_traced_msg_len > 0 ? (uint32_t)o->max_traced_msg_len : 0;
     if (!take_tls(s, o, ctx->ocsp, err) || !take_websocket(s, o, ctx, err) || !take_mqtt(s, o, ctx, err) ||

@@ -85,8 +85,14 @@ static const struct websocket_upgrade_config *config_now(void *ctx)
 static void on_open(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r)
 {
     struct websocket_server *s = ctx;
+    const struct options *o = client_settings(s->clients)->owner;
     if (r->path == WEBSOCKET_CLIENT)
         client_accept_websocket(s->clients, d, r);
+    else if (o->hardening.match_websocket_tls &&
+             options_websocket_asks_less(o, r->path == WEBSOCKET_MQTT ? o->mqtt.l.tls : o->leafnodes.tls))
+        log_limited(s->clients->log, LOG_ERR,
+                    "Refused %s on the WebSocket port, because of hardening.match_websocket_tls",
+                    r->path == WEBSOCKET_MQTT ? "an MQTT client" : "a leaf node");
     else if (r->path == WEBSOCKET_MQTT)
         mqtt_accept_websocket(s->mqtt, d, r);
     else if (!leaf_nodes_accept_websocket(atomic_load(&s->leafs), d, r))

@@ -80,7 +80,7 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
         return;
     f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
     f->tags = tags_as_json(&login->user->tags);
-    if (!login->user->user.limits.bearer) /* a bearer JWT lets in whoever has it */
+    if (!login->bearer) /* a bearer JWT lets in whoever has it */
         f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
 }
 

@@ -1,6 +1,7 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/targets.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
@@ -39,7 +40,7 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
     bool allowed =
         !leaf_withholds_mqtt_state(f, m->subject, topic) &&
         (leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
-         (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
+         (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && !leaf_hardening(f)->confine_leaf_mqtt &&
           leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject)));
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
@@ -160,6 +161,18 @@ static bool allows(void *ctx, slice subject)
     return allowed;
 }
 
+static bool may_use_targets(const struct leaf *f, const struct message *m)
+{
+    if (f->principal.perms == NULL || !leaf_hardening(f)->check_targets)
+        return true;
+    struct targets_check check = {.permissions = f->principal.perms, .is_server = true};
+    if (targets_allowed(&check, m))
+        return true;
+    link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
+             check.refusal);
+    return false;
+}
+
 static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
     struct requester requester = {f, sent, m->subject};
@@ -223,7 +236,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         from.mapped = !leaf_names_real_group(&from) && !from.requeued && !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0)
+        if (m.message.subject.len > 0 && may_use_targets(f, &m.message))
             publish(f, d, &from, before, &m.message);
     }
     traced_end(&t, d);

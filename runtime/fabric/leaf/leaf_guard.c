@@ -4,6 +4,11 @@
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 
+const struct hardening *leaf_hardening(const struct leaf *f)
+{
+    return &client_settings(leaf_nodes_of(f)->options.client_host)->hardening;
+}
+
 static bool is_import_reply(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("_R_."));
@@ -67,8 +72,8 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 static bool may_extend_jetstream(const struct leaf *f)
 {
     const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
-    return leaf_rules_same_domain(leaf_rules_of(f)) && system != NULL &&
-           ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
+    return !leaf_hardening(f)->confine_leaf_mqtt && leaf_rules_same_domain(leaf_rules_of(f)) &&
+           system != NULL && ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
 }
 
 static bool hides_mqtt_state(const struct leaf *f, slice subject, slice topic, bool from_peer)

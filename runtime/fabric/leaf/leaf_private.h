@@ -301,6 +301,8 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
 
 /* ---- leaf_guard.c ---- */
 
+/* [any, online] */
+const struct hardening *leaf_hardening(const struct leaf *f);
 /* Returns whether the peer may publish the message. A violation may close the connection. */
 bool leaf_may_send(struct leaf *f, const struct message *m);
 /* [any, online] Returns whether the peer may get a message. The arguments are those of leaf_rules_to_peer. */

@@ -1,0 +1,19 @@
+/* hardening.h: the keys of the configuration's `hardening` block. docs/security.md explains them. They never
+ * change while a server runs. */
+#ifndef ACCOUNT_HARDENING_H
+#define ACCOUNT_HARDENING_H
+
+#include <stdbool.h>
+
+struct hardening {
+    bool check_targets;
+    bool refuse_empty_lists;
+    bool require_callout_permissions;
+    bool hide_bearer_jwts;
+    bool confine_leaf_mqtt;
+    bool match_websocket_tls;
+    bool map_wills;
+    bool charge_wills;
+};
+
+#endif

@@ -1,0 +1,182 @@
+#include "delivery/targets.h"
+
+#include "account/reply_prefix.h"
+
+#include <midge/headers.h>
+#include <midge/json.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DEAD_LETTER "Midge-Dead-Letter-"
+
+enum { SUBJECT_MAX = 1024 };
+
+static bool refuse(struct targets_check *c, const char *what, slice subject, const char *rule)
+{
+    char quoted[PERMISSIONS_RULE_TEXT];
+    size_t len = subject.len < sizeof quoted ? subject.len : sizeof quoted;
+    for (size_t i = 0; i < len; i++) /* A JSON string may have line breaks. */
+        quoted[i] = (char)(subject.ptr[i] < ' ' ? '?' : subject.ptr[i]);
+    snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\": %s", what, (int)len, quoted, rule);
+    return false;
+}
+
+static bool may_publish(struct targets_check *c, const char *what, slice pattern)
+{
+    char rule[PERMISSIONS_RULE_TEXT];
+    if (pattern.len == 0 ||
+        (permissions_publish_all(c->permissions, pattern) && !permissions_reserved_publish(pattern, false)))
+        return true;
+    return refuse(c, what, pattern,
+                  codec_subject_has_wildcard(pattern)
+                      ? "the lists do not allow all its subjects"
+                      : permissions_rule(c->permissions, true, pattern, SLICE_EMPTY, rule));
+}
+
+static bool is_servers_inbox(slice subject)
+{
+    static const char *const prefixes[] = {"_R_.",    "$JSC.R.",    "$JS.S.",     "$JS.M.",        "$JS.ACK.",
+                                           "$JS.FC.", "$MQTT.JSA.", "$MQTT.sub.", "$MQTT.deliver."};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (slice_starts(subject, slice_str(prefixes[i])))
+            return true;
+    }
+    return false;
+}
+
+static bool may_receive_on(struct targets_check *c, const char *what, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return (slice_starts(subject, SLICE_LIT("_INBOX")) &&
+            permissions_receive(c->permissions, subject, SLICE_EMPTY)) ||
+           (c->is_server && is_servers_inbox(subject)) || may_publish(c, what, subject);
+}
+
+/* ---- the bodies of JetStream requests ---- */
+
+/* Each object of a request has a few of these members. */
+struct subjects {
+    slice deliver_subject, dest, api, deliver;
+};
+#define SUBJECT(member) CODEC_JSON_FIELD(struct subjects, member, #member, CODEC_JSON_T_STRING, 0)
+static const struct codec_json_field subjects_rows[] = {SUBJECT(deliver_subject), SUBJECT(dest), SUBJECT(api),
+                                                        SUBJECT(deliver)};
+static const struct codec_json_table subjects_table =
+    CODEC_JSON_TABLE("subjects", struct subjects, subjects_rows);
+
+struct origin_stream {
+    struct subjects external;
+    bool has_external;
+};
+static const struct codec_json_field origin_rows[] = {
+    CODEC_JSON_FIELD_OBJECT(struct origin_stream, external, has_external, "external", 0, &subjects_table)};
+static const struct codec_json_table origin_table =
+    CODEC_JSON_TABLE("origin", struct origin_stream, origin_rows);
+
+struct request {
+    struct subjects config, republish;
+    struct origin_stream mirror;
+    struct codec_json_array sources;
+    slice deliver_subject; /* of a snapshot */
+    bool has_config, has_republish, has_mirror;
+};
+static const struct codec_json_field request_rows[] = {
+    CODEC_JSON_FIELD_OBJECT(struct request, config, has_config, "config", 0, &subjects_table),
+    CODEC_JSON_FIELD_OBJECT(struct request, republish, has_republish, "republish", 0, &subjects_table),
+    CODEC_JSON_FIELD_OBJECT(struct request, mirror, has_mirror, "mirror", 0, &origin_table),
+    CODEC_JSON_FIELD_OBJECTS(struct request, sources, "sources", 0, &origin_table),
+    CODEC_JSON_FIELD(struct request, deliver_subject, "deliver_subject", CODEC_JSON_T_STRING, 0),
+};
+static const struct codec_json_table request_table =
+    CODEC_JSON_TABLE("request", struct request, request_rows);
+
+static bool may_publish_below(struct targets_check *c, const char *what, slice prefix, const char *rest)
+{
+    char text[SUBJECT_MAX];
+    struct codec_out pattern = codec_out_on(text, sizeof text);
+    codec_out_put(&pattern, prefix);
+    codec_out_put(&pattern, slice_str(rest));
+    return codec_out_ok(&pattern) ? may_publish(c, what, codec_out_slice(&pattern))
+                                  : refuse(c, what, prefix, "too long");
+}
+
+/* From its first function or reference on, a destination can become any number of tokens. */
+static bool may_republish(struct targets_check *c, slice dest)
+{
+    slice rest = dest, token;
+    while (codec_subject_token(&rest, &token)) {
+        bool is_reference = token.len > 1 && token.ptr[0] == '$' && token.ptr[1] <= '9';
+        if (is_reference || slice_starts(token, SLICE_LIT("{{")))
+            return may_publish_below(c, "republish", slice_first(dest, (size_t)(token.ptr - dest.ptr)), ">");
+    }
+    return may_publish(c, "republish", dest.len > 0 ? dest : SLICE_LIT(">"));
+}
+
+static bool may_copy(struct targets_check *c, const struct origin_stream *o)
+{
+    const struct subjects *e = &o->external;
+    return (e->api.len == 0 || may_publish_below(c, "external api", e->api, ".CONSUMER.>")) &&
+           (e->deliver.len == 0 || may_publish_below(c, "external deliver", e->deliver, ".>"));
+}
+
+static bool may_request(struct targets_check *c, const struct message *m)
+{
+    struct request r = {.has_config = false};
+    struct codec_json_error error;
+    size_t room = 16 * m->data.len + 1024;
+    void *memory = malloc(room);
+    struct codec_arena arena = codec_arena_on(memory, memory == NULL ? 0 : room);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    bool allowed = codec_json_read(&request_table, &r, m->data, &options, &error) ||
+                   refuse(c, "request", m->subject, "its body cannot be read");
+    allowed = allowed && may_receive_on(c, "deliver_subject", r.config.deliver_subject) &&
+              may_receive_on(c, "deliver_subject", r.deliver_subject) &&
+              (!r.has_republish || may_republish(c, r.republish.dest)) && may_copy(c, &r.mirror);
+    for (size_t i = 0; allowed && i < r.sources.count; i++)
+        allowed = may_copy(c, (const struct origin_stream *)r.sources.items + i);
+    free(memory);
+    return allowed;
+}
+
+/* An import may give the API any prefix. */
+static bool is_call(slice subject, const char *name)
+{
+    return subject.len > 0 && memmem(subject.ptr, subject.len, name, strlen(name)) != NULL;
+}
+
+static slice header_of(slice hdr, const char *name)
+{
+    slice value;
+    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
+}
+
+bool targets_allowed(struct targets_check *c, const struct message *m)
+{
+    static const char *const calls[] = {".CONSUMER.CREATE.", ".CONSUMER.DURABLE.CREATE.", ".STREAM.CREATE.",
+                                        ".STREAM.UPDATE.", ".STREAM.SNAPSHOT."};
+    if (permissions_publish_all(c->permissions, SLICE_LIT(">")))
+        return true;
+    if (!may_receive_on(c, "reply", m->reply) ||
+        !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")))
+        return false;
+    if (is_call(m->subject, ".STREAM.RESTORE."))
+        return refuse(c, "request", m->subject, "a backup can name any subject");
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
+        if (is_call(m->subject, calls[i]))
+            return may_request(c, m);
+    }
+    return true;
+}
+
+bool targets_allow_dead_letter(struct targets_check *c, slice hdr)
+{
+    char redrive[SUBJECT_MAX];
+    slice subject = header_of(hdr, DEAD_LETTER "Subject");
+    if (subject.len == 0)
+        return true;
+    slice stream = header_of(hdr, DEAD_LETTER "Stream"), consumer = header_of(hdr, DEAD_LETTER "Consumer");
+    snprintf(redrive, sizeof redrive, "$JS.API.CONSUMER.REDRIVE.%.*s.%.*s", (int)stream.len,
+             (const char *)slice_ptr(stream), (int)consumer.len, (const char *)slice_ptr(consumer));
+    return may_publish(c, "dead letter of", subject) && may_publish(c, "dead letter for", slice_str(redrive));
+}

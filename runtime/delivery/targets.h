@@ -1,0 +1,28 @@
+/* targets.h: authorizes the subjects on which a message makes the server, or a responder, publish.
+ *
+ * These *targets* are its reply subject, the target of a schedule, a consumer's deliver subject, and a
+ * stream's `republish` destination and external prefixes. The Go server checks none of them, so only
+ * `hardening.check_targets` does. The functions run on the publisher's loop and keep nothing. */
+#ifndef DELIVERY_TARGETS_H
+#define DELIVERY_TARGETS_H
+
+#include "account/permissions.h"
+#include "delivery/message.h"
+
+enum { TARGETS_REFUSAL_MAX = 2 * PERMISSIONS_RULE_TEXT + 64 };
+
+struct targets_check {
+    const struct permissions *permissions; /* of the publisher; may be NULL */
+    bool is_server;                        /* a leaf node, which has the servers' reply subjects too */
+    char refusal[TARGETS_REFUSAL_MAX];     /* output, for the log: the target and the rule */
+};
+
+/* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox
+ * that it may subscribe to. A request whose targets cannot be read is refused, and so is a restore. */
+bool targets_allowed(struct targets_check *c, const struct message *m);
+
+/* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the
+ * publisher may both publish to its subject and request that redrive. */
+bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
+
+#endif

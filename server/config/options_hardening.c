@@ -1,0 +1,229 @@
+/* The ways past a guard that stay open by default, because programs rely on the Go server's behaviour: the
+ * keys that close them, and the warnings about those that a configuration leaves open. */
+#include "identity/restrictions.h"
+#include "server/config/options_read_private.h"
+
+#include <midge/subject.h>
+
+/* ---- the keys ---- */
+
+#define OPT_OWNER struct hardening
+#define SWITCH(name, doc) \
+    OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("hardening." #name), doc)
+static const struct opt_key keys[] = {
+    SWITCH(check_targets, "Apply publish permissions to reply, deliver, republish and schedule subjects."),
+    SWITCH(refuse_empty_lists,
+           "Refuse a configuration with an empty allow list, or an export with `accounts: []`."),
+    SWITCH(require_callout_permissions,
+           "Refuse a user of the configured auth callout whose JWT has no permissions."),
+    SWITCH(hide_bearer_jwts, "Keep bearer JWTs out of events and of the information that imports share."),
+    SWITCH(confine_leaf_mqtt, "Give a leaf node no MQTT sessions or topics beyond its user's lists."),
+    SWITCH(match_websocket_tls, "Refuse leaf nodes and MQTT clients on a WebSocket port that asks less of "
+                                "their certificates than their own port."),
+    SWITCH(map_wills,
+           "Apply the mappings of a client's own account to its will, instead of the top-level ones."),
+    SWITCH(charge_wills, "Count wills toward rate limits."),
+};
+#undef OPT_OWNER
+const struct opt_block opt_hardening_block = {OPT_KEYS("hardening", keys), OPT_IN_OPTIONS(hardening),
+                                              .unknown_before = "unknown field ",
+                                              .unknown_after = " in hardening"};
+
+bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (e->value->type == CFG_MAP)
+        opt_read_block(r, &opt_hardening_block, &((struct options *)into)->hardening, e->value->map, NULL);
+    else if (!e->value->used) /* Earlier releases accept a variable of this name. */
+        opt_error(r, e->value, "hardening must be a block such as {check_targets: true}, got %s",
+                  opt_show(r, e->value));
+    return true;
+}
+
+bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_list *list;
+    struct cidr_block block;
+    if (!opt_list(r, e->value, &list))
+        return false;
+    if (list->count == 0)
+        opt_error(r, e->value, "proxy_protocol_from needs at least one network");
+    slice *networks = arena_array(r->arena, list->count, sizeof *networks);
+    for (size_t i = 0; networks != NULL && i < list->count; i++) {
+        if (!opt_string(r, list->items[i], &networks[i]))
+            return false;
+        if (!cidr_block_parse(networks[i], &block))
+            opt_error(r, list->items[i], "proxy_protocol_from: %s is no network such as \"10.0.0.0/8\"",
+                      opt_quote(r, networks[i]));
+    }
+    ((struct options *)into)->proxy_senders = (struct opt_list){networks, networks == NULL ? 0 : list->count};
+    return true;
+}
+
+/* ---- what a configuration leaves open ---- */
+
+static bool has_empty_allow(const struct permission_rules *r)
+{
+    return r->allow.items != NULL && r->allow.count == 0 && !r->restricted &&
+           !(r->deny.count > 0 && slice_eq_str(r->deny.items[0].subject, ">"));
+}
+
+static bool has_empty_list(const struct permissions_config *p)
+{
+    return p != NULL && (has_empty_allow(&p->publish) || has_empty_allow(&p->subscribe));
+}
+
+static const char *text_of(slice text)
+{
+    return text.ptr != NULL ? (const char *)text.ptr : "an empty list allows everything";
+}
+
+#define EMPTY_ALLOW " has an empty allow list, which allows everything: write `deny: \">\"` to allow nothing"
+#define EMPTY_KEY   " (hardening.refuse_empty_lists makes this an error)"
+
+static const char *first_empty_list(const struct options *o)
+{
+    for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
+        slice name = u->user.len > 0 ? u->user : u->nkey;
+        if (has_empty_list(u->permissions))
+            return text_of(arena_printf(o->arena, "user \"%.*s\"" EMPTY_ALLOW EMPTY_KEY, OPT_S(name)));
+    }
+    for (size_t i = 0; i < o->account_count; i++) {
+        const struct account_config *a = &o->accounts[i];
+        for (size_t k = 0; k < a->export_count; k++) {
+            const struct export_config *e = &a->exports[k];
+            if (e->accounts != NULL && e->account_count == 0 && e->token_position == 0)
+                return text_of(
+                    arena_printf(o->arena,
+                                 "export \"%.*s\" of account \"%.*s\" has an empty list of accounts, which "
+                                 "makes it public: remove the export to shut all out" EMPTY_KEY,
+                                 OPT_S(e->subject), OPT_S(a->name)));
+        }
+    }
+    return has_empty_list(o->cluster.permissions) ? "the cluster" EMPTY_ALLOW EMPTY_KEY : NULL;
+}
+
+const char *opt_check_hardening(const struct options *o)
+{
+    if (o->prof_tls && (o->https_port == 0 || o->tls == NULL))
+        return "prof_tls needs https, whose certificate it uses";
+    return o->hardening.refuse_empty_lists ? first_empty_list(o) : NULL;
+}
+
+static bool has_pin(const struct opt_tls *tls, slice pin)
+{
+    for (size_t i = 0; i < tls->pinned.count; i++) {
+        if (slice_eq(tls->pinned.items[i], pin))
+            return true;
+    }
+    return false;
+}
+
+bool options_websocket_asks_less(const struct options *o, const struct opt_tls *own)
+{
+    const struct opt_tls *ws = o->websocket.l.tls;
+    if (o->websocket.l.port == 0 || own == NULL || (!own->verify && own->pinned.count == 0))
+        return false;
+    if (ws == NULL || !ws->verify || !slice_eq(ws->ca_file, own->ca_file))
+        return true;
+    bool pinned = ws->pinned.count > 0;
+    for (size_t i = 0; pinned && i < ws->pinned.count; i++)
+        pinned = has_pin(own, ws->pinned.items[i]);
+    return own->pinned.count > 0 && !pinned;
+}
+
+static bool may_publish_some(const struct permission_rules *r, slice pattern)
+{
+    bool some = r->allow.count == 0 && !r->restricted;
+    for (size_t i = 0; !some && i < r->allow.count; i++)
+        some = codec_subject_collide(r->allow.items[i].subject, pattern);
+    for (size_t i = 0; some && i < r->deny.count; i++)
+        some = !codec_subject_subset(pattern, r->deny.items[i].subject);
+    return some;
+}
+
+static bool reaches_past_its_list(const struct user_config *u)
+{
+    const struct permission_rules *r = u->permissions == NULL ? NULL : &u->permissions->publish;
+    if (r == NULL ||
+        (r->deny.count == 0 && (r->allow.count == 0 || slice_eq_str(r->allow.items[0].subject, ">"))))
+        return false;
+    return may_publish_some(r, SLICE_LIT("$JS.API.>")) ||
+           (r->allow.count > 0 && may_publish_some(r, SLICE_LIT("$JS.*.API.>")));
+}
+
+static bool may_be_confined_leaf(const struct user_config *u)
+{
+    const struct permissions_config *p = u->permissions;
+    return p != NULL && p->publish.allow.count + p->subscribe.allow.count > 0 &&
+           (u->connection_types == 0 ||
+            (u->connection_types & (ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS)));
+}
+
+static bool has_rate(const struct user_config *u)
+{
+    return rate_limit_applies(&u->rate);
+}
+
+static bool any_user(const struct options *o, bool (*holds)(const struct user_config *))
+{
+    for (size_t i = 0; i < o->user_count; i++) {
+        if (holds(&o->users[i]))
+            return true;
+    }
+    return false;
+}
+
+const char *opt_open_guard(const struct options *o, size_t i)
+{
+    const struct hardening *h = &o->hardening;
+    bool jwts = o->operator.operator_count> 0,
+         mqtt = o->mqtt.l.port != 0; /* The users of JWTs are not known yet. */
+    bool mappings = jwts, rates = rate_limit_applies(&o->rate_limit) || any_user(o, has_rate), quotas = false;
+    for (size_t k = 0; k < o->account_count; k++) {
+        const struct account_jetstream *js = &o->accounts[k].jetstream;
+        mappings |= o->accounts[k].mapping_count > 0;
+        rates |= rate_limit_applies(&o->accounts[k].rate);
+        quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
+    }
+    const struct {
+        bool open;
+        const char *text;
+    } guards[] = {
+        {!h->check_targets && o->jetstream.enabled && (jwts || any_user(o, reaches_past_its_list)),
+         "a user of the JetStream API can make the server publish where that user may not: set "
+         "hardening.check_targets"},
+        {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions,
+         "default_permissions do not apply to the users of the auth callout: set "
+         "hardening.require_callout_permissions"},
+        {!h->hide_bearer_jwts && jwts && (mqtt || o->websocket.l.port != 0),
+         "events, and services that are imported with `share`, get the bearer JWTs of clients: set "
+         "hardening.hide_bearer_jwts"},
+        {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 &&
+             (jwts || any_user(o, may_be_confined_leaf)),
+         "a leaf node can get MQTT sessions and topics beyond its allow lists: set "
+         "hardening.confine_leaf_mqtt"},
+        {!h->match_websocket_tls && (options_websocket_asks_less(o, o->leafnodes.tls) ||
+                                     options_websocket_asks_less(o, o->mqtt.l.tls)),
+         "the verify and pinned_certs of leafnodes and mqtt do not apply on the WebSocket port: set "
+         "hardening.match_websocket_tls"},
+        {!h->map_wills && mqtt && mappings,
+         "MQTT wills ignore the mappings of their account: set hardening.map_wills"},
+        {!h->charge_wills && mqtt && rates, "MQTT wills pass the rate limits: set hardening.charge_wills"},
+        {o->proxy_protocol && o->proxy_senders.count == 0,
+         "any client can choose its address with a PROXY header: set proxy_protocol_from"},
+        {quotas && o->jetstream.enabled && o->cluster.port != 0,
+         "an account can exceed its quota by raising num_replicas: set its max_bytes_required"},
+        {o->prof_port != 0 && !(o->prof_tls && o->http_password.len > 0) &&
+             !opt_is_loopback(o->prof_host.len > 0 ? o->prof_host : o->host),
+         "prof_port is not protected from other machines: set prof_host, or prof_tls and http_password"},
+        {(o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 && !o->http_local_only &&
+             !opt_is_loopback(o->http_host) && (o->cluster.port != 0 || o->gateway.port != 0),
+         "the monitoring port shows the streams of all servers without a password: set http_password or "
+         "http_local_only"},
+    };
+    for (size_t k = 0; k < sizeof guards / sizeof guards[0]; k++) {
+        if (guards[k].open && i-- == 0)
+            return guards[k].text;
+    }
+    return i == 0 ? first_empty_list(o) : NULL;
+}
