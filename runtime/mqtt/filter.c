@@ -176,10 +176,16 @@ void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))
 
 /* ---- permissions ---- */
 
+static bool is_admitted(const struct client *c, const struct mqtt_filter *f)
+{
+    return client_may_subscribe_part(c, f->subject, f->group) &&
+           (!f->refused || sid_map_find(&c->subs, f->link.key) != NULL);
+}
+
 static bool is_allowed(const struct mqtt_feed *f)
 {
     const struct client *c = f->session->client;
-    return f->filter == NULL || (client_may_subscribe_part(c, f->filter->subject, f->filter->group) &&
+    return f->filter == NULL || (is_admitted(c, f->filter) &&
                                  client_may_subscribe_part(c, mqtt_feed_subject(f), f->filter->group));
 }
 
@@ -204,8 +210,7 @@ static void resume_if_allowed(struct mqtt_feed *f)
 
 static void pause_if_forbidden(struct mqtt_session *s, struct mqtt_filter *f)
 {
-    bool paused =
-        s->queued && f->group.len == 0 && !client_may_subscribe_part(s->client, f->subject, f->group);
+    bool paused = s->queued && f->group.len == 0 && !is_admitted(s->client, f);
     if (paused != f->paused) {
         mqtt_reader_stop(s);
         f->paused = paused;

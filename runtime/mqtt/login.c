@@ -118,6 +118,7 @@ static void resume_filters(struct mqtt_session *s)
     for (struct mqtt_filter *f = table_item_after(&s->filters, NULL); f != NULL && !s->closed;
          f = table_item_after(&s->filters, &f->link)) {
         bool listens = mqtt_listen(s->client, f->link.key, mqtt_filter_is_stored(f), f->options);
+        f->refused = !listens;
         mqtt_filter_authorize(s, f);
         if (!listens || f->retained_from == NULL)
             continue;

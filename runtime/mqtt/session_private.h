@@ -133,7 +133,8 @@ struct mqtt_filter {
     /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
      * they are paused. */
     uint64_t positions[2];
-    bool paused; /* the present user may not subscribe to it */
+    bool refused; /* the login could not subscribe to it, as at max_subscriptions */
+    bool paused;  /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
      * message is lost or overtaken. */
     bool lowered;
