@@ -146,6 +146,9 @@ struct client_host {
     /* [the client's loop] NULL: nobody is told. */
     void (*report)(void *ctx, struct delivery *d, const struct client_report *r);
     void *report_ctx;
+    /* [any loop] Is called when a new link carries the system account. May be NULL. */
+    void (*peer_joined)(void *ctx);
+    void *peer_joined_ctx;
     _Atomic bool lame_duck;
     /* Of the attempts in a row to connect to another server that fail, every how manieth is an error in the
      * log: before there ever was a connection, and after one ended. */

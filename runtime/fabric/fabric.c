@@ -274,6 +274,8 @@ bool fabric_register(struct route *r)
     pthread_mutex_unlock(&f->lock);
     if (first)
         tell_others(r, true);
+    if (set != NULL)
+        link_report_joined(&r->link);
     return set != NULL;
 }
 

@@ -6,6 +6,8 @@
 
 #define SECOND INT64_C(1000000000)
 
+#define CATCH_UP_NS (SECOND / 20) /* for the interest of a server that has joined */
+
 enum { REQUESTS_MAX = 4096, EXPIRY_S = 60 };
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
 
@@ -228,12 +230,37 @@ static void on_sync(void *ctx)
     struct claims *c = ctx;
     struct sync *s = calloc(1, sizeof *s);
     int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND;
+    c->sync_retry = 4 * c->sync_retry < wait ? 4 * c->sync_retry : 0;
+    wait = c->sync_retry > 0 ? c->sync_retry : wait;
     if (s != NULL) {
         *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
         if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
             free(s);
     }
     net_arm(c->loop, &c->sync, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_sync, c);
+}
+
+/* This server may have missed a revocation while it was down or cut off. One request reaches only one server,
+ * and only after its interest has arrived, so a few more follow. */
+static void catch_up(struct net_task *task, struct net_loop *l)
+{
+    struct claims *c = CONTAINER_OF(task, struct claims, catch_up);
+    atomic_store(&c->catch_up_posted, false);
+    if (!claims_has_directory(c))
+        return;
+    claims_refresh_soon(c);
+    if (c->resolver.kind != OPT_RESOLVER_FULL || c->sync_retry == CATCH_UP_NS)
+        return;
+    c->sync_retry = CATCH_UP_NS;
+    net_arm(l, &c->sync, l->now + CATCH_UP_NS, on_sync, c);
+}
+
+static void on_peer_joined(void *ctx)
+{
+    struct claims *c = ctx;
+    if (accounts_trust(accounts_now(&c->host->accounts)) != NULL &&
+        !atomic_exchange(&c->catch_up_posted, true))
+        net_post(&c->host->loops->loops[0], &c->catch_up);
 }
 
 /* ---- life ---- */
@@ -246,6 +273,9 @@ struct claims *claims_new(struct client_host *host, struct server_info *info,
         return NULL;
     memset(c, 0, sizeof *c);
     c->host = host;
+    c->catch_up.fn = catch_up;
+    host->peer_joined = on_peer_joined;
+    host->peer_joined_ctx = c;
     c->info = info;
     c->jwt_accounts = jwt_accounts;
     return c;

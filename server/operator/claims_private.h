@@ -45,8 +45,10 @@ struct claims {
     struct sub *subs[CLAIMS_SUBS];
     struct opt_resolver resolver; /* a copy of only the kind and the durations */
     bool running;                 /* in operator mode, between claims_start and claims_stop */
-    struct net_task reload;
-    _Atomic bool reload_posted;
+    struct net_task reload, catch_up;
+    _Atomic bool reload_posted, catch_up_posted;
+    int64_t
+        sync_retry; /* after a server has joined: the growing pause between synchronizations; otherwise 0 */
     struct net_timer sync, expiry, refresh;
     int64_t refresh_retry;            /* the pause before a round that nobody received is repeated */
     size_t refreshed;                 /* accounts that the current round has requested */

@@ -94,6 +94,7 @@ static void on_result(struct link *l, const struct codec_route_connect *c, bool 
         l->received_connect = true;
         link_authenticated(l);
         link_may_ping(l);
+        link_report_joined(l);
     }
 }
 

@@ -323,6 +323,8 @@ static void begin(struct leaf *f, const struct codec_info *info)
     net_disarm(f->link.conn.loop, &f->hub_timer);
     link_authenticated(&f->link);
     link_may_ping(&f->link);
+    if (atomic_load(&f->principal.account->system))
+        link_report_joined(&f->link);
     if (!known || !leaf_set_rules(f, info, NULL, info->domain))
         link_close(&f->link, "Protocol Violation");
     else if (!leaf_begin_interest(f))

@@ -816,6 +816,13 @@ static void on_auth_timeout(void *ctx)
     link_refuse(ctx, "Authentication Timeout", "Authentication Timeout");
 }
 
+void link_report_joined(const struct link *l)
+{
+    const struct client_host *h = client_loop_of(l->conn.loop)->host;
+    if (h->peer_joined != NULL)
+        h->peer_joined(h->peer_joined_ctx);
+}
+
 void link_authenticated(struct link *l)
 {
     l->authenticated = true;

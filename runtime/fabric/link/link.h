@@ -227,6 +227,8 @@ bool link_stays_pinned(struct link *l);
 slice link_compression(const struct link *l);
 /* Cancels the authentication timeout. Call it when the handshake is complete. */
 void link_authenticated(struct link *l);
+/* Reports that the system account reaches another server over this link (client_host.peer_joined). */
+void link_report_joined(const struct link *l);
 /* [any loop] Queues the frame `e` with the payload of `m`. Returns the number of bytes now pending, or 0
  * if the outbox is no longer open. */
 size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
