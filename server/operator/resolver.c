@@ -528,14 +528,12 @@ static bool has_expired(const struct resolver *r, const struct kept *k, int64_t 
 
 void resolver_expire(struct resolver *r, int64_t now)
 {
-    char path[DISK_PATH_MAX];
     for (size_t i = r->count; is_dir_resolver(r) && i-- > 0;) {
         struct kept *k = &r->list[i];
         if (!has_expired(r, k, now))
             continue;
-        path_of(r, slice_make(k->account, sizeof k->account), ".jwt", path);
-        disk_unlink(r->disk, path);
-        forget(r, k);
+        /* The clock may be wrong, so the file is kept like a deleted one. A failure is retried. */
+        (void)resolver_remove(r, slice_make(k->account, sizeof k->account));
     }
 }
 

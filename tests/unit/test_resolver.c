@@ -82,6 +82,9 @@ static void test_expired(void)
     resolver_expire(r, 2001);
     CU_ASSERT(!is_kept(dir, &all[0]) && is_kept(dir, &all[1]));
     CU_ASSERT_EQUAL(resolver_count(r), 1);
+    char renamed[200];
+    snprintf(renamed, sizeof renamed, "%s/%.*s.jwt.deleted", dir, CODEC_NKEY_PUBLIC, all[0].account);
+    CU_ASSERT_EQUAL(unlink(renamed), 0);
     resolver_close(r);
     clean(dir, all, 2);
 }
