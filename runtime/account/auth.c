@@ -9,6 +9,7 @@
 #include <midge/quote.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -313,7 +314,9 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
     struct account *account;
     if (a->verdict == AUTH_FETCH)
         a->debug[0] = '\0';
+    errno = 0;
     enum login_verdict v = login_judge(&ask, t, &a->login, &account, &a->permissions, a->debug);
+    a->no_memory |= errno == ENOMEM;
     a->generation = accounts_generation(t);
     if (v == LOGIN_UNKNOWN) {
         slice wanted = slice_first(login_account(a->token), CODEC_NKEY_PUBLIC);
@@ -354,7 +357,8 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
         return refuse(a);
     }
     a->jwt_text = malloc(req->jwt.len + 1);
-    if (a->jwt_text == NULL)
+    a->no_memory = a->jwt_text == NULL;
+    if (a->no_memory)
         return refuse(a);
     memcpy(a->jwt_text, slice_ptr(req->jwt), req->jwt.len);
     a->token_text_len = req->jwt.len;
@@ -561,12 +565,14 @@ enum auth_verdict auth_begin_open(struct auth *a, const struct accounts *t, cons
 
 void auth_work(struct auth *a)
 {
+    errno = 0;
     if (a->kind == WORK_BCRYPT)
         a->work_ok = auth_hash_matches(a->hash, slice_make(a->password, a->password_len));
     else if (a->kind == WORK_SIGNATURE)
         a->work_ok = nkey_verify(a->key, slice_make(a->nonce, a->nonce_len), a->sig);
     else if (a->kind == WORK_TOKEN)
         read_user_token(a);
+    a->no_memory = errno == ENOMEM;
     if (a->kind != WORK_PROXY)
         return;
     const char *signer = proxies_signer(a->proxies, slice_make(a->nonce, a->nonce_len), a->sig);

@@ -77,6 +77,7 @@ enum auth_reason {
 struct auth {
     enum auth_verdict verdict;
     enum auth_reason reason; /* with AUTH_REFUSED */
+    bool no_memory; /* with AUTH_REFUSED: an allocation has failed, so the credentials may be right */
     /* The trusted proxy that it came through, or empty. With AUTH_AGAIN, too: put it into the request. */
     char proxy[PROXY_KEY_TEXT];
     /* With AUTH_OK: */

@@ -68,38 +68,43 @@ static bool grow_text(struct codec_out *out, size_t need)
     return true;
 }
 
-static void put_entry(struct codec_json_writer *w, const struct permission_entry *e)
+/* These return false if an allocation of their own fails. */
+static bool put_entry(struct codec_json_writer *w, const struct permission_entry *e)
 {
     if (e->queue.len == 0) {
         codec_json_string(w, e->subject);
-        return;
+        return true;
     }
     struct codec_out both = {.grow = grow_text};
     codec_out_put(&both, e->subject);
     codec_out_byte(&both, ' ');
     codec_out_put(&both, e->queue);
-    codec_json_string(w, codec_out_ok(&both) ? codec_out_slice(&both) : e->subject);
+    bool ok = codec_out_ok(&both);
+    codec_json_string(w, ok ? codec_out_slice(&both) : SLICE_EMPTY);
     free(both.ptr);
+    return ok;
 }
 
-static void put_list(struct codec_json_writer *w, slice key, const struct permission_list *list)
+static bool put_list(struct codec_json_writer *w, slice key, const struct permission_list *list)
 {
+    bool ok = true;
     if (list->count == 0)
-        return;
+        return true;
     codec_json_key(w, key);
     codec_json_array(w);
     for (size_t i = 0; i < list->count; i++)
-        put_entry(w, &list->items[i]);
+        ok = put_entry(w, &list->items[i]) && ok;
     codec_json_array_end(w);
+    return ok;
 }
 
-static void put_rules(struct codec_json_writer *w, slice key, const struct permission_rules *rules)
+static bool put_rules(struct codec_json_writer *w, slice key, const struct permission_rules *rules)
 {
     codec_json_key(w, key);
     codec_json_object(w);
-    put_list(w, SLICE_LIT("allow"), &rules->allow);
-    put_list(w, SLICE_LIT("deny"), &rules->deny);
+    bool ok = put_list(w, SLICE_LIT("allow"), &rules->allow) && put_list(w, SLICE_LIT("deny"), &rules->deny);
     codec_json_object_end(w);
+    return ok;
 }
 
 /* false when out of memory. */
@@ -108,8 +113,8 @@ static bool write_json(struct permissions *p, const struct permissions_config *c
     p->json.grow = grow_text;
     struct codec_json_writer w = codec_json_writer_on(&p->json);
     codec_json_object(&w);
-    put_rules(&w, SLICE_LIT("publish"), &cfg->publish);
-    put_rules(&w, SLICE_LIT("subscribe"), &cfg->subscribe);
+    bool ok = put_rules(&w, SLICE_LIT("publish"), &cfg->publish) &&
+              put_rules(&w, SLICE_LIT("subscribe"), &cfg->subscribe);
     if (p->responses) {
         codec_json_key(&w, SLICE_LIT("responses"));
         codec_json_object(&w);
@@ -118,7 +123,7 @@ static bool write_json(struct permissions *p, const struct permissions_config *c
         codec_json_object_end(&w);
     }
     codec_json_object_end(&w);
-    return codec_out_ok(&p->json);
+    return ok && codec_out_ok(&p->json);
 }
 
 slice permissions_json(const struct permissions *p)

@@ -105,7 +105,8 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
         o.user = r->name;
         o.nkey = o.auth_token = SLICE_EMPTY;
     }
-    a->account = client_keep_options(c, &o) ? account_ref(r->account) : NULL;
+    a->no_memory = !client_keep_options(c, &o);
+    a->account = a->no_memory ? NULL : account_ref(r->account);
     a->permissions = r->permissions;
     a->login = r->login;
     a->verdict = AUTH_OK;
@@ -213,7 +214,7 @@ static void attempt(struct client *c, struct auth_attempt *t);
 /* Ends the check and frees it. Overload is no verdict on the credentials: clients retry after a timeout. */
 static void conclude(struct client *c, struct auth_attempt *t)
 {
-    if (t->overloaded)
+    if (t->overloaded || (t->auth.verdict != AUTH_OK && t->auth.no_memory))
         client_auth_timeout(c);
     else
         client_conclude(c, t);

@@ -13,6 +13,7 @@
 #include "identity/nkey.h"
 #include "identity/xkey.h"
 
+#include <errno.h>
 #include <midge/base64.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -148,6 +149,7 @@ static void judge(struct callout *q)
     char wanted[CODEC_NKEY_PUBLIC + 1];
     struct client_callout_result r = {.reason = ""};
     const struct accounts *t = accounts_now(&q->host->accounts);
+    errno = 0;
     r.verdict = callout_judge(&q->answer, &q->asked, t, &r.login, &r.account, &r.permissions, wanted);
     if (r.verdict == LOGIN_OK && client_settings(q->host)->hardening.require_callout_permissions &&
         accounts_trust(t) == NULL && !claimed_has_rules(&q->answer.user->user.limits.permissions)) {
@@ -167,7 +169,7 @@ static void judge(struct callout *q)
         if (accounts_fetch(&q->host->accounts, slice_str(wanted), &q->wish, q->loop, account_fetched))
             return;
     }
-    if (r.verdict == LOGIN_UNKNOWN && q->wish.busy) {
+    if (r.verdict == LOGIN_UNKNOWN ? q->wish.busy : errno == ENOMEM) {
         refuse_overloaded(q);
         return;
     }

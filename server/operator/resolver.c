@@ -335,7 +335,7 @@ static int read_deletions(struct resolver *r)
         return rc == -ENOENT ? 0 : rc;
     uint8_t *text;
     rc = read_file(r->disk, path, DELETIONS_FILE_MAX, &text, &len);
-    if (rc < 0)
+    if (text == NULL)
         return rc;
     for (slice rest = slice_make(text, len); rc == 0 && rest.len > 0;) {
         const uint8_t *end = memchr(rest.ptr, '\n', rest.len);

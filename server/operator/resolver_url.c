@@ -62,10 +62,11 @@ static void remove_credentials(char *url)
     memmove(url + strlen(url) - u.rest.len, u.address.ptr, u.address.len + u.target.len + 1);
 }
 
+/* The reason begins with the status if there was one. Only a client error says that the account is missing.
+ */
 static bool is_overload(const char *reason)
 {
-    return strncmp(reason, "429", 3) == 0 || strncmp(reason, "503", 3) == 0 ||
-           strncmp(reason, "504", 3) == 0 || strstr(reason, "timeout") != NULL;
+    return reason[0] != '4' || strncmp(reason, "429", 3) == 0 || strncmp(reason, "408", 3) == 0;
 }
 
 static uint8_t *get(const struct url_resolver *r, const char *account, size_t *len, bool *busy,

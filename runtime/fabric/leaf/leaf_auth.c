@@ -116,7 +116,7 @@ static void conclude(struct leaf_check *c)
     struct leaf *f = c->leaf;
     f->check = NULL;
     f->principal.judged_by = c->auth.generation;
-    if (c->overloaded) {
+    if (c->overloaded || (c->auth.verdict != AUTH_OK && c->auth.no_memory)) {
         link_refuse(&f->link, "Authentication Timeout", "Authentication Timeout");
     } else if (c->auth.verdict != AUTH_OK) {
         refuse(f, c);

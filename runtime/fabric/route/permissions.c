@@ -155,8 +155,11 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
 {
     struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
     struct peer_permissions *new = new_said(info);
-    if (new == NULL) /* no memory: monitoring shows what was */
-        return true;
+    if (new ==
+        NULL) { /* The old import list would go on filtering. The next connection brings the new one. */
+        link_request_close(&r->link, &r->link.conn.loop->touched, "Out Of Memory");
+        return false;
+    }
     bool more = old != NULL && !slice_eq(old->export, new->export);
     atomic_store_explicit(&r->peer_permissions, new, memory_order_release);
     if (old != NULL)
