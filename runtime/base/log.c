@@ -1,4 +1,6 @@
 #include "base/container_of.h"
+#include "base/terminal_text.h"
+#include "codec/utf8.h"
 #include "base/log.h"
 #include "base/blocking.h"
 #include "base/log_queue_private.h"
@@ -300,10 +302,16 @@ static void write_text(struct log *l, enum log_level level, slice text)
         log_queue_flush(queue, FATAL_WAIT_MS);
 }
 
-/* A terminal would obey such a byte. */
-static bool is_control(uint8_t b)
+/* Returns whether the byte at `at` is a part of a character that a terminal would obey. */
+static bool is_control(slice text, size_t at)
 {
-    return (b < ' ' && b != '\0' && b != '\t' && b != '\n' && b != '\r') || b == 0x7f;
+    uint32_t rune = text.ptr[at];
+    size_t start = at;
+    if (rune == '\0' || rune == '\t' || rune == '\n' || rune == '\r')
+        return false;
+    while (start > 0 && at - start < 2 && (text.ptr[start] & 0xc0) == 0x80)
+        start--;
+    return start + utf8_decode(slice_from(text, start), &rune) > at && terminal_is_control(rune);
 }
 
 /* Writes control characters as \xNN, because names that users chose appear in many lines. A trace shows the
@@ -312,12 +320,12 @@ static void write_line(struct log *l, enum log_level level, slice text)
 {
     size_t count = 0, first = text.len;
     for (size_t i = 0; level != LOG_TRC && i < text.len; i++) {
-        if (is_control(text.ptr[i]) && count++ == 0)
+        if (is_control(text, i) && count++ == 0)
             first = i;
     }
     char *escaped = count == 0 ? NULL : malloc(text.len + 3 * count + 1), *to = escaped;
     for (size_t i = 0; escaped != NULL && i < text.len; i++) {
-        if (is_control(text.ptr[i]))
+        if (is_control(text, i))
             to += snprintf(to, sizeof "\\xNN", "\\x%02x", text.ptr[i]);
         else
             *to++ = (char)text.ptr[i];

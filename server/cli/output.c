@@ -1,6 +1,6 @@
 #include "server/cli/output.h"
 
-#include "codec/utf8.h"
+#include "base/terminal_text.h"
 #include "server/cli/arguments.h"
 
 #include <assert.h>
@@ -11,37 +11,9 @@
 
 enum { LINE_BYTES = 8192, BAR_WIDTH = 40, CELL_WIDTH_MAX = 60 };
 
-/* C0 and C1 controls, DEL, and the marks that change the direction of text. */
-static bool is_control(uint32_t rune)
-{
-    return rune < 0x20 || (rune >= 0x7f && rune < 0xa0) || (rune >= 0x202a && rune <= 0x202e) ||
-           (rune >= 0x2066 && rune <= 0x2069);
-}
-
-/* Writes to `f` unless it is NULL. Returns the number of characters. */
-static size_t escape(FILE *f, slice text, bool lines)
-{
-    size_t width = 0;
-    while (text.len > 0) {
-        uint32_t rune;
-        size_t n = utf8_decode(text, &rune);
-        bool kept = lines && (rune == '\n' || rune == '\t');
-        bool escaped = !kept && (is_control(rune) || (rune == UTF8_REPLACEMENT && n == 1));
-        for (size_t i = 0; f != NULL && i < n; i++) {
-            if (escaped)
-                fprintf(f, "\\x%02x", text.ptr[i]);
-            else
-                fputc(text.ptr[i], f);
-        }
-        width += escaped ? 4 * n : 1;
-        text = slice_from(text, n);
-    }
-    return width;
-}
-
 void output_escaped(FILE *f, slice text, bool lines)
 {
-    escape(f, text, lines);
+    terminal_escape(f, text, lines);
 }
 
 void output_raw(slice bytes)
@@ -63,7 +35,7 @@ void output_line(const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(line, sizeof line, fmt, args);
     va_end(args);
-    escape(stdout, slice_str(line), false);
+    terminal_escape(stdout, slice_str(line), false);
     putchar('\n');
 }
 
@@ -72,7 +44,7 @@ void output_field(const char *label, slice value)
     if (value.len == 0)
         return;
     printf("  %-22s ", (const char *)cli_format("%s:", label).ptr);
-    escape(stdout, value, false);
+    terminal_escape(stdout, value, false);
     putchar('\n');
 }
 
@@ -83,13 +55,13 @@ void output_message(slice headers, slice payload)
         slice line = cli_split(&headers, '\n');
         if (line.len == 0 || (first && slice_eq_str(line, "NATS/1.0")))
             continue;
-        escape(stdout, line, false);
+        terminal_escape(stdout, line, false);
         putchar('\n');
         any = true;
     }
     if (any)
         putchar('\n');
-    escape(stdout, payload, true);
+    terminal_escape(stdout, payload, true);
     if (payload.len == 0 || payload.ptr[payload.len - 1] != '\n')
         putchar('\n');
 }
@@ -157,11 +129,11 @@ void output_table_print(const struct output_table *t, const char *empty)
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        size_t width = escape(NULL, cells[i], false), *most = &widths[i % t->columns];
+        size_t width = terminal_escape(NULL, cells[i], false), *most = &widths[i % t->columns];
         *most = width > *most && width <= CELL_WIDTH_MAX ? width : *most;
     }
     for (size_t i = 0; i < count; i++) {
-        size_t width = escape(stdout, cells[i], false), most = widths[i % t->columns];
+        size_t width = terminal_escape(stdout, cells[i], false), most = widths[i % t->columns];
         if (i % t->columns + 1 == t->columns)
             putchar('\n');
         else
@@ -182,7 +154,7 @@ void output_confirm(const char *fmt, ...)
         cli_fail(CLI_USAGE, "without a terminal, --force is needed to %s", what);
     fflush(stdout);
     fputs("Really ", stderr);
-    escape(stderr, slice_str(what), false);
+    terminal_escape(stderr, slice_str(what), false);
     fputs("? [y/N] ", stderr);
     if (fgets(answer, sizeof answer, stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y'))
         cli_fail(CLI_FAILED, "nothing was changed");

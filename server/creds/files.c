@@ -1,6 +1,7 @@
 #include "server/creds/creds_private.h"
 
 #include "base/make_path.h"
+#include "base/terminal_text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,12 +16,12 @@ static const char *folder = ".";
 
 void die_with(enum cli_exit code, const char *fmt, ...)
 {
+    char text[4096];
     va_list args;
     va_start(args, fmt);
-    fputs("midge creds: ", stderr);
-    vfprintf(stderr, fmt, args);
-    fputc('\n', stderr);
+    vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
+    terminal_printf(stderr, "midge creds: %s\n", text);
     exit((int)code);
 }
 
@@ -75,7 +76,7 @@ slice read_text(const char *path)
     if (fd < 0 || fstat(fd, &st) != 0)
         die("%s: %s", path, strerror(errno));
     size_t len = 0, room = (size_t)2 * JWT_MAX;
-    uint8_t *text = kept(malloc(room + 1));
+    uint8_t *text = malloc(room + 1);
     ssize_t n = 1;
     while (text != NULL && len < room && (n = read(fd, text + len, room - len)) > 0)
         len += (size_t)n;
@@ -84,7 +85,8 @@ slice read_text(const char *path)
     if (fd != STDIN_FILENO)
         close(fd);
     text[len] = '\0';
-    return slice_make(text, len);
+    uint8_t *fitted = realloc(text, len + 1); /* A command may read thousands of files. */
+    return slice_make(kept(fitted != NULL ? fitted : text), len);
 }
 
 bool exists(const char *path)

@@ -1,6 +1,7 @@
 /* What a token says, for people. Seeds are never shown. */
 #include "server/creds/creds_private.h"
 
+#include "base/terminal_text.h"
 #include "base/time_text.h"
 #include "identity/check.h"
 #include <stdio.h>
@@ -10,7 +11,7 @@
 static void line(const char *what, slice text)
 {
     if (text.len > 0)
-        printf("%-12s %.*s\n", what, (int)text.len, (const char *)text.ptr);
+        terminal_printf(stdout, "%-12s %.*s\n", what, (int)text.len, (const char *)text.ptr);
 }
 
 static void line_time(const char *what, int64_t at)
@@ -82,7 +83,7 @@ static void show_json(slice json)
             codec_json_raw(&w, tok.text);
     }
     if (text != NULL && codec_out_ok(&out))
-        printf("\n%.*s\n", (int)out.len, (const char *)text);
+        terminal_escape(stdout, format("\n%.*s\n", (int)out.len, (const char *)text), true);
     free(text);
 }
 

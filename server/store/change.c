@@ -1,6 +1,7 @@
 /* The commands about a store's owner, and about what is set aside in it. */
 #include "server/store/tool.h"
 
+#include "base/terminal_text.h"
 #include "base/time_text.h"
 #include "store/dir_lock.h"
 #include "store/storage.h"
@@ -73,7 +74,7 @@ static int end(struct tool *t, struct session *s, bool ok)
     free(t->buffer.ptr);
     ok = ok && ((fflush(t->out) == 0 && !t->write_failed) || fail(s, "the output cannot be written"));
     if (!ok)
-        fprintf(stderr, "midge-store: %s: %s\n", t->tree.dir, s->change.err);
+        terminal_printf(stderr, "midge-store: %s: %s\n", t->tree.dir, s->change.err);
     return ok ? TOOL_OK : TOOL_TROUBLE;
 }
 
@@ -103,7 +104,7 @@ int tool_owner(struct tool *t)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         all[i] = tool_text(rows[i].key, rows[i].value);
         if (t->format == TOOL_TEXT && rows[i].value.len > 0)
-            fprintf(t->out, "%-15s %.*s\n", rows[i].key, ROOT_TEXT(rows[i].value));
+            terminal_printf(t->out, "%-15s %.*s\n", rows[i].key, ROOT_TEXT(rows[i].value));
     }
     if (t->format != TOOL_TEXT)
         tool_emit(t, all, sizeof all / sizeof all[0]);
@@ -132,7 +133,8 @@ int tool_system_account(struct tool *t)
     struct session s;
     bool ok = begin(t, &s, true) && change_system_account(&s.change, slice_str(t->operands[0]));
     if (ok)
-        fprintf(t->out, "The store's system account is %s. Do the same on every member.\n", t->operands[0]);
+        terminal_printf(t->out, "The store's system account is %s. Do the same on every member.\n",
+                        t->operands[0]);
     return end(t, &s, ok);
 }
 
@@ -155,8 +157,8 @@ int tool_move_account(struct tool *t)
     bool ok = begin(t, &s, true) &&
               change_account(&s.change, slice_str(t->operands[0]), slice_str(t->operands[1]), only);
     if (ok)
-        fprintf(t->out, "Streams moved from %s to %s: %zu\n", t->operands[0], t->operands[1],
-                s.change.streams);
+        terminal_printf(t->out, "Streams moved from %s to %s: %zu\n", t->operands[0], t->operands[1],
+                        s.change.streams);
     if (ok && s.change.found.owner.member)
         fprintf(t->out,
                 "The cluster adopts them at the next start. Afterwards delete their old names in %s.\n",
@@ -178,12 +180,12 @@ static void show_item(struct tool *t, const struct session *s, const struct set_
     if (t->format != TOOL_TEXT)
         tool_emit(t, all, sizeof all / sizeof all[0]);
     else
-        fprintf(t->out, "%.*s  %10s  %-14.*s  %.*s > %.*s%s%.*s\n", ROOT_TEXT(i->id),
-                tool_bytes(i->bytes, size), ROOT_TEXT(i->reason), ROOT_TEXT(i->account),
-                ROOT_TEXT(i->stream.len > 0   ? i->stream
-                          : i->reason.len > 0 ? SLICE_LIT("(Raft groups)")
-                                              : SLICE_LIT("(unknown)")),
-                i->consumer.len > 0 ? " > " : "", ROOT_TEXT(i->consumer));
+        terminal_printf(t->out, "%.*s  %10s  %-14.*s  %.*s > %.*s%s%.*s\n", ROOT_TEXT(i->id),
+                        tool_bytes(i->bytes, size), ROOT_TEXT(i->reason), ROOT_TEXT(i->account),
+                        ROOT_TEXT(i->stream.len > 0   ? i->stream
+                                  : i->reason.len > 0 ? SLICE_LIT("(Raft groups)")
+                                                      : SLICE_LIT("(unknown)")),
+                        i->consumer.len > 0 ? " > " : "", ROOT_TEXT(i->consumer));
 }
 
 int tool_set_aside(struct tool *t)
@@ -217,10 +219,10 @@ int tool_restore(struct tool *t)
     const struct set_aside_item *item = begin(t, &s, true) ? find_item(t, &s) : NULL;
     bool ok = item != NULL && change_restore(&s.change, item);
     if (ok)
-        fprintf(t->out, "%s is restored.%s\n", t->operands[0],
-                s.change.found.owner.member
-                    ? " The cluster adopts it at the next start, if its name and subjects are free."
-                    : "");
+        terminal_printf(t->out, "%s is restored.%s\n", t->operands[0],
+                        s.change.found.owner.member
+                            ? " The cluster adopts it at the next start, if its name and subjects are free."
+                            : "");
     return end(t, &s, ok);
 }
 
@@ -230,6 +232,6 @@ int tool_discard(struct tool *t)
     const struct set_aside_item *item = begin(t, &s, false) ? find_item(t, &s) : NULL;
     bool ok = item != NULL && succeeded(&s, files_errno(set_aside_discard(&s.root, item)));
     if (ok)
-        fprintf(t->out, "%s is discarded.\n", t->operands[0]);
+        terminal_printf(t->out, "%s is discarded.\n", t->operands[0]);
     return end(t, &s, ok);
 }

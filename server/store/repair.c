@@ -1,5 +1,6 @@
 /* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
 #include "server/store/tool.h"
+#include "base/terminal_text.h"
 #include "store/notes.h"
 #include "base/time_text.h"
 #include "jetstream/directory/adopt_list.h"
@@ -369,9 +370,9 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
 static bool check(int rc, const char *dir)
 {
     if (rc < 0)
-        fprintf(stderr, "midge-store: %s: %s\n", dir,
-                rc == -EWOULDBLOCK ? "the directory is in use by another process"
-                                   : store_rc_text(files_rc(rc)));
+        terminal_printf(stderr, "midge-store: %s: %s\n", dir,
+                        rc == -EWOULDBLOCK ? "the directory is in use by another process"
+                                           : store_rc_text(files_rc(rc)));
     return rc == 0;
 }
 
@@ -393,7 +394,7 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     if (!files_path(root, out_dir, "jetstream"))
         return false;
     if (disk_stat(r->disk, root, &st) == 0) {
-        fprintf(stderr, "midge-store: %s: there is a store already\n", out_dir);
+        terminal_printf(stderr, "midge-store: %s: there is a store already\n", out_dir);
         return false;
     }
     struct storage_options so = {.disk = r->disk, .dir = root};
@@ -427,7 +428,7 @@ static bool copy_owner(struct salvage_run *r)
         return check(-ENAMETOOLONG, t->out_dir);
     bool known = owner_survey(&source, SLICE_EMPTY, &found, err);
     if (!known) { /* The safe assumption; `make-single` undoes it. */
-        fprintf(stderr, "midge-store: %s; the copy is recorded as a member's\n", err);
+        terminal_printf(stderr, "midge-store: %s; the copy is recorded as a member's\n", err);
         r->tool->damage = true;
     }
     found.owner.member |= !known;
@@ -523,8 +524,8 @@ static int repair_all(struct salvage_run *r)
     if (storage_close(r->storage) < 0)
         t->write_failed = true;
     store_cache_free(r->host.cache);
-    fprintf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r->streams, tree->count,
-            (unsigned long long)r->messages, t->out_dir);
+    terminal_printf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r->streams, tree->count,
+                    (unsigned long long)r->messages, t->out_dir);
     return tool_end(t, tree);
 }
 

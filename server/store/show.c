@@ -1,6 +1,7 @@
 /* ls, info and dump: what lies in a store directory. */
 #include "server/store/tool.h"
 
+#include "base/terminal_text.h"
 #include "base/time_text.h"
 
 #include <midge/subject.h>
@@ -32,9 +33,9 @@ static void list_one(struct tool *t, struct tree *tree, const struct tree_stream
     uint64_t files, size = tree_stream_bytes(tree, s, &files);
     uint64_t consumers = consumer_folders(tree, s);
     if (t->format == TOOL_TEXT) {
-        fprintf(t->out, "%-16s %-32s %10s in %4llu files, %3llu consumers%s%s\n", s->account, s->name,
-                tool_bytes(size, bytes), (unsigned long long)files, (unsigned long long)consumers,
-                o.meta.encrypted ? ", encrypted" : "", good ? "" : ", unreadable");
+        terminal_printf(t->out, "%-16s %-32s %10s in %4llu files, %3llu consumers%s%s\n", s->account, s->name,
+                        tool_bytes(size, bytes), (unsigned long long)files, (unsigned long long)consumers,
+                        o.meta.encrypted ? ", encrypted" : "", good ? "" : ", unreadable");
     } else {
         struct codec_member m[] = {
             tool_text("account", slice_str(s->account)),
@@ -146,21 +147,23 @@ static void info_text(struct tool *t, const struct opened *o, const struct store
     time_text_optional(st->first_ts, first);
     time_text_optional(st->last_ts, last);
     store_utilization(o->store, &total, &live);
-    fprintf(t->out, "%s/%s%s\n", o->where->account, o->where->name, o->meta.encrypted ? " (encrypted)" : "");
-    fprintf(t->out, "  messages   %s, %s, on %llu subjects\n", tool_count(st->msgs, a),
-            tool_bytes(st->bytes, b), (unsigned long long)st->num_subjects);
-    fprintf(t->out, "  first      %llu  %s\n", (unsigned long long)st->first, first);
-    fprintf(t->out, "  last       %llu  %s\n", (unsigned long long)st->last, last);
-    fprintf(t->out, "  deleted    %s\n", tool_count(st->num_deleted, a));
-    fprintf(t->out, "  blocks     %s, %s of it live\n", tool_bytes(total, a), tool_bytes(live, b));
+    terminal_printf(t->out, "%s/%s%s\n", o->where->account, o->where->name,
+                    o->meta.encrypted ? " (encrypted)" : "");
+    terminal_printf(t->out, "  messages   %s, %s, on %llu subjects\n", tool_count(st->msgs, a),
+                    tool_bytes(st->bytes, b), (unsigned long long)st->num_subjects);
+    terminal_printf(t->out, "  first      %llu  %s\n", (unsigned long long)st->first, first);
+    terminal_printf(t->out, "  last       %llu  %s\n", (unsigned long long)st->last, last);
+    terminal_printf(t->out, "  deleted    %s\n", tool_count(st->num_deleted, a));
+    terminal_printf(t->out, "  blocks     %s, %s of it live\n", tool_bytes(total, a), tool_bytes(live, b));
     for (size_t i = 0; i < count; i++) {
         const struct tree_consumer *c = &consumers[i];
         if (!c->good)
-            fprintf(t->out, "  consumer   %s: %s\n", c->name, c->why);
+            terminal_printf(t->out, "  consumer   %s: %s\n", c->name, c->why);
         else
-            fprintf(t->out, "  consumer   %s: delivered %llu, acknowledged to %llu, %zu pending\n", c->name,
-                    (unsigned long long)c->state.delivered.stream, (unsigned long long)c->state.floor.stream,
-                    (size_t)consumer_state_unacked(&c->state));
+            terminal_printf(t->out, "  consumer   %s: delivered %llu, acknowledged to %llu, %zu pending\n",
+                            c->name, (unsigned long long)c->state.delivered.stream,
+                            (unsigned long long)c->state.floor.stream,
+                            (size_t)consumer_state_unacked(&c->state));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "server/store/tool.h"
 
+#include "base/terminal_text.h"
 #include "server/decode/pack.h"
 
 #include <stdlib.h>
@@ -14,7 +15,7 @@ bool tool_open(struct tool *t, struct tree *tree)
         snprintf(why, sizeof why, "no such stream: %s/%s", t->tree.account != NULL ? t->tree.account : "*",
                  t->tree.stream != NULL ? t->tree.stream : "*");
     }
-    fprintf(stderr, "midge-store: %s: %s\n", t->tree.dir, why);
+    terminal_printf(stderr, "midge-store: %s: %s\n", t->tree.dir, why);
     tree_close(tree);
     return false;
 }
@@ -34,13 +35,13 @@ int tool_end(struct tool *t, struct tree *tree)
 void tool_damage(struct tool *t, const struct tree_stream *s, const char *text)
 {
     t->damage = true;
-    fprintf(stderr, "midge-store: %s/%s: %s\n", s->account, s->name, text);
+    terminal_printf(stderr, "midge-store: %s/%s: %s\n", s->account, s->name, text);
 }
 
 void tool_log(void *ctx, const char *line)
 {
     const struct tool_lines *l = ctx;
-    fprintf(stderr, "midge-store: %s/%s: %s\n", l->stream->account, l->stream->name, line);
+    terminal_printf(stderr, "midge-store: %s/%s: %s\n", l->stream->account, l->stream->name, line);
 }
 
 void tool_progress(const struct tool *t, struct progress *p, uint64_t total, bool quiet)

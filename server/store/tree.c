@@ -1,4 +1,5 @@
 #include "server/store/tree.h"
+#include "base/terminal_text.h"
 #include "base/timestamp.h"
 #include "tier/stored.h"
 #include "jetstream/directory/owner.h"
@@ -72,7 +73,7 @@ static bool add_account(struct tree *t, const char *root, const char *account)
 void tree_warn(void *ctx, const char *line)
 {
     (void)ctx;
-    fprintf(stderr, "%s\n", line);
+    terminal_printf(stderr, "%s\n", line);
 }
 
 bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])

@@ -1,15 +1,16 @@
 /* verify: the findings of check.h, for people and for programs. */
 #include "server/store/check.h"
+#include "base/terminal_text.h"
 #include "server/store/tool.h"
 
 static void print_finding(struct tool *t, const struct check *c, const struct finding *f)
 {
     if (t->format == TOOL_TEXT) {
-        fprintf(t->out, "  %-7s %s%s", f->kind == FINDING_DAMAGE ? "DAMAGE" : "note", f->file,
-                f->file[0] != 0 ? ": " : "");
+        terminal_printf(t->out, "  %-7s %s%s", f->kind == FINDING_DAMAGE ? "DAMAGE" : "note", f->file,
+                        f->file[0] != 0 ? ": " : "");
         if (f->has_offset)
             fprintf(t->out, "offset %llu: ", (unsigned long long)f->offset);
-        fprintf(t->out, "%s\n", f->text);
+        terminal_printf(t->out, "%s\n", f->text);
         return;
     }
     struct codec_member m[8];
@@ -30,9 +31,9 @@ static void print_check(struct tool *t, const struct check *c)
 {
     char a[32], b[32];
     if (t->format == TOOL_TEXT)
-        fprintf(t->out, "%s/%s: %s messages, %s in %zu blocks: %s\n", c->stream->account, c->stream->name,
-                tool_count(c->messages, a), tool_bytes(c->bytes, b), c->block_count,
-                c->damages > 0 ? "DAMAGED" : "sound");
+        terminal_printf(t->out, "%s/%s: %s messages, %s in %zu blocks: %s\n", c->stream->account,
+                        c->stream->name, tool_count(c->messages, a), tool_bytes(c->bytes, b), c->block_count,
+                        c->damages > 0 ? "DAMAGED" : "sound");
     for (size_t i = 0; i < c->count; i++)
         print_finding(t, c, &c->findings[i]);
     if (t->format != TOOL_TEXT) {
@@ -73,8 +74,8 @@ int tool_verify(struct tool *t)
     t->damage = damages > 0;
     if (t->format == TOOL_TEXT) {
         char a[32], b[32];
-        fprintf(t->out, "%zu streams, %s messages, %s: ", tree.count, tool_count(messages, a),
-                tool_bytes(bytes, b));
+        terminal_printf(t->out, "%zu streams, %s messages, %s: ", tree.count, tool_count(messages, a),
+                        tool_bytes(bytes, b));
         if (damages > 0)
             fprintf(t->out, "%zu streams are damaged\n", damaged);
         else
