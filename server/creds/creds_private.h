@@ -69,6 +69,8 @@ struct jwt *read_claims(const char *path);
 slice json_member(slice object, const char *key);
 /* Returns a copy of the object with the member set to the JSON `value`. `key` is not escaped. */
 slice json_with(slice object, const char *key, slice value);
+/* Does the same for one or more keys, which it sorts. An empty slice counts as {}. */
+slice json_with_all(slice object, slice *keys, size_t count, slice value);
 /* Returns a copy of the array with `value` appended. An empty slice counts as []. */
 slice json_append(slice array, slice value);
 /* Returns the NUL-terminated result of printf formatting. */
@@ -79,9 +81,9 @@ slice json_text(slice text);
 /* ---- users.c ---- */
 /* Writes a user's credentials and records its public key. Returns the path of the credentials. */
 const char *write_user(const char *account, const char *user, const struct key *k, slice token, bool fresh);
-/* Returns the public keys of a user that is given by its name or its key, for next_key. */
-slice user_keys(const char *account, const char *user);
-slice next_key(slice *keys);
+/* Returns the account's `revocations` with these users, which are names or public keys. Ends the program if a
+ * key is that of another account's user, and warns of keys that the directory does not know. */
+slice revoke_users(const char *account, slice revocations, char **users, size_t count);
 /* `lifetime` is in seconds; 0 keeps that of the present JWT. */
 void renew_user(const char *account, const char *user, int64_t lifetime);
 void list_account(const char *name);

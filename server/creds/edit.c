@@ -63,20 +63,48 @@ slice json_member(slice object, const char *key)
     return SLICE_EMPTY;
 }
 
-slice json_with(slice object, const char *key, slice value)
+static int by_text(const void *a, const void *b)
+{
+    return slice_cmp(*(const slice *)a, *(const slice *)b);
+}
+
+static void put_member(struct codec_out *out, slice key, slice value)
+{
+    codec_out_put(out, out->len > 1 ? SLICE_LIT(",\"") : SLICE_LIT("\""));
+    codec_out_put(out, key);
+    codec_out_put(out, SLICE_LIT("\":"));
+    codec_out_put(out, value);
+}
+
+slice json_with_all(slice object, slice *keys, size_t count, slice value)
 {
     struct codec_json p;
     struct member m;
-    slice made = SLICE_LIT("{");
-    begin(&p, object);
-    while (next_member(&p, &m)) {
-        if (!codec_json_key_is(&m.key, slice_str(key)))
-            made = format("%.*s%s%.*s:%.*s", (int)made.len, (const char *)made.ptr, made.len > 1 ? "," : "",
-                          (int)m.key.text.len, (const char *)m.key.text.ptr, (int)m.value.len,
-                          (const char *)m.value.ptr);
+    size_t room = object.len + sizeof "{}";
+    for (size_t i = 0; i < count; i++)
+        room += keys[i].len + value.len + sizeof ",\"\":";
+    struct codec_out out = codec_out_on(kept(calloc(1, room)), room);
+    if (out.ptr == NULL)
+        die("out of memory");
+    qsort(keys, count, sizeof *keys, by_text);
+    codec_out_byte(&out, '{');
+    for (begin(&p, object); next_member(&p, &m);) {
+        slice key = slice_make(m.key.text.ptr + 1, m.key.text.len - 2);
+        if (!codec_json_key_is(&m.key, keys[0]) && bsearch(&key, keys, count, sizeof *keys, by_text) == NULL)
+            put_member(&out, key, m.value);
     }
-    return format("%.*s%s\"%s\":%.*s}", (int)made.len, (const char *)made.ptr, made.len > 1 ? "," : "", key,
-                  (int)value.len, (const char *)value.ptr);
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || !slice_eq(keys[i], keys[i - 1]))
+            put_member(&out, keys[i], value);
+    }
+    codec_out_byte(&out, '}');
+    return codec_out_slice(&out);
+}
+
+slice json_with(slice object, const char *key, slice value)
+{
+    slice name = slice_str(key);
+    return json_with_all(object, &name, 1, value);
 }
 
 slice json_append(slice array, slice value)

@@ -422,15 +422,8 @@ static void run_revoke(const struct call *c)
                   stderr);
     }
     struct jwt *t = read_claims(path_to(account, "account.jwt"));
-    slice revoked = json_member(t->generic.json, "revocations");
-    for (int i = 1; i < c->operand_count; i++) {
-        for (slice keys = user_keys(account, c->operands[i]); keys.len > 0;) {
-            slice key = next_key(&keys);
-            revoked = json_with(revoked.len == 0 ? SLICE_LIT("{}") : revoked,
-                                (const char *)format("%.*s", (int)key.len, (const char *)key.ptr).ptr,
-                                format("%lld", (long long)time(NULL)));
-        }
-    }
+    slice revoked = revoke_users(account, json_member(t->generic.json, "revocations"), c->operands + 1,
+                                 (size_t)c->operand_count - 1);
     keep_account(account,
                  sign_account(account, t->subject, json_with(t->generic.json, "revocations", revoked)));
     for (int i = 1; i < c->operand_count; i++)

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static const char *user_file(const char *account, const char *user, const char *suffix)
 {
@@ -30,7 +31,8 @@ const char *write_user(const char *account, const char *user, const struct key *
     return user_file(account, user, ".creds");
 }
 
-slice user_keys(const char *account, const char *user)
+/* Returns the public keys of a user that is given by its name or its key, for next_key. */
+static slice user_keys(const char *account, const char *user)
 {
     if (codec_nkey_is(slice_str(user), CODEC_NKEY_USER))
         return format("%s\n", user);
@@ -47,7 +49,7 @@ slice user_keys(const char *account, const char *user)
                : format("%s%.*s\n", (const char *)keys.ptr, (int)key.len, (const char *)key.ptr);
 }
 
-slice next_key(slice *keys)
+static slice next_key(slice *keys)
 {
     slice key = slice_first(*keys, CODEC_NKEY_PUBLIC);
     if (!codec_nkey_is(key, CODEC_NKEY_USER))
@@ -57,9 +59,9 @@ slice next_key(slice *keys)
 }
 
 /* `issued` is in Unix seconds. */
-static bool is_revoked(const char *account, slice key, int64_t issued)
+static bool is_revoked(const struct jwt *account, slice key, int64_t issued)
 {
-    const struct claim_revocations *r = &read_jwt_file(path_to(account, "account.jwt"))->account.revocations;
+    const struct claim_revocations *r = &account->account.revocations;
     for (size_t i = 0; i < r->count; i++) {
         if (r->items[i].at >= issued &&
             (slice_eq(r->items[i].key, key) || slice_eq_str(r->items[i].key, "*")))
@@ -82,7 +84,8 @@ void renew_user(const char *account, const char *user, int64_t lifetime)
                by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT);
     if (!slice_eq_str(old->issuer, by.public) || !slice_eq_str(old->subject, k.public))
         die("%s was not issued by the account %s for its seed", path, account);
-    if (is_revoked(account, old->subject, old->issued)) /* a newer JWT would not be */
+    if (is_revoked(read_jwt_file(path_to(account, "account.jwt")), old->subject,
+                   old->issued)) /* a newer JWT would not be */
         die("user %s of %s is revoked; create a new user instead", user, account);
     if (lifetime == 0 && old->expires == 0)
         die("user %s of %s does not expire; --expires gives it a lifetime", user, account);
@@ -90,6 +93,8 @@ void renew_user(const char *account, const char *user, int64_t lifetime)
     write_user(account, user, &k, sign(&by, old->subject, old->name, expires, old->generic.json), false);
     printf("user %s of %s is renewed: %s\n", user, account, path);
 }
+
+static const struct jwt *listed; /* the account that list_account is printing */
 
 static void list_user(const char *account, const char *user)
 {
@@ -99,7 +104,7 @@ static void list_user(const char *account, const char *user)
     for (slice keys = user_keys(account, user); keys.len > 0;) {
         slice key = next_key(&keys);
         bool here = t != NULL && slice_eq(key, t->subject);
-        slice state = is_revoked(account, key, here ? t->issued : 0) ? SLICE_LIT("revoked")
+        slice state = is_revoked(listed, key, here ? t->issued : 0) ? SLICE_LIT("revoked")
                       : !here ? SLICE_LIT("its credentials are not here")
                       : t->expires <= 0 || t->expires > INT64_MAX / 1000000000
                           ? SLICE_LIT("valid")
@@ -136,7 +141,67 @@ static void list_if_user(const char *account, const char *file)
 
 void list_account(const char *name)
 {
-    slice key = read_jwt_file(path_to(name, "account.jwt"))->subject;
+    listed = read_jwt_file(path_to(name, "account.jwt"));
+    slice key = listed->subject;
     printf("%-24s %.*s\n", name, (int)key.len, (const char *)key.ptr);
     each_name(name, list_if_user);
+}
+
+/* ---- revoking ---- */
+
+static struct {
+    const char *account;
+    slice *keys;
+    size_t count, known;
+} revoking;
+
+static void check_owner(const char *account, const char *file)
+{
+    const char *dot = strrchr(file, '.');
+    if (dot == NULL || strcmp(dot, ".pub") != 0 || access(path_to(account, file), R_OK) != 0)
+        return;
+    for (slice keys = read_text(path_to(account, file)); keys.len > 0;
+         keys = slice_from(keys, CODEC_NKEY_PUBLIC + 1)) {
+        slice key = slice_first(keys, CODEC_NKEY_PUBLIC);
+        for (size_t i = 0; i < revoking.count; i++) {
+            if (!slice_eq(key, revoking.keys[i]))
+                continue;
+            if (strcmp(account, revoking.account) != 0)
+                die("%.*s is user %.*s of %s, not of %s; nothing is revoked", (int)key.len,
+                    (const char *)key.ptr, (int)(dot - file), file, account, revoking.account);
+            revoking.known++;
+        }
+    }
+}
+
+static void check_owners(const char *directory, const char *name)
+{
+    (void)directory;
+    if (exists(path_to(name, "account.jwt")))
+        each_name(name, check_owner);
+}
+
+slice revoke_users(const char *account, slice revocations, char **users, size_t count)
+{
+    bool by_key = false;
+    revoking.account = account;
+    for (size_t i = 0; i < count; i++) {
+        by_key |= codec_nkey_is(slice_str(users[i]), CODEC_NKEY_USER);
+        for (slice keys = user_keys(account, users[i]); keys.len > 0;) {
+            slice *more = reallocarray(revoking.keys, revoking.count + 1, sizeof *more);
+            if (more == NULL)
+                die("out of memory");
+            revoking.keys = more;
+            more[revoking.count++] = next_key(&keys);
+        }
+    }
+    if (by_key)
+        each_name("", check_owners);
+    if (by_key && revoking.known < revoking.count)
+        fprintf(stderr,
+                "midge creds: warning: %zu of these keys are of no user here; revoking one has an effect "
+                "only if %s has issued it\n",
+                revoking.count - revoking.known, account);
+    return json_with_all(revocations, revoking.keys, revoking.count,
+                         format("%lld", (long long)command_time()));
 }
