@@ -14,6 +14,7 @@
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -32,6 +33,11 @@ static const char usage[] =
     "  ls [ACCOUNT]           list the accounts and their users\n"
     "  renew ACCOUNT NAME     issue a user's JWT again, for --expires or for its last lifetime\n"
     "  revoke ACCOUNT USER... revoke the JWTs issued so far to users, named or given by their public keys\n"
+    "  activate ACCOUNT IMPORTER SUBJECT\n"
+    "                         print the token with which IMPORTER may import a private export; takes "
+    "--expires\n"
+    "  deactivate ACCOUNT IMPORTER SUBJECT\n"
+    "                         revoke the tokens issued so far to IMPORTER for that export\n"
     "  push [ACCOUNT...]      send accounts to the servers; see midge creds push --help\n"
     "  config                 print the lines for the server's configuration\n"
     "  show FILE              explain a JWT, a credentials file or a seed (- is the standard input)\n"
@@ -47,12 +53,19 @@ static const char usage[] =
     "      --export-stream SUBJECT, --export-service SUBJECT\n"
     "      --import-stream ACCOUNT:SUBJECT, --import-service ACCOUNT:SUBJECT\n"
     "      --remove-export SUBJECT, --remove-import ACCOUNT:SUBJECT\n"
+    "      --private          the exports of this command need a token from `activate`\n"
+    "      --response-type T  its services send one response (singleton), or many (stream, chunked)\n"
+    "      --token FILE       such a token, for an import of this command; may be repeated\n"
     "Options of account and user:\n"
     "      --tag TAG          add a tag, such as rate_limit.msgs:100; it replaces those that match it up to "
     "the colon\n"
     "Options of user:\n"
     "      --publish SUBJECT, --subscribe SUBJECT, --no-publish SUBJECT, --no-subscribe SUBJECT\n"
     "                         permissions (default: everything); each may be repeated, or have commas\n"
+    "      --allow-responses[=N]\n"
+    "                         it may reply to each request N times (1; -1: unlimited), and else only "
+    "--publish\n"
+    "      --response-ttl TIME  within this time (2m)\n"
     "      --expires TIME     from now on: 30d, 12h, 30m\n"
     "      --bearer           the JWT alone is enough to log in, without the key\n"
     "Options of config:\n"
@@ -72,7 +85,12 @@ enum {
     OPT_IMPORT_SERVICE,
     OPT_REMOVE_EXPORT,
     OPT_REMOVE_IMPORT,
+    OPT_PRIVATE,
+    OPT_RESPONSE_TYPE,
+    OPT_TOKEN,
     OPT_TAG,
+    OPT_ALLOW_RESPONSES,
+    OPT_RESPONSE_TTL,
     OPT_PUBLISH,
     OPT_SUBSCRIBE,
     OPT_NO_PUBLISH,
@@ -96,6 +114,11 @@ static const struct option options[] = {
     {"import-service", required_argument, NULL, OPT_IMPORT_SERVICE},
     {"remove-export", required_argument, NULL, OPT_REMOVE_EXPORT},
     {"remove-import", required_argument, NULL, OPT_REMOVE_IMPORT},
+    {"private", no_argument, NULL, OPT_PRIVATE},
+    {"response-type", required_argument, NULL, OPT_RESPONSE_TYPE},
+    {"token", required_argument, NULL, OPT_TOKEN},
+    {"allow-responses", optional_argument, NULL, OPT_ALLOW_RESPONSES},
+    {"response-ttl", required_argument, NULL, OPT_RESPONSE_TTL},
     {"tag", required_argument, NULL, OPT_TAG},
     {"publish", required_argument, NULL, OPT_PUBLISH},
     {"subscribe", required_argument, NULL, OPT_SUBSCRIBE},
@@ -111,6 +134,7 @@ static const struct option options[] = {
 struct given {
     int id;
     const char *value;
+    bool used; /* --token: an import has taken it */
 };
 struct call {
     struct given *given;
@@ -134,6 +158,24 @@ static void only(const struct call *c, int from, int to)
         if (c->given[i].id < from || c->given[i].id > to)
             die_with(CLI_USAGE, "--%s does not apply to this command", name_of(c->given[i].id));
     }
+}
+
+/* Returns the last use of an option, or NULL. */
+static const struct given *option(const struct call *c, int id)
+{
+    for (size_t i = c->count; i > 0; i--) {
+        if (c->given[i - 1].id == id)
+            return &c->given[i - 1];
+    }
+    return NULL;
+}
+
+/* Ends the program if the option `id` is given without one of those that it modifies. */
+static void needs(const struct call *c, int id, int one, int other)
+{
+    if (option(c, id) != NULL && option(c, one) == NULL && option(c, other) == NULL)
+        die("--%s needs --%s%s%s in the same command", name_of(id), name_of(one), other != 0 ? " or --" : "",
+            name_of(other));
 }
 
 static const char *operand(const struct call *c, int i, const char *what)
@@ -183,15 +225,16 @@ static void check_rule(const char *entry, bool queue)
 }
 
 /* Seconds from now: a duration, or whole days. */
-static int64_t lifetime(const char *text)
+static int64_t lifetime(const struct given *g)
 {
+    const char *text = g->value;
     enum { DAY = 86400, DAYS_MAX = 100000 };
     char *end;
     int64_t ns, days = strtoll(text, &end, 10);
     if (strcmp(end, "d") == 0 && days > 0 && days <= DAYS_MAX)
         return days * DAY;
     if (codec_duration_read(slice_str(text), &ns, NULL) != CODEC_DURATION_OK || ns < 1000000000)
-        die_with(CLI_USAGE, "--expires takes a time such as 30d, 12h or 30m");
+        die_with(CLI_USAGE, "--%s takes a time such as 30d, 12h or 30m", name_of(g->id));
     return ns / 1000000000;
 }
 
@@ -237,10 +280,20 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
         return with_rule(nats, "sub", "deny", g->value);
     case OPT_TAG:
         return with_tag(nats, g->value);
+    case OPT_ALLOW_RESPONSES:
+        if (g->value != NULL && slice_eq_str(number(g), "0")) /* A server would take it for 1. */
+            die("--allow-responses takes a number above 0, or -1");
+        return json_with(
+            nats, "resp",
+            json_with(json_member(nats, "resp"), "max", g->value == NULL ? SLICE_LIT("1") : number(g)));
+    case OPT_RESPONSE_TTL:
+        return json_with(
+            nats, "resp",
+            json_with(json_member(nats, "resp"), "ttl", format("%lld000000000", (long long)lifetime(g))));
     case OPT_BEARER:
         return json_with(nats, "bearer_token", SLICE_LIT("true"));
     default:
-        *expires = command_time() + lifetime(g->value);
+        *expires = command_time() + lifetime(g);
         return nats;
     }
 }
@@ -266,59 +319,104 @@ static void run_renew(const struct call *c)
     only(c, OPT_EXPIRES, OPT_EXPIRES);
     renew_user(checked_name("an account", operand(c, 0, "the account")),
                checked_name("a user", operand(c, 1, "the user's name")),
-               c->count > 0 ? lifetime(c->given[c->count - 1].value) : 0);
+               c->count > 0 ? lifetime(option(c, OPT_EXPIRES)) : 0);
 }
 
 static void run_user(const struct call *c)
 {
     only(c, OPT_TAG, OPT_BEARER);
+    needs(c, OPT_RESPONSE_TTL, OPT_ALLOW_RESPONSES, 0);
     make_user(c, checked_name("an account", operand(c, 0, "the account")),
               checked_name("a user", operand(c, 1, "the user's name")));
 }
 
 /* ---- accounts ---- */
 
-/* The export may still be added, so a missing one is only worth a warning. */
-static void warn_unless_exported(const struct jwt *exporter, const char *name, const char *subject,
-                                 const char *type)
+/* Returns the public key of an account that is given by that key, or by its name in this directory. */
+static slice account_key(const char *account)
 {
-    const struct claim_export *exports = exporter->account.exports.items;
-    for (size_t i = 0; i < exporter->account.exports.count; i++) {
-        if ((exports[i].type == CLAIM_SERVICE) == (strcmp(type, "service") == 0) &&
-            codec_subject_subset(slice_str(subject), exports[i].subject))
-            return;
-    }
-    fprintf(stderr, "midge creds: warning: %s exports no %s \"%s\"; the import has no effect until it does\n",
-            name, type, subject);
+    if (codec_nkey_is(slice_str(account), CODEC_NKEY_ACCOUNT))
+        return slice_str(account);
+    return read_jwt_file(path_to(checked_name("an account", account), "account.jwt"))->subject;
 }
 
-/* ACCOUNT:SUBJECT; the account is one of this folder, or a public key. */
-static slice import_of(const char *text, const char *type)
+static const char *type_name(enum claim_share type)
+{
+    return type == CLAIM_SERVICE ? "service" : "stream";
+}
+
+/* The export or the token may still be added, so a missing one is only worth a warning. */
+static void warn_unless_exported(const char *name, const char *subject, enum claim_share type, bool has_token)
+{
+    const struct jwt *exporter = read_jwt_file(path_to(name, "account.jwt"));
+    const struct claim_export *exports = exporter->account.exports.items;
+    for (size_t i = 0; i < exporter->account.exports.count; i++) {
+        if (exports[i].type != type || !codec_subject_subset(slice_str(subject), exports[i].subject))
+            continue;
+        if (exports[i].token_required && !has_token)
+            fprintf(stderr,
+                    "midge creds: warning: \"%s\" of %s is private; the import has no effect without a "
+                    "--token from `midge creds activate`\n",
+                    subject, name);
+        return;
+    }
+    fprintf(stderr, "midge creds: warning: %s exports no %s \"%s\"; the import has no effect until it does\n",
+            name, type_name(type), subject);
+}
+
+/* Returns the activation among the command's tokens that covers an import, and marks it as used. Returns an
+ * empty slice if there is none. */
+static slice token_for(const struct call *c, slice exporter, slice subject, enum claim_share type)
+{
+    for (struct given *g = c->given; g < c->given + c->count; g++) {
+        const struct jwt *t = g->id == OPT_TOKEN ? read_jwt_file(g->value) : NULL;
+        if (t == NULL || t->kind != JWT_ACTIVATION || t->activation.kind != type ||
+            !codec_subject_subset(subject, t->activation.subject) ||
+            !slice_eq(exporter,
+                      t->activation.issuer_account.len > 0 ? t->activation.issuer_account : t->issuer))
+            continue;
+        g->used = true;
+        return jwt_in_file(read_text(g->value), NULL);
+    }
+    return SLICE_EMPTY;
+}
+
+static slice share_of(const char *subject, enum claim_share type)
+{
+    check_rule(subject, false);
+    slice text = json_text(slice_str(subject));
+    return json_with(json_with(json_with(SLICE_EMPTY, "name", text), "subject", text), "type",
+                     json_text(slice_str(type_name(type))));
+}
+
+/* `text` is ACCOUNT:SUBJECT. */
+static slice import_of(const struct call *c, const char *text, enum claim_share type)
 {
     const char *colon = strchr(text, ':');
     if (colon == NULL)
         die_with(CLI_USAGE, "an import is ACCOUNT:SUBJECT");
-    slice account = slice_make(text, (size_t)(colon - text));
-    if (!codec_nkey_is(account, CODEC_NKEY_ACCOUNT)) {
-        const char *name =
-            checked_name("an account", (const char *)format("%.*s", (int)account.len, text).ptr);
-        const struct jwt *exporter = read_jwt_file(path_to(name, "account.jwt"));
-        warn_unless_exported(exporter, name, colon + 1, type);
-        account = exporter->subject;
-    }
-    check_rule(colon + 1, false);
-    slice subject = json_text(slice_str(colon + 1));
-    return format("{\"name\":%.*s,\"subject\":%.*s,\"account\":\"%.*s\",\"type\":\"%s\"}", (int)subject.len,
-                  (const char *)subject.ptr, (int)subject.len, (const char *)subject.ptr, (int)account.len,
-                  (const char *)account.ptr, type);
+    const char *name = (const char *)format("%.*s", (int)(colon - text), text).ptr;
+    slice key = account_key(name), import = json_with(share_of(colon + 1, type), "account", json_text(key));
+    slice token = token_for(c, key, slice_str(colon + 1), type);
+    if (!slice_eq_str(key, name))
+        warn_unless_exported(name, colon + 1, type, token.len > 0);
+    return token.len > 0 ? json_with(import, "token", json_text(token)) : import;
 }
 
-static slice export_of(const char *text, const char *type)
+static slice export_of(const struct call *c, const char *subject, enum claim_share type)
 {
-    check_rule(text, false);
-    slice subject = json_text(slice_str(text));
-    return format("{\"name\":%.*s,\"subject\":%.*s,\"type\":\"%s\"}", (int)subject.len,
-                  (const char *)subject.ptr, (int)subject.len, (const char *)subject.ptr, type);
+    static const char *const responses[] = {"Singleton", "Stream", "Chunked"};
+    const struct given *response = option(c, OPT_RESPONSE_TYPE);
+    slice export = share_of(subject, type);
+    if (option(c, OPT_PRIVATE) != NULL)
+        export = json_with(export, "token_req", SLICE_LIT("true"));
+    if (response == NULL || type != CLAIM_SERVICE)
+        return export;
+    for (size_t i = 0; i < sizeof responses / sizeof responses[0]; i++) {
+        if (strcasecmp(response->value, responses[i]) == 0)
+            return json_with(export, "response_type", json_text(slice_str(responses[i])));
+    }
+    die_with(CLI_USAGE, "--response-type takes singleton, stream or chunked");
 }
 
 /* Removes the exports of SUBJECT, or the imports of ACCOUNT:SUBJECT. */
@@ -330,9 +428,8 @@ static slice without_share(slice nats, const char *text, bool import)
     bool found = false;
     if (import && account.len == 0)
         die_with(CLI_USAGE, "an import is ACCOUNT:SUBJECT");
-    if (import && !codec_nkey_is(account, CODEC_NKEY_ACCOUNT))
-        account = read_jwt_file(path_to(checked_name("an account", (const char *)account.ptr), "account.jwt"))
-                      ->subject;
+    if (import)
+        account = account_key((const char *)account.ptr);
     for (struct json_walk w = json_walk_of(json_member(nats, list)); json_next(&w);) {
         if (slice_eq_str(json_get_text(w.value, "subject"), import ? colon + 1 : text) &&
             slice_eq(json_get_text(w.value, "account"), account))
@@ -345,9 +442,14 @@ static slice without_share(slice nats, const char *text, bool import)
     return json_with(nats, list, left);
 }
 
-static slice apply_account(slice nats, const struct given *g)
+static slice apply_account(const struct call *c, slice nats, const struct given *g)
 {
     static const char *const limits[] = {"conn", "payload", "subs", "disk_storage", "mem_storage"};
+    if (g->id == OPT_MEMORY && slice_eq_str(number(g), "0") &&
+        json_member(json_member(nats, "limits"), "mem_storage").len > 0)
+        fputs("midge creds: warning: an account that loses all storage also loses the messages of its memory "
+              "streams; --connections 0 suspends it\n",
+              stderr);
     if (g->id <= OPT_MEMORY)
         return json_with(nats, "limits",
                          json_with(json_member(nats, "limits"), limits[g->id - OPT_CONNECTIONS], number(g)));
@@ -355,12 +457,15 @@ static slice apply_account(slice nats, const struct given *g)
         return with_tag(nats, g->value);
     if (g->id == OPT_REMOVE_EXPORT || g->id == OPT_REMOVE_IMPORT)
         return without_share(nats, g->value, g->id == OPT_REMOVE_IMPORT);
+    if (g->id > OPT_IMPORT_SERVICE) /* It modifies the exports or imports. */
+        return nats;
     bool import = g->id >= OPT_IMPORT_STREAM;
-    const char *type = g->id == OPT_EXPORT_STREAM || g->id == OPT_IMPORT_STREAM ? "stream" : "service";
+    enum claim_share type =
+        g->id == OPT_EXPORT_STREAM || g->id == OPT_IMPORT_STREAM ? CLAIM_STREAM : CLAIM_SERVICE;
     const char *list = import ? "imports" : "exports";
-    return json_with(
-        nats, list,
-        json_append(json_member(nats, list), import ? import_of(g->value, type) : export_of(g->value, type)));
+    return json_with(nats, list,
+                     json_append(json_member(nats, list),
+                                 import ? import_of(c, g->value, type) : export_of(c, g->value, type)));
 }
 
 /* Returns the account's JWT. Nothing is written, so a JWT that is refused leaves no trace. */
@@ -392,7 +497,11 @@ static void make_account(const struct call *c, const char *name)
     slice nats = fresh ? SLICE_LIT("{\"limits\":" UNLIMITED ",\"type\":\"account\",\"version\":2}")
                        : old->generic.json;
     for (size_t i = 0; i < c->count; i++)
-        nats = apply_account(nats, &c->given[i]);
+        nats = apply_account(c, nats, &c->given[i]);
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->given[i].id == OPT_TOKEN && !c->given[i].used)
+            die("%s activates no import of this command", c->given[i].value);
+    }
     slice token = sign_account(name, key, nats);
     if (fresh) {
         make_creds_dir(path_to(name, NULL));
@@ -406,6 +515,8 @@ static void run_account(const struct call *c)
 {
     lock_creds_dir();
     only(c, OPT_CONNECTIONS, OPT_TAG);
+    needs(c, OPT_PRIVATE, OPT_EXPORT_STREAM, OPT_EXPORT_SERVICE);
+    needs(c, OPT_RESPONSE_TYPE, OPT_EXPORT_SERVICE, 0);
     make_account(c, checked_name("an account", operand(c, 0, "the account's name")));
 }
 
@@ -429,6 +540,74 @@ static void run_revoke(const struct call *c)
     for (int i = 1; i < c->operand_count; i++)
         printf("user %s of %s is revoked as soon as servers have %s\n", c->operands[i], account,
                path_to(account, "account.jwt"));
+}
+
+/* The operands of `activate` and `deactivate`. */
+struct activation {
+    const char *account, *subject;
+    const struct jwt *claims; /* of that account */
+    slice importer;
+    slice export; /* the private export that covers the subject, within the claims */
+};
+
+static struct activation activation_of(const struct call *c)
+{
+    struct activation a = {.account = checked_name("an account", operand(c, 0, "the account"))};
+    a.importer = account_key(operand(c, 1, "the importing account"));
+    a.subject = operand(c, 2, "the subject");
+    a.claims = read_claims(path_to(a.account, "account.jwt"));
+    check_rule(a.subject, false);
+    for (struct json_walk w = json_walk_of(json_member(a.claims->generic.json, "exports")); json_next(&w);) {
+        if (!slice_eq_str(json_member(w.value, "token_req"), "true") ||
+            !codec_subject_subset(slice_str(a.subject), json_get_text(w.value, "subject")))
+            continue;
+        if (a.export.len > 0)
+            die("two private exports of %s cover \"%s\"; give them different subjects", a.account, a.subject);
+        a.export = w.value;
+    }
+    if (a.export.len == 0)
+        die("%s has no private export that covers \"%s\"", a.account, a.subject);
+    return a;
+}
+
+/* Returns a time that is later than the importer's last revocation, also within the same second. */
+static int64_t time_after_revocation(const struct activation *a)
+{
+    slice at =
+        json_member(json_member(a->export, "revocations"),
+                    (const char *)format("%.*s", (int)a->importer.len, (const char *)a->importer.ptr).ptr);
+    int64_t revoked = at.len == 0 ? 0 : strtoll((const char *)at.ptr, NULL, 10);
+    return revoked >= command_time() && revoked < INT64_MAX ? revoked + 1 : command_time();
+}
+
+static void run_activate(const struct call *c)
+{
+    only(c, OPT_EXPIRES, OPT_EXPIRES);
+    const struct activation a = activation_of(c);
+    const struct key by = read_key(path_to(a.account, "account.seed"), CODEC_NKEY_ACCOUNT);
+    slice nats = json_with(SLICE_LIT("{\"type\":\"activation\",\"version\":2}"), "subject",
+                           json_text(slice_str(a.subject)));
+    slice token = sign_at(&by, a.importer, slice_str(a.subject), time_after_revocation(&a),
+                          c->count > 0 ? command_time() + lifetime(option(c, OPT_EXPIRES)) : 0,
+                          json_with(nats, "kind", json_member(a.export, "type")));
+    check_signed(token);
+    printf("%.*s\n", (int)token.len, (const char *)token.ptr);
+}
+
+static void run_deactivate(const struct call *c)
+{
+    lock_creds_dir();
+    only(c, 0, 0);
+    struct activation a = activation_of(c);
+    slice nats = a.claims->generic.json, exports = SLICE_EMPTY;
+    slice revoked = json_with_all(json_member(a.export, "revocations"), &a.importer, 1,
+                                  format("%lld", (long long)time_after_revocation(&a)));
+    for (struct json_walk w = json_walk_of(json_member(nats, "exports")); json_next(&w);)
+        exports = json_append(
+            exports, w.value.ptr == a.export.ptr ? json_with(w.value, "revocations", revoked) : w.value);
+    keep_account(a.account, sign_account(a.account, a.claims->subject, json_with(nats, "exports", exports)));
+    printf("%s loses that export as soon as servers have %s\n", c->operands[1],
+           path_to(a.account, "account.jwt"));
 }
 
 static void list_if_account(const char *directory, const char *name)
@@ -618,6 +797,8 @@ static const struct {
                 {"list", run_ls, 1},
                 {"renew", run_renew, 2},
                 {"revoke", run_revoke, INT_MAX},
+                {"activate", run_activate, 3},
+                {"deactivate", run_deactivate, 3},
                 {"config", run_config, 0},
                 {"show", run_show, 1},
                 {"key", run_key, 1}};
@@ -647,7 +828,7 @@ int main(int argc, char **argv)
         if (id == 'd')
             use_creds_dir(optarg);
         else
-            c.given[c.count++] = (struct given){id, optarg};
+            c.given[c.count++] = (struct given){.id = id, .value = optarg};
     }
     if (optind >= argc) {
         fputs(usage, stderr);

@@ -37,6 +37,11 @@ static void show_permissions(const struct claim_permissions *p)
     line_list("not publish", &p->publish.deny);
     line_list("subscribe", &p->subscribe.allow);
     line_list("not subscr.", &p->subscribe.deny);
+    if (p->has_responses)
+        line("responses",
+             p->responses.max < 0
+                 ? SLICE_LIT("unlimited")
+                 : format("%lld to each request", (long long)(p->responses.max > 0 ? p->responses.max : 1)));
 }
 
 static void show_account(const struct account_claims *a)
@@ -44,8 +49,9 @@ static void show_account(const struct account_claims *a)
     const struct claim_export *e = a->exports.items;
     const struct claim_import *im = a->imports.items;
     for (size_t i = 0; i < a->exports.count; i++)
-        line("exports", format("%s %.*s", e[i].type == CLAIM_SERVICE ? "service" : "stream",
-                               (int)e[i].subject.len, (const char *)e[i].subject.ptr));
+        line("exports", format("%s%s %.*s", e[i].token_required ? "private " : "",
+                               e[i].type == CLAIM_SERVICE ? "service" : "stream", (int)e[i].subject.len,
+                               (const char *)e[i].subject.ptr));
     for (size_t i = 0; i < a->imports.count; i++)
         line("imports", format("%s %.*s from %.*s", im[i].type == CLAIM_SERVICE ? "service" : "stream",
                                (int)im[i].subject.len, (const char *)im[i].subject.ptr,
