@@ -78,6 +78,8 @@ struct client {
     struct cert_identity *cert;     /* of the peer's certificate, when it names the user */
     struct auth_attempt *auth;      /* a password hash is being computed elsewhere */
     struct log_budget log_budget;
+    uint32_t
+        logged_rules[2];  /* hashes of the subscribe and publish rules that client_log_rule has named last */
     struct sub **expired; /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
     uint32_t expired_count, expired_cap;
     bool expired_lost;     /* there was no memory for one: look through all */
@@ -178,6 +180,9 @@ slice client_map_subject(struct client *c, slice subject);
 /* Count a message that it publishes, which has a header, and ask its permissions about the mapped subject;
  * false: the log says why not. */
 bool client_admit(struct client *c, struct message *m);
+/* Logs the rule behind a violation, unless it is the same as last time. That takes a line of its own, because
+ * programs match the Go server's line. */
+void client_log_rule(struct client *c, bool publish, slice subject, slice queue);
 /* Say that it may not publish there. */
 void client_refuse_subject(struct client *c, slice subject);
 

@@ -61,13 +61,24 @@ static void refuse(struct client *c, const char *what, const char *subject)
         msg_trace_refused(trace, slice_make(text, (size_t)n));
 }
 
+void client_log_rule(struct client *c, bool publish, slice subject, slice queue)
+{
+    char q[CLIENT_QUOTE_MAX], text[PERMISSIONS_RULE_TEXT];
+    const char *rule = permissions_rule(c->principal.perms, publish, subject, queue, text);
+    uint32_t hash = (uint32_t)hash_bytes(slice_str(rule), publish);
+    if (hash != c->logged_rules[publish])
+        client_log(c, LOG_WRN, "The %s permissions refuse %s: %s", publish ? "publish" : "subscribe",
+                   client_quote(subject, q), rule);
+    c->logged_rules[publish] = hash;
+}
+
 void client_refuse_subject(struct client *c, slice subject)
 {
-    char q[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
+    char q[CLIENT_QUOTE_MAX];
     client_quote(subject, q);
     refuse(c, "Publish to", q);
-    client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q,
-               permissions_rule(c->principal.perms, true, subject, SLICE_EMPTY, rule));
+    client_log(c, LOG_ERR, "Publish Violation - Subject %s", q);
+    client_log_rule(c, true, subject, SLICE_EMPTY);
 }
 
 static void refuse_reply(struct client *c, slice reply)
@@ -75,7 +86,7 @@ static void refuse_reply(struct client *c, slice reply)
     char q[CLIENT_QUOTE_MAX];
     client_quote(reply, q);
     refuse(c, "Publish with Reply of", q);
-    client_log(c, LOG_ERR, "Publish Violation - Reply %s (reserved for the server)", q);
+    client_log(c, LOG_ERR, "Publish Violation - Reply %s", q);
 }
 
 /* The permissions, or an answer to a request that was delivered here. */

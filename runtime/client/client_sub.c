@@ -12,20 +12,19 @@
 
 static bool refuse(struct client *c, const struct codec_client_sub *ev)
 {
-    char subject[CLIENT_QUOTE_MAX], queue[CLIENT_QUOTE_MAX], text[PERMISSIONS_RULE_TEXT];
-    slice rule = slice_str(permissions_rule(c->principal.perms, false, ev->subject, ev->queue, text));
+    char subject[CLIENT_QUOTE_MAX], queue[CLIENT_QUOTE_MAX];
     client_quote(ev->subject, subject);
     client_quote(ev->queue, queue);
     if (ev->queue.len > 0) {
         client_err(c, "Permissions Violation for Subscription to %s using queue %s", subject, queue);
         CLIENT_LOG_PARTS(c, LOG_ERR, SLICE_LIT("Subscription Violation - Subject "), slice_str(subject),
-                         SLICE_LIT(", Queue: "), slice_str(queue), SLICE_LIT(", SID "), ev->sid,
-                         SLICE_LIT(" ("), rule, SLICE_LIT(")"));
+                         SLICE_LIT(", Queue: "), slice_str(queue), SLICE_LIT(", SID "), ev->sid);
     } else {
         client_err(c, "Permissions Violation for Subscription to %s", subject);
         CLIENT_LOG_PARTS(c, LOG_ERR, SLICE_LIT("Subscription Violation - Subject "), slice_str(subject),
-                         SLICE_LIT(", SID "), ev->sid, SLICE_LIT(" ("), rule, SLICE_LIT(")"));
+                         SLICE_LIT(", SID "), ev->sid);
     }
+    client_log_rule(c, false, ev->subject, ev->queue);
     return false;
 }
 

@@ -149,8 +149,9 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
     struct codec_out line = {.grow = delivery_text_grow};
     char rule[PERMISSIONS_RULE_TEXT];
     leaf_hold(&f->link, LEAF_HOLD);
-    link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration (user \"%s\": %s)",
-             publishes ? "Publish" : "Subscription", LOG_SLICE(subject), f->user,
+    link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
+             publishes ? "Publish" : "Subscription", LOG_SLICE(subject));
+    link_log(&f->link, LOG_WRN, "The permissions of user \"%s\" refuse it: %s", f->user,
              permissions_rule(f->principal.perms, publishes, subject, SLICE_EMPTY, rule));
     codec_out_put(&line, slice_str(publishes ? "-ERR 'Permissions Violation for Publish to \""
                                              : "-ERR 'Permissions Violation for Subscription to \""));
