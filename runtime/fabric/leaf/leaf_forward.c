@@ -233,7 +233,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
             !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject))
             from.mqtt_copy = MQTT_COPY_NONE;
         from.choice = leaf_choice_of(f, &from, before);
-        from.mapped = !leaf_names_real_group(&from) && !from.requeued && !slice_eq(before, m.message.subject);
+        from.mapped = !(l->peer.spoke && leaf_names_real_group(&from)) && !from.requeued &&
+                      !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0 && may_use_targets(f, &m.message))
