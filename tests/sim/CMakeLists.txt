@@ -1,5 +1,5 @@
 # The simulated world: a library that unit tests and simulations link.
-file(GLOB sources CONFIGURE_DEPENDS *.c)
+file(GLOB sources CONFIGURE_DEPENDS *.c guard/*.c)
 list(FILTER sources EXCLUDE REGEX "/(test|main)_[^/]*$")
 midge_warnings_for(${sources})
 add_library(midge-sim STATIC ${sources})
@@ -70,6 +70,14 @@ midge_test(test_share_sim test_share_sim.c)
 midge_test(test_share_sim_bugs test_share_sim_bugs.c)
 foreach(function delivery_mapped import_answer delivery_publish_inside shadows_follow sublist_match)
     target_link_options(test_share_sim_bugs PRIVATE -Wl,--wrap=${function})
+endforeach()
+
+# Permissions and rate limits.
+midge_warnings_for(test_guard_sim.c)
+midge_test(test_guard_sim test_guard_sim.c)
+foreach(function permissions_needs_filter leaf_rules_may_grant_get leaf_rules_to_peer leaf_may_send
+    leaf_rules_may_advertise principal_take_free_ack placeholder_read js_metadata_get)
+    target_link_options(test_guard_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
 # MQTT sessions.

@@ -3,6 +3,7 @@
 #include "sim/cluster_sim.h"
 #include "sim/fabric_sim.h"
 #include "sim/group_sim.h"
+#include "sim/guard/guard_sim.h"
 #include "sim/keys_sim.h"
 #include "sim/liveness_sim.h"
 #include "sim/mqtt_sim.h"
@@ -21,11 +22,14 @@ static const struct {
     const char *name;
     sim_run_fn *run;
 } simulations[] = {
-    {"apply", apply_sim_run},   {"cluster", cluster_sim_run}, {"fabric", fabric_sim_run},
-    {"group", group_sim_run},   {"keys", keys_sim_run},       {"liveness", liveness_sim},
-    {"mqtt", mqtt_sim},         {"operator", operator_sim},   {"pipeline", pipeline_sim},
-    {"repair", repair_sim_run}, {"resize", resize_sim},       {"share", share_sim_run},
+    {"apply", apply_sim_run},   {"cluster", cluster_sim_run},
+    {"fabric", fabric_sim_run}, {"group", group_sim_run},
+    {"keys", keys_sim_run},     {"liveness", liveness_sim},
+    {"mqtt", mqtt_sim},         {"operator", operator_sim},
+    {"pipeline", pipeline_sim}, {"repair", repair_sim_run},
+    {"resize", resize_sim},     {"share", share_sim_run},
     {"tier", tier_sim},         {"planned", planned_sim},
+    {"guard", guard_sim},       {"guarded-work", guarded_work_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 
