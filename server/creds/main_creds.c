@@ -174,8 +174,8 @@ static const struct given *option(const struct call *c, int id)
 static void needs(const struct call *c, int id, int one, int other)
 {
     if (option(c, id) != NULL && option(c, one) == NULL && option(c, other) == NULL)
-        die("--%s needs --%s%s%s in the same command", name_of(id), name_of(one), other != 0 ? " or --" : "",
-            name_of(other));
+        die_with(CLI_USAGE, "--%s needs --%s%s%s in the same command", name_of(id), name_of(one),
+                 other != 0 ? " or --" : "", name_of(other));
 }
 
 static const char *operand(const struct call *c, int i, const char *what)
@@ -282,7 +282,7 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
         return with_tag(nats, g->value);
     case OPT_ALLOW_RESPONSES:
         if (g->value != NULL && slice_eq_str(number(g), "0")) /* A server would take it for 1. */
-            die("--allow-responses takes a number above 0, or -1");
+            die_with(CLI_USAGE, "--allow-responses takes a number above 0, or -1");
         return json_with(
             nats, "resp",
             json_with(json_member(nats, "resp"), "max", g->value == NULL ? SLICE_LIT("1") : number(g)));

@@ -73,7 +73,9 @@ foreach(function delivery_mapped import_answer delivery_publish_inside shadows_f
 endforeach()
 
 # Permissions and rate limits.
-midge_warnings_for(test_guard_sim.c)
+midge_warnings_for(test_guard_sim.c test_guards.c)
+midge_test(test_guards test_guards.c)
+target_link_libraries(test_guards PRIVATE midge-sim-alloc)
 midge_test(test_guard_sim test_guard_sim.c)
 foreach(function permissions_needs_filter leaf_rules_may_grant_get leaf_rules_to_peer leaf_may_send
     leaf_rules_may_advertise principal_take_free_ack placeholder_read js_metadata_get)

@@ -49,7 +49,7 @@ struct simulation {
     FILE *log;
     struct sim_server *servers[SERVERS];
     struct event_site site;
-    char configs[SERVERS][512];
+    char configs[SERVERS][1024];
     struct sim_client *refuser; /* gets the requests that a mapping diverts; or NULL */
     uint64_t seed;
     bool leaves;   /* the other servers are leaf nodes of the first, and use its JetStream */
@@ -396,6 +396,12 @@ static unsigned any_server(struct simulation *g)
     return (unsigned)sched_below(g->sched, g->server_count);
 }
 
+/* The leaf nodes have minimal lists and a rate limit. */
+#define LEAF_USERS                                                                                    \
+    "no_auth_user: app\nauthorization { users: [{user: app, password: p}, {user: site, password: p\n" \
+    "rate_limit: {msgs: 2000, burst: 40}, permissions: {subscribe: [\"a.*\", b, \"b.x\", job]\n"      \
+    "publish: [\"a.*\", b, \"b.x\", job, \"$JS.hub.API.>\", \"$JS.ACK.>\"]}}] }\n"
+
 static void configure(struct simulation *g, unsigned i, bool consumers)
 {
     char *out = g->configs[i];
@@ -411,9 +417,12 @@ static void configure(struct simulation *g, unsigned i, bool consumers)
         n += snprintf(out + n, room - (size_t)n,
                       "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: 1G %s}\n",
                       g->leaves ? ", domain: hub " : "");
+    if (g->leaves && !is_leaf && g->seed % 4 == 1)
+        n += snprintf(out + n, room - (size_t)n, LEAF_USERS);
     if (g->leaves)
         snprintf(out + n, room - (size_t)n, "ping_interval: \"1s\"\nleafnodes { %s }\n",
-                 is_leaf ? "remotes: [ { url: \"nats://10.0.0.1:7422\" } ]" : "listen: \"10.0.0.1:7422\"");
+                 is_leaf ? "remotes: [ { url: \"nats://site:p@10.0.0.1:7422\" } ]"
+                         : "listen: \"10.0.0.1:7422\"");
     else if (g->server_count > 1)
         snprintf(out + n, room - (size_t)n,
                  "cluster { name: c, ping_interval: \"1s\", listen: \"10.0.0.%u:6222\", routes: [\n"

@@ -59,6 +59,7 @@ struct pipeline {
     struct sim_client *clients[2]; /* by site; NULL: not connected */
     struct event_site site;        /* of all servers */
     unsigned hubs, requests;
+    bool guarded; /* the edge logs in as a user with permissions */
     bool cut;
     FILE *log;
     char violation[1024]; /* empty: none */

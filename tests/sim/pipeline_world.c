@@ -43,6 +43,12 @@ void pipe_wait(struct pipeline *p, int64_t ns)
 
 /* ---- servers ---- */
 
+/* The edge has minimal lists and a rate limit. */
+#define HUB_USERS                                                                                     \
+    "no_auth_user: app\nauthorization { users: [{user: app, password: p}, {user: edge, password: p\n" \
+    "rate_limit: {msgs: 20}, permissions: {subscribe: [\"$JS.M.*\", \"$JSC.R.*\"]\n"                  \
+    "publish: [\"$JS.hub.API.CONSUMER.>\", \"$JS.FC.>\"]}}] }\n"
+
 static const char *config_of(void *pipeline, unsigned server)
 {
     const struct pipeline *p = pipeline;
@@ -53,9 +59,11 @@ static const char *config_of(void *pipeline, unsigned server)
                       "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nping_interval: \"5s\"\n"
                       "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: %s }\n",
                       n, n, edge ? "edge" : "hub");
+    if (!edge && p->guarded)
+        at += snprintf(text + at, CONFIG_MAX - (size_t)at, HUB_USERS);
     if (edge)
         snprintf(text + at, CONFIG_MAX - (size_t)at,
-                 "leafnodes { remotes: [{url: \"nats://10.0.0.1:7422\"}] }\n");
+                 "leafnodes { remotes: [{url: \"nats://edge:p@10.0.0.1:7422\"}] }\n");
     else
         snprintf(
             text + at, CONFIG_MAX - (size_t)at,
@@ -70,6 +78,7 @@ static const char *config_of(void *pipeline, unsigned server)
 
 void pipe_open(struct pipeline *p, uint64_t seed)
 {
+    p->guarded = seed % 3 == 0;
     p->hubs = seed % 2 == 1 ? 1 : 3;
     p->servers[0] = sim_server_with_disk(seed, 1, config_of(p, 0));
     if (p->log != NULL)

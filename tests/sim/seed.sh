@@ -6,7 +6,8 @@
 #     seed.sh BUILD                     every seed of failed_seeds.txt; prints "N passed, N failed"
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
-names=(raft group cluster liveness keys pipeline apply resize operator repair fabric history mqtt share tier store-crash)
+names=(raft group cluster liveness keys pipeline apply resize operator repair fabric history mqtt share tier store-crash
+    guard guarded-work)
 
 run_seed() {
     case $1 in

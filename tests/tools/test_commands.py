@@ -2,6 +2,8 @@
 """test_commands.py BUILD: runs the client commands of BUILD/midge against that server, and against $NATS_SERVER.
 
 With --all as a second argument the cluster case runs on the Go server too."""
+import base64
+import binascii
 import contextlib
 import fcntl
 import json
@@ -709,6 +711,61 @@ def test_pull_during_an_election(p):
         server.socket.sendall(b"HPUB %s %d %d\r\n%s\r\n" % (inbox, len(status), len(status), status))
     server.send(server.receive()[0], b"job")
     assert taker.communicate()[0] == b"job\n"
+
+
+def test_least_privilege(p):
+    def creds(line, code=0):
+        return p.run("creds", *line.split(), code=code)
+
+    def ask(account, code=0):
+        return p.run("request", "find", "x", "--creds", f"{account}/app.creds", code=code)
+
+    creds("operator Acme")
+    creds("account A --export-service find --private --response-type stream")
+    creds("user A service --subscribe find --allow-responses=3 --response-ttl 1m")
+    creds("account B")
+    (p.dir / "b.jwt").write_text(creds("activate A B find --expires 1h"))
+    creds("account B --import-service A:find --token b.jwt")
+    for wrong in ("account C --import-service A:find --token b.jwt", "account C --token b.jwt", "activate A B other"):
+        creds(wrong, code=1)
+    for wrong in ("account C --private", "account C --export-service e --response-type many",
+                  "user A x --response-ttl 1m", "user A x --allow-responses=0"):
+        creds(wrong, code=USAGE)
+    creds("account C --import-service A:find")
+    creds("user B app")
+    creds("user C app")
+    assert '"response_type": "Stream"' in creds("show A/account.jwt")
+    assert re.search(r'"max": 3,\s+"ttl": 60000000000\n', creds("show A/service.creds"))
+    p.serve(creds("config --resolver accounts"))
+    p.start("reply", "find", "--creds", "A/service.creds")
+    assert ask("B") == "x\n" and "no responders" in ask("C", NO_REPLY)
+    p.run("pub", "find", "x", "--creds", "A/service.creds", code=REFUSED)
+    creds("deactivate A B find")
+    creds("push A")
+    assert "no responders" in ask("B", NO_REPLY)
+    assert "user app of B" in creds("revoke A " + (p.dir / "B/app.pub").read_text(), code=1)
+
+
+def test_revoking_a_fleet(p):
+    raw = [bytes([20 << 3]) + n.to_bytes(32, "big") for n in range(3000)]
+    keys = [base64.b32encode(key + binascii.crc_hqx(key, 0).to_bytes(2, "little")).decode() for key in raw]
+    p.run("creds", "operator", "Acme")
+    p.run("creds", "account", "A")
+    p.run("creds", "revoke", "A", *keys[:2000])
+    p.run("creds", "revoke", "A", *keys[1000:])
+    assert p.run("creds", "show", "A/account.jwt").count("\nrevoked ") == len(keys)
+
+
+def test_tools_escape_names(p):
+    server, _ = p.serve("jetstream { store_dir: js }")
+    name = "a\x1b[2J\u202e"
+    p.run("request", "$JS.API.STREAM.CREATE." + name, json.dumps({"name": name}))
+    server.terminate()
+    server.wait()
+    p.run("creds", "operator", name)
+    for command in ("store ls js", "store info js", "store verify js", "creds show operator.jwt"):
+        out = p.run(*command.split())
+        assert "a\\x1b[2J\\xe2\\x80\\xae" in out and out.isascii() and "\x1b" not in out, (command, out)
 
 
 def test_credentials(p):

@@ -1,0 +1,650 @@
+/* Guards on simulated servers: the manual's hardened example beside the defaults, what the log and the
+ * counters show, password guesses, and the times and signers of JWTs. */
+#include "client/guesses.h"
+#include "server/server_private.h"
+#include "sim/cluster_rig.h"
+#include "sim/guard/tokens.h"
+#include "sim/sim_alloc.h"
+#include "unit.h"
+
+#include <stdlib.h>
+
+#define SECOND    GUEST_SECOND
+#define COUNT(a)  (sizeof(a) / sizeof((a)[0]))
+#define LISTEN    "server_name: s1\nlisten: \"10.0.0.1:4222\"\n"
+#define JETSTREAM "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+#define MQTT      JETSTREAM "mqtt { listen: \"10.0.0.1:1883\" }\n"
+#define LEAFS     "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n"
+#define ACCOUNT(account, user)                                                                             \
+    "accounts { A { " account "\nusers: [{user: admin, password: p}, {user: u, password: p, " user "}] } " \
+    "}\n"
+
+static struct sim_server *server;
+static struct guest guests[3];
+static FILE *log_file;
+static char *logged;
+static size_t log_size;
+
+static void start(const char *config)
+{
+    server = sim_server_with_disk(1, 2, config);
+    log_file = open_memstream(&logged, &log_size);
+    sim_server_log(server, log_file);
+}
+
+static void end(void)
+{
+    for (size_t i = 0; i < COUNT(guests); i++)
+        guest_close(&guests[i]);
+    sim_server_free(server);
+    fclose(log_file);
+    if (getenv("LOG") != NULL)
+        fputs(logged, stdout);
+    free(logged);
+}
+
+static unsigned occurrences(const char *text, const char *part)
+{
+    unsigned n = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        n++;
+    return n;
+}
+
+static unsigned in_log(const char *part)
+{
+    return fflush(log_file) == 0 ? occurrences(logged, part) : 0;
+}
+
+static struct sim_client *connect_to(struct sim_server *s, const char *members)
+{
+    struct sim_client *c = sim_client_new(s, false);
+    sim_client_send(c, "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,%s}\r\n", members);
+    return c;
+}
+
+static struct sim_client *log_in(const char *user)
+{
+    return connect_to(server, token_format("\"user\":\"%s\",\"pass\":\"p\"", user));
+}
+
+static bool is_inside(struct sim_client *c)
+{
+    const char *text;
+    return sim_client_settle(c, &text);
+}
+
+/* Returns what the client receives within a second of its request. */
+static const char *request(struct sim_client *c, const char *subject, const char *reply, const char *headers,
+                           const char *body)
+{
+    size_t head = strlen("NATS/1.0\r\n\r\n") + strlen(headers);
+    sim_client_send(c, "SUB _INBOX.r r\r\nHPUB %s %s %zu %zu\r\nNATS/1.0\r\n%s\r\n%s\r\n", subject, reply,
+                    head, head + strlen(body), headers, body);
+    sim_server_run(server, SECOND);
+    return sim_client_sync(c);
+}
+
+static struct guest *join(size_t i, enum guest_kind kind, const char *user, const char *pattern)
+{
+    CU_ASSERT_FATAL(guest_open(&guests[i], server, kind, user, token_format("g%zu", i), NULL));
+    if (pattern != NULL)
+        guest_subscribe(&guests[i], pattern, "", 1, 0);
+    sim_server_run(server, SECOND);
+    return &guests[i];
+}
+
+static unsigned messages_of(struct guest *g)
+{
+    unsigned n = 0;
+    sim_server_run(server, SECOND);
+    for (struct guest_message m; guest_next(g, &m);)
+        n++;
+    return n;
+}
+
+/* ---- the hardened example ---- */
+
+static const char *replaced(const char *text, const char *from, const char *to)
+{
+    for (const char *at; (at = strstr(text, from)) != NULL;)
+        text = token_format("%.*s%s%s", (int)(at - text), text, to, at + strlen(from));
+    return text;
+}
+
+/* Returns it with the simulator's address and password, and optionally with its switches off. */
+static const char *example(bool hardened)
+{
+    static char page[65536];
+    FILE *f = fopen("docs/security.md", "r");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(f);
+    page[fread(page, 1, sizeof page - 1, f)] = '\0';
+    fclose(f);
+    const char *at = strstr(page, "\nHASH:");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(at);
+    at = strchr(at + 1, '\n');
+    const char *text =
+        replaced(token_format("HASH: p%.*s", (int)strcspn(at, "`"), at), "127.0.0.1:", "10.0.0.1:");
+    return hardened ? text : replaced(replaced(text, ": true\n", ": false\n"), "proxy_protocol_from", "#");
+}
+
+static const char *warnings_of(const char *config)
+{
+    const char *all = "", *one;
+    struct options *o = sim_options_of(config);
+    for (size_t i = 0; (one = options_advice(o, i)) != NULL; i++)
+        all = token_format("%s%s\n", all, one);
+    options_free(o);
+    return all;
+}
+
+static void test_the_example_sets_every_switch_and_gets_no_warning(void)
+{
+    struct options *o = sim_options_of(example(true));
+    CU_ASSERT_PTR_NULL(memchr(&o->hardening, false, sizeof o->hardening));
+    CU_ASSERT_PTR_NULL(options_advice(o, 0));
+    options_free(o);
+    start(example(true));
+    CU_ASSERT_FALSE(sim_server_reload(server, example(false)));
+    end();
+}
+
+static void test_each_open_guard_gets_a_warning(void)
+{
+    static const char *const keys[] = {"check_targets", "confine_leaf_mqtt", "map_wills", "charge_wills",
+                                       "proxy_protocol_from"};
+    for (size_t i = 0; i < COUNT(keys); i++)
+        CU_ASSERT_EQUAL(occurrences(warnings_of(example(false)), keys[i]), 1);
+    const char *all = warnings_of(
+        LISTEN JETSTREAM
+        "prof_port: 6060, http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
+            "jetstream {max_file: 1M}", ""));
+    CU_ASSERT(strstr(all, "prof_host") && strstr(all, "http_local_only") &&
+              strstr(all, "max_bytes_required"));
+}
+
+static void test_empty_lists_are_not_silent(void)
+{
+    static const char *const configs[] = {ACCOUNT("", "permissions: {publish: []}"),
+                                          ACCOUNT("", "permissions: {subscribe: {allow: [], deny: a}}"),
+                                          ACCOUNT("default_permissions: {publish: []}", ""),
+                                          ACCOUNT("exports: [{stream: a, accounts: []}]", "")};
+    for (size_t i = 0; i < COUNT(configs); i++) {
+        CU_ASSERT_EQUAL(occurrences(warnings_of(configs[i]), "has an empty"), 1);
+        struct options *o = sim_options_of(configs[i]);
+        o->hardening.refuse_empty_lists = true;
+        CU_ASSERT_PTR_NOT_NULL(options_check(o));
+        options_free(o);
+    }
+    CU_ASSERT_STRING_EQUAL(warnings_of(ACCOUNT("", "permissions: {publish: [], allow_responses: true}")), "");
+    CU_ASSERT_FALSE(sim_config_is_good("hardening { check_target: true }"));
+    CU_ASSERT_FALSE(sim_config_is_good("proxy_protocol_from: [lb]"));
+}
+
+static void test_targets_keep_to_the_publish_list(void)
+{
+    static const struct {
+        const char *subject, *reply, *headers, *body;
+        bool allowed;
+    } rows[] = {
+        {"orders.new", "_INBOX.r", "Nats-Schedule-Target: orders.due\r\n", "", true},
+        {"orders.new", "_INBOX.r", "Nats-Schedule-Target: admin.stop\r\n", "", false},
+        {"$JS.API.CONSUMER.MSG.NEXT.S.c", "admin.stop", "", "", false},
+        {"$JS.API.CONSUMER.CREATE.S", "", "", "{\"config\":{\"deliver_subject\":\"_INBOX.d\"}}", true},
+        {"$JS.API.CONSUMER.CREATE.S", "", "", "{\"Config\":{\"DELIVER_subject\":\"\\u0061dmin.stop\"}}",
+         false},
+        {"$JS.API.CONSUMER.DURABLE.CREATE.S.c", "", "", "{}{\"config\":{\"deliver_subject\":\"admin\"}}",
+         false},
+        {"$JS.API.STREAM.CREATE.S", "", "",
+         "{\"republish\":{\"src\":\"*\",\"dest\":\"orders.{{wildcard(1)}}\"}}", true},
+        {"$JS.API.STREAM.CREATE.S", "", "", "{\"republish\":{\"src\":\"*\",\"dest\":\"$1.stop\"}}", false},
+        {"$JS.API.STREAM.UPDATE.S", "", "", "{\"republish\":{\"src\":\">\",\"dest\":\"admin.>\"}}", false},
+        {"$JS.API.STREAM.CREATE.S", "", "",
+         "{\"sources\":[{\"name\":\"a\"},{\"external\":{\"api\":\"admin\"}}]}", false},
+        {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"deliver\":\"admin\"}}}", false},
+        {"$JS.API.STREAM.SNAPSHOT.S", "", "", "{\"deliver_subject\":\"admin.stop\"}", false},
+        {"$JS.API.STREAM.RESTORE.S", "", "", "{}", false},
+    };
+    for (int hardened = 0; hardened < 2; hardened++) {
+        start(example(hardened));
+        struct sim_client *shop = log_in("shop");
+        for (size_t i = 0; i < COUNT(rows); i++)
+            CU_ASSERT_EQUAL(
+                occurrences(request(shop, rows[i].subject, rows[i].reply, rows[i].headers, rows[i].body),
+                            "Permissions Violation"),
+                hardened && !rows[i].allowed);
+        CU_ASSERT_EQUAL(in_log("republish \"admin.>\""), (unsigned)hardened);
+        struct guest *admin = join(0, GUEST_NATS, "admin", "site.a");
+        guest_publish(join(1, GUEST_LEAF, "site", NULL), "site.a", "admin.stop", "", 0);
+        CU_ASSERT_EQUAL(messages_of(admin), !hardened);
+        end();
+    }
+}
+
+static void test_only_a_load_balancer_names_the_address(void)
+{
+    for (int hardened = 0; hardened < 2; hardened++) {
+        start(example(hardened));
+        for (int listed = 0; listed < 2; listed++) {
+            struct sim_client *c = sim_client_new(server, false);
+            sim_client_send(
+                c, "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nCONNECT {\"user\":\"shop\",\"pass\":\"p\"}\r\n");
+            CU_ASSERT_EQUAL(is_inside(c), !hardened || listed);
+            CU_ASSERT(sim_server_reload(server, replaced(example(hardened), "10.0.9.", "10.0.1.")));
+        }
+        end();
+    }
+}
+
+static void test_a_system_leaf_opens_no_sessions_to_another(void)
+{
+    for (int hardened = 0; hardened < 2; hardened++) {
+        start(example(hardened));
+        struct guest *admin = join(0, GUEST_NATS, "admin", "$MQTT.sess.x");
+        join(1, GUEST_LEAF, "ops", NULL);
+        guest_publish(join(2, GUEST_LEAF, "site", NULL), "$MQTT.sess.x", "", "", 0);
+        CU_ASSERT_EQUAL(messages_of(admin), !hardened);
+        end();
+    }
+}
+
+static void test_wills_are_mapped_and_charged(void)
+{
+    enum { WILLS = 100 };
+    for (int hardened = 0; hardened < 2; hardened++) {
+        unsigned logins = 0;
+        start(example(hardened));
+        struct guest *admin = join(0, GUEST_NATS, "admin", hardened ? "dev.status" : "dev.state");
+        while (logins < WILLS && guest_open(&guests[1], server, GUEST_MQTT, "device", "d", "dev.state"))
+            logins++;
+        CU_ASSERT(hardened ? logins > 60 && logins < WILLS : logins == WILLS);
+        CU_ASSERT(guest_open(&guests[1], server, GUEST_MQTT, "device", "d", NULL));
+        CU_ASSERT_EQUAL(messages_of(admin), logins);
+        end();
+    }
+}
+
+static void test_a_callout_user_can_be_made_to_need_permissions(void)
+{
+    for (int hardened = 0; hardened < 2; hardened++) {
+        const char *config = token_format(
+            LISTEN "hardening { require_callout_permissions: %s }\naccounts { A { default_permissions: "
+                   "{publish: a} }, AUTH { users: [{user: auth, password: p}] } }\n"
+                   "authorization { auth_callout { issuer: %s, account: AUTH, auth_users: [auth] } }\n",
+            hardened ? "true" : "false", token_key(CODEC_NKEY_ACCOUNT, 1));
+        CU_ASSERT_EQUAL(occurrences(warnings_of(config), "require_callout_permissions"), !hardened);
+        start(config);
+        struct guest *service = join(0, GUEST_NATS, "auth", "$SYS.REQ.USER.AUTH");
+        struct sim_client *c = log_in("guest");
+        sim_server_run(server, SECOND / 10);
+        token_serve_callouts(service, "");
+        CU_ASSERT_EQUAL(is_inside(c), !hardened);
+        end();
+    }
+}
+
+/* ---- permissions and limits ---- */
+
+static void test_a_dead_letter_cannot_be_forged(void)
+{
+    const char *claim =
+        "Midge-Dead-Letter-Stream: JOBS\r\nMidge-Dead-Letter-Consumer: w\r\nMidge-Dead-Letter-Subject: ";
+    start(LISTEN ACCOUNT("", "permissions: {publish: [dead, own, \"$JS.API.CONSUMER.REDRIVE.JOBS.w\"]}"));
+    struct guest *admin = join(0, GUEST_NATS, "admin", "dead");
+    request(log_in("u"), "dead", "", token_format("%sjobs\r\n", claim), "");
+    request(log_in("u"), "dead", "", replaced(token_format("%sown\r\n", claim), "JOBS", "OTHER"), "");
+    CU_ASSERT_EQUAL(messages_of(admin), 0);
+    request(log_in("u"), "dead", "", token_format("%sown\r\n", claim), "");
+    CU_ASSERT_EQUAL(messages_of(admin), 1);
+    end();
+}
+
+static void test_withheld_messages_are_counted_and_logged_once(void)
+{
+    static const enum guest_kind kinds[] = {GUEST_NATS, GUEST_MQTT, GUEST_LEAF};
+    static const char *const users[] = {"A/user:u\" - Withheld", "User \"u\" - Withheld",
+                                        "message - User \"u\""};
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        uint64_t withheld = 0;
+        start(LISTEN MQTT LEAFS ACCOUNT(
+            "jetstream: on", "permissions: {publish: {deny: \"b.*\"}, subscribe: {deny: [x, \"a.b.*\"]}}"));
+        struct guest *admin = join(0, GUEST_NATS, "admin", NULL), *user = join(1, kinds[i], "u", "a.>");
+        for (int n = 0; n < 30; n++)
+            guest_publish(admin, n % 3 == 0 ? "a.open" : token_format("a.b.%d", n), "", "", 0);
+        CU_ASSERT_EQUAL(messages_of(user), 10);
+        const struct account *a =
+            accounts_find(accounts_now(&sim_server_core(server)->host.accounts), SLICE_LIT("A"));
+        for (unsigned slot = 0; slot < a->slots; slot++)
+            withheld += a->cells[slot].withheld;
+        CU_ASSERT_EQUAL(withheld, 20);
+        CU_ASSERT(in_log(users[i]) == 1 && in_log("deny entry \"a.b.*\"") == 1);
+        guest_publish(user, "b.1", "", "", 0);
+        guest_publish(user, "b.2", "", "", 0);
+        sim_server_run(server, SECOND);
+        CU_ASSERT_EQUAL(in_log("deny entry \"b.*\""), 1);
+        end();
+    }
+}
+
+static void test_a_flood_is_summarized(void)
+{
+    start(LISTEN ACCOUNT("", "permissions: {publish: a}"));
+    struct sim_client *c = log_in("u");
+    for (int i = 0; i < 1099; i++) /* One more line names the rule. */
+        sim_client_send(c, "PUB b 0\r\n\r\n");
+    sim_server_run(server, 2 * SECOND);
+    CU_ASSERT_EQUAL(in_log("10.0.1.1 - Too many errors, some are not logged: 1000 "), 1);
+    end();
+}
+
+static void test_the_log_escapes_what_a_terminal_obeys(void)
+{
+    start(LISTEN);
+    log_wrn(sim_server_core(server)->host.log, "<%s\x80\xae\xc3\xa4\x1b>", "\xc2\x9b\xe2");
+    CU_ASSERT_EQUAL(in_log("<\\xc2\\x9b\\xe2\\x80\\xae\xc3\xa4\\x1b>"), 1);
+    end();
+}
+
+static void test_a_resumed_session_keeps_to_max_subscriptions(void)
+{
+    static const char *const topics[] = {"a", "b", "c"};
+    start(LISTEN MQTT ACCOUNT("jetstream: on", ""));
+    struct guest *sender = join(0, GUEST_MQTT, "admin", NULL), *device = join(1, GUEST_MQTT, "u", NULL);
+    for (size_t i = 0; i < COUNT(topics); i++)
+        guest_subscribe(device, topics[i], "", 0, GUEST_QOS_1);
+    sim_server_run(server, SECOND);
+    guest_close(device);
+    sim_server_run(server, SECOND);
+    CU_ASSERT(
+        sim_server_reload(server, LISTEN MQTT ACCOUNT("jetstream: on, limits {max_subscriptions: 1}", "")));
+    for (size_t i = 0; i < COUNT(topics); i++)
+        guest_publish(sender, topics[i], "", "x", GUEST_QOS_1);
+    CU_ASSERT_EQUAL(messages_of(join(1, GUEST_MQTT, "u", NULL)), 1);
+    CU_ASSERT(sim_server_reload(server, LISTEN MQTT ACCOUNT("jetstream: on", "")));
+    CU_ASSERT_EQUAL(messages_of(device), 2);
+    end();
+}
+
+static void test_a_go_hub_gets_no_queue_interest_that_it_refuses(void)
+{
+    for (unsigned midge = 0; midge < 2; midge++) {
+        start(LISTEN "leafnodes { remotes: [{url: \"nats://10.0.1.1:7422\"}] }\n");
+        struct sim_client *hub = sim_peer_accept(server, 7422), *worker = sim_client_new(server, true);
+        sim_client_send(hub,
+                        "INFO "
+                        "{\"server_id\":\"hub\",\"client_id\":1,\"leafnode_urls\":[\"10.0.1.1:7422\"],\"go\":"
+                        "\"%s\",\"import\":{\"allow\":[\"jobs q\",\"last\"]}}\r\n",
+                        midge ? "midge" : "go1.25");
+        sim_client_expect(hub, "CONNECT");
+        sim_client_send(worker, "SUB jobs q 1\r\nSUB last 2\r\n");
+        CU_ASSERT_EQUAL(occurrences(sim_client_expect(hub, "LS+ last"), "LS+ jobs"), midge);
+        end();
+    }
+}
+
+static void test_the_last_sequence_leaves_the_servers_healthy(void)
+{
+    static struct cluster_rig rig;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3,\"first_seq\":4611686018427387903"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.1", "x", "\"seq\":4611686018427387903"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.1", "x", "10077"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await_copy(&rig, i, 1));
+    rig_close(&rig);
+}
+
+/* ---- rate limits ---- */
+
+static void test_a_stop_passes_the_backlog(void)
+{
+    static const enum guest_kind kinds[] = {GUEST_NATS, GUEST_MQTT, GUEST_LEAF};
+    for (size_t i = 0; i <= COUNT(kinds); i++) {
+        start(LISTEN MQTT LEAFS ACCOUNT("jetstream: on", "rate_limit: {msgs: 1}"));
+        struct guest *reader = join(0, GUEST_LEAF, "admin", "a"),
+                     *writer = join(1, kinds[i % COUNT(kinds)], "u", NULL);
+        for (int n = 0; n < 500; n++)
+            guest_publish(writer, "a", "", "x", 0);
+        sim_server_run(server, SECOND);
+        (i < COUNT(kinds) ? server_end : server_lame_duck)(sim_server_core(server));
+        sim_server_run(server, 20 * SECOND);
+        CU_ASSERT_EQUAL(messages_of(reader), 500);
+        end();
+    }
+}
+
+static void test_neither_unfinished_publishes_nor_unearned_acks_cheat_a_limit(void)
+{
+    start(LISTEN ACCOUNT("rate_limit {bytes: 1000, msgs: 10}", ""));
+    struct guest *admin = join(0, GUEST_NATS, "admin", "$JS.ACK.>");
+    sim_client_send(log_in("u"), "PUB a 1000000\r\n");
+    sim_server_run(server, SECOND);
+    for (int i = 0; i < 100; i++)
+        guest_publish(admin, "$JS.ACK.S.c.1.1.1.1.1", "", "", 0);
+    unsigned passed = messages_of(admin);
+    CU_ASSERT(passed >= 15 && passed <= 21);
+    end();
+}
+
+/* ---- logins ---- */
+
+static void test_guesses_are_slowed_on_every_port(void)
+{
+#define GUESS(password) \
+    "CONNECT {\"user\":\"u\",\"pass\":\"" password "\",\"name\":\"n\",\"cluster\":\"c\"}\r\nPING\r\n"
+#define GET(credentials) "GET /varz HTTP/1.0\r\nAuthorization: Basic " credentials "\r\n\r\n"
+    static const struct {
+        uint16_t port;
+        const char *wrong, *right, *welcome;
+    } ports[] = {{4222, GUESS("x"), GUESS("p"), "PONG"},
+                 {7422, GUESS("x"), "CONNECT {\"user\":\"u\",\"pass\":\"p\"}\r\nPING\r\n", "PONG"},
+                 {6222, GUESS("x"), GUESS("p"), "PONG"},
+                 {8222, GET("dTp4"), GET("dTpw"), "200 OK"}};
+    for (size_t i = 0; i < COUNT(ports); i++) {
+        unsigned guesses = 0;
+        start(LISTEN LEAFS
+              "http: \"10.0.0.1:8222\", http_user: u, http_password: p\ncluster { name: c, listen: "
+              "\"10.0.0.1:6222\", authorization { user: u, password: p } }\n" ACCOUNT("", ""));
+        for (; sched_now(sim_server_sched(server)) < 10 * SECOND && guesses < 100; guesses++) {
+            struct sim_client *c = sim_peer_new(server, ports[i].port);
+            sim_client_send(c, "%s", ports[i].wrong);
+            CU_ASSERT(sim_client_closed(c));
+        }
+        CU_ASSERT(guesses < 2 * GUESSES_FREE + 5);
+        struct sim_client *right = sim_peer_new(server, ports[i].port);
+        sim_client_send(right, "%s", ports[i].right);
+        CU_ASSERT(is_inside(log_in("admin"))); /* Another user overtakes it. */
+        CU_ASSERT_PTR_NULL(strstr(sim_client_text(right), ports[i].welcome));
+        sim_client_expect(right, ports[i].welcome);
+        sim_client_send(sim_peer_new(server, ports[i].port), "%s", ports[i].wrong);
+        sim_server_run(server, GUESS_DELAY_NS / 2); /* The server stops while it waits. */
+        end();
+    }
+}
+
+/* ---- operator mode ---- */
+
+enum { SYSTEM = 1, OWNER, IMPORTER, TRUSTED = 1, UNTRUSTED };
+
+static int64_t wall(void)
+{
+    return env_wall_ns(sim_env_base(sim_server_env(server))) / SECOND;
+}
+
+static const char *account_key(uint8_t account)
+{
+    return token_key(CODEC_NKEY_ACCOUNT, account);
+}
+
+static const char *account_jwt(uint8_t signer, uint8_t account, int64_t expires, const char *members)
+{
+    static int64_t issued;
+    return token_sign(
+        CODEC_NKEY_OPERATOR, signer,
+        (struct jwt_head){.subject = slice_str(account_key(account)), .issued = ++issued, .expires = expires},
+        "account",
+        token_format("%s\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"imports\":-1,"
+                     "\"exports\":-1,\"mem_storage\":%d},",
+                     members, account == OWNER ? 100000 : 0));
+}
+
+static const char *operator_config(unsigned host, const char *more)
+{
+    return token_format(
+        "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\noperator: \"%s\"\nsystem_account: %s\nresolver { "
+        "type: full, dir: \"/jwt\" }\nresolver_preload { %s: \"%s\" }\n%s\n",
+        host, host,
+        token_sign(CODEC_NKEY_OPERATOR, TRUSTED,
+                   (struct jwt_head){.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED))},
+                   "operator", ""),
+        account_key(SYSTEM), account_key(SYSTEM), account_jwt(TRUSTED, SYSTEM, 0, ""), more);
+}
+
+static struct sim_client *bearer(struct sim_server *s, uint8_t account, int64_t expires, const char *members)
+{
+    const struct jwt_head head = {
+        .subject = slice_str(token_key(CODEC_NKEY_USER, account)), .issued = 1, .expires = expires};
+    return connect_to(
+        s, token_format(
+               "\"jwt\":\"%s\"",
+               token_sign(CODEC_NKEY_ACCOUNT, account, head, "user",
+                          token_format("%s\"bearer_token\":true,\"subs\":-1,\"payload\":-1,", members))));
+}
+
+static bool push(const char *jwt)
+{
+    return strstr(request(bearer(server, SYSTEM, 0, ""), "$SYS.REQ.CLAIMS.UPDATE", "_INBOX.r", "", jwt),
+                  "jwt updated") != NULL;
+}
+
+static void test_an_expiry_passes_the_backlog(void)
+{
+    start(operator_config(1, ""));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
+    struct sim_client *reader = bearer(server, OWNER, 0, "");
+    sim_client_send(reader, "SUB a 1\r\n");
+    sim_client_sync(reader);
+    struct sim_client *writer = bearer(server, OWNER, wall() + 5, "\"tags\":[\"rate_limit.msgs:10\"],");
+    for (int i = 0; i < 500; i++)
+        sim_client_send(writer, "PUB a 0\r\n\r\n");
+    sim_client_expect(writer, "User Authentication Expired");
+    CU_ASSERT_EQUAL(sim_client_count(reader, "MSG a"), 500);
+    end();
+}
+
+static bool is_stored(struct sim_client *importer)
+{
+    return strstr(request(importer, "O", "_INBOX.r", "", "x"), "\"seq\"") != NULL;
+}
+
+static void test_imports_follow_the_times_of_activations_and_accounts(void)
+{
+    const char *exports = "\"exports\":[{\"subject\":\"O\",\"type\":\"service\",\"token_req\":true}],";
+    start(operator_config(1, JETSTREAM));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, wall() + 30, exports)));
+    request(bearer(server, OWNER, 0, ""), "$JS.API.STREAM.CREATE.O", "_INBOX.r", "",
+            "{\"name\":\"O\",\"storage\":\"memory\"}");
+    const char *token =
+        token_sign(CODEC_NKEY_ACCOUNT, OWNER,
+                   (struct jwt_head){.subject = slice_str(account_key(IMPORTER)), .not_before = wall() + 10},
+                   "activation", "\"subject\":\"O\",\"kind\":\"service\",");
+    CU_ASSERT(push(account_jwt(
+        TRUSTED, IMPORTER, 0,
+        token_format(
+            "\"imports\":[{\"subject\":\"O\",\"type\":\"service\",\"account\":\"%s\",\"token\":\"%s\"}],",
+            account_key(OWNER), token))));
+    struct sim_client *importer = bearer(server, IMPORTER, 0, "");
+    for (int phase = 0; phase < 3; phase++) {
+        CU_ASSERT_EQUAL(is_stored(importer), phase == 1);
+        sim_server_run(server, 15 * SECOND);
+    }
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, exports)) && is_stored(importer));
+    end();
+}
+
+static void test_an_untrusted_push_keeps_the_account(void)
+{
+    start(operator_config(1, ""));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
+    CU_ASSERT_FALSE(push(account_jwt(UNTRUSTED, OWNER, 0, "")));
+    sim_server_end(server, SIM_END_STOP);
+    sim_server_again(server, operator_config(1, ""));
+    CU_ASSERT(is_inside(bearer(server, OWNER, 0, "")));
+    end();
+}
+
+static void test_a_returning_server_learns_of_a_revocation(void)
+{
+#define CLUSTER(n) "cluster { name: c, listen: \"10.0.0." n ":6222\", routes: [\"nats://10.0.0.1:6222\"] }"
+    start(operator_config(1, CLUSTER("1")));
+    struct sim_server *other = sim_server_beside(server, 1, operator_config(2, CLUSTER("2")));
+    sim_server_run(server, 2 * SECOND);
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")) && is_inside(bearer(other, OWNER, 0, "")));
+    sim_server_end(other, SIM_END_STOP);
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "\"revocations\":{\"*\":5},")));
+    sim_server_again(other, operator_config(2, CLUSTER("2")));
+    sim_server_run(server, SECOND);
+    CU_ASSERT_FALSE(is_inside(bearer(other, OWNER, 0, "")));
+    end();
+}
+
+static void test_bearer_jwts_can_be_hidden(void)
+{
+    for (int hardened = 0; hardened < 2; hardened++) {
+        const char *config =
+            operator_config(1, hardened ? MQTT "hardening { hide_bearer_jwts: true }" : MQTT);
+        CU_ASSERT_EQUAL(occurrences(warnings_of(config), "hide_bearer_jwts"), !hardened);
+        start(config);
+        CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
+        struct sim_client *watcher = bearer(server, SYSTEM, 0, "");
+        sim_client_send(watcher, "SUB $SYS.ACCOUNT.%s.CONNECT 1\r\n", account_key(OWNER));
+        sim_client_sync(watcher);
+        bearer(server, OWNER, 0, "");
+        CU_ASSERT_EQUAL(occurrences(sim_client_expect(watcher, "}}"), "\"jwt\""), !hardened);
+        end();
+    }
+}
+
+static void test_an_allocation_failure_is_no_wrong_login(void)
+{
+    start(operator_config(1, ""));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")) && is_inside(bearer(server, OWNER, 0, "")));
+    bool failed = true;
+    for (uint64_t n = 1; failed; n++) {
+        struct sim_client *c = bearer(server, OWNER, 0, "\"sub\":{\"allow\":[\"a q\"]},");
+        sim_alloc_fail(NULL, n);
+        sim_server_run(server, SECOND / 100);
+        failed = sim_alloc_has_failed();
+        sim_alloc_fail(NULL, 0);
+        CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "Violation"));
+    }
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_the_example_sets_every_switch_and_gets_no_warning),
+    UNIT_TEST(test_each_open_guard_gets_a_warning),
+    UNIT_TEST(test_empty_lists_are_not_silent),
+    UNIT_TEST(test_targets_keep_to_the_publish_list),
+    UNIT_TEST(test_only_a_load_balancer_names_the_address),
+    UNIT_TEST(test_a_system_leaf_opens_no_sessions_to_another),
+    UNIT_TEST(test_wills_are_mapped_and_charged),
+    UNIT_TEST(test_a_callout_user_can_be_made_to_need_permissions),
+    UNIT_TEST(test_a_dead_letter_cannot_be_forged),
+    UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
+    UNIT_TEST(test_a_flood_is_summarized),
+    UNIT_TEST(test_the_log_escapes_what_a_terminal_obeys),
+    UNIT_TEST(test_a_resumed_session_keeps_to_max_subscriptions),
+    UNIT_TEST(test_a_go_hub_gets_no_queue_interest_that_it_refuses),
+    UNIT_TEST(test_the_last_sequence_leaves_the_servers_healthy),
+    UNIT_TEST(test_a_stop_passes_the_backlog),
+    UNIT_TEST(test_neither_unfinished_publishes_nor_unearned_acks_cheat_a_limit),
+    UNIT_TEST(test_guesses_are_slowed_on_every_port),
+    UNIT_TEST(test_an_expiry_passes_the_backlog),
+    UNIT_TEST(test_imports_follow_the_times_of_activations_and_accounts),
+    UNIT_TEST(test_an_untrusted_push_keeps_the_account),
+    UNIT_TEST(test_a_returning_server_learns_of_a_revocation),
+    UNIT_TEST(test_bearer_jwts_can_be_hidden),
+    UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
+};
+UNIT_MAIN("guards", tests)
