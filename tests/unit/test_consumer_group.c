@@ -123,12 +123,12 @@ static void open_replica(struct replica *r)
     const struct consumer_store_options o = {.policy = {.ack = CONSUMER_ACK_EXPLICIT}};
     CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &r->state, why), STORE_OK);
     static const struct consumer_stream one_clock = {.wall_offset = 0};
-    const struct consumer_group_options g = {
-        .sink = {r, propose, applied, snapshot, step_down, trouble, wake, lead, settled, notes_requests},
-        .stream = &one_clock,
-        .state = r->state,
-        .policy = o.policy,
-        .keeps_interest = true};
+    const struct consumer_group_options g = {.sink = {r, propose, applied, snapshot, step_down, trouble, wake,
+                                                      lead, settled, notes_requests, NULL},
+                                             .stream = &one_clock,
+                                             .state = r->state,
+                                             .policy = o.policy,
+                                             .keeps_interest = true};
     r->group = consumer_group_new(&g);
     CU_ASSERT_PTR_NOT_NULL_FATAL(r->group);
 }
