@@ -115,15 +115,22 @@ struct codec_out js_format(const char *fmt, ...)
     return out;
 }
 
+static bool write_to(struct codec_out *out, const struct codec_json_table *table, const void *document)
+{
+    struct codec_json_writer w = codec_json_writer_on(out);
+    codec_json_write(&w, table, document);
+    return codec_out_ok(out);
+}
+
 bool js_document_equal(const struct codec_json_table *table, const void *a, const void *b)
 {
-    struct codec_out one = js_out(), two = js_out();
-    struct codec_json_writer w = codec_json_writer_on(&one);
-    codec_json_write(&w, table, a);
-    w = codec_json_writer_on(&two);
-    codec_json_write(&w, table, b);
-    bool equal =
-        codec_out_ok(&one) && codec_out_ok(&two) && slice_eq(codec_out_slice(&one), codec_out_slice(&two));
+    uint8_t room[2][2048]; /* For most documents, no allocation failure can pass for a difference. */
+    struct codec_out one = codec_out_on(room[0], sizeof room[0]), two = codec_out_on(room[1], sizeof room[1]);
+    if (write_to(&one, table, a) && write_to(&two, table, b))
+        return slice_eq(codec_out_slice(&one), codec_out_slice(&two));
+    one = two = js_out();
+    bool equal = write_to(&one, table, a) && write_to(&two, table, b) &&
+                 slice_eq(codec_out_slice(&one), codec_out_slice(&two));
     free(one.ptr);
     free(two.ptr);
     return equal;
