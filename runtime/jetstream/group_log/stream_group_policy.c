@@ -106,12 +106,12 @@ void group_policy_restart(struct stream_group *g)
     update_informed(g);
 }
 
-/* Does this server have a change that the log lacks? Consumers matter only to interest streams. */
+/* Does this server have a change that the log lacks? Consumers matter only where several share a message. */
 static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
     return g->policy.updated_index > g->policy.proposed_index ||
            !stream_policy_equal(configured, &g->policy.proposed) ||
-           (configured->interest && g->policy.changed);
+           ((configured->interest || stream_is_copied_queue(g->stream)) && g->policy.changed);
 }
 
 static bool propose(struct stream_group *g, int64_t now)

@@ -275,6 +275,8 @@ void stream_set_informed(struct stream *s, bool informed)
     s->policy.uninformed = !informed;
     if (informed && !was && s->leads && s->config.retention == RETENTION_INTEREST)
         stream_check_interest(s);
+    if (informed && !was && s->config.retention == RETENTION_WORKQUEUE)
+        stream_wake(s, STREAM_NOW); /* Its retention may have waited. */
 }
 
 bool policy_skips(const struct incoming *d)

@@ -68,6 +68,8 @@ const char *stream_awaited_consumer(const struct stream *);
 void stream_set_migrating(struct stream *, bool migrating);
 /* Postpones the removals of interest retention until each call with `on` has had its call without. */
 void stream_hold_retention(struct stream *, bool on);
+/* Returns true for a work queue with a mirror or source, where a job can wait for several consumers. */
+bool stream_is_copied_queue(const struct stream *);
 /* Returns true for an interest stream that may have consumers which are not registered on this server. */
 bool stream_may_lack_consumers(const struct stream *);
 

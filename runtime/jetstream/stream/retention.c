@@ -37,11 +37,22 @@ static bool is_superseded(const struct stream *s, const struct consumer_config *
            stream_consumer_find(s, slice_first(c->name, (size_t)(dash - c->name.ptr))) != NULL;
 }
 
+/* A mirror or source has no say about a job before its start, so a sweep goes by the other consumers. */
+static bool began_after(const struct stream_consumer *m, uint64_t seq)
+{
+    const struct consumer_state *s =
+        m->config->sourcing && m->ops->state != NULL ? m->ops->state(m->consumer) : NULL;
+    return s != NULL && (m->config->has_opt_start_time || seq < m->config->opt_start_seq) &&
+           seq <= s->skipped_through && s->filters == m->filter_digest && !m->ops->needs(m->consumer, seq);
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
     const struct stream_consumer *m = who;
     if (is_superseded(n->stream, m->config) || consumer_is_probe(m->config))
+        return true;
+    if (!n->consumed && began_after(m, n->seq))
         return true;
     n->matched = true;
     n->reread |= m->config->sourcing && m->config->opt_start_seq == n->seq;
@@ -76,6 +87,9 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
     if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
+        return true;
+    if (s->config.retention == RETENTION_WORKQUEUE && !n.matched_worker &&
+        s->consumer_registry.unopened[0] != '\0')
         return true;
     if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
         buf_u64(&s->consumer_registry.unproven, seq);
@@ -163,8 +177,7 @@ static void follow_ack(struct stream *s, uint64_t seq)
 
 void stream_settled(struct stream *s, uint64_t seq)
 {
-    bool follows = !s->leads && s->config.retention == RETENTION_WORKQUEUE && seq > 0 && s->ready &&
-                   !is_provable(s, seq);
+    bool follows = !s->leads && s->config.retention == RETENTION_WORKQUEUE && seq > 0 && !is_provable(s, seq);
     if (s->config.retention == RETENTION_LIMITS || (!s->leads && !follows)) /* A new leader sweeps. */
         return;
     if (seq == 0)
@@ -290,13 +303,25 @@ void stream_hold_retention(struct stream *s, bool on)
         stream_wake(s, STREAM_NOW);
 }
 
+bool stream_is_copied_queue(const struct stream *s)
+{
+    return s->config.retention == RETENTION_WORKQUEUE && s->consumer_registry.copiers > 0;
+}
+
+/* Until its server has caught up with the meta group, a work queue may know a mirror or source and not yet a
+ * worker. The copy's ack would then remove that worker's job. */
+static bool may_lack_workers(const struct stream *s)
+{
+    return stream_is_copied_queue(s) && s->policy.uninformed;
+}
+
 bool retention_step(struct stream *s)
 {
     if (s->config.retention == RETENTION_LIMITS) {
         cancel_removals(&s->consumer_registry);
         return false;
     }
-    if (s->consumer_registry.holds > 0)
+    if (s->consumer_registry.holds > 0 || may_lack_workers(s))
         return false;
     absent_note_workers(s);
     bool more = settle(s);
