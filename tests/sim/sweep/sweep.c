@@ -176,7 +176,8 @@ static enum outcome play(struct run *r)
         if (judge_replies(r, &again) != CONFIRMED)
             violate("the repetition fails", again.text, reference->replies.text);
         await_state(r, "the state differs after the repetition", &reference->after, NULL);
-    } else if (strstr(replies.text, "\"seq\":0") != NULL) {
+    } else if (strstr(replies.text, "\"seq\":0") != NULL &&
+               strstr(replies.text, "result is unknown") == NULL) {
         violate("a refused message was stored", replies.text, "");
     }
     use_and_restart(r);

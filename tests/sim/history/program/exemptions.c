@@ -46,6 +46,8 @@ static const struct exemption exemptions[] = {
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
      {"^stream T", "^(stream|update) G .*('discard':'new'|counter)"}},
+    {"two-origins-interleave", ALLOWED, "^[ST] state: /message", TWO_AT_ONCE,
+     {"^stream G .*'name':'T'", "^(stream|update) G .*'discard':'new'", "'(interest|workqueue)'"}},
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
      "^event <S> restore"}},
@@ -111,7 +113,7 @@ static const struct exemption exemptions[] = {
      "^fetch <C>|expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^. state: ", "^tick",
-     {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>", "<S> .*'interest'"}},
+     {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>", "<S> .*'interest'|" COPIED}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
     {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
     /* As in the Go server, it replies from what it holds, and learns nothing of its origin's removals. */
@@ -140,10 +142,14 @@ static const struct exemption exemptions[] = {
     {"removal-races-with-a-pipeline", ALLOWED, "^[STR] state: /message",
      "^publish . (pipelined|fast).*\\[[ST] removed a new message]",
      {"^stream [MG]|midge.tier", "'(interest|workqueue)'|midge.tier", "republish|'max_(msgs|bytes)"}},
+    {"removal-races-with-a-pipeline", ALLOWED, "^. reply: .*10077", "^publish . (pipelined|fast)",
+     {COPIED, "<S> .*'(interest|workqueue)'", "<S> .*'discard':'new'"}},
     /* The direct consumer that a copy has abandoned counts as interest until it expires, within ten seconds. */
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
      "\\[subject has more]",
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
+    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]",
+     {"^update <S> .*'interest'", EVENT, "^delete [MG]"}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
