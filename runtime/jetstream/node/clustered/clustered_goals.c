@@ -235,6 +235,8 @@ static void run_failed(struct js_clustered *c, struct js_goal *g)
         drop_client(g);
     if (!g->revocable && !absent) /* Closing the only copy in memory would lose its messages. */
         js_reopen_schedule(g->account, g->name, g->stream, g->replica != NULL && !only_copy);
+    else if (!absent && g->consumer.len > 0) /* The meta leader may fail before it takes the creation back. */
+        js_reopen_schedule(g->account, g->name, g->stream, false);
 }
 
 /* The leader replies to a delete, or every member if nobody leads. */

@@ -37,6 +37,8 @@ struct exemption {
 static const struct exemption exemptions[] = {
     /* A timer that is due while its server is away fires late, and perhaps after a later one. */
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
+    /* A message that a schedule has stored can expire at the time of a step. */
+    {"timer-during-an-event", ALLOWED, "^D state: /message.*Original-Nats-Scheduler", "^event", {"expire_after"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
@@ -67,7 +69,7 @@ static const struct exemption exemptions[] = {
     {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /message", "",
      {"^(delete [MGH]|update M .*'mirror':null).*during", "'(interest|workqueue)'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
-    {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|during.*\\[same last sequence]", {NULL}},
+    {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
      * removals. */
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
@@ -108,6 +110,8 @@ static const struct exemption exemptions[] = {
      {"during failed_allocation"}},
     {"message-kept-without-memory", ALLOWED, "^. state: /message",
      "during failed_allocation.*\\[subject has more]", {"^(stream|update) <S> .*'(interest|workqueue)'"}},
+    {"message-kept-without-memory", ALLOWED, "^. state: /message",
+     "Rollup.*during failed_allocation.*\\[subject has more]", {"<S> .*'max_(msgs|bytes)':[1-9]"}},
     /* The time without a reader begins again with each leader, and has a random margin. */
     {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*" INACTIVITY, "^tick",
      "^fetch <C>|expire_after"}},
