@@ -3,6 +3,8 @@
 #include "store/prepend.h"
 #include "tier/tier_private.h"
 
+#include "store/tail.h"
+
 /* ---- the local store ---- */
 
 struct gaps {
@@ -177,8 +179,9 @@ enum store_rc tier_roll_back(struct tier *t)
     enum store_rc rc = tier_load(t);
     if (rc == STORE_OK)
         rc = tier_align(t);
-    t->saving.rolled_back |= rc != STORE_OK;
-    return rc;
+    /* An eviction that has failed meanwhile leaves the manifest as loaded, and tier_shed repeats it. */
+    t->saving.rolled_back = rc != STORE_OK || (t->saving.rolled_back && !store_is_loaded(t->local));
+    return rc == STORE_OK && t->saving.rolled_back ? STORE_WRITE_FAILED : rc;
 }
 
 void tier_encode(struct tier *t, struct byte_buf *out)
