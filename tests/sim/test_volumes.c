@@ -121,6 +121,68 @@ static void an_empty_volume_acknowledges_nothing_for_an_only_copy(void)
     }
 }
 
+static void remount(unsigned server)
+{
+    stop(server, server);
+    swap(server, server);
+    start(server, server);
+}
+
+/* Each seed takes one of the three ways forward. */
+static void replicas_on_empty_volumes_do_not_begin_again(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        unsigned hosts[RIG_SERVERS_MAX] = {0};
+        (void)open_cluster(seed, 2);
+        CU_ASSERT_EQUAL(rig_replicas(rig, 0, hosts), 2);
+        unsigned first = hosts[0], second = hosts[1], other = 3 - first - second;
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", MESSAGE));
+        rig_run(rig, RIG_SECOND);
+        for (unsigned round = 0; round <= seed / 4; round++) {
+            for (unsigned i = 0; i < 2; i++)
+                operator_end(&op, hosts[i], SIM_END_POWER);
+            for (unsigned i = 0; i < 2 && round == 0; i++)
+                swap(hosts[i], hosts[i]);
+            CU_ASSERT_FATAL(operator_start(&op, first, NULL) && operator_start(&op, second, NULL));
+            rig_run(rig, 30 * RIG_SECOND);
+        }
+        CU_ASSERT_PTR_NULL(strstr(rig_request(rig, other, false, "s.x", "lost", RIG_SECOND), "\"seq\":1"));
+        CU_ASSERT_FATAL(rig_await_system(rig, first, "$SYS.REQ.SERVER.PING.HEALTHZ",
+                                         text_of("{\"server_name\":\"s%u\"}", first + 1), "empty-volume="));
+        if (seed % 3 == 0) {
+            CU_ASSERT(rig_expect(rig, other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        } else if (seed % 3 == 1) {
+            snprintf(op.configs[first].confirm_change, sizeof op.configs[first].confirm_change, "%.21s",
+                     strstr(rig->reply, "empty-volume="));
+            stop(first, first);
+            start(first, first);
+        } else {
+            remount(first);
+            remount(second);
+        }
+        CU_ASSERT(operator_await_health(&op, first) && operator_await_health(&op, second));
+        if (seed % 3 != 0) {
+            CU_ASSERT(rig_await(rig, other, "s.x", "next", text_of("\"seq\":%u", seed % 3)));
+            CU_ASSERT(rig_await(rig, other, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":1"));
+        }
+        rig_close(rig);
+    }
+}
+
+static void replacements_lead_after_they_have_fetched_their_copies(void)
+{
+    (void)open_cluster(1, 3);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    for (unsigned i = 0; i < 3; i++)
+        remount(i);
+    CU_ASSERT(rig_await(rig, 0, "s.x", "next", "\"seq\":2"));
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", MESSAGE));
+    rig_close(rig);
+}
+
 static void a_blank_majority_yields(void)
 {
     for (unsigned seed = 1; seed <= 12; seed++) {
@@ -216,6 +278,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_vanished_volume_acknowledges_nothing),
     UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
     UNIT_TEST(an_empty_volume_acknowledges_nothing_for_an_only_copy),
+    UNIT_TEST(replicas_on_empty_volumes_do_not_begin_again),
+    UNIT_TEST(replacements_lead_after_they_have_fetched_their_copies),
     UNIT_TEST(a_blank_majority_yields),
     UNIT_TEST(a_clone_that_has_run_elsewhere_is_kept_out),
     UNIT_TEST(a_renamed_clone_of_a_running_member_is_kept_out),

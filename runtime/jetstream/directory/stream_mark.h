@@ -11,7 +11,7 @@ enum stream_mark {
     MARK_RECEIVING, /* The backup's messages are not in place yet. */
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
-    MARK_AWAY,      /* The only copy is on another volume of this server. */
+    MARK_AWAY,      /* This server has had its copy on another volume. */
     STREAM_MARKS
 };
 

@@ -1,5 +1,6 @@
 #include "base/arena.h"
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/confirmed.h"
 #include "jetstream/node/waiter.h"
 
 static const struct asset_group *group_of(const struct meta_change *m)
@@ -126,6 +127,8 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
             return false;
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
+        r->other_volume = !r->group.fresh && js_stored_has_mark(c, s, MARK_AWAY) &&
+                          !confirmed_empty_volume(c->node->options.confirm_change, c->node->volume.id);
         r->unrestored = js_clustered_is_unrestored(c, m->account, s);
         if (s->group.scale_up && !s->group.has_desired && s->group.preferred.len == sizeof(raft_id))
             r->founder = raft_id_of((const char *)s->group.preferred.ptr);

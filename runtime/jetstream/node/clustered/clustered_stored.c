@@ -139,16 +139,20 @@ static bool was_for_other_volume(const struct js_clustered *c)
 }
 
 /* The other members record this volume after the review, so only the mark shows a later start what is
- * missing. */
+ * missing. A replica is marked even if it has a directory, which an interrupted start may have created, so
+ * one fsync at the end of the review covers all replicas. A server that gives up a blank cluster learns of
+ * its streams after the review. */
 static void mark_if_away(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
-    if (m->consumer != NULL || m->effect != META_RUN || !was_for_other_volume(c) ||
-        !(s->recovered || s->predates_start) || group_has_log(&s->group) || s->config.storage != STORE_FILE ||
-        !js_stored_lacks(c, m->account, s))
+    bool reviewed = c->stored->reviewed, replicated = group_has_log(&s->group);
+    if (m->consumer != NULL || m->effect != META_RUN || !js_cluster_had_other_volume(c->node->cluster) ||
+        (reviewed && c->rebuilt == NULL) || !(s->recovered || s->predates_start) ||
+        s->config.storage != STORE_FILE || !(replicated || js_stored_lacks(c, m->account, s)))
         return;
     js_stored_set_mark(c, s, MARK_AWAY, true);
-    js_stored_sync_marks(c);
+    if (reviewed || !replicated)
+        js_stored_sync_marks(c);
 }
 
 bool js_stored_is_away(const struct js_clustered *c, slice account, const struct stream_assignment *s,
@@ -326,6 +330,8 @@ static void step(void *ctx)
     if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
         review_all(c);
+        if (was_for_other_volume(c))
+            js_stored_sync_marks(c);
         d->reviewed = true;
     }
     bool waits = js_adopt_step(c, d->current && reported) || !d->current;

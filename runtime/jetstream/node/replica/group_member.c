@@ -26,15 +26,50 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.name = bytes_keep(&name, c->group.name);
     m->config.account = h->account->name;
     m->config.ctx = m;
+    m->awaits_copy = c->other_volume;
     m->assigned = sum_of(c->group.peers, c->group.peer_count);
     m->handover =
         (struct handover){.ctx = m, .shard = h->shard, .channel = slice_make(h->channel, sizeof h->channel)};
+}
+
+static void update_observer(const struct group_member *m)
+{
+    bool on = m->barred || m->gave_up || m->awaits_copy;
+    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = on});
+}
+
+static void begin_wait_for_copy(struct group_member *m)
+{
+    const struct group_member *of_stream = replica_member(m->stream);
+    m->awaits_copy = of_stream != NULL && of_stream->awaits_copy && !m->config.fresh &&
+                     js_group_state(m->group).pindex == 0 && hosted_store_state(m->stream).msgs == 0;
+    if (m->awaits_copy)
+        update_observer(m);
+}
+
+static void end_wait_for_copy(struct group_member *m)
+{
+    bool waited = m->awaits_copy;
+    m->awaits_copy = false;
+    if (waited && m->group != NULL && !atomic_load(&m->node->lame_duck))
+        update_observer(m);
+}
+
+void group_member_check_copy(struct group_member *m)
+{
+    if (!m->awaits_copy || js_group_state(m->group).pindex == 0)
+        return;
+    end_wait_for_copy(m);
+    for (struct consumer_replica *r = m->stream->consumer_replicas; r != NULL; r = r->next)
+        end_wait_for_copy(&r->member);
 }
 
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;
     int rc = js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
+    if (rc == 0)
+        begin_wait_for_copy(m);
     if (rc == 0 && atomic_load(&m->node->lame_duck))
         handover_leave(&m->handover, m->config.preferred);
     if (rc == 0)
@@ -70,6 +105,16 @@ void group_member_put(const struct group_member *m, raft_id leader, bool leads, 
 
 const char *group_member_health_error(const struct group_member *m, char text[JS_HEALTH_TEXT])
 {
+    if (m->awaits_copy && m->awaited == 0 && js_group_state(m->group).leader == 0) {
+        snprintf(
+            text, JS_HEALTH_TEXT,
+            "group waits for a replica with its data, because this volume is new. If no volume has any, "
+            "delete the stream, or let it begin again with jetstream { confirm_change: \"empty-volume=%s\" }",
+            m->node->volume.id);
+        /* While a member has not replied, its name is the better advice, and replaces that text. */
+        (void)js_group_health_error(m->node->cluster, m->group, text);
+        return text;
+    }
     if (m->awaited == 0 || js_group_state(m->group).leader != 0)
         return js_group_health_error(m->node->cluster, m->group, text);
     const struct js_peer *p = js_node_peer(m->node, m->awaited);
@@ -118,7 +163,8 @@ static void allow_leadership(struct group_member *m, bool on)
         return;
     if (!on)
         group_member_step_down(m);
-    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = !on || m->gave_up});
+    m->barred = !on;
+    update_observer(m);
 }
 
 void group_member_give_up(struct group_member *m)

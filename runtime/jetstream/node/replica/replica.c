@@ -542,6 +542,7 @@ void replica_turn(struct hosted_stream *h, int64_t now)
         stream_turn(h->engine, now);
         return;
     }
+    group_member_check_copy(&r->member);
     follow_members(r);
     config_watch_before(&r->watch, h, r->engine);
     bool waits = r->awaits_consumers && r->watch.informed_mark == 0;

@@ -36,6 +36,7 @@ struct replica_config {
     bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
     bool extra;          /* see js_quota_set_extra */
     raft_id founder;     /* the only member that had the messages when the group began, or 0 */
+    bool other_volume;   /* this server has had the stream on another volume, whose loss is not confirmed */
     bool unrestored;     /* see js_clustered_is_unrestored */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
@@ -51,6 +52,8 @@ struct group_member {
     struct js_group_config config; /* its name and peers lie in the replica's allocation */
     bool creates;                  /* as in replica_config */
     bool gave_up;                  /* a write has failed, so it must not be elected again */
+    bool barred;                   /* by js_node_allow_leadership */
+    bool awaits_copy;              /* it does not campaign; see group_member_check_copy */
     int64_t since;                 /* when it began to lead */
     raft_id awaited;               /* as in struct migration */
     struct leader_check *check;
@@ -59,6 +62,11 @@ struct group_member {
     struct handover handover;
     struct leader_wait unled;
 };
+
+/* An empty replica on a new volume votes, but neither it nor its consumers campaign. Otherwise a group that
+ * has only such members would begin a second history with the terms and indexes of the first. This call, for
+ * a stream's member, ends that wait if a leader has sent entries. */
+void group_member_check_copy(struct group_member *);
 
 /* Returns the stream's member, or NULL for an R1 stream. */
 static inline struct group_member *replica_member(const struct hosted_stream *h)
