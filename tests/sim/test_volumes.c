@@ -183,6 +183,29 @@ static void replacements_lead_after_they_have_fetched_their_copies(void)
     rig_close(rig);
 }
 
+static void a_blank_cluster_yields_to_a_rolling_remount(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        unsigned replicas = seed % 2 ? 3 : 1, host = open_cluster(seed, replicas);
+        stop(0, 2);
+        swap(0, 2);
+        start(0, 2);
+        if (seed > 4) { /* The blank cluster gets the higher term. */
+            stop(0, 2);
+            start(0, 2);
+        }
+        remount((host + 1) % 3);
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.INFO.S", "",
+                            replicas == 1 ? "another volume" : "\"messages\":1"));
+        remount((host + 2) % 3);
+        remount(host);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "next", "\"seq\":2"));
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT_EQUAL(operator_items(&op, i), 0);
+        rig_close(rig);
+    }
+}
+
 static void a_blank_majority_yields(void)
 {
     for (unsigned seed = 1; seed <= 12; seed++) {
@@ -280,6 +303,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_empty_volume_acknowledges_nothing_for_an_only_copy),
     UNIT_TEST(replicas_on_empty_volumes_do_not_begin_again),
     UNIT_TEST(replacements_lead_after_they_have_fetched_their_copies),
+    UNIT_TEST(a_blank_cluster_yields_to_a_rolling_remount),
     UNIT_TEST(a_blank_majority_yields),
     UNIT_TEST(a_clone_that_has_run_elsewhere_is_kept_out),
     UNIT_TEST(a_renamed_clone_of_a_running_member_is_kept_out),

@@ -28,6 +28,10 @@
  * a clone of a running member.
  *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
  * an ID has last seen that server on another volume.
+ *  12. All members can found a group on empty volumes. So a member with an ID *recalls* a server that it has
+ *      last seen on another volume. A server that is blank when a recall begins yields as in 9; an empty
+ *      replacement has no log yet at that time. Blank members are rivals of a recalled server, and of a
+ *      member with streams that recalls them.
  *
  * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
  * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
@@ -202,9 +206,21 @@ static bool claims_us(const struct js_cluster *c, const struct js_hello *h)
     return h->lists_us && !h->blank && !is_member(c, h->server) && is_blank(c);
 }
 
-/* Applies rules 7 to 9. */
+static bool is_recalled(const struct js_cluster *c, int64_t now)
+{
+    for (size_t i = 0; i < c->identity.count; i++) {
+        if (c->identity.hellos[i].recalls && c->identity.hellos[i].until > now)
+            return true;
+    }
+    return false;
+}
+
+/* Applies rules 7 to 9, and 12. */
 static bool is_rival(const struct js_cluster *c, const struct js_hello *h)
 {
+    if (h != NULL && h->blank && is_member(c, h->server) &&
+        (c->identity.id != 0 ? h->moved && oldest_stream(c) != 0 : is_recalled(c, c->api_loop->now)))
+        return true;
     if (h != NULL && h->blank && !h->lists_us && h->leader != c->self && is_member(c, h->server) &&
         is_founded(c) && !is_blank(c))
         return true;
@@ -306,10 +322,25 @@ static void choose(struct js_cluster *c, const struct raft_status *s)
 
 /* ---- yielding ---- */
 
+/* Discards the log, and joins those members. Returns false on allocation failure. */
+static bool yield(struct js_cluster *c, slice members)
+{
+    struct js_identity *d = &c->identity;
+    uint32_t count = (uint32_t)(members.len / sizeof(raft_id));
+    memcpy(d->rejoined_ids, slice_ptr(members), members.len);
+    d->rejoined = (struct raft_peers){.size = count, .count = count, .ids = d->rejoined_ids};
+    if (!js_meta_discard(c, &d->rejoined))
+        return false;
+    log_wrn(c->options.log, "JetStream gives up the empty cluster that this server has founded: another "
+                            "server has the data of an earlier one, "
+                            "in which this server was a member");
+    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_TICK});
+    return true;
+}
+
 /* Applies rule 9. A member that is still fetching its log looks blank too, but its leader does not. */
 static void yield_if_all_blank(struct js_cluster *c, const struct raft_status *s, slice members)
 {
-    struct js_identity *d = &c->identity;
     for (uint32_t i = 0; i < s->peers.count; i++) {
         const struct js_hello *h = hello_of(c, s->peers.ids[i], c->api_loop->now);
         if (s->peers.ids[i] != c->self && (h == NULL || h->id != 0 || (h->founded && !h->blank)))
@@ -317,15 +348,15 @@ static void yield_if_all_blank(struct js_cluster *c, const struct raft_status *s
     }
     if (s->role == RAFT_CLOSED || (s->leader != 0 && !is_member(c, s->leader)))
         return;
-    uint32_t count = (uint32_t)(members.len / sizeof(raft_id));
-    memcpy(d->rejoined_ids, members.ptr, members.len);
-    d->rejoined = (struct raft_peers){.size = count, .count = count, .ids = d->rejoined_ids};
-    if (!js_meta_discard(c, &d->rejoined))
-        return;
-    log_wrn(c->options.log, "JetStream gives up the empty cluster that this server has founded: another "
-                            "server has the data of an earlier one, "
-                            "in which this server was a member");
-    js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_TICK});
+    (void)yield(c, members); /* The next hello repeats the attempt. */
+}
+
+/* Applies rule 12 to a hello that is not kept yet, and returns whether it recalls this server. */
+static bool follow_recall(struct js_cluster *c, raft_id sender, slice members, int64_t now)
+{
+    if (!is_blank(c) || is_recalled(c, now))
+        return true;
+    return is_member(c, sender) && js_group_state(c->meta.group).role != RAFT_CLOSED && yield(c, members);
 }
 
 /* ---- keeping out ---- */
@@ -426,8 +457,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     const char *body = (const char *)m->data.ptr;
     if (c->meta.group == NULL || m->data.len < HELLO_SIZE)
         return false;
-    const struct raft_status s = js_group_state(c->meta.group);
-    slice members = members_of(m->data);
+    slice members = members_of(m->data), volumes = slice_from(m->data, AT_MEMBERS + members.len);
     size_t own_place = place_among(members, c->self);
     struct js_hello h = {.server = raft_id_of(body + AT_SERVER),
                          .id = raft_id_of(body + AT_ID),
@@ -439,6 +469,10 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
                          .founded = members.len > 0,
                          .lists_us = own_place != SIZE_MAX,
                          .until = m->came + HELLO_TTL};
+    h.moved = js_volumes_sender_differs(c, h.server, volumes);
+    h.recalls = h.id != 0 && js_volumes_own_differs(c, volumes, own_place) &&
+                follow_recall(c, h.server, members, m->came);
+    const struct raft_status s = js_group_state(c->meta.group);
     h.behind = h.leader != 0 && h.term < s.pterm;
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -451,8 +485,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
              s.current)
         record(c, h.id);
-    bool needed = !foreign && !is_rival(c, &h) &&
-                  js_volumes_read(c, h.server, slice_from(m->data, AT_MEMBERS + members.len), own_place);
+    bool needed = !foreign && !is_rival(c, &h) && js_volumes_read(c, h.server, volumes, own_place);
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))

@@ -211,6 +211,8 @@ struct js_hello {
     bool disjoint; /* its meta group and ours share no member */
     bool founded;  /* it is a member of a founded group */
     bool lists_us; /* that group has this server */
+    bool moved;    /* it runs on another volume than we have recorded */
+    bool recalls;  /* it has an ID, and has recorded another volume for this server; see rule 12 */
     bool behind;   /* it has a leader, in a term before that of our last entry */
 };
 struct js_identity {
@@ -259,6 +261,9 @@ size_t js_volumes_write(const struct js_cluster *, const raft_id *members, size_
 /* Reads that part, which may be empty. `own_place` is this server's among the members, or SIZE_MAX. Returns
  * true if the sender needs a hello. */
 bool js_volumes_read(struct js_cluster *, raft_id sender, slice part, size_t own_place);
+/* Return whether that part contradicts our record of the sender's volume, or this server's own volume. */
+bool js_volumes_sender_differs(const struct js_cluster *, raft_id sender, slice part);
+bool js_volumes_own_differs(const struct js_cluster *, slice part, size_t own_place);
 
 /* ---- manager.c ---- */
 

@@ -88,6 +88,21 @@ static void note_replaced(struct js_cluster *c, raft_id recorded)
     c->volumes.replaced = true;
 }
 
+bool js_volumes_sender_differs(const struct js_cluster *c, raft_id sender, slice part)
+{
+    raft_id volume = part.len < JS_VOLUMES_SIZE(0) ? 0 : raft_id_of((const char *)part.ptr);
+    size_t at = find(&c->volumes, sender);
+    return volume != 0 && at < c->volumes.count && c->volumes.records[at].volume != volume;
+}
+
+bool js_volumes_own_differs(const struct js_cluster *c, slice part, size_t own_place)
+{
+    if (c->options.volume == 0 || own_place == SIZE_MAX || part.len < JS_VOLUMES_SIZE(own_place + 1))
+        return false;
+    raft_id recorded = raft_id_of((const char *)part.ptr + JS_VOLUMES_SIZE(own_place));
+    return recorded != 0 && recorded != c->options.volume;
+}
+
 bool js_volumes_read(struct js_cluster *c, raft_id sender, slice part, size_t own_place)
 {
     struct js_volumes *v = &c->volumes;

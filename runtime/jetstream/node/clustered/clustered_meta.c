@@ -493,7 +493,8 @@ static int64_t oldest_stream(void *ctx)
 
 static bool has_compared(void *ctx)
 {
-    return js_stored_is_current(ctx);
+    const struct js_clustered *c = ctx;
+    return js_stored_is_current(c) && c->rebuilt == NULL;
 }
 
 const struct js_meta_upper js_clustered_upper = {
