@@ -233,6 +233,7 @@ static void a_scale_up_without_the_volume_spares_its_copy(void)
     unsigned host = stop_only_copy();
     struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[host]));
     CU_ASSERT_EQUAL_FATAL(disk_rename(disk, DIR, "/data/volume"), 0);
+    rig.jetstream = "confirm_change: \"empty-volume=any\"";
     rig_start(&rig, host);
     CU_ASSERT_FATAL(rig_await_copy(&rig, host, 0));
     demand(host, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}",
