@@ -436,8 +436,14 @@ void consumer_replica_view(const struct consumer_replica *r, struct codec_json_w
 
 const char *consumer_replica_health_error(const struct consumer_replica *r, char text[JS_HEALTH_TEXT])
 {
-    bool young = r->shard->loop->now < r->young_until;
-    return r->state != CONSUMER_REPLICA_JOINED || young ? NULL : group_member_health_error(&r->member, text);
+    if (r->state != CONSUMER_REPLICA_JOINED || r->shard->loop->now < r->young_until)
+        return NULL;
+    /* Such a consumer has a group only while it moves. If that ends halfway, it is offline with its old
+     * server. */
+    if (r->config.durable_name.len == 0 &&
+        consumer_config_replicas(&r->config, stream_config(r->member.stream->engine)) == 1)
+        return NULL;
+    return group_member_health_error(&r->member, text);
 }
 
 void consumer_replica_put(const struct consumer_replica *r, struct codec_json_writer *w)
