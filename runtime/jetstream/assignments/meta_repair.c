@@ -107,6 +107,20 @@ static bool has_last_state(const struct meta_lead *l, const struct asset_stream 
     return false;
 }
 
+/* Returns whether the server can hand over an ephemeral consumer that would end with its replica. That is not
+ * so once the stream is moving, so a repeated request drops a replica that is stuck. */
+static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asset_stream *s, slice peer)
+{
+    const struct placement_member *m = placement_member(&l->placement_view, peer);
+    if (m == NULL || !js_peer_takes_handovers(m->peer) || s->now->group.has_desired)
+        return false;
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        if (meta_homes_of_ephemeral(s, s->consumers.items[i].value, peer) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* The group without them. false: nothing would change, or nobody would be left. */
 static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
                      struct group_builder *d)
@@ -188,7 +202,7 @@ static bool replace_in_stream(struct meta_lead *l, const struct asset_stream *s,
     struct leaving w = {.may_return = true, .now = now};
     struct group_builder d;
     peer_set_add(&w.ids, peer);
-    w.wait = wait || has_last_state(l, s, &w.ids);
+    w.wait = wait || has_last_state(l, s, &w.ids) || can_hand_over_ephemeral(l, s, peer);
     if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
         return js_fail(f, JS_ERR_PEER_REMAP);
     return w.wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
