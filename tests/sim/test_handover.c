@@ -158,12 +158,10 @@ static void a_mirror_does_not_wait_for_missed_heartbeats(void)
     rig_close(&rig);
 }
 
-static void more_watchers_move_than_may_move_at_once(void)
+static struct sim_client *watch(unsigned count)
 {
-    enum { WATCHERS = 450 };
-    start();
     struct sim_client *c = rig_client(&rig, 1, false);
-    for (unsigned i = 0; i < WATCHERS; i++) {
+    for (unsigned i = 0; i < count; i++) {
         char body[160];
         snprintf(body, sizeof body,
                  "{\"stream_name\":\"S\",\"config\":{\"deliver_subject\":\"w.%u\",\"num_replicas\":1,\"mem_"
@@ -173,11 +171,100 @@ static void more_watchers_move_than_may_move_at_once(void)
         ask(c, "$JS.API.CONSUMER.CREATE.S", body);
     }
     rig_run(&rig, RIG_SECOND);
+    return c;
+}
+
+static void more_watchers_move_than_may_move_at_once(void)
+{
+    enum { WATCHERS = 450 };
+    start();
+    struct sim_client *c = watch(WATCHERS);
     rig_stop(&rig, 0);
     CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
     rig_run(&rig, 300 * RIG_MS);
     CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), WATCHERS);
     rig_close(&rig);
+}
+
+static void unfinished_moves_of_watchers_leave_the_others_healthy(void)
+{
+    for (int64_t after = 50; after <= 450; after += 100) {
+        start();
+        watch(12);
+        server_end(sim_server_core(rig.servers[2]));
+        rig_run(&rig, after * RIG_MS);
+        rig_kill(&rig, 2);
+        rig_run(&rig, 15 * RIG_SECOND);
+        for (unsigned i = 0; i < 2; i++)
+            CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, i, "HEALTHZ"), "\"status\":\"ok\""));
+        rig_close(&rig);
+    }
+}
+
+static void replace_the_leader(struct sim_client *c)
+{
+    rig_grow(&rig);
+    rig_run(&rig, 5 * RIG_SECOND);
+    sim_client_send(c, "PUB $JS.API.STREAM.PEER.REMOVE.S _A.2 13\r\n{\"peer\":\"s1\"}\r\n");
+}
+
+static void a_replaced_leader_replies_until_it_has_a_successor(void)
+{
+    enum { ROUNDS = 200 };
+    start();
+    struct sim_client *c = rig_client(&rig, 1, false);
+    replace_the_leader(c);
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        sim_client_send(c, "PUB " INFO " _A.s%u 0\r\n\r\nPUB $JS.API.CONSUMER.INFO.S.C _A.c%u 0\r\n\r\n", i,
+                        i);
+        rig_run(&rig, 15 * RIG_MS);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "err_code"));
+    CU_ASSERT_EQUAL(sim_client_count(c, "_info_response"), 2 * ROUNDS);
+    rig_close(&rig);
+}
+
+static void watchers_outlast_the_replacement_of_their_server(void)
+{
+    start();
+    struct sim_client *c = watch(12);
+    replace_the_leader(c);
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 1, INFO, "", "\"s4\"") && strstr(rig.reply, "\"s1\"") == NULL);
+    CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), 12);
+    rig_close(&rig);
+}
+
+/* The followers apply the change before the handover begins, and the leader after it has stepped down. */
+static void change_meets_step_down(const char *subject, const char *body, const char *step_down)
+{
+    start();
+    CU_ASSERT(rig_lead_meta(&rig, 1));
+    rig_run(&rig, 3 * RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, 1, false), *admin = rig_client(&rig, 0, false);
+    rig_stall(&rig, 1, 0, true);
+    ask(c, subject, body);
+    rig_run(&rig, 50 * RIG_MS);
+    ask(admin, step_down, "{\"placement\":{\"preferred\":\"s3\"}}");
+    rig_run(&rig, 50 * RIG_MS);
+    rig_stall(&rig, 1, 0, false);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"description\":\"new\""), 1);
+    rig_close(&rig);
+}
+
+static void an_update_that_meets_a_step_down_gets_one_reply(void)
+{
+    change_meets_step_down(
+        "$JS.API.CONSUMER.CREATE.S.C",
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"description\":\"new\"}}",
+        "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C");
+    change_meets_step_down("$JS.API.STREAM.UPDATE.S",
+                           "{\"name\":\"S\",\"num_replicas\":3,\"description\":\"new\"}",
+                           "$JS.API.STREAM.LEADER.STEPDOWN.S");
 }
 
 /* Creates six streams with one replica, and returns how many of them s3 got. */
@@ -257,6 +344,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(every_ack_is_confirmed_while_a_consumer_gets_replicas),
     UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),
     UNIT_TEST(more_watchers_move_than_may_move_at_once),
+    UNIT_TEST(unfinished_moves_of_watchers_leave_the_others_healthy),
+    UNIT_TEST(a_replaced_leader_replies_until_it_has_a_successor),
+    UNIT_TEST(watchers_outlast_the_replacement_of_their_server),
+    UNIT_TEST(an_update_that_meets_a_step_down_gets_one_reply),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
     UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),
     UNIT_TEST(a_durable_with_one_replica_stays_and_is_listed),

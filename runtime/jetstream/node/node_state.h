@@ -192,6 +192,7 @@ struct js_task_extras {
     struct js_restore *restore; /* a JS_STREAM_CREATE opens its files, and reports to js_restore_opened */
     struct found_consumer *consumers; /* of that restore */
     struct js_saved_consumer *saved;  /* of a JS_STREAM_SNAPSHOT: the consumers that other servers may lead */
+    bool lingers; /* this server is removed from the group, and replies only if it still leads */
 };
 /* [API loop] Runs a task with extras, and takes ownership of both lists. */
 void js_task_start(struct js_node *, struct js_task *, const struct js_task_extras *);

@@ -263,7 +263,9 @@ static void ask_consumer(struct js_waiter *w)
         DLIST_UNLINK(w, next, link);
         js_waiters_add(&r->clients, w);
     } else if (c == NULL) {
-        w->elsewhere = r != NULL;
+        if (r != NULL && w->copied)
+            (void)group_member_passes_client(&r->member, w);
+        w->elsewhere = r != NULL || w->with.lingers;
         finish_as(w, w->elsewhere || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
     } else if (w->task->kind == JS_STEP_DOWN) {
         step_down(w);
@@ -415,6 +417,7 @@ static void run_task(struct net_task *t, struct net_loop *l)
     } else if (hosted_stream_defer(h, t) || (!only_reads(w) && hosted_stream_throttle(h, t))) {
         /* The task runs again later. */
     } else if (h->engine == NULL) {
+        w->elsewhere = w->with.lingers;
         finish_as(w, js_fail(&w->failure, JS_ERR_STREAM_NOT_FOUND));
     } else if (is_for_leader(w) && group_member_passes_on(h, w->task)) {
         w->elsewhere = true;

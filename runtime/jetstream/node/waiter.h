@@ -18,6 +18,7 @@ struct js_waiter {
     struct js_task_extras with;
     uint64_t consumer_count; /* of the stream on all servers; 0: the stream counts its own */
     bool copied;
+    uint64_t meta_index;          /* of a copied waiter's change, once its goal is reached */
     struct hosted_stream *stream; /* NULL until it has reached one */
     struct js_shard *shard;
 

@@ -1,5 +1,6 @@
 #include "base/hash.h"
 #include "delivery/client_info.h"
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #include <midge/headers.h>
@@ -54,12 +55,21 @@ static bool is_leaderless(const struct js_clustered *c)
                       js_cluster_quorum_is_online(c->node->cluster, js_cluster_meta(c->node->cluster)));
 }
 
+/* A removed replica can lead until the others have taken over. */
+static enum api_role role_of_removed(const struct js_clustered *c, const struct asset_stream *s,
+                                     const struct asset_consumer *a)
+{
+    struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
+    return h != NULL && (a != NULL || atomic_load(&h->hands_over) || hosted_stream_leads(h)) ? API_LEADS
+                                                                                             : API_ABSENT;
+}
+
 enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
 {
     const struct js_clustered *c = ctx;
     const struct asset_group *g = a != NULL ? &a->now->group : &s->now->group;
     if (!asset_group_has(g, slice_str(c->self)))
-        return API_ABSENT;
+        return group_lingers(g, slice_str(c->self)) ? role_of_removed(c, s, a) : API_ABSENT;
     struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
     const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
     if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))

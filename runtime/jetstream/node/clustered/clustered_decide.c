@@ -1,4 +1,5 @@
 #include "delivery/client_info.h"
+#include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered.h"
 
 static void answer(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
@@ -157,10 +158,6 @@ static void purge_account(struct js_clustered *c, struct js_task *t)
 static void step_down(struct js_clustered *c, struct js_task *t)
 {
     struct js_failure why = {0};
-    if (t->stream.len > 0) {
-        js_task_run(c->node, t);
-        return;
-    }
     struct raft_group *meta = js_cluster_meta(c->node->cluster);
     raft_id next;
     bool ok = js_group_choose_successor(c->node->cluster, meta, &t->step_down, &next, &why) &&
@@ -169,17 +166,27 @@ static void step_down(struct js_clustered *c, struct js_task *t)
 }
 
 /* Is it here? Else its server is asked, for lists; these also ask who leads it among several. */
-static bool is_here(struct js_clustered *c, const struct js_task *t)
+static bool is_here(struct js_clustered *c, const struct js_task *t, bool *lingers)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct asset_consumer *a = s == NULL ? NULL : names_get(&s->consumers, t->consumer);
     a = a != NULL && a->now != NULL ? a : NULL; /* A catch-up may have staged its removal. */
     const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->now->group : &s->now->group;
-    if (g != NULL && g->peers.count > 1 &&
+    *lingers = g != NULL && group_lingers(g, slice_str(c->self));
+    if (g != NULL && (g->peers.count > 1 || *lingers) &&
         (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||
          slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.LIST."))))
         return false;
     return s == NULL || js_clustered_role(c, s, a) != API_ABSENT;
+}
+
+static void run_or_query(struct js_clustered *c, struct js_task *t)
+{
+    struct js_task_extras with = {.restore = NULL};
+    if (is_here(c, t, &with.lingers) || t->kind == JS_STEP_DOWN)
+        js_task_start(c->node, t, &with);
+    else
+        js_clustered_query(c, t);
 }
 
 void js_clustered_task(void *node, struct js_task *t)
@@ -215,7 +222,10 @@ void js_clustered_task(void *node, struct js_task *t)
         purge_account(c, t);
         return;
     case JS_STEP_DOWN:
-        step_down(c, t);
+        if (t->stream.len > 0)
+            run_or_query(c, t);
+        else
+            step_down(c, t);
         return;
     case JS_SERVER_REMOVE:
         js_clustered_remove_server(c, t);
@@ -229,10 +239,7 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_MSG_DELETE:
     case JS_CONSUMER_INFO:
     case JS_CONSUMER_UNPIN:
-        if (is_here(c, t))
-            js_task_run(n, t);
-        else
-            js_clustered_query(c, t);
+        run_or_query(c, t);
     }
 }
 

@@ -18,15 +18,22 @@ void js_goals_reply(struct hosted_stream *h)
         js_task_describe(js_waiters_take(&h->clients), h);
 }
 
-/* Gives a client to the stream or consumer that now runs as it has asked. */
-static void add_client(struct hosted_stream *h, struct js_waiter *client)
+static bool leaves_reply_to_leader(struct group_member *m, const struct js_waiter *client)
+{
+    bool leaves = group_member_passes_client(m, client) ||
+                  (js_group_is_led_elsewhere(m->group) && !handover_delays_lead(&m->handover));
+    if (leaves && client->meta_index > m->left_to_leader)
+        m->left_to_leader = client->meta_index;
+    return leaves;
+}
+
+void js_goals_add_client(struct hosted_stream *h, struct js_waiter *client)
 {
     slice name = client->task->consumer;
     struct consumer_replica *r = name.len > 0 ? consumer_replica_find(h, name) : NULL;
-    const struct group_member *m = group_member_find(h, name);
-    if (client->copied && m != NULL && js_group_is_led_elsewhere(m->group) &&
-        !handover_delays_lead(&m->handover)) {
-        js_waiter_free(client); /* The leader replies. */
+    struct group_member *m = group_member_find(h, name);
+    if (client->copied && m != NULL && leaves_reply_to_leader(m, client)) {
+        js_waiter_free(client);
     } else if (r != NULL) {
         js_waiters_add(&r->clients, client);
         consumer_replica_reply(r);
@@ -48,13 +55,14 @@ static void reach(struct js_goal *g, enum js_goal_result result)
         h->wanted = NULL;
     if (client != NULL) {
         client->known = result == JS_GOAL_UPDATED && g->replica == NULL;
+        client->meta_index = g->replica != NULL ? g->replica->meta_index : 0;
         g->client = NULL;
     }
     g->result = result;
     g->post.fn = js_goal_finish;
     net_post(g->shard->node->api_loop, &g->post);
     if (client != NULL)
-        add_client(h, client);
+        js_goals_add_client(h, client);
 }
 
 static void fail(struct js_goal *g, enum js_goal_result result, enum js_error error)

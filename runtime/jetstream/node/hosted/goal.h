@@ -134,6 +134,8 @@ void js_goal_finish(struct net_task *, struct net_loop *);
 /* [stream's loop] Replies to the clients of an open stream, if it leads with its current configuration and
  * its sources have settled. Call it at the end of each turn. */
 void js_goals_reply(struct hosted_stream *);
+/* [stream's loop] Gives a client to the stream or consumer that now runs as it has asked. Takes ownership. */
+void js_goals_add_client(struct hosted_stream *, struct js_waiter *);
 /* [stream's loop] Ends the updates in progress of a stream that has closed, and fails its clients. */
 void js_goals_abandon(struct hosted_stream *);
 /* [stream's loop] Examines a deferred task for preload.c. Returns true if it is a goal that opens a consumer

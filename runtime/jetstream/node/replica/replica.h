@@ -61,6 +61,7 @@ struct group_member {
     const char *consumer; /* its name, or NULL for a stream */
     struct handover handover;
     struct leader_wait unled;
+    uint64_t left_to_leader; /* the meta index of the last change whose reply it has left to the leader */
 };
 
 /* An empty replica on a new volume votes, but neither it nor its consumers campaign. Otherwise a group that
@@ -91,6 +92,9 @@ struct group_member *group_member_find(const struct hosted_stream *, slice consu
 /* Returns true if the task's request is not to be served here and now, because the leader changes or has
  * changed. */
 bool group_member_passes_on(struct hosted_stream *, const struct js_task *);
+/* Returns true if this member has just stepped down, and asks its successor to reply to a copied waiter,
+ * which stays the caller's. The successor may have applied that change as a follower. */
+bool group_member_passes_client(struct group_member *, const struct js_waiter *);
 /* Holds an API request until the group has a leader, unless another server takes care of it. */
 void group_member_await_leader(struct group_member *, const struct internal_msg *);
 /* Begins the handover of every stream and consumer that the shard leads. */

@@ -18,13 +18,55 @@ static bool owes_replies(const struct group_member *m)
     return m->handover.name.len == 0 && m->stream->conflicts.count > 0;
 }
 
+/* ---- replies to changes of the configuration ---- */
+
+/* Such a request has the client's description as its headers, and a waiter's `meta_index` and
+ * `consumer_count` as its payload. */
+enum { CLIENT_TAG = HANDOVER_API_TAG - 1, CLIENT_SIZE = 16 };
+
+bool group_member_passes_client(struct group_member *m, const struct js_waiter *w)
+{
+    uint8_t data[CLIENT_SIZE];
+    put_u64(data, w->meta_index);
+    put_u64(data + 8, w->consumer_count);
+    const struct internal_msg l = {.tag = CLIENT_TAG,
+                                   .subject = w->task->subject,
+                                   .reply = w->task->reply,
+                                   .hdr = w->task->client,
+                                   .data = {data, sizeof data}};
+    return m->handover.out.state >= HANDOVER_ELECTION && w->meta_index != 0 && l.reply.len > 0 &&
+           handover_hold(&m->handover, &l);
+}
+
+/* For a later change than `left_to_leader`, this member has a waiter of its own. */
+static void take_client(const struct group_member *m, const struct internal_msg *l)
+{
+    if (l->data.len != CLIENT_SIZE || get_u64(l->data.ptr) > m->left_to_leader)
+        return;
+    const struct js_task task = {.kind = m->consumer != NULL ? JS_CONSUMER_UPDATE : JS_STREAM_UPDATE,
+                                 .account = m->stream->account->name,
+                                 .stream = slice_str(m->stream->name),
+                                 .consumer = m->handover.name,
+                                 .client = l->hdr,
+                                 .subject = l->subject,
+                                 .reply = l->reply};
+    struct js_waiter *w = js_waiter_copy(m->node, &task);
+    if (w == NULL) /* The client repeats its request. */
+        return;
+    w->meta_index = get_u64(l->data.ptr);
+    w->consumer_count = get_u64(l->data.ptr + 8);
+    js_goals_add_client(m->stream, w);
+}
+
 /* Returns false if the request is not one for the API. */
 static bool pass_to_api(const struct group_member *m, const struct internal_msg *l,
                         enum clustered_stage stage)
 {
     if (l->tag == HANDOVER_API_TAG)
         js_clustered_repeat(m->stream->shard, l, stage);
-    return l->tag == HANDOVER_API_TAG;
+    else if (l->tag == CLIENT_TAG && stage != CLUSTERED_OVERDUE)
+        take_client(m, l);
+    return l->tag == HANDOVER_API_TAG || l->tag == CLIENT_TAG;
 }
 
 /* ---- streams ---- */
