@@ -34,9 +34,10 @@ static bool has_consumers_to_move(const struct js_clustered *c)
 static bool meta_group_can_move(const struct js_clustered *c, const struct raft_group *meta)
 {
     const struct raft_status s = js_group_state(meta);
-    bool able = false;
+    bool able = false,
+         changes = s.role == RAFT_LEADER || !js_peer_is_available(js_node_peer(c->node, s.leader));
     for (uint32_t i = 0; i < s.peers.count; i++) {
-        if (s.leader == 0 || s.role == RAFT_LEADER || s.leader == s.peers.ids[i])
+        if (changes || s.leader == s.peers.ids[i])
             able |= js_peer_takes_handovers(js_node_peer(c->node, s.peers.ids[i]));
     }
     return able && js_cluster_quorum_is_online(c->node->cluster, meta);
