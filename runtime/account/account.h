@@ -66,6 +66,7 @@ struct account {
     struct ledger leafnodes;
     _Atomic int64_t max_connections, max_leafnodes; /* as configured; the ledgers have what is left here */
     _Atomic int64_t clients_elsewhere, leafnodes_elsewhere;
+    _Atomic int64_t hub_rtt;           /* about the longest recent round trip to a hub, in ns; 0: none */
     atomic_uint streams;               /* that this server hosts */
     struct account_place *places;      /* [first loop] */
     _Atomic bool asked_elsewhere;      /* other servers were asked about theirs */

@@ -186,6 +186,16 @@ static void renewed(struct link *l)
     leaf_reauthenticate(leaf_of(l));
 }
 
+/* An account may have several hubs, so a near one lowers the value only in steps. */
+static void on_pong(struct link *l)
+{
+    if (l->dial == NULL || leaf_of(l)->at == NULL)
+        return;
+    struct account *a = leaf_of(l)->at->account;
+    int64_t rtt = atomic_load(&l->rtt), earlier = atomic_load(&a->hub_rtt) / 4 * 3;
+    atomic_store(&a->hub_rtt, rtt > earlier ? rtt : earlier);
+}
+
 static const struct link_kind kind = {.name = "Leafnode",
                                       .closed = "Leafnode",
                                       .id = "lid",
@@ -205,6 +215,7 @@ static const struct link_kind kind = {.name = "Leafnode",
                                       .admits = leaf_admits,
                                       .held_since = leaf_held_since,
                                       .on_message = leaf_on_message,
+                                      .on_pong = on_pong,
                                       .on_err = on_err,
                                       .renewed = renewed,
                                       .end = end,

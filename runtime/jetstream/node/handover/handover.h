@@ -65,8 +65,9 @@ struct handover {
     const struct handover_ops *ops;
     void *ctx;
     struct js_shard *shard;
-    slice channel; /* a subject token that is the same on all members */
-    slice name;    /* of a consumer, which uses the channel of its stream */
+    const struct account *account; /* of the requests; NULL for the meta group */
+    slice channel;                 /* a subject token that is the same on all members */
+    slice name;                    /* of a consumer, which uses the channel of its stream */
 
     struct net_timer timer;
     struct {

@@ -197,6 +197,14 @@ void outgoing_turn(struct handover *h, const struct raft_status *s)
         h->ops->changed(h->ctx);
 }
 
+/* A hub sends to the old leader until it has heard of the successor. The successor waits for END no longer
+ * than HANDOVER_TIMEOUT. */
+static int64_t overlap(const struct handover *h)
+{
+    int64_t wanted = HANDOVER_OVERLAP + (h->account != NULL ? 2 * atomic_load(&h->account->hub_rtt) : 0);
+    return wanted < HANDOVER_TIMEOUT / 2 ? wanted : HANDOVER_TIMEOUT / 2;
+}
+
 void outgoing_receive(struct handover *h, const struct handover_msg *m)
 {
     bool current = handover_holds(h) && m->term == h->out.term;
@@ -208,7 +216,7 @@ void outgoing_receive(struct handover *h, const struct handover_msg *m)
     } else if (m->kind == KIND_DECLINE && current) {
         h->out.candidates -= h->out.candidates > 0;
     } else if (m->kind == KIND_LISTENING && current && h->out.state == HANDOVER_RELAYING) {
-        h->out.deadline = handover_now(h) + HANDOVER_OVERLAP;
+        h->out.deadline = handover_now(h) + overlap(h);
     }
 }
 

@@ -28,8 +28,10 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.ctx = m;
     m->awaits_copy = c->other_volume;
     m->assigned = sum_of(c->group.peers, c->group.peer_count);
-    m->handover =
-        (struct handover){.ctx = m, .shard = h->shard, .channel = slice_make(h->channel, sizeof h->channel)};
+    m->handover = (struct handover){.ctx = m,
+                                    .shard = h->shard,
+                                    .account = h->account,
+                                    .channel = slice_make(h->channel, sizeof h->channel)};
 }
 
 static void update_observer(const struct group_member *m)
