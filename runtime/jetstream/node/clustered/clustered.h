@@ -331,6 +331,7 @@ struct clustered_query {
     struct js_task *task;
     struct net_timer timer;
     char token[CLUSTERED_TOKEN];
+    int64_t waited;                      /* by an info query, when its timer fires */
     struct js_saved_consumer *consumers; /* of a backup */
     size_t missing;                      /* those whose leaders have not replied */
 };

@@ -87,16 +87,26 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     return true;
 }
 
+/* A query is repeated, because it may come before its asset exists or has a leader. */
+static void send_info_query(void *ctx)
+{
+    struct clustered_query *q = ctx;
+    const struct js_task *t = q->task;
+    int64_t wait = q->waited > 0 ? q->waited : TIMEOUT / 16;
+    q->waited += wait;
+    js_node_arm(q->clustered->node, &q->timer, wait, q->waited < TIMEOUT ? send_info_query : give_up, q);
+    js_clustered_send_query(
+        q->clustered, q->token,
+        &(struct asset_name){t->account, t->stream, t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
+        SLICE_EMPTY);
+}
+
 void js_clustered_query(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
-    const struct clustered_query *a = answer_gone(c, t) ? NULL : js_clustered_query_new(c, t, give_up);
-    if (a == NULL)
-        return;
-    js_clustered_send_query(
-        c, a->token,
-        &(struct asset_name){t->account, t->stream, t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
-        SLICE_EMPTY);
+    struct clustered_query *q = answer_gone(c, t) ? NULL : js_clustered_query_new(c, t, give_up);
+    if (q != NULL)
+        send_info_query(q);
 }
 
 void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
