@@ -572,6 +572,11 @@ bool replica_knows_consumer(const struct replica *r, uint64_t meta_index)
     return r == NULL || meta_index <= stream_group_interest_index(r->engine);
 }
 
+bool replica_serves_alone(const struct replica *r)
+{
+    return role_of(r) == GROUP_ALONE;
+}
+
 bool replica_is_configured_leader(const struct replica *r)
 {
     return r == NULL || (is_leader(r) && stream_group_is_configured(r->engine));

@@ -162,6 +162,8 @@ bool replica_remove(struct hosted_stream *, const struct js_task *);
 
 /* Returns whether this server leads the stream; true for NULL. */
 bool replica_leads(const struct replica *);
+/* Returns whether it serves without its log, until its first election in a scale-up. */
+bool replica_serves_alone(const struct replica *);
 /* Returns whether it leads the group, and the log has the stream's configuration; true for NULL. */
 bool replica_is_configured_leader(const struct replica *);
 /* Returns whether this server knows a leader of the stream; true for NULL. */

@@ -194,6 +194,10 @@ bool group_member_passes_on(struct hosted_stream *h, const struct js_task *t)
         return false;
     if (handover_take_api(&m->handover, &l) != HANDOVER_SERVE)
         return true;
+    if ((t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE) && replica_serves_alone(h->replica)) {
+        leader_wait_add(&m->unled, h->shard, &l); /* These need the log. */
+        return true;
+    }
     /* A stream's members reply to an info request when they have lacked a leader for long. */
     bool waits = js_group_is_led_elsewhere(m->group) || (t->consumer.len > 0 && !consumer_serves(m));
     if (waits)
