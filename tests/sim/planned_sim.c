@@ -314,7 +314,7 @@ const char *planned_sim(uint64_t seed, FILE *log)
     const uint32_t kinds = EVENT_BIT(EVENT_STOP) | EVENT_BIT(EVENT_LAME_DUCK) |
                            EVENT_BIT(EVENT_META_STEP_DOWN) | EVENT_BIT(EVENT_STEP_DOWN) |
                            EVENT_BIT(EVENT_CONSUMER_STEP_DOWN) | EVENT_BIT(EVENT_MOVE) |
-                           EVENT_BIT(EVENT_SCALE);
+                           EVENT_BIT(EVENT_SCALE) | EVENT_BIT(EVENT_REPLACE_PEER);
     memset(w, 0, sizeof *w);
     w->log = log;
     w->oldest = 1;

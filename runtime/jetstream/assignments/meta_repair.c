@@ -107,15 +107,18 @@ static bool has_last_state(const struct meta_lead *l, const struct asset_stream 
     return false;
 }
 
-/* Returns whether the server can hand over an ephemeral consumer that would end with its replica. That is not
- * so once the stream is moving, so a repeated request drops a replica that is stuck. */
+/* Returns whether the server can hand over an ephemeral consumer that would end with its replica. A replica
+ * that is already leaving may be stuck, so a repeated request drops it. */
 static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asset_stream *s, slice peer)
 {
     const struct placement_member *m = placement_member(&l->placement_view, peer);
-    if (m == NULL || !js_peer_takes_handovers(m->peer) || s->now->group.has_desired)
+    const struct peer_set target = base_of(&s->now->group);
+    if (m == NULL || !js_peer_takes_handovers(m->peer) || !peer_set_has(&target, peer))
         return false;
     for (size_t i = 0; i < s->consumers.count; i++) {
-        if (meta_homes_of_ephemeral(s, s->consumers.items[i].value, peer) != NULL)
+        const struct asset_consumer *c = s->consumers.items[i].value;
+        if (c->stopped == NULL && c->now->config.durable_name.len == 0 &&
+            group_target(&c->now->group)->count == 1 && group_touches(&c->now->group, peer))
             return true;
     }
     return false;
