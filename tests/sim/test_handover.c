@@ -190,13 +190,17 @@ static void unfinished_moves_of_watchers_leave_the_others_healthy(void)
 {
     for (int64_t after = 50; after <= 450; after += 100) {
         start();
-        watch(12);
+        struct sim_client *c = watch(12);
         server_end(sim_server_core(rig.servers[2]));
         rig_run(&rig, after * RIG_MS);
         rig_kill(&rig, 2);
         rig_run(&rig, 15 * RIG_SECOND);
         for (unsigned i = 0; i < 2; i++)
             CU_ASSERT_PTR_NOT_NULL(strstr(rig_monitor(&rig, i, "HEALTHZ"), "\"status\":\"ok\""));
+        CU_ASSERT(
+            rig_await_system(&rig, 0, "$JS.API.SERVER.REMOVE", "{\"peer\":\"s3\"}", "\"success\":true"));
+        sim_client_close(c);
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":1,"));
         rig_close(&rig);
     }
 }
@@ -265,6 +269,85 @@ static void an_update_that_meets_a_step_down_gets_one_reply(void)
     change_meets_step_down("$JS.API.STREAM.UPDATE.S",
                            "{\"name\":\"S\",\"num_replicas\":3,\"description\":\"new\"}",
                            "$JS.API.STREAM.LEADER.STEPDOWN.S");
+}
+
+static void watchers_move_although_the_meta_leader_stops_too(void)
+{
+    rig_open(&rig, 1, 5, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":5") && rig_lead_meta(&rig, 0));
+    struct sim_client *c = watch(20);
+    for (unsigned i = 1; i < rig.count; i++) /* Server 2 hears early that the meta leader leaves. */
+        sim_delay(sim_server_host(rig.servers[0]), sim_server_host(rig.servers[i]),
+                  i == 2 ? 0 : 150 * RIG_MS);
+    server_end(sim_server_core(rig.servers[2]));
+    rig_run(&rig, 50 * RIG_MS);
+    server_end(sim_server_core(rig.servers[0]));
+    for (unsigned i = 0; i < 600 && !rig.servers[2]->done; i++)
+        rig_run(&rig, 10 * RIG_MS);
+    sim_server_end(rig.servers[2], SIM_END_STOP);
+    rig_run(&rig, 6 * RIG_SECOND);
+    CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
+    rig_run(&rig, 300 * RIG_MS);
+    CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), 20);
+    rig_close(&rig);
+}
+
+static void a_purge_waits_for_the_first_leader_of_a_scale_up(void)
+{
+    enum { PURGES = 300 };
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "did_create"));
+    struct sim_client *c = rig_client(&rig, 1, false);
+    ask(c, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"num_replicas\":3}");
+    for (unsigned i = 0; i < PURGES; i++) {
+        sim_client_send(c, "PUB $JS.API.STREAM.PURGE.S _A.p%u 0\r\n\r\n", i);
+        rig_run(&rig, RIG_MS);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"success\":true"), PURGES);
+    rig_close(&rig);
+}
+
+static void a_list_that_meets_a_creation_is_complete(void)
+{
+    rig_open(&rig, 1, 3, "");
+    struct sim_client *c = rig_client(&rig, 1, false);
+    ask(c, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"num_replicas\":3}");
+    for (unsigned i = 0; i < 20; i++) {
+        sim_client_send(c, "PUB $JS.API.STREAM.LIST _A.l%u 0\r\n\r\n", i);
+        rig_run(&rig, 2 * RIG_MS);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_text(c), "\"missing\""));
+    CU_ASSERT_EQUAL(sim_client_count(c, "stream_list_response"), 20);
+    rig_close(&rig);
+}
+
+static void publishes_from_a_distant_hub_outlast_step_downs(void)
+{
+    enum { PUBLISHES = 800 };
+    start();
+    struct sim_server *hub = sim_server_beside(
+        rig.servers[0], 1, "listen: \"10.0.0.4:4222\"\nleafnodes { listen: \"10.0.0.4:7422\" }");
+    rig.more = "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", account: A}] }";
+    for (unsigned i = 0; i < rig.count; i++) {
+        sim_delay(sim_server_host(hub), sim_server_host(rig.servers[i]), 150 * RIG_MS);
+        sim_delay(sim_server_host(rig.servers[i]), sim_server_host(hub), 150 * RIG_MS);
+        rig_stop(&rig, i);
+        rig_start(&rig, i);
+        rig_run(&rig, 5 * RIG_SECOND);
+    }
+    struct sim_client *c = sim_client_new(hub, true);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    for (unsigned i = 0; i < PUBLISHES; i++) {
+        if (i % 200 == 20)
+            ask(rig_client(&rig, 1, false), "$JS.API.STREAM.LEADER.STEPDOWN.S", "");
+        sim_client_send(c, "PUB s.1 _A.p%u 0\r\n\r\n", i);
+        rig_run(&rig, 10 * RIG_MS);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "\"seq\""), PUBLISHES);
+    rig_close(&rig);
 }
 
 /* Creates six streams with one replica, and returns how many of them s3 got. */
@@ -348,6 +431,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_replaced_leader_replies_until_it_has_a_successor),
     UNIT_TEST(watchers_outlast_the_replacement_of_their_server),
     UNIT_TEST(an_update_that_meets_a_step_down_gets_one_reply),
+    UNIT_TEST(watchers_move_although_the_meta_leader_stops_too),
+    UNIT_TEST(a_list_that_meets_a_creation_is_complete),
+    UNIT_TEST(a_purge_waits_for_the_first_leader_of_a_scale_up),
+    UNIT_TEST(publishes_from_a_distant_hub_outlast_step_downs),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
     UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),
     UNIT_TEST(a_durable_with_one_replica_stays_and_is_listed),
