@@ -161,7 +161,10 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
     peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
     struct known *k = find(b, peer.id);
-    if (k != NULL && k->ended && slice_eq(k->peer.server_id, peer.server_id)) {
+    /* After an allocation failure a server's statistics can lack its usage. The previous ones then hold. */
+    bool partial = k != NULL && k->peer.online && k->peer.selectable && peer.jetstream && !peer.selectable &&
+                   !peer.lame_duck;
+    if (k != NULL && (k->ended || partial) && slice_eq(k->peer.server_id, peer.server_id)) {
         peer_event_free(told);
         return;
     }
