@@ -148,6 +148,9 @@ static void apply_now(struct run *run, struct event e, struct impact impact, con
         recover(run, "");
     else
         disturb_end(run, "");
+    /* A removed replica sends its last heartbeats, which do not show that a copy has attached again. */
+    if (e.kind == EVENT_SCALE || e.kind == EVENT_MOVE || e.kind == EVENT_REPLACE_PEER)
+        w->disturbed_at += SECOND;
     run_converge(run);
     world_check_replicas(w);
 }

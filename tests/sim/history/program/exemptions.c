@@ -168,6 +168,9 @@ static const struct exemption exemptions[] = {
     /* A copy's ack removes a job that a reset has skipped, also if the log only repeats that ack. */
     {"copy-removes-a-skipped-job", ALLOWED, "^. state: /message", EVENT,
      {CLUSTER, "<S> .*'workqueue'", COPIED, "^api <S>.* CONSUMER.RESET.*'seq'"}},
+    /* A replica that has had a leader among the old members does not take those of its assignment. */
+    {"rollback-across-new-members", DEFECT, " unhealthy: .*group node unhealthy", "^event S roll_back",
+     {"snapshot_disk(.|\n)*event . (scale|move|replace_|evacuate)"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
