@@ -25,6 +25,8 @@ enum handover_verdict __wrap_handover_take(struct handover *h, const struct inte
 static void every_request_gets_its_reply_once(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(PLANNED_SEEDS, planned_sim), 0);
+    /* In these seeds a replica is removed while it handles a get or an info request. */
+    CU_ASSERT(planned_sim(100893, NULL) == NULL && planned_sim(200207, NULL) == NULL);
 }
 
 static void planted_faults_are_found(void)

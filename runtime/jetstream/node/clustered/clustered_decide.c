@@ -185,9 +185,10 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     struct js_task_extras with = {.restore = NULL};
     if (is_here(c, t, &with.lingers) || t->kind == JS_STEP_DOWN)
         js_task_start(c->node, t, &with);
-    else if (t->kind == JS_STREAM_INFO || t->kind == JS_CONSUMER_INFO)
+    else if ((t->kind == JS_STREAM_INFO || t->kind == JS_CONSUMER_INFO) &&
+             !slice_starts(t->subject, SLICE_LIT("$JS.API.STREAM.INFO.")))
         js_clustered_query(c, t);
-    else /* A query returns only an info. The leader has the request too. */
+    else /* A query returns only an entry for a list. The leader has the request too. */
         answer(c, t, &(struct js_task_result){.elsewhere = true});
 }
 
