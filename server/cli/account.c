@@ -84,7 +84,7 @@ static slice describe(struct backup_totals t)
 static struct account_streams list_account(void)
 {
     slice names = stream_names();
-    struct account_streams all = {cli_alloc(json_count(names) * sizeof *all.items), 0};
+    struct account_streams all = {cli_alloc(json_item_count(names) * sizeof *all.items), 0};
     for (struct json_walk w = json_walk_of(names); json_next(&w);) {
         const char *name = cli_str(json_get_text(w.value, ""));
         slice info;

@@ -297,7 +297,7 @@ slice backup_missing_consumer(const struct stream_backup *b, slice stream)
         return SLICE_EMPTY;
     slice listed = api_list(cli_format("stream %.*s", CLI_S(stream)),
                             cli_format("CONSUMER.NAMES.%.*s", CLI_S(stream)), SLICE_LIT("{}"), "consumers");
-    const char **names = cli_alloc(json_count(listed) * sizeof *names);
+    const char **names = cli_alloc(json_item_count(listed) * sizeof *names);
     size_t count = 0;
     for (struct json_walk w = json_walk_of(listed); json_next(&w);)
         names[count++] = cli_str(json_get_text(w.value, ""));

@@ -47,7 +47,7 @@ bool json_is_object(slice text)
            codec_json_next(&p, &t) == CODEC_JSON_END;
 }
 
-size_t json_count(slice container)
+size_t json_item_count(slice container)
 {
     size_t count = 0;
     for (struct json_walk w = json_walk_of(container); json_next(&w);)

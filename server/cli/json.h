@@ -20,7 +20,7 @@ struct json_walk {
 
 struct json_walk json_walk_of(slice container);
 bool json_next(struct json_walk *w);
-size_t json_count(slice container);
+size_t json_item_count(slice container);
 
 bool json_is_object(slice text);
 /* Returns the object in a file of at most `most` bytes. Otherwise it fails with `code` and the fault's
