@@ -241,8 +241,9 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* A mirror or source may have kept jobs that others have acknowledged. */
-    bool kept_jobs = consumer_is_copier(who->config) && s->config.retention == RETENTION_WORKQUEUE;
+    /* A direct consumer may have kept jobs that others have acknowledged. Those of a copy's durable consumer
+     * stay, because the copy may be replacing that consumer. */
+    bool kept_jobs = who->config->direct && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
         retention_sweep(s, m->count == 0 ? 1 : floor + 1);

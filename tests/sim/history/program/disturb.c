@@ -69,10 +69,10 @@ static bool all_survives(const struct world *w, struct impact impact)
 static bool has_backlog(struct world *w, const struct json *feed)
 {
     return json_int_at(feed, "lag") > 0 &&
-           !json_is_at(world_stream(w, json_text_at(feed, "name"))->info, "config.retention", "limits");
+           json_is_at(world_stream(w, json_text_at(feed, "name"))->info, "config.retention", "interest");
 }
 
-/* A restore begins with a delete of the stream, after which its origin keeps nothing for it. */
+/* A restore begins with a delete of the stream, after which an interest origin keeps nothing for it. */
 static bool delete_drops_backlog(struct world *w, const struct stream_view *s)
 {
     JSON_EACH (source, json_get(s->info, "sources")) {
