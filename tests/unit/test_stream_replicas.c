@@ -357,6 +357,22 @@ static void test_fast_refused_late(void)
     stop(&g);
 }
 
+/* A former leader can still receive a message that its successor serves. */
+static void test_follower_stages_nothing(void)
+{
+    static struct group g;
+    start(&g, BATCHED ",\"allow_atomic\":true");
+    struct step first = {"?fast", NULL, "x.9.fail.1.0", ""};
+    rig_check("first", &first, 0, rig_ask(&g.replica[1], &first));
+    CU_ASSERT_EQUAL(ledger_used(&g.replica[1].fast), 0);
+    const struct stream_publish p = {
+        .message = {.subject = SLICE_LIT("s.a"),
+                    .hdr = SLICE_LIT("NATS/1.0\r\nNats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\n\r\n")}};
+    CU_ASSERT(stream_publish(g.replica[1].stream, &p, g.replica[1].now));
+    CU_ASSERT_EQUAL(ledger_used(&g.replica[1].atomic), 0);
+    stop(&g);
+}
+
 /* The next leader tells how far the batch has come, and goes on with it. */
 static void test_fast_next_leader(void)
 {
@@ -434,6 +450,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_fast_duplicates),
         UNIT_TEST(test_fast_refused_late),
         UNIT_TEST(test_fast_next_leader),
+        UNIT_TEST(test_follower_stages_nothing),
         UNIT_TEST(test_fast_lost),
         UNIT_TEST(test_fast_hidden),
     };

@@ -240,6 +240,9 @@ static bool refuse_unread_dead_letter(const struct incoming *unbegun)
 
 static bool route_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
+    if (!s->leads) /* See propose. A staged message would also spoil its batch when this replica leads again.
+                    */
+        return true;
     if (s->policy.change.running) /* the append would have to complete that work in one call */
         return false;
     const struct stream_message *m = &p->message;
