@@ -283,6 +283,10 @@ static void play_event(struct event e)
     unsigned count = w->rig.count, stops = event_has(e.kind, EVENT_ENDS_SERVER);
     w->event = e.kind;
     unsigned home = (e.server + stops + (unsigned)sched_below(w->sched, count - stops)) % count;
+    for (unsigned i = 0; i < count; i++) { /* A plain subscriber draws the publishes to a follower. */
+        if (sched_chance(w->sched, 0.2))
+            sim_client_send(rig_client(&w->rig, i, false), "SUB s.x 9\r\n");
+    }
     sim_conn_open(&w->conn, w->rig.servers[home], false);
     for (unsigned i = 0; i < WATCHERS; i++)
         watch(i, home);

@@ -103,6 +103,26 @@ static void a_handover_that_cannot_finish_ends(void)
     rig_close(&rig);
 }
 
+/* A plain subscriber draws each publish to the successor, too, where it arrives after the change. */
+static void a_held_publish_is_stored_once_beside_a_subscriber(void)
+{
+    start();
+    struct sim_client *c = rig_client(&rig, 1, false);
+    sim_client_send(rig_client(&rig, 2, false), "SUB s.a 9\r\n");
+    rig_run(&rig, 100 * RIG_MS);
+    rig_stall(&rig, 1, 2, true);
+    ask(c, "$JS.API.STREAM.LEADER.STEPDOWN.S", "{\"placement\":{\"preferred\":\"s3\"}}");
+    for (unsigned i = 0; i < 50; i++) {
+        rig_run(&rig, RIG_MS);
+        sim_client_send(c, "PUB s.a _A.p%u 0\r\n\r\n", i);
+    }
+    rig_stall(&rig, 1, 2, false);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 1, INFO, "", "\"leader\":\"s3\""));
+    CU_ASSERT(rig_expect(&rig, 1, INFO, "", "\"messages\":50,"));
+    rig_close(&rig);
+}
+
 static void a_pull_keeps_its_remaining_batch_and_time(void)
 {
     start();
@@ -423,6 +443,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_info_that_meets_the_creation_gets_a_reply),
     UNIT_TEST(a_leader_without_a_quorum_says_that_the_result_is_unknown),
     UNIT_TEST(a_handover_that_cannot_finish_ends),
+    UNIT_TEST(a_held_publish_is_stored_once_beside_a_subscriber),
     UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
     UNIT_TEST(every_ack_is_confirmed_while_a_consumer_gets_replicas),
     UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),

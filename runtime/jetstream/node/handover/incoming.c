@@ -15,6 +15,8 @@ struct twin {
     struct table_link link;    /* first */
     uint32_t relayed, served;  /* copies from the old leader that may have a twin */
     uint32_t arrived, dropped; /* copies from the host's own subscription */
+    uint32_t backlog;          /* copies that the old leader has sent before GO */
+    int64_t backlog_at;        /* when the last of those arrived */
 };
 
 struct relayed_request {
@@ -54,6 +56,21 @@ static bool drop_if_relayed(struct handover *h, const struct internal_msg *m)
     if (t == NULL || t->dropped >= t->relayed)
         return false;
     t->dropped++;
+    return true;
+}
+
+/* A request from before GO has a twin, too, if this server has other interest in its subject. For TWIN_WAIT
+ * the old leader would have relayed a repetition. After that only a publish with a reply subject counts as a
+ * twin, because client libraries use that subject once. */
+static bool drop_if_in_backlog(struct handover *h, const struct internal_msg *m)
+{
+    struct twin *t = find_twin(h, m);
+    if (t == NULL || t->backlog == 0 || m->from == FROM_CLIENT)
+        return false;
+    bool unique = h->name.len == 0 && m->reply.len > 0 && t->backlog == 1 && t->relayed == 0;
+    if (m->came >= t->backlog_at + (unique ? HANDOVER_TIMEOUT : TWIN_WAIT))
+        return false;
+    t->backlog--;
     return true;
 }
 
@@ -99,7 +116,7 @@ enum handover_verdict handover_take(struct handover *h, const struct internal_ms
     bool waits = (h->in.state != HANDOVER_NONE && h->ops->serves(h->ctx)) || h->in.relayed.first != NULL ||
                  h->in.own.first != NULL;
     if (!waits)
-        return drop_if_relayed(h, m) ? HANDOVER_TAKEN : hold_if(h, leaves(h), m);
+        return drop_if_relayed(h, m) || drop_if_in_backlog(h, m) ? HANDOVER_TAKEN : hold_if(h, leaves(h), m);
     if (held_add(&h->in.own, &h->in.own_budget, HELD_HANDOVER, sizeof(struct held_request), m) == NULL)
         return HANDOVER_FULL;
     struct twin *t = h->in.state != HANDOVER_NONE ? open_twin(h, m) : find_twin(h, m);
@@ -132,14 +149,17 @@ static bool take_relayed(struct handover *h, const struct internal_msg *m)
 {
     bool may_have_twin =
         m->tag != HANDOVER_API_TAG && (h->in.state != HANDOVER_ACCEPTED || h->ops->broadcast);
-    struct twin *t = may_have_twin ? open_twin(h, m) : NULL;
+    struct twin *t = m->tag != HANDOVER_API_TAG ? open_twin(h, m) : NULL;
     if (may_have_twin && t == NULL)
         return true;
     if (!incoming_add(h, m))
         return h->in.relayed.first == NULL || !h->ops->serves(h->ctx);
-    if (t != NULL) {
+    if (may_have_twin) {
         t->relayed++;
         ((struct relayed_request *)h->in.relayed.last)->unpaired = true;
+    } else if (t != NULL) {
+        t->backlog++;
+        t->backlog_at = handover_now(h);
     }
     return true;
 }
@@ -164,7 +184,7 @@ static void serve_queues(struct handover *h)
     bool follows = h->in.state == HANDOVER_NONE && h->in.relayed.first == NULL;
     for (; own < 2 * HANDOVER_STEP && h->in.own.first != NULL; own++) {
         const struct internal_msg *m = &h->in.own.first->msg;
-        if (!drop_if_relayed(h, m) && !(follows && dispatch(h, m)))
+        if (!drop_if_relayed(h, m) && !(follows && (drop_if_in_backlog(h, m) || dispatch(h, m))))
             break;
         held_drop_first(&h->in.own);
     }
