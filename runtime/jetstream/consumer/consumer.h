@@ -199,6 +199,9 @@ void consumer_removed(struct consumer *, uint64_t seq, int64_t now);
 void consumer_purged(struct consumer *, slice filter, uint64_t first, uint64_t last, int64_t now);
 /* Reports that unknown messages were removed. The consumer checks its pending messages and counts again. */
 void consumer_removed_unknown(struct consumer *, int64_t now);
+/* Reports that the stream's replica now has all that was acknowledged before the consumer was created. The
+ * consumer chooses its start again, unless a client has seen its info or a delivery. */
+void consumer_stream_caught_up(struct consumer *, int64_t now);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
 /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */

@@ -106,6 +106,28 @@ static enum store_rc start_of(struct consumer *c, const struct store_state *st, 
     return STORE_OK;
 }
 
+void consumer_stream_caught_up(struct consumer *c, int64_t now)
+{
+    struct store_state st;
+    uint64_t start;
+    store_state(c->stream->store, &st);
+    if (!c->is_new || state_of(c)->delivered.consumer > 0 || c->config.opt_start_seq > 0 ||
+        c->config.deliver_policy == DELIVER_ALL || st.last < c->next || st.last <= state_of(c)->lasts_through)
+        return;
+    if (start_of(c, &st, &start) != STORE_OK) /* The earlier start skips nothing. */
+        return;
+    uint64_t lasts_through = c->lasts.loading || c->lasts.left > 0 ? st.last : 0;
+    if (start <= c->next && lasts_through == 0)
+        return;
+    c->next = start > c->next ? start : c->next;
+    (void)decide(
+        c,
+        &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next, .count = lasts_through},
+        now);
+    c->begun = state_of(c)->delivered;
+    count_restart(c);
+}
+
 enum store_rc choose_start(struct consumer *c, int64_t now)
 {
     struct store_state st;

@@ -226,11 +226,12 @@ static void queue_run(void *ctx)
 static void stream_is_current(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
-    (void)now;
     if (c == NULL || (uint64_t)consumer_created(c->engine) != get_u64(m->data.ptr))
         return;
-    if (c->state == HOSTED_CONSUMER_AWAITING_STREAM)
+    if (c->state == HOSTED_CONSUMER_AWAITING_STREAM) {
         set_state(c, HOSTED_CONSUMER_RUNNING);
+        consumer_stream_caught_up(c->engine, now);
+    }
     queue_run(c);
 }
 
