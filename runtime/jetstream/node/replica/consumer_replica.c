@@ -1,5 +1,6 @@
 #include "jetstream/group_log/consumer_group.h"
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/stream/consumer_registry.h"
 #include "jetstream/node/replica/replica_private.h"
 
 #define TIMEOUT (5 * NS_PER_SECOND) /* for the first election */
@@ -120,10 +121,15 @@ static void on_trouble(void *ctx, const char *why)
     group_member_give_up(&r->member);
 }
 
+/* When the log repeats the ack of a mirror or source, the worker that kept the job then may be gone or
+ * reset. Only a sweep considers that. */
 static void on_settled(void *ctx, uint64_t seq)
 {
     struct consumer_replica *r = ctx;
-    stream_settled(r->member.stream->engine, seq);
+    struct consumer_group_status s;
+    consumer_group_status(r->engine, &s);
+    bool repeats_copy = s.applied < r->stored_index && consumer_is_copier(&r->config);
+    stream_settled(r->member.stream->engine, repeats_copy ? 0 : seq);
     hosted_stream_wake(r->member.stream);
 }
 
@@ -311,6 +317,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return false;
     }
     set_state(r, CONSUMER_REPLICA_JOINED);
+    r->stored_index = js_group_state(r->member.group).pindex;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
     (void)names_put(&h->consumer_replica_names, slice_str(r->name), r); /* The room is reserved. */

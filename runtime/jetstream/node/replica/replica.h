@@ -222,6 +222,7 @@ struct consumer_replica {
     enum consumer_replica_state state;
     enum consumer_end end;     /* why it leads no longer */
     uint64_t meta_index;       /* of its creation, or the last update that a client waits for */
+    uint64_t stored_index;     /* the end of its log when it was opened */
     struct js_waiters clients; /* that wait for its creation or update */
     struct net_timer timer;
     char name[JS_NAME_MAX + 1];

@@ -160,14 +160,14 @@ static const struct exemption exemptions[] = {
     /* The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
      {"^stream <S> .*during failing_disk.*inconclusive"}},
+    /* The finished jobs that a deleted copier has kept stay until the next sweep. */
+    {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
+     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
     {"wider-filter-meets-kept-messages", ALLOWED, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
      {"S .*'workqueue'", "^event G restore", "^(edit|drop) S"}},
-    /* A copy's ack removes a job that a reset has skipped, also if the log only repeats that ack. */
-    {"copy-removes-a-skipped-job", ALLOWED, "^. state: /message", EVENT,
-     {CLUSTER, "<S> .*'workqueue'", COPIED, "^api <S>.* CONSUMER.RESET.*'seq'"}},
     /* A replica that has had a leader among the old members does not take those of its assignment. */
     {"rollback-across-new-members", DEFECT, " unhealthy: .*group node unhealthy", "^event S roll_back",
      {"snapshot_disk(.|\n)*event . (scale|move|replace_|evacuate)"}},
