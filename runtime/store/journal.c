@@ -56,11 +56,12 @@ struct journal {
     struct appender out;
     uint64_t end; /* of the file: behind the entries are zeros, or what it held before */
     struct hash_key key;
-    bool has_spare;   /* SPARE is the file of a retired segment, to be used again */
-    uint64_t spoiled; /* the youngest generation whose write has failed: no file up to it is used again, as
-                         what is written over such a place may never reach the disk (files_renew) */
-    uint64_t oldest;  /* of this process that may still exist */
-    uint64_t held;    /* generation that claims of an earlier process were carried into; 0: none */
+    bool has_spare; /* SPARE is the file of a retired segment, to be used again */
+    uint64_t
+        spoiled;     /* No file up to this generation is used again. It may hold an erased message, or a write
+                        to it has failed, after which later ones may never reach the disk (files_renew). */
+    uint64_t oldest; /* of this process that may still exist */
+    uint64_t held;   /* generation that claims of an earlier process were carried into; 0: none */
     struct leftover *left;
     size_t left_count;
     struct claim *claims;
@@ -652,6 +653,15 @@ int journal_retire(struct journal *j, uint64_t generation, bool reuses)
             return rc;
     }
     return 0;
+}
+
+int journal_end_reuse(struct journal *j)
+{
+    char spare[DISK_PATH_MAX];
+    j->spoiled = j->generation;
+    j->has_spare = false;
+    int rc = files_path(spare, j->dir, SPARE) ? disk_unlink(j->disk, spare) : -ENAMETOOLONG;
+    return rc == -ENOENT ? 0 : rc;
 }
 
 /* ---- entries ---- */

@@ -74,6 +74,8 @@ int journal_grow(struct journal *);
 /* All segments up to this generation are no longer needed. With `reuses` one file stays for the next segment.
  */
 int journal_retire(struct journal *, uint64_t generation, bool reuses);
+/* Unlinks that file. The present segment and the earlier ones are unlinked when they retire. */
+int journal_end_reuse(struct journal *);
 
 /* Returns the edits that a crash has left, in order, and sets *count. They are valid until journal_replayed.
  */

@@ -516,6 +516,7 @@ bool storage_run(struct storage *st)
         run_and_linger(st, jobs);
     else if (jobs != NULL)
         run_group(st, jobs);
+    storage_shed_erased(st);
     bool closed = st->opt.wake_bulk == NULL &&
                   (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st));
     return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);

@@ -56,6 +56,11 @@ int storage_put_later(struct storage_port *, const char *path, slice bytes);
 size_t storage_count_new_stores(struct disk *, const char *dir);
 
 struct storage *storage_of(const struct storage_port *);
+/* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
+ * and at most once a minute, the storage retires and unlinks all its segments. */
+void storage_note_erase(struct storage *);
+/* One thread calls it every second, with the monotonic time in ns. */
+void storage_tick(struct storage *, int64_t now);
 /* [any thread] Waits until no job has edits left to apply in that tree or in a directory above it. */
 void storage_await_edits(struct storage *, const char *path);
 /* [any thread] Returns true if that call would wait. */

@@ -7,8 +7,9 @@
 
 #define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too */
 
-#define SYNCS_A_STEP 64 /* files of an old segment that are synced at once */
-#define SEGMENTS_MAX 16 /* at which the groups wait for the oldest to retire */
+#define SYNCS_A_STEP 64                   /* files of an old segment that are synced at once */
+#define SHED_APART   INT64_C(60000000000) /* ns between two retirements because of erases */
+#define SEGMENTS_MAX 16                   /* at which the groups wait for the oldest to retire */
 
 #define RIPE  4  /* an old segment is left alone until the next one has that part of its size */
 #define ROOMY 16 /* segments that a disk has room for where their space is written ahead */
@@ -399,6 +400,33 @@ int storage_ready_segment(struct storage *st)
     return good && (most == 0 || journal_size(st->journal) < most) ? 0 : begin_segment(st);
 }
 
+void storage_note_erase(struct storage *st)
+{
+    atomic_store(&st->erased, true);
+}
+
+void storage_tick(struct storage *st, int64_t now)
+{
+    if (now < st->shed_after || !atomic_exchange(&st->erased, false))
+        return;
+    st->shed_after = now + SHED_APART;
+    atomic_store(&st->shed_due, true);
+    if (st->opt.wake != NULL)
+        st->opt.wake(st->opt.wake_ctx);
+}
+
+void storage_shed_erased(struct storage *st)
+{
+    if (!atomic_load(&st->shed_due))
+        return;
+    atomic_store(&st->shed_due, false);
+    st->shed_through = journal_generation(st->journal);
+    if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0)
+        return;
+    st->journal_broken = true; /* The next group tries a new segment, and reports the error. */
+    storage_note_erase(st);
+}
+
 void storage_stop_growing(struct storage *st)
 {
     atomic_store(&st->stopped_growing, true);
@@ -453,8 +481,8 @@ static bool is_ripe(const struct storage *st)
 {
     const struct dirty_list *next = st->dirty->next;
     return next != NULL &&
-           (next->next != NULL || storage_is_scarce(st) || next->count >= SEGMENT_FILES / RIPE ||
-            journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
+           (next->next != NULL || st->dirty->generation <= st->shed_through || storage_is_scarce(st) ||
+            next->count >= SEGMENT_FILES / RIPE || journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
 }
 
 /* The files of one step. */

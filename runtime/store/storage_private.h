@@ -113,6 +113,9 @@ struct storage {
     atomic_uint removal_failures; /* see storage_removal_error */
     atomic_int removal_rc;        /* of the last one */
     atomic_bool stopped_growing;  /* see storage_stop_growing */
+    atomic_bool erased, shed_due; /* see storage_note_erase */
+    int64_t shed_after;           /* belongs to storage_tick's thread */
+    uint64_t shed_through;        /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
     atomic_bool adjusts_reserve;     /* a thread is taking or releasing the reserve */
@@ -160,6 +163,8 @@ int storage_list_dirty(struct storage *st, struct storage_file *f);
 int storage_list_file(struct storage *st, struct storage_file *f);
 /* There is a segment that takes entries; a new one when the present is full or broken. */
 int storage_ready_segment(struct storage *st);
+/* Begins a new segment if the others are due to go because of an erase. */
+void storage_shed_erased(struct storage *st);
 /* Takes the next step to retire the oldest segment that takes no more entries. Returns true if there was one.
  * With a bulk thread it leaves the fsyncs of the files to that. */
 bool storage_retire_step(struct storage *st);

@@ -5,6 +5,8 @@
 #include "sim/cluster_rig.h"
 #include "sim/guard/tokens.h"
 #include "sim/sim_alloc.h"
+#include "sim/sim_disk.h"
+#include "store/files.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -621,6 +623,49 @@ static void test_an_allocation_failure_is_no_wrong_login(void)
     end();
 }
 
+struct search {
+    struct disk *disk;
+    const char *dir;
+    unsigned found;
+};
+
+static int search_entry(void *ctx, const char *name, bool is_dir)
+{
+    struct search *s = ctx;
+    struct byte_buf b = {0};
+    char path[DISK_PATH_MAX];
+    CU_ASSERT(files_path(path, s->dir, name));
+    struct search below = {s->disk, path, 0};
+    CU_ASSERT(is_dir ? disk_list(s->disk, path, search_entry, &below) == 0
+                     : files_read(s->disk, path, 1 << 28, &b) == STORE_OK);
+    s->found += below.found + (b.len > 0 && memmem(b.ptr, b.len, "confidential", 12) != NULL);
+    buf_free(&b);
+    return 0;
+}
+
+static unsigned count_confidential_files(struct sim_server *of)
+{
+    struct search s = {sim_disk_base(sim_server_disk(of)), "/data", 0};
+    CU_ASSERT_EQUAL(disk_list(s.disk, s.dir, search_entry, &s), 0);
+    return s.found;
+}
+
+static void test_an_erased_message_leaves_the_journal_and_the_raft_log(void)
+{
+    static struct cluster_rig rig;
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", "\"seq\":1"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.a", "public", "\"seq\":2"));
+    rig_run(&rig, SECOND);
+    CU_ASSERT(count_confidential_files(rig.servers[0]) > 1);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", "\"success\":true"));
+    rig_run(&rig, 150 * SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_example_sets_every_switch_and_gets_no_warning),
     UNIT_TEST(test_each_open_guard_gets_a_warning),
@@ -646,5 +691,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_returning_server_learns_of_a_revocation),
     UNIT_TEST(test_bearer_jwts_can_be_hidden),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
+    UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),
 };
 UNIT_MAIN("guards", tests)

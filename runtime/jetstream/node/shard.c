@@ -3,6 +3,7 @@
 #include "base/fence.h"
 #include "base/memory_budget.h"
 #include "store/subject_index.h"
+#include "store/storage_edit.h"
 
 #include <stdarg.h>
 
@@ -262,6 +263,8 @@ static void on_tick(void *ctx)
         descriptors_close_idle(s->host.disk);
     if (s == s->node->api_shard && fence_check(disk_fence(s->host.disk)) != 0)
         log_limited(s->node->options.log, LOG_ERR, VOLUME_GONE_TEXT);
+    if (s == s->node->api_shard)
+        storage_tick(s->node->writer.storage, s->loop->now);
     tier_service_tick(s->node->options.tier, s->loop->el);
     js_shard_arm(s, &s->tick, now + NS_PER_SECOND, on_tick, s);
 }

@@ -12,6 +12,7 @@
  *
  * A compressed or damaged block is rewritten whole, and the owner waits for that. */
 #include "store/file/summaries.h"
+#include "store/storage_edit.h"
 
 #define ERASE_COST (16u << 10) /* counts toward the store's backlog, which bounds the queue */
 
@@ -70,6 +71,7 @@ static enum store_rc overwrite(struct erase *e)
     e->state = ERASE_OVERWRITTEN;
     int rc = storage_write_at(b->fs->host.disk, path, 0, e->at, slice_make(e->record, e->size));
     drop_cached(e);
+    storage_note_erase(storage_of(b->fs->host.port));
     return rc < 0 ? files_rc(rc) : fs_submit_sync(b, true);
 }
 
@@ -168,6 +170,7 @@ static enum store_rc rewrite_without(struct block *b, uint64_t seq)
     enum store_rc rc = fs_settle(b->fs); /* A failure reloads the store, which frees the block. */
     if (rc != STORE_OK)
         return rc;
+    storage_note_erase(storage_of(b->fs->host.port));
     rc = block_load(b, &m);
     if (rc != STORE_OK || (size = find_record(m, seq, &at)) == 0)
         return rc;
