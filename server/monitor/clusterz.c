@@ -239,14 +239,15 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
 {
     struct clusterz *z = CONTAINER_OF(waiter, struct clusterz, waiter);
     struct view_request *a = z->ask;
-    const struct options *o = view_server_options(a);
     struct net_loop *l = &a->monitor->config.host->loops->loops[0];
     if (s == NULL) {
         free(z);
         view_fail(a, l, 503, "the cluster cannot be surveyed now");
         return;
     }
-    if (o->http_local_only && !s->local_only) { /* a reload came while the survey was made */
+    if (s->met_password)
+        atomic_store(&a->monitor->peer_has_password, true);
+    if (monitor_is_local_only(a->monitor) && !s->local_only) { /* It may also be a reload's doing. */
         survey_drop(s);
         surveyor_get(a->monitor->surveyor, waiter);
         return;

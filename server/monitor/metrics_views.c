@@ -83,6 +83,7 @@ static const char *const word_help[][2] = {
 static const char *const time_help[][2] = {
     {"varz_start", "Time of the start in milliseconds of Unix time."},
     {"varz_config_load_time", "Time of the last configuration load in milliseconds of Unix time."},
+    {"varz_midge_http_auth", "1 if the monitoring port has a password."},
     {"varz_midge_reload_failed", "1 if the last reload of the configuration failed."},
     {"varz_midge_tls_cert_not_after",
      "Earliest expiry of any configured certificate in milliseconds of Unix time."},

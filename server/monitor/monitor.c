@@ -372,6 +372,7 @@ void monitor_reloaded(struct monitor *m, const struct options *o)
 {
     char err[SETTINGS_ERROR_MAX];
     atomic_store(&m->reload_failed, false);
+    atomic_store(&m->peer_has_password, false);
     atomic_store(&m->loaded, env_wall_ns(m->config.host->env));
     if (o->https_port != 0 && o->tls != NULL && !make_tls(m, o, err))
         log_err(log_of(m), "Monitoring keeps its old certificates: %s", err);

@@ -128,7 +128,8 @@ static void check_visibility(struct reporter *r)
                "This server has no JetStream. To see the cluster's streams, ask a server that has.");
     if (unknown)
         report(r, (struct problem){NOTE, .kind = "local_only"}, "Other servers are not queried, because %s.",
-               s->local_only ? "http_local_only is set" : "this server has no system account");
+               s->local_only ? "http_local_only is set, or this port lacks the password that another one has"
+                             : "this server has no system account");
     if (s->clustered && s->table == NULL)
         report(r, (struct problem){WARNING, .kind = "partial"},
                "The cluster's streams cannot be listed, because JetStream on this server does not respond.");

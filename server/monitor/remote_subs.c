@@ -216,5 +216,5 @@ void remote_subs_serve(struct view_request *a, const struct remote_subs_options 
 
 bool remote_subs_are_shown(const struct view_request *a)
 {
-    return a->form != MONITOR_QUERY || !view_server_options(a)->http_local_only;
+    return a->form != MONITOR_QUERY || !monitor_is_local_only(a->monitor);
 }

@@ -310,7 +310,6 @@ static void on_table(void *ctx, struct survey_table *t)
 /* If the API's loop hangs on its disk, the survey goes on without the table. */
 static void start_round(struct surveyor *s)
 {
-    const struct options *o = client_settings(s->monitor->config.host)->owner;
     const struct js_node *node = s->monitor->jetstream;
     struct arena *arena = arena_new(0);
     s->next = arena == NULL ? NULL : arena_alloc(arena, sizeof *s->next);
@@ -322,13 +321,13 @@ static void start_round(struct surveyor *s)
     atomic_init(&s->next->refs, 1);
     s->next->arena = arena;
     s->next->clustered = node != NULL && js_node_cluster(node) != NULL;
-    s->next->local_only = o->http_local_only;
+    s->next->local_only = monitor_is_local_only(s->monitor);
     s->round++;
     net_disarm(s->loop, &s->expiry); /* end_round replaces the last survey */
     s->phase = COPYING;
     if (s->next->clustered && !s->copy_in_flight &&
         net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&
-        survey_copy_table(s->monitor, !o->http_local_only, on_table, s))
+        survey_copy_table(s->monitor, !s->next->local_only, on_table, s))
         s->copy_in_flight = true;
     else
         start_querying(s);
@@ -340,8 +339,7 @@ void surveyor_get(struct surveyor *s, struct survey_waiter *w)
         complete(w, NULL);
         return;
     }
-    const struct options *o = client_settings(s->monitor->config.host)->owner;
-    if (s->last != NULL && s->last->local_only != o->http_local_only)
+    if (s->last != NULL && s->last->local_only != monitor_is_local_only(s->monitor))
         forget_last(s);
     bool due = s->last == NULL || s->loop->now >= s->renew_at;
     if (s->last != NULL) {

@@ -142,7 +142,8 @@ struct survey {
     struct survey_table *table;    /* may be NULL */
     int64_t time, at;              /* of the requests: ns of Unix time, and monotonic */
     bool clustered;                /* JetStream is */
-    bool local_only;               /* by the configuration */
+    bool local_only;               /* see monitor_is_local_only */
+    bool met_password;             /* another server has http_password */
     struct survey_server *servers; /* this server, then the others by name */
     size_t server_count, omitted_servers;
     slice meta_leader;

@@ -39,7 +39,7 @@ struct jetstream_row {
 struct varz_row {
     slice now, version, midge_version, uptime, expiry;
     double connections, max_connections, subscriptions, leafnodes, slow_consumers, in_msgs, out_msgs, mem,
-        cpu, disk_free, disk_size, set_aside_items, set_aside_bytes;
+        cpu, disk_free, disk_size, set_aside_items, set_aside_bytes, http_auth;
     struct listener_row cluster, gateway, leaf, mqtt, websocket;
     struct jetstream_row jetstream;
     slice earliest_expiry;
@@ -75,6 +75,7 @@ ROW_TABLE(varz, ROW_STRING(varz_row, now, "now"), ROW_STRING(varz_row, version, 
           ROW_NUMBER(varz_row, disk_size, "midge_store_size_bytes"),
           ROW_NUMBER(varz_row, set_aside_items, "midge_set_aside_items"),
           ROW_NUMBER(varz_row, set_aside_bytes, "midge_set_aside_bytes"),
+          ROW_NUMBER(varz_row, http_auth, "midge_http_auth"),
           ROW_OBJECT(varz_row, cluster, "cluster", listener_table),
           ROW_OBJECT(varz_row, gateway, "gateway", listener_table),
           ROW_OBJECT(varz_row, leaf, "leaf", listener_table),
@@ -190,6 +191,7 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
         if (varz.len == 0 || !jsz_read_json(scratch, &varz_table, varz, &v))
             continue;
         take_varz(s, server, &v);
+        s->met_password |= i > 0 && v.http_auth > 0;
         take_health(s, server, scratch, view_of(scratch, replies, i, SURVEY_HEALTHZ));
         if (i == 0)
             local = v.jetstream.meta;

@@ -275,6 +275,8 @@ static void put_config(struct view_request *a, const struct options *o)
     codec_json_object_end(w);
     put_time(w, "config_load_time", atomic_load(&a->monitor->loaded));
     codec_json_put_string(w, "config_digest", o->digest);
+    if (view_server_options(a)->http_password.len > 0)
+        codec_json_put_uint(w, "midge_http_auth", 1);
     codec_json_put_uint(w, "midge_reload_failed", atomic_load(&a->monitor->reload_failed));
     put_earliest_expiry(w, o);
     options_put_labels(o, w);

@@ -39,9 +39,10 @@ struct view_request {
 
 struct monitor {
     struct monitor_config config;
-    int64_t start, start_mono;             /* ns: wall clock and monotonic */
-    _Atomic int64_t loaded;                /* ns of Unix time: the last start or reload */
-    _Atomic bool reload_failed;            /* the last reload was refused */
+    int64_t start, start_mono;      /* ns: wall clock and monotonic */
+    _Atomic int64_t loaded;         /* ns of Unix time: the last start or reload */
+    _Atomic bool reload_failed;     /* the last reload was refused */
+    _Atomic bool peer_has_password; /* a survey since the last reload has met a server with http_password */
     _Atomic uint64_t asked[MONITOR_VIEWS]; /* counts the HTTP requests */
     struct http_server *http, *profiling;
     _Atomic(struct js_node *) jetstream;         /* NULL: no JetStream */
@@ -88,6 +89,12 @@ __attribute__((format(printf, 4, 5))) void view_fail(struct view_request *a, str
 static inline const struct options *view_server_options(const struct view_request *a)
 {
     return client_settings(a->monitor->config.host)->owner;
+}
+/* Returns whether the port hides other servers. One without a password must not show what theirs protects. */
+static inline bool monitor_is_local_only(const struct monitor *m)
+{
+    const struct options *o = client_settings(m->config.host)->owner;
+    return o->http_local_only || (o->http_password.len == 0 && atomic_load(&m->peer_has_password));
 }
 /* Writes the members `server_id` and `now`, with which most views begin. */
 void view_put_server(struct view_request *a);

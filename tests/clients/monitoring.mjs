@@ -204,6 +204,17 @@ const tests = {
         return closeCluster(peers);
     },
 
+    async 'an open port hides a server that has a password'() {
+        const peers = await startCluster('', [undefined, undefined]);
+        const expect = (s1) => eventually(s1, async () => assert.deepEqual(states((await peers[0].get('/clusterz')).servers), { s0: 'ok', s1 }));
+        await reload(peers[1], 'server_name', 'http_user: ops, http_password: secret\nserver_name');
+        await expect('unknown');
+        await reload(peers[1], /http_user.*/, '');
+        await reload(peers[0], 'server_name', 'server_name');
+        await expect('ok');
+        return closeCluster(peers);
+    },
+
     async 'gateway connections have series'() {
         const ports = { a: await freePort(), b: await freePort() };
         const remotes = JSON.stringify(Object.entries(ports).map(([name, port]) => ({ name, url: `nats://127.0.0.1:${port}` })));
