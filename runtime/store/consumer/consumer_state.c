@@ -189,8 +189,11 @@ void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
 struct consumer_tracked consumer_state_tracked(const struct consumer_state *s, uint64_t sseq)
 {
     const struct seqmap_entry *e = seqmap_get(&s->pending, sseq), *again = seqmap_get(&s->redelivered, sseq);
+    struct consumer_position floor = s->floor;
+    if (e != NULL && (e != seqmap_after(&s->pending, 0) || floor.stream >= sseq || floor.consumer >= e->a))
+        floor = (struct consumer_position){e->a > 0 ? e->a - 1 : UINT64_MAX, sseq - 1};
     return (struct consumer_tracked){sseq, e != NULL ? *e : (struct seqmap_entry){0},
-                                     again != NULL ? again->a : 0};
+                                     again != NULL ? again->a : 0, floor};
 }
 
 bool consumer_state_track_again(struct consumer_state *s, const struct consumer_tracked *m)
@@ -201,10 +204,10 @@ bool consumer_state_track_again(struct consumer_state *s, const struct consumer_
             return false;
         e->a = m->pending.a;
         set_time(s, e, m->pending.b);
-        if (s->floor.stream >= m->sseq)
-            s->floor.stream = m->sseq - 1;
-        if (e->a > 0 && s->floor.consumer >= e->a)
-            s->floor.consumer = e->a - 1;
+        if (s->floor.stream > m->floor.stream)
+            s->floor.stream = m->floor.stream;
+        if (s->floor.consumer > m->floor.consumer)
+            s->floor.consumer = m->floor.consumer;
     }
     if (m->redeliveries > 0) {
         if ((e = seqmap_put(&s->redelivered, m->sseq)) == NULL)

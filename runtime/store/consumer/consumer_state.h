@@ -122,6 +122,7 @@ struct consumer_tracked {
     uint64_t sseq;
     struct seqmap_entry pending; /* its key is 0 if the message is not pending */
     uint64_t redeliveries;
+    struct consumer_position floor; /* the highest one while the message is pending */
 };
 
 struct consumer_tracked consumer_state_tracked(const struct consumer_state *, uint64_t sseq);
