@@ -385,6 +385,10 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;
     }
+    /* No message could prove this origin, and the consumer that reads one would stay and hold its messages.
+     */
+    if (has_stopped(in) && in->last.ts == STORE_TIME_NONE && upstream_has_other_identity(in))
+        return verify_without_message(in, now);
     in->check = (struct origin_check){.step = CHECK_REREAD, .probed = true, .adjoins = start == in->seq};
     return true;
 }
