@@ -38,7 +38,7 @@ static const struct exemption exemptions[] = {
     /* A timer that is due while its server is away fires late, and perhaps after a later one. */
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
     /* A message that a schedule has stored can expire at the time of a step. */
-    {"timer-during-an-event", ALLOWED, "^D state: /message.*Original-Nats-Scheduler", "^event", {"expire_after"}},
+    {"timer-during-an-event", ALLOWED, "^D state: /message.*Original-Nats-Scheduler", EVENT, {"expire_after"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
@@ -75,7 +75,7 @@ static const struct exemption exemptions[] = {
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
      "^(stream|update) <S> .*'discard':'new'"}},
     /* Overdue messages go out by their timeouts, but under a new leader by their sequences. */
-    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|delivery/seq)",
+    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Nats-Msg-Size|delivery/seq)",
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
@@ -163,6 +163,9 @@ static const struct exemption exemptions[] = {
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>"}},
+    /* A copy attaches again after the restore of its origin, which then takes it for a new one. */
+    {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /message", "^api S.*REDRIVE.*\\[subject has more]",
+     {"S .*'workqueue'", "^event S restore"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
