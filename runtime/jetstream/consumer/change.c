@@ -174,13 +174,13 @@ static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failu
 
 /* The removal of skipped messages must not outlast a crash that the reset does not. While the reset is being
  * written, `b` of its remark therefore leaves the sweep to the flush (consumer.c). */
-static void release_skipped(struct consumer *c, bool skips, int64_t now)
+static void release_skipped(struct consumer *c, bool skips, bool written, int64_t now)
 {
     uint64_t beyond = remark_on(c, REMARK_RESET, REMARK_ONLY).a; /* 0 would remove it; 1 has no effect */
     const struct remark owed = {REMARK_RESET, REMARK_ONLY, .a = beyond > 0 ? beyond : 1, .b = 1};
-    if (skips && !consumer_store_is_saved(c->store) && remark(c, owed, now))
+    if (skips && !(written && consumer_store_is_saved(c->store)) && remark(c, owed, now))
         set_timer(c, TIMER_FLUSH, now);
-    else
+    else if (written)
         c->sink->settled(c->ctx, 0);
 }
 
@@ -221,7 +221,7 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     if (seq > c->stream->visible + 1)
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */
-    if (written && c->stream->config->retention == RETENTION_INTEREST && (skips || c->config.sourcing))
-        release_skipped(c, skips, now); /* A work queue keeps its jobs. */
+    if (c->stream->config->retention == RETENTION_INTEREST && (skips || c->config.sourcing))
+        release_skipped(c, skips, written, now); /* A work queue keeps its jobs. */
     return written || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
 }
