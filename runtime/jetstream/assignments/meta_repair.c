@@ -230,7 +230,9 @@ bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req,
         return replace_in_stream(l, s, id, wait, req->now, f);
     struct peer_set leaving = {0};
     peer_set_add(&leaving, id);
-    return lead_replace_in_consumer(l, s->now, c, id, wait || takes_last_state(l, c, &leaving), req->now, f);
+    bool hands_over = !c->group.has_desired && c->group.peers.count == 1 && can_hand_over_ephemeral(l, s, id);
+    return lead_replace_in_consumer(l, s->now, c, id, wait || hands_over || takes_last_state(l, c, &leaving),
+                                    req->now, f);
 }
 
 /* ---- all streams ---- */
