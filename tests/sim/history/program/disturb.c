@@ -11,6 +11,8 @@
  * the guarantees let it lose data, as a restart does with the only replica of a memory stream. */
 #include "sim/history/program/program_private.h"
 
+#include "raft/raft.h"
+
 /* A delivery is durable within this time, although no reply waits for that. */
 #define DELIVERY_DURABLE (300 * MS)
 /* A stream looks at its schedules within this time after a start. */
@@ -144,6 +146,8 @@ static void apply_now(struct run *run, struct event e, struct impact impact, con
         w->key++;
     }
     w->site.gateway = e.dice;
+    if (e.kind == EVENT_RESET_LINK) /* A follower may still campaign after its route is back. */
+        world_sleep(w, RAFT_CAMPAIGN_MAX);
     if (impact.stays)
         recover(run, "");
     else

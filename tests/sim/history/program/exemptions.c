@@ -44,6 +44,8 @@ static const struct exemption exemptions[] = {
      "\\[[STG] removed a new message]", {EVICTS}},
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /message", "^tick",
      {"<S> .*('max_msg_size':1|'discard':'new')", "'max_age':[1-9]|TTL"}},
+    {"removed-before-it-is-copied", ALLOWED, "^[MG] state: /(message|state)", "^update S .*'interest'",
+     {"<S> .*'discard':'new'"}},
     /* The messages of two origins have no order among each other. */
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
@@ -179,9 +181,6 @@ static const struct exemption exemptions[] = {
      {"'first_seq':5000000000"}},
     /* The reply to its creation does not wait for the files of a consumer that is not durable. */
     {"ephemeral-ends-in-a-crash", ALLOWED, "^..C. state:  is null", "^consumer <C> named.*" CRASH, {NULL}},
-    /* A consumer that is not durable ends when its only replica is removed. */
-    {"ephemeral-ends-with-its-peer", ALLOWED, "^..C. state:  is null", "^event . (replace_|evacuate)",
-     {"^consumer <C> named"}},
 };
 /* clang-format on */
 
