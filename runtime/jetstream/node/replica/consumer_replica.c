@@ -121,15 +121,15 @@ static void on_trouble(void *ctx, const char *why)
     group_member_give_up(&r->member);
 }
 
-/* When the log repeats the ack of a mirror or source, the worker that kept the job then may be gone or
- * reset. Only a sweep considers that. */
+/* When a restart or a catch-up repeats the ack of a mirror or source, the worker that kept the job then may
+ * be gone or reset. Only a sweep considers that. */
 static void on_settled(void *ctx, uint64_t seq)
 {
     struct consumer_replica *r = ctx;
     struct consumer_group_status s;
     consumer_group_status(r->engine, &s);
-    bool repeats_copy = s.applied < r->stored_index && consumer_is_copier(&r->config);
-    stream_settled(r->member.stream->engine, repeats_copy ? 0 : seq);
+    bool may_be_old = s.applied < r->stored_index || !hosted_stream_leads(r->member.stream);
+    stream_settled(r->member.stream->engine, may_be_old && consumer_is_copier(&r->config) ? 0 : seq);
     hosted_stream_wake(r->member.stream);
 }
 
