@@ -39,6 +39,9 @@ static const struct exemption exemptions[] = {
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
     /* A message that a schedule has stored can expire at the time of a step. */
     {"timer-during-an-event", ALLOWED, "^D state: /message.*Original-Nats-Scheduler", EVENT, {"expire_after"}},
+    /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
+    {"timer-during-an-event", ALLOWED, " state: ", "^tick",
+     {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
@@ -119,7 +122,7 @@ static const struct exemption exemptions[] = {
      "^fetch <C>|expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^. state: ", "^tick",
-     {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>", "<S> .*'interest'|" COPIED}},
+     {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>|" EVENT, "<S> .*'interest'|" COPIED}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
     {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
     /* As in the Go server, it replies from what it holds, and learns nothing of its origin's removals. */
@@ -168,11 +171,14 @@ static const struct exemption exemptions[] = {
     /* A copy attaches again after the restore of its origin, which then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /message", "^api S.*REDRIVE.*\\[subject has more]",
      {"S .*'workqueue'", "^event S restore"}},
+    /* A copy keeps its durable consumer after a change of retention only until it attaches again. */
+    {"list-counts-a-copier", ALLOWED, "^. reply: /0/offset", "CONSUMER.(NAMES|LIST)", {COPIED, "^update <S> .*'retention'"}},
+    /* A restored copy reads its last job again. The queue then keeps that job for the worker that was deleted. */
+    {"job-waits-for-a-deleted-worker", ALLOWED, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
+     {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
-    {"wider-filter-meets-kept-messages", ALLOWED, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
-     {"S .*'workqueue'", "^event G restore", "^(edit|drop) S"}},
     /* A replica that has had a leader among the old members does not take those of its assignment. */
     {"rollback-across-new-members", DEFECT, " unhealthy: .*group node unhealthy", "^event S roll_back",
      {"snapshot_disk(.|\n)*event . (scale|move|replace_|evacuate)"}},
