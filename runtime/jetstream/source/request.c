@@ -570,6 +570,10 @@ static bool awaits_first_match(const struct upstream *in)
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
+    /* A durable consumer may have passed a redriven message. A skip does not store that message's time, so
+     * the next probe would take it for another history. */
+    if (upstream_is_mirror(in) && takes_acks(a) && in->seq > 0 && in->seq < start)
+        start = in->seq;
     const struct sourcing_sink *sink = &in->all->options.sink;
     if (!in->config->has_consumer) {
         clear(&in->deliver);
