@@ -37,8 +37,6 @@ struct exemption {
 static const struct exemption exemptions[] = {
     /* A timer that is due while its server is away fires late, and perhaps after a later one. */
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
-    /* A message that a schedule has stored can expire at the time of a step. */
-    {"timer-during-an-event", ALLOWED, "^D state: /message.*Original-Nats-Scheduler", EVENT, {"expire_after"}},
     /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
     {"timer-during-an-event", ALLOWED, " state: ", "^tick",
      {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},

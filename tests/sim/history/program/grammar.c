@@ -346,7 +346,7 @@ const struct production program_grammar[] = {
     {"setting", 70, "keys", "~order,(||'midge.max_pending_per_key':'2'),(|'midge.pin':'true'|'midge.look_ahead':'(1|4)')"},
     {"setting", 80, "dead", "'midge.dead_letter':'d.(x|x|{{key}})',&dead_setting"},
     {"dead_setting", 35, "keys", "~order,'midge.stop_key':'true'"},
-    {"dead_setting", 35, "timers", "'midge.expire_after':'(30s|90s)'"},
+    {"dead_setting", 35, "timers", "'midge.expire_after':'(42s|102s)'"},
     {"order", 1, "", "'midge.order_by':'(subject|token:2|token:2,3|header:Key)'"},
 
     {"edit", 2, "", "'max_deliver':(-1|2|4)"},
