@@ -76,9 +76,24 @@ void group_follow_configuration(struct stream_group *g)
 
 /* ---- proposing ---- */
 
+/* Returns whether the meta group was rolled back, so that the indexes in the policy belong to a lost history:
+ * its index has fallen, or has another configuration than the log names for it. */
+static bool meta_was_rolled_back(const struct stream_group *g, uint64_t meta_index)
+{
+    if (meta_index < g->policy.seen_index)
+        return true;
+    if (!group_leads(g) || meta_index == 0 || meta_index != g->policy.proposed_index)
+        return false;
+    const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
+    return !stream_policy_equal(&configured, &g->policy.proposed);
+}
+
 void stream_group_informed(struct stream_group *g, uint64_t meta_index, bool changed)
 {
+    bool rolled_back = meta_was_rolled_back(g, meta_index);
     g->policy.seen_index = meta_index;
+    if (rolled_back)
+        stream_group_reset_meta(g);
     g->policy.changed |= changed;
     if (g->stream != NULL)
         update_informed(g);
