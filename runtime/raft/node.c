@@ -263,6 +263,21 @@ static int do_apply_snapshot(struct raft_node *n, const struct raft_effect *f)
     return rc; /* it was good when the node opened, or was written just now */
 }
 
+int raft_node_hand_up_rest(struct raft_node *n)
+{
+    int rc = 0;
+    assert(!n->busy);
+    if (n->log == NULL || n->upper.handed + 1 < n->log->first) /* A learner holds its snapshot back. */
+        return 0;
+    n->busy = true;
+    while (rc == 0 && n->upper.handed < n->log->last) {
+        rc = apply_one(n, n->upper.handed + 1);
+        n->upper.skip_through = n->upper.handed;
+    }
+    n->busy = false;
+    return rc;
+}
+
 static void do_subscribe(struct raft_node *n, const struct raft_effect *f, bool on)
 {
     char subject[RAFT_SUBJECT_MAX];

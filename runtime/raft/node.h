@@ -122,6 +122,9 @@ void raft_node_fail(struct raft_node *n, int error);
 /* Lets `apply` or `apply_snapshot` refuse its index for lack of memory. The member closes, and hands that
  * index up again after it has reopened. */
 void raft_node_refuse(struct raft_node *n);
+/* Hands up the rest of the log, committed or not, for an upper layer that goes on without the group. Those
+ * indexes are not handed up again. Returns 0, or why an entry cannot be read. */
+int raft_node_hand_up_rest(struct raft_node *n);
 /* Closes the member with the error -ECANCELED at the end of the running or the next event. It reopens as one
  * that has lost its log and snapshot, and hands everything up from the beginning. With `members`, which must
  * stay valid until then, it also takes those as its group, and has lost its vote. A callback may call this.

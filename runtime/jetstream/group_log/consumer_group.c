@@ -113,6 +113,8 @@ static bool copy_state(struct consumer_store *to, const struct consumer_store *f
 bool consumer_group_conclude(struct consumer_group *g, int64_t now)
 {
     follow_wall_clock(g);
+    if (!group_leads(g) || group_lead_is_lost(&g->lead))
+        consumer_group_apply(g, now);
     if (!group_leads(g) || group_lead_is_lost(&g->lead) || g->stopped || consumer_group_is_settled(g) ||
         !copy_state(g->options.state, g->ahead, group_wall(g, now)))
         return false;

@@ -115,8 +115,8 @@ bool consumer_group_when_committed(struct consumer_group *, void (*fn)(void *ctx
  * committed state, and pass notifications to the leader's consumer. */
 extern const struct stream_consumer_ops consumer_group_ops;
 
-/* Prepares for the end of the log, when this server goes on alone: a leader takes its uncommitted decisions
- * into the state. Returns whether it has. */
+/* Prepares for the end of the log, when this server goes on alone. A follower applies the queued entries.
+ * A leader takes its uncommitted decisions into the state, and the result says whether it has. */
 bool consumer_group_conclude(struct consumer_group *, int64_t now);
 /* Emits the effects of those decisions, after the owner has made the state durable. consumer_group_leave must
  * follow. */

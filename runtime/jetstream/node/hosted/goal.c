@@ -205,6 +205,7 @@ static bool regroup_stream(const struct js_goal *g)
         js_replicas_reset(h);
         return true;
     }
+    group_member_take_rest(replica_member(h));
     if (h->replica != NULL && !replica_release(h))
         return false;
     if (g->replica == NULL)

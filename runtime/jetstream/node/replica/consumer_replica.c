@@ -407,6 +407,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     memcpy(name, r->name, sizeof name);
     r->goes_alone = true;
+    group_member_take_rest(&r->member);
     bool concluded = consumer_group_conclude(r->engine, js_shard_now(h->shard));
     bool in_order = !concluded && consumer_store_sync_in_order(r->instance.state, js_shard_wall(h->shard));
     enum store_rc rc = consumer_instance_drop_log(&r->instance, !in_order, js_shard_wall(h->shard));

@@ -90,6 +90,18 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
     return true;
 }
 
+void group_member_take_rest(const struct group_member *m)
+{
+    if (m == NULL || m->group == NULL || js_group_state(m->group).leading)
+        return;
+    int rc = raft_node_hand_up_rest(raft_group_node(m->group));
+    if (rc != 0)
+        log_limited_key(m->node->options.log, LOG_ERR, m->config.name,
+                        "JetStream cluster '%.*s > %s' could not read the end of log %.*s: %s",
+                        LOG_SLICE(m->config.account), m->stream->name, LOG_SLICE(m->config.name),
+                        store_rc_text(files_rc(rc)));
+}
+
 void group_member_put(const struct group_member *m, raft_id leader, bool leads, struct codec_json_writer *w)
 {
     const struct js_peer *p = js_node_peer(m->node, leader);

@@ -82,6 +82,9 @@ static inline struct raft_group *replica_group(const struct hosted_stream *h)
 /* Returns whether the member belongs to the wanted group. If so, a learner that `wanted` no longer names as
  * one becomes a voting member, whatever its log says. `member` and `wanted` may be NULL. */
 bool group_member_stays(struct group_member *, const struct replica_config *wanted);
+/* Queues the rest of the log for a follower that is about to go on alone. After a restart it does not know
+ * that its last entries are committed. The member may be NULL. */
+void group_member_take_rest(const struct group_member *);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
 
