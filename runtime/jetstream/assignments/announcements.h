@@ -1,5 +1,5 @@
 /* announcements.h: the streams that servers are about to bring into the cluster, so that the meta leader lets
- * no client create others in their place.
+ * no client create others in their place. A second set has the streams that are on other volumes.
  *
  * An announcement is a server's ID, a NUL byte, and entries for streams as in adopt_list.h. It counts for
  * three seconds, or until that server's next one. The functions have no I/O, and belong to the meta group's

@@ -54,6 +54,7 @@ static const struct codec_json_field group_rows[] = {
     FIELD(G, scale_up, CODEC_JSON_T_BOOL, OMIT),
     FIELD(G, excluded, CODEC_JSON_T_STRINGS, OMIT),
     FIELD_OBJECT(G, desired, &desired_table),
+    CODEC_JSON_FIELD(G, holder, "midge_holder", CODEC_JSON_T_STRING, OMIT),
 };
 #undef G
 static const struct codec_json_table group_table =

@@ -68,7 +68,12 @@ struct asset_group {
     bool has_desired;                   /* a reconfiguration is running, and `desired` is valid */
     struct codec_json_strings excluded; /* servers that an operator has excluded */
     struct group_desired desired;
+    /* Set when a file stream has changed its servers or its volume, so that a server without its data knows
+     * that it is not new. It is "*" for several replicas. For one it is that server's ID, to which the server
+     * has its volume's ID appended. Go servers and midge up to 0.3.0 drop it. */
+    slice holder;
 };
+#define GROUP_HOLDER_LEN 16 /* with both IDs */
 
 struct stream_assignment {
     void *memory;

@@ -148,6 +148,9 @@ bool meta_lead_adopt_consumer_of(struct meta_lead *, int64_t stream_created, sli
 /* Gives a new cluster name to the streams and consumers whose servers all report it. Placement looks for
  * further servers under that name. */
 bool meta_lead_rename_clusters(struct meta_lead *, struct js_failure *);
+/* Sets asset_group.holder of a stream in the leader's table, if the server that it names has that alone. */
+bool meta_lead_record_holder(struct meta_lead *, const struct stream_assignment *, slice holder,
+                             struct js_failure *);
 /* Assigns to `peer` the streams that `former` has alone, with their consumers. It does nothing while `former`
  * is online, or `peer` is no member. */
 bool meta_lead_rename_server(struct meta_lead *, slice former, slice peer, struct js_failure *);

@@ -195,6 +195,8 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
         note_legacy(s, old, &d);
         if (!d.group.has_desired && d.peers.count == 1) /* one alone needs no group, and the next is new */
             regroup_name(&d, 'S', 1, &s->lead->placement_view);
+        if (!d.group.has_desired && a.config.storage == STORE_FILE)
+            d.group.holder = d.peers.count == 1 ? d.peers.ids[0] : SLICE_LIT("*");
         a.group = *regroup_done(&d);
         ok = lead_propose_stream(s->lead, META_UPDATE_STREAM, &a, f);
     }
@@ -202,6 +204,18 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
         ok = lead_move_consumers(s->lead, old, true, &s->settled, f);
     stream_assignment_free(old);
     return ok;
+}
+
+bool meta_lead_record_holder(struct meta_lead *l, const struct stream_assignment *old, slice holder,
+                             struct js_failure *f)
+{
+    struct stream_assignment a = *old;
+    if (group_has_log(&a.group) || !asset_group_has(&a.group, slice_first(holder, sizeof(raft_id))) ||
+        slice_eq(a.group.holder, holder))
+        return true;
+    a.subject = a.reply = a.restore_state = SLICE_EMPTY;
+    a.group.holder = holder;
+    return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }
 
 /* ---- consumers ---- */

@@ -12,6 +12,7 @@ enum stream_mark {
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
     MARK_AWAY,      /* This server has had its copy on another volume. */
+    MARK_PARTIAL,   /* This disk is from a time when it was still fetching its copy. */
     STREAM_MARKS
 };
 

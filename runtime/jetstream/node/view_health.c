@@ -112,7 +112,7 @@ void js_view_absent(const struct js_node *n, js_view_absent_fn fn, void *ctx)
         /* A probe that failed for a stream on another volume would keep the server's replicas out of their
          * quorums. */
         if (is_assigned(c, w.stream) && !has_engine(n, w.stream) &&
-            !js_stored_is_away(c, w.stream->account, w.stream->now, &(struct js_failure){0}))
+            !js_holder_is_away(c, w.stream->account, w.stream->now, &(struct js_failure){0}))
             report(&s, w.stream->account, w.stream->name);
     }
 }

@@ -97,6 +97,7 @@ static int start_meta_group(struct js_clustered *c)
 {
     const struct js_node *n = c->node;
     js_deleted_open(c);
+    js_holder_open(c);
     if (!js_marks_open(c) || !js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
         return -ENOMEM;
     return js_cluster_start(n->cluster, n->options.clustering.expected);
@@ -145,6 +146,7 @@ void js_clustered_free(struct js_node *n)
     js_stored_free(c);
     js_adopt_free(c);
     announcements_free(&c->announcements);
+    announcements_free(&c->away);
     buf_free(&c->deleted.kept);
     free(c->marks);
     free(c);

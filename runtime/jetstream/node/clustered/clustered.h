@@ -22,6 +22,7 @@
  *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
  *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
  *   clustered_handover.c  a change of leader        clustered_leaving.c    a server that leaves
+ *   clustered_holder.c    copies on other volumes
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
@@ -108,6 +109,11 @@ struct js_clustered {
     unsigned usage_step;
     struct ledger catchups; /* [any loop] bytes in flight to replicas that are catching up */
     struct ledger repairs;  /* [any loop] for repair_sink.hold_slot */
+
+    /* clustered_holder.c */
+    char holder[GROUP_HOLDER_LEN + 1]; /* this server and its volume, as in asset_group.holder */
+    struct announcements away;
+    struct net_timer holder_timer;
 
     /* clustered_restored.c */
     struct clustered_restored_consumer *restored_consumers; /* those that the table lacks */
@@ -610,10 +616,6 @@ void js_stored_sync_marks(const struct js_clustered *);
 bool js_stored_lacks(const struct js_clustered *, slice account, const struct stream_assignment *);
 /* Returns whether this server runs on the volume that it had before its start. */
 bool js_stored_is_same_volume(const struct js_clustered *);
-/* Returns true, with the way forward, if the stream must stay offline because its only copy is on another
- * volume. */
-bool js_stored_is_away(const struct js_clustered *, slice account, const struct stream_assignment *,
-                       struct js_failure *);
 /* Returns whether an assignment that makes this server the founder of a Raft group must wait until the table
  * is current, which runs it again. The group may have been founded long ago, while this disk was not mounted.
  */
@@ -637,6 +639,39 @@ enum js_stored js_stored_review(struct js_clustered *, const struct asset_name *
 void js_stored_review_consumer(struct js_clustered *, const struct meta_change *);
 /* Returns why a hosted stream has to go after a change that removes it or takes it from this server. */
 enum js_removal_reason js_stored_reason(const struct js_clustered *, const struct meta_change *);
+
+/* ==== clustered_holder.c: keeps a stream offline while its data is on another volume or a later snapshot.
+ *
+ * A stream is *away* if this server has its only copy, `empty-volume=` confirms no loss, and a row applies:
+ *
+ *   its directory   the evidence
+ *   is missing      MARK_AWAY: the members have seen this server on another volume
+ *   is missing      asset_group.holder names this server, so the stream came here with its data
+ *   is outdated     asset_group.holder names another volume of this server
+ *   is outdated     MARK_PARTIAL
+ *
+ * A server *claims* a stream that has come to it or begun again: the meta leader then records its volume. It
+ * also announces the streams that are away, so that the meta leader refuses to change them. */
+
+/* Reads this server's ID as a holder. Call it before the meta group starts. */
+void js_holder_open(struct js_clustered *);
+/* Call it for every change of the table. */
+void js_holder_note(struct js_clustered *, const struct meta_change *);
+/* Sends the claims and the announcement, and repeats them while there are any. The table must have been
+ * current.
+ */
+void js_holder_report(void *clustered);
+/* Returns true, with the way forward, if a stream that is not open is away. */
+bool js_holder_is_away(const struct js_clustered *, slice account, const struct stream_assignment *,
+                       struct js_failure *);
+/* Returns whether one of the last two rows applies. */
+bool js_holder_is_outdated(const struct js_clustered *, const struct stream_assignment *);
+/* Returns whether an empty replica must not lead. `is_new`: this server has never been in the group. */
+bool js_holder_awaits_copy(const struct js_clustered *, const struct stream_assignment *, bool is_new);
+/* Returns false with the failure if the task would change a stream that is away, or its consumers. */
+bool js_holder_allows(const struct js_clustered *, const struct js_task *, struct js_failure *);
+/* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
+bool js_holder_receive(struct js_clustered *, slice what, slice body);
 
 /* ==== clustered_deleted.c: keeps the tombstones (assignments/tombstones.h) in the file "midge.deleted", and
  * shares them. A server that lacks one sets the stream aside, queries the others, and discards the item when

@@ -380,6 +380,7 @@ void js_clustered_stop(struct js_node *n, struct net_loop *l)
     net_disarm(l, &c->late);
     net_disarm(l, &c->usage);
     net_disarm(l, &c->leaving);
+    net_disarm(l, &c->holder_timer);
     leader_wait_drop(&c->for_lead);
     leader_wait_drop(&c->for_commit);
     js_stored_end(c);

@@ -117,7 +117,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         ask_for(t, &client, &ask, &subject);
-    bool ok = decide(c, t, &ask, &why);
+    bool ok = js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
     free(subject.ptr);
     if (removes && why.error == JS_ERR_INSUFFICIENT_RESOURCES) /* The API has taken it out of the catalog. */
         js_clustered_rebuild_view(c, js_clustered_table(c));
@@ -251,7 +251,7 @@ bool js_clustered_amend_failure(const struct js_clustered *c, const struct js_ta
     bool missing = why->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
     const struct asset_stream *s =
         missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
-    if (s != NULL && !js_stored_is_away(c, s->account, s->now, why))
+    if (s != NULL && !js_holder_is_away(c, s->account, s->now, why))
         js_fail(why, JS_ERR_STREAM_OFFLINE);
     return s == NULL || s->now->group.peers.count <= 1;
 }
@@ -271,7 +271,8 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     slice what = slice_from(subject, sizeof("$SYS.JSC.") - 1);
     bool ok = true;
     if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) ||
-        js_converge_receive(c, what, body) || js_leaving_receive(c, what, body) || c->lead == NULL)
+        js_converge_receive(c, what, body) || js_leaving_receive(c, what, body) ||
+        js_holder_receive(c, what, body) || c->lead == NULL)
         return;
     if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, false, body, now, &why);

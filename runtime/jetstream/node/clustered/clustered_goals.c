@@ -1,6 +1,5 @@
 #include "base/arena.h"
 #include "jetstream/assignments/group_builder.h"
-#include "jetstream/directory/confirmed.h"
 #include "jetstream/node/waiter.h"
 
 static const struct asset_group *group_of(const struct meta_change *m)
@@ -127,8 +126,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
             return false;
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
-        r->other_volume = !r->group.fresh && js_stored_has_mark(c, s, MARK_AWAY) &&
-                          !confirmed_empty_volume(c->node->options.confirm_change, c->node->volume.id);
+        r->awaits_copy = js_holder_awaits_copy(c, s, r->group.fresh);
         r->unrestored = js_clustered_is_unrestored(c, m->account, s);
         if (s->group.scale_up && !s->group.has_desired && s->group.preferred.len == sizeof(raft_id))
             r->founder = raft_id_of((const char *)s->group.preferred.ptr);
@@ -304,7 +302,7 @@ bool js_clustered_want(struct js_clustered *c, const struct meta_change *m, bool
     else if (js_goal_post(g, a))
         return true;
     bool had_memory = g->failure.error != JS_ERR_INSUFFICIENT_RESOURCES;
-    (void)js_stored_is_away(c, m->account, m->stream, &g->failure); /* That is the better reason. */
+    (void)js_holder_is_away(c, m->account, m->stream, &g->failure); /* That is the better reason. */
     if (had_memory)
         refuse(c, m->account, g);
     js_goal_free(g);

@@ -91,19 +91,28 @@ static bool lacks_backup(struct js_clustered *c, const struct meta_change *m)
     return true;
 }
 
+/* Such a change is committed, so an error would be a wrong reply. The meta leader usually refuses it. */
+static bool changes_configuration(const struct meta_change *m)
+{
+    return m->consumer != NULL
+               ? m->old_consumer != NULL && !slice_eq(m->old_consumer->consumer, m->consumer->consumer)
+               : m->old_stream != NULL && !slice_eq(m->old_stream->stream, m->stream->stream);
+}
+
 /* Returns true if the change's stream stays offline, and then replies to its client. A delete succeeds. */
 static bool is_away(struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
     const struct consumer_assignment *k = m->consumer;
     struct js_failure why = {0};
-    if (!m->member || !js_stored_is_away(c, m->account, s, &why))
+    if (!m->member || !js_holder_is_away(c, m->account, s, &why))
         return false;
     bool runs = m->effect == META_RUN;
     if (runs && k == NULL)
         log_err(c->node->options.log, "JetStream '%.*s > %.*s': %s", LOG_SLICE(m->account),
                 LOG_SLICE(s->config.name), why.text);
-    if (!js_stored_is_current(c) || !is_requested(m) || (k != NULL ? k->reply : s->reply).len == 0)
+    if (!js_stored_is_current(c) || !is_requested(m) || (k != NULL ? k->reply : s->reply).len == 0 ||
+        (runs && changes_configuration(m)))
         return true;
     enum js_task_kind change = k != NULL ? JS_CONSUMER_UPDATE : JS_STREAM_UPDATE,
                       removal = k != NULL ? JS_CONSUMER_DELETE : JS_STREAM_DELETE;
@@ -115,11 +124,24 @@ static bool is_away(struct js_clustered *c, const struct meta_change *m)
     return true;
 }
 
+/* Closes a stream that this volume's older assignment has opened. Returns false on allocation failure. */
+static bool close_outdated(struct js_clustered *c, const struct meta_change *m)
+{
+    struct js_goal *g = js_goal_new(JS_WANT_CLOSED, m->stream->config.name, SLICE_EMPTY);
+    if (g == NULL)
+        return false;
+    (void)js_goal_post(g, js_account_find(c->node, m->account)); /* It cannot fail for a hosted stream. */
+    (void)is_away(c, m);
+    return true;
+}
+
 /* `again` and the result are those of js_clustered_want, also in the following functions. */
 static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool again)
 {
     const struct stream_assignment *s = m->stream;
     bool here = js_node_hosted(c->node, m->account, s->config.name) != NULL, runs = m->effect == META_RUN;
+    if (here && runs && js_holder_is_outdated(c, s))
+        return close_outdated(c, m);
     if (here ? runs && js_stored_defers_founding(c, s) : waits_for_restore(c, m))
         return true;
     if (!here && review_stored(c, m) == JS_STORED_WAITS && runs)

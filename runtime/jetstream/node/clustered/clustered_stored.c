@@ -1,6 +1,5 @@
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
-#include "jetstream/directory/confirmed.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 
@@ -155,21 +154,6 @@ static void mark_if_away(const struct js_clustered *c, const struct meta_change 
         js_stored_sync_marks(c);
 }
 
-bool js_stored_is_away(const struct js_clustered *c, slice account, const struct stream_assignment *s,
-                       struct js_failure *why)
-{
-    const struct js_node *n = c->node;
-    if ((group_has_log(&s->group) && !group_founder(&s->group, slice_str(c->self))) ||
-        !js_stored_has_mark(c, s, MARK_AWAY) || !js_stored_lacks(c, account, s) ||
-        confirmed_empty_volume(n->options.confirm_change, n->volume.id))
-        return false;
-    js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
-                 "its only copy is on another volume of server %.*s. Mount that, delete the stream, or let "
-                 "it begin again, empty, with jetstream { confirm_change: \"empty-volume=%s\" }",
-                 ROOT_TEXT(n->options.server), n->volume.id);
-    return true;
-}
-
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
 {
     if (js_adopt_is_listed(c, s->name))
@@ -317,6 +301,7 @@ void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
     if (m->effect != META_REMOVED && js_clustered_runs_here(c, g))
         names_take(&c->stored->unnamed, g->name);
     mark_if_away(c, m);
+    js_holder_note(c, m);
 }
 
 static void step(void *ctx)
@@ -333,6 +318,7 @@ static void step(void *ctx)
         if (was_for_other_volume(c))
             js_stored_sync_marks(c);
         d->reviewed = true;
+        js_holder_report(c);
     }
     bool waits = js_adopt_step(c, d->current && reported) || !d->current;
     if (!waits || l->now - c->node->began >= JS_EARLY_NS) {

@@ -26,7 +26,7 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.name = bytes_keep(&name, c->group.name);
     m->config.account = h->account->name;
     m->config.ctx = m;
-    m->awaits_copy = c->other_volume;
+    m->awaits_copy = c->awaits_copy;
     m->assigned = sum_of(c->group.peers, c->group.peer_count);
     m->handover = (struct handover){.ctx = m,
                                     .shard = h->shard,
@@ -43,7 +43,7 @@ static void update_observer(const struct group_member *m)
 static void begin_wait_for_copy(struct group_member *m)
 {
     const struct group_member *of_stream = replica_member(m->stream);
-    m->awaits_copy = of_stream != NULL && of_stream->awaits_copy && !m->config.fresh &&
+    m->awaits_copy = of_stream != NULL && of_stream->awaits_copy && (m == of_stream || !m->config.fresh) &&
                      js_group_state(m->group).pindex == 0 && hosted_store_state(m->stream).msgs == 0;
     if (m->awaits_copy)
         update_observer(m);
@@ -122,7 +122,7 @@ const char *group_member_health_error(const struct group_member *m, char text[JS
     if (m->awaits_copy && m->awaited == 0 && js_group_state(m->group).leader == 0) {
         snprintf(
             text, JS_HEALTH_TEXT,
-            "group waits for a replica with its data, because this volume is new. If no volume has any, "
+            "group waits for a replica with its data, because this volume has none. If no volume has any, "
             "delete the stream, or let it begin again with jetstream { confirm_change: \"empty-volume=%s\" }",
             m->node->volume.id);
         /* While a member has not replied, its name is the better advice, and replaces that text. */

@@ -36,7 +36,7 @@ struct replica_config {
     bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
     bool extra;          /* see js_quota_set_extra */
     raft_id founder;     /* the only member that had the messages when the group began, or 0 */
-    bool other_volume;   /* this server has had the stream on another volume, whose loss is not confirmed */
+    bool awaits_copy;    /* the stream has had data, so this replica must not lead while it is empty */
     bool unrestored;     /* see js_clustered_is_unrestored */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */

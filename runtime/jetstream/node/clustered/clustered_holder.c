@@ -1,0 +1,205 @@
+#include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/adopt_list.h"
+#include "jetstream/directory/confirmed.h"
+#include "jetstream/node/clustered/clustered.h"
+#include "store/storage_edit.h"
+
+/* After $SYS.JSC. The body is the new holder, and then the account, the stream and its group, each of which
+ * ends with a NUL byte. */
+#define CLAIM "STREAM.HOLDER"
+/* The body is described in announcements.h. It has groups in place of streams, whose names can be reused. */
+#define AWAY "STREAM.AWAY"
+
+#define SOON   (NS_PER_SECOND / 4)
+#define REPEAT NS_PER_SECOND
+
+/* ---- this server as a holder ---- */
+
+/* The Go server deletes the volume's ID, but leaves this copy of it. */
+static bool path_of_id(const struct js_clustered *c, char path[DISK_PATH_MAX])
+{
+    return root_path(&c->node->root, path, "%.*s/_js_/_meta_/holder.id", ROOT_TEXT(c->node->options.system_account));
+}
+
+void js_holder_open(struct js_clustered *c)
+{
+    char path[DISK_PATH_MAX], id[OWNER_CLUSTER_ID_MAX];
+    bool stored = path_of_id(c, path) && owner_read_id(&c->node->root, path, id) == STORE_OK;
+    snprintf(c->holder, sizeof c->holder, "%.8s%.8s", c->self, stored ? id : c->node->volume.id);
+}
+
+static bool save_id(const struct js_clustered *c)
+{
+    char path[DISK_PATH_MAX], line[OWNER_ID_LINE];
+    return path_of_id(c, path) &&
+           (root_has(&c->node->root, path) ||
+            storage_put_later(c->node->api_shard->host.port, path, owner_id_line(c->holder + sizeof(raft_id), line)) == 0);
+}
+
+static bool is_confirmed(const struct js_clustered *c)
+{
+    return confirmed_empty_volume(c->node->options.confirm_change, c->node->volume.id);
+}
+
+static bool has_only_copy(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return s->config.storage == STORE_FILE &&
+           (group_has_log(&s->group) ? group_founder : asset_group_has)(&s->group, slice_str(c->self));
+}
+
+static bool is_named(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return slice_starts(s->group.holder, slice_str(c->self));
+}
+
+static bool has_claimed(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return has_only_copy(c, s) && is_named(c, s) && s->group.holder.len == GROUP_HOLDER_LEN;
+}
+
+bool js_holder_is_outdated(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return has_claimed(c, s) && !is_confirmed(c) &&
+           (!slice_eq_str(s->group.holder, c->holder) || js_stored_has_mark(c, s, MARK_PARTIAL));
+}
+
+bool js_holder_is_away(const struct js_clustered *c, slice account, const struct stream_assignment *s,
+                       struct js_failure *why)
+{
+    if (!has_only_copy(c, s) || is_confirmed(c) || !(is_named(c, s) || js_stored_has_mark(c, s, MARK_AWAY)))
+        return false;
+    bool lacks = js_stored_lacks(c, account, s);
+    if (!lacks && !js_holder_is_outdated(c, s))
+        return false;
+    js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
+                 "its %s copy is on another volume %sof server %.*s. Mount that, delete the stream, or let it %s "
+                 "with jetstream { confirm_change: \"empty-volume=%s\" }",
+                 lacks ? "only" : "newest", is_named(c, s) ? "or later snapshot " : "",
+                 ROOT_TEXT(c->node->options.server), lacks ? "begin again, empty," : "go on from this older one",
+                 c->node->volume.id);
+    return true;
+}
+
+bool js_holder_awaits_copy(const struct js_clustered *c, const struct stream_assignment *s, bool is_new)
+{
+    bool has_moved = s->group.holder.len > 0 && !s->group.has_desired;
+    return (has_moved || (!is_new && js_stored_has_mark(c, s, MARK_AWAY))) && !is_confirmed(c);
+}
+
+/* ---- reports ---- */
+
+static bool needs_claim(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return !group_has_log(&s->group) && strlen(c->holder) == GROUP_HOLDER_LEN &&
+           !slice_eq_str(s->group.holder, c->holder) &&
+           (is_named(c, s) || (is_confirmed(c) && js_stored_has_mark(c, s, MARK_AWAY)));
+}
+
+static void claim(struct js_clustered *c, const struct asset_stream *s)
+{
+    const slice names[] = {s->account, s->name, s->now->group.name};
+    struct codec_out body = js_out();
+    codec_out_put(&body, slice_str(c->holder));
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        codec_out_put(&body, names[i]);
+        codec_out_byte(&body, '\0');
+    }
+    js_clustered_send(c, SLICE_LIT("$SYS.JSC." CLAIM), &body);
+}
+
+void js_holder_report(void *clustered)
+{
+    struct js_clustered *c = clustered;
+    struct byte_buf away = {0};
+    bool unreported = c->staging || c->failed, claims = false, saved = false;
+    buf_bytes(&away, c->self, sizeof c->self);
+    for (struct meta_walk w = {.table = c->table}; !unreported && meta_walk_next(&w);) {
+        const struct asset_stream *s = w.stream;
+        if (!has_only_copy(c, s->now))
+            continue;
+        const struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
+        if (h == NULL || h->ending) {
+            if (away.len < ANNOUNCEMENT_MAX && js_holder_is_away(c, s->account, s->now, &(struct js_failure){0}))
+                adopt_list_add(&away, s->account, s->now->group.name, SLICE_EMPTY);
+        } else if (needs_claim(c, s->now)) {
+            claims = true;
+            saved = saved || save_id(c);
+            if (saved)
+                claim(c, s);
+        }
+    }
+    bool any_away = away.len > sizeof c->self;
+    bool may_have_announced = is_confirmed(c) || js_cluster_had_other_volume(c->node->cluster);
+    if (!unreported && !away.failed && (any_away || may_have_announced))
+        js_clustered_publish(c, SLICE_LIT("$SYS.JSC." AWAY), SLICE_EMPTY, buf_view(&away));
+    if (unreported || claims || any_away || away.failed)
+        js_node_arm(c->node, &c->holder_timer, REPEAT, js_holder_report, c);
+    buf_free(&away);
+}
+
+/* A server claims a stream only after it has applied the end of the move. If it was a learner in its last
+ * assignment, then its disk has gone back to a time when it was still fetching the messages. */
+static bool has_skipped_its_fetch(const struct js_clustered *c, const struct meta_change *m)
+{
+    return has_claimed(c, m->stream) && m->old_stream != NULL && m->old_stream->group.has_desired &&
+           asset_group_has(&m->old_stream->group, slice_str(c->self)) &&
+           group_learner(&m->old_stream->group, slice_str(c->self), true);
+}
+
+void js_holder_note(struct js_clustered *c, const struct meta_change *m)
+{
+    if (m->consumer != NULL || m->effect != META_RUN || c->ended || !has_only_copy(c, m->stream))
+        return;
+    if (is_confirmed(c)) {
+        js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
+    } else if (has_skipped_its_fetch(c, m)) {
+        js_stored_set_mark(c, m->stream, MARK_PARTIAL, true);
+        js_stored_sync_marks(c);
+    }
+    if (js_stored_is_current(c) && c->holder_timer.slot == 0 &&
+        (is_named(c, m->stream) || js_stored_has_mark(c, m->stream, MARK_AWAY)))
+        js_node_arm(c->node, &c->holder_timer, SOON, js_holder_report, c);
+}
+
+/* ---- the meta leader ---- */
+
+static slice take_name(slice *rest)
+{
+    slice name = slice_first(*rest, strnlen((const char *)slice_ptr(*rest), rest->len));
+    *rest = slice_from(*rest, name.len + 1);
+    return name;
+}
+
+static void on_claim(struct js_clustered *c, slice body)
+{
+    struct js_failure why = {0};
+    slice rest = slice_from(body, GROUP_HOLDER_LEN);
+    slice account = take_name(&rest), stream = take_name(&rest), group = take_name(&rest);
+    const struct asset_stream *s = meta_engine_stream(meta_lead_table(c->lead), account, stream);
+    if (s != NULL && slice_eq(s->now->group.name, group) &&
+        !meta_lead_record_holder(c->lead, s->now, slice_first(body, GROUP_HOLDER_LEN), &why))
+        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+}
+
+bool js_holder_receive(struct js_clustered *c, slice what, slice body)
+{
+    if (slice_eq_str(what, AWAY))
+        announcements_note(&c->away, body, c->node->api_loop->now);
+    else if (!slice_eq_str(what, CLAIM))
+        return false;
+    else if (c->lead != NULL)
+        on_claim(c, body);
+    return true;
+}
+
+bool js_holder_allows(const struct js_clustered *c, const struct js_task *t, struct js_failure *why)
+{
+    if (t->kind != JS_STREAM_UPDATE && t->kind != JS_MOVE && t->kind != JS_CONSUMER_CREATE &&
+        t->kind != JS_CONSUMER_UPDATE)
+        return true;
+    const struct asset_stream *s = meta_engine_stream(js_clustered_table(c), t->account,
+                                                      t->kind == JS_STREAM_UPDATE ? t->stream_config.name : t->stream);
+    return s == NULL || !announcements_have_stream(&c->away, s->account, s->now->group.name, c->node->api_loop->now) ||
+           js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
+                        "its data is on another volume. The stream's info has the ways forward");
+}
