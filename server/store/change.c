@@ -1,6 +1,7 @@
 /* The commands about a store's owner, and about what is set aside in it. */
 #include "server/store/tool.h"
 
+#include "jetstream/assignments/apply_logs.h"
 #include "base/terminal_text.h"
 #include "base/time_text.h"
 #include "store/dir_lock.h"
@@ -141,12 +142,12 @@ int tool_system_account(struct tool *t)
 int tool_make_single(struct tool *t)
 {
     struct session s;
-    bool ok = begin(t, &s, true) && change_to_single(&s.change);
+    bool ok = begin(t, &s, true) && apply_logs(&s.change, tree_warn, NULL) && change_to_single(&s.change);
     if (ok)
         fprintf(t->out, "The store is a single server's. Replicas that have become the only copy: %zu\n",
                 s.change.streams);
     if (ok && s.change.streams > 0)
-        fputs("They lack what this member had not applied when it stopped.\n", t->out);
+        fputs("They lack what this member had not received when it stopped.\n", t->out);
     return end(t, &s, ok);
 }
 

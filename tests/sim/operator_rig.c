@@ -1,5 +1,6 @@
 #include "sim/operator_rig.h"
 
+#include "jetstream/assignments/apply_logs.h"
 #include "sim/sim_disk.h"
 #include "store/dir_lock.h"
 #include "store/storage.h"
@@ -211,10 +212,16 @@ bool operator_move_to_b(struct store_change *c, const void *arg)
     return change_account(c, SLICE_LIT("A"), SLICE_LIT("B"), SLICE_EMPTY);
 }
 
+static void print_warning(void *ctx, const char *line)
+{
+    (void)ctx;
+    puts(line);
+}
+
 bool operator_make_single(struct store_change *c, const void *arg)
 {
     (void)arg;
-    return change_to_single(c);
+    return apply_logs(c, print_warning, NULL) && change_to_single(c);
 }
 
 bool operator_restore_all(struct store_change *c, const void *arg)

@@ -25,7 +25,8 @@ struct store_names {
 bool change_names(struct store_change *, const struct store_names *);
 /* Moves a member's Raft groups to another system account. */
 bool change_system_account(struct store_change *, slice account);
-/* Makes the store a single server's. Its replicas become only copies, and its Raft groups are set aside. */
+/* Makes the store a single server's. Its replicas become only copies, and its Raft groups are set aside.
+ * Call apply_logs (assignments/apply_logs.h) first. */
 bool change_to_single(struct store_change *);
 /* Moves the streams of an account, or one of them, to another account. A member offers them to its cluster at
  * the next start. A replica is only moved if `stream` names it, because it becomes the only copy. */

@@ -183,8 +183,7 @@ static enum store_rc edit_consumer(slice json, struct codec_out *out)
     return changes && !known ? STORE_BAD_STATE : STORE_OK;
 }
 
-/* Must precede a change of files below the path, or a start would repeat the journal's edits over it. */
-static enum store_rc settle_edits(const struct store_root *r, const char *path)
+enum store_rc root_settle_edits(const struct store_root *r, const char *path)
 {
     if (r->storage == NULL)
         return STORE_OK;
@@ -218,7 +217,7 @@ enum store_rc root_make_only_copy(const struct store_root *r, const struct asset
     struct files_list list = {0};
     if (!root_asset_path(r, a, dir) || !files_path(obs, dir, "obs"))
         return STORE_INVALID;
-    enum store_rc rc = settle_edits(r, dir);
+    enum store_rc rc = root_settle_edits(r, dir);
     if (rc == STORE_OK)
         rc = files_list_dir(r->disk, obs, &list);
     for (size_t i = 0; !files_trouble(rc) && rc != STORE_BAD_STATE && i < list.count; i++) {
@@ -232,23 +231,30 @@ enum store_rc root_make_only_copy(const struct store_root *r, const struct asset
 
 /* ---- the journal ---- */
 
-/* Opening a store replays its part of the journal. */
-static enum store_rc open_and_close(const struct store_root *r, const struct asset_name *a,
-                                    const struct store_host *host)
+enum store_rc root_open_stream(const struct store_root *r, const struct asset_name *a,
+                               const struct store_hooks *hooks, const struct store_limits *limits,
+                               struct root_store *out)
 {
     struct document d;
     struct stream_config c = {0};
     struct js_failure why = {0};
-    struct store *store = NULL;
     int64_t created;
+    *out = (struct root_store){.host = {.disk = r->disk,
+                                        .port = storage_port_new(r->storage, NULL, NULL),
+                                        .cache = store_cache_new(REPLAY_CACHE),
+                                        .random = r->random,
+                                        .random_ctx = r->random_ctx}};
+    if (out->host.port == NULL || out->host.cache == NULL)
+        return STORE_NO_MEMORY;
     enum store_rc rc = rc_of(read_document(r, a, &d), &d);
     if (rc == STORE_OK && !stream_meta_read(buf_view(&d.file.json), false, &created, &c, &why))
         rc = STORE_CORRUPT;
     if (rc == STORE_OK) {
-        struct file_store_options o = {.host = host,
+        struct file_store_options o = {.host = &out->host,
                                        .dir = d.dir,
                                        .name = a->stream,
-                                       .limits = stream_limits(&c),
+                                       .limits = limits != NULL ? *limits : stream_limits(&c),
+                                       .hooks = hooks != NULL ? *hooks : (struct store_hooks){.ctx = NULL},
                                        .block_size = stream_block_size(&c, 0, d.file.encrypted),
                                        .first_seq = c.first_seq,
                                        .compress = c.compression == COMPRESSION_S2,
@@ -260,35 +266,45 @@ static enum store_rc open_and_close(const struct store_root *r, const struct ass
             o.keys = keys_of(r, a);
             o.keys.cipher = d.file.key.cipher;
         }
-        rc = file_store_open(&o, &store);
+        rc = file_store_open(&o, &out->store);
     }
-    if (rc == STORE_OK)
-        rc = store_close(store, INT64_MIN);
     stream_config_free(&c);
     meta_free(&d.file);
     return rc;
 }
 
+enum store_rc root_close_stream(struct root_store *s)
+{
+    enum store_rc rc = s->store != NULL ? store_close(s->store, INT64_MIN) : STORE_OK;
+    if (s->host.cache != NULL)
+        store_cache_free(s->host.cache);
+    storage_port_free(s->host.port);
+    return rc;
+}
+
+enum store_rc root_stream_state(const struct store_root *r, const struct asset_name *a,
+                                struct store_state *state)
+{
+    struct root_store s;
+    enum store_rc rc = root_open_stream(r, a, NULL, NULL, &s);
+    if (rc == STORE_OK)
+        store_state(s.store, state);
+    enum store_rc closed = root_close_stream(&s);
+    return rc != STORE_OK ? rc : closed;
+}
+
+/* Opening a store replays its part of the journal. */
 enum store_rc root_replay_stream(const struct store_root *r, const struct asset_name *a)
 {
     char dir[DISK_PATH_MAX];
     if (!root_asset_path(r, a, dir))
         return STORE_INVALID;
-    struct store_host host = {.disk = r->disk,
-                              .port = storage_port_new(r->storage, NULL, NULL),
-                              .random = r->random,
-                              .random_ctx = r->random_ctx};
-    if (host.port == NULL)
+    struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
+    if (port == NULL)
         return STORE_NO_MEMORY;
-    enum store_rc rc = STORE_OK;
-    if (storage_has_claims(host.port, dir)) {
-        host.cache = store_cache_new(REPLAY_CACHE);
-        rc = host.cache == NULL ? STORE_NO_MEMORY : open_and_close(r, a, &host);
-    }
-    if (host.cache != NULL)
-        store_cache_free(host.cache);
-    storage_port_free(host.port);
-    return rc;
+    bool has_claims = storage_has_claims(port, dir);
+    storage_port_free(port);
+    return has_claims ? root_stream_state(r, a, &(struct store_state){0}) : STORE_OK;
 }
 
 static int replay_group(const struct store_root *r, struct storage_port *port, const char *dir, slice group)
@@ -333,9 +349,9 @@ enum store_rc root_move(const struct store_root *r, const char *from, const char
     char old_parent[DISK_PATH_MAX], new_parent[DISK_PATH_MAX];
     split(from, old_parent);
     split(to, new_parent);
-    enum store_rc rc = settle_edits(r, from);
+    enum store_rc rc = root_settle_edits(r, from);
     if (rc == STORE_OK)
-        rc = settle_edits(r, to);
+        rc = root_settle_edits(r, to);
     if (rc == STORE_OK)
         rc = files_make_dirs(r->disk, new_parent, true);
     if (rc == STORE_OK)
@@ -359,7 +375,7 @@ enum store_rc root_delete(const struct store_root *r, const char *path)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char parent[DISK_PATH_MAX], hidden[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
-    enum store_rc rc = settle_edits(r, path);
+    enum store_rc rc = root_settle_edits(r, path);
     if (rc != STORE_OK || root_lacks(r, path))
         return rc != STORE_OK ? rc : STORE_NOT_FOUND;
     snprintf(name, sizeof name, ".%s", split(path, parent)); /* The longest name loses its last byte. */

@@ -7,6 +7,7 @@
 #define JETSTREAM_DIRECTORY_ROOT_H
 
 #include "jetstream/config/stream_config.h"
+#include "store/file_store.h"
 #include "store/meta_file.h"
 
 struct storage;
@@ -63,6 +64,21 @@ enum meta_fault root_read_stream(const struct store_root *, const struct asset_n
  * replaces the stream's creation time. It can be repeated after a failure. */
 enum store_rc root_make_only_copy(const struct store_root *, const struct asset_name *, int64_t created);
 
+/* A stream's store without a loop. It must stay in its place while it is open. */
+struct root_store {
+    struct store_host host;
+    struct store *store;
+};
+/* Opens a store, which the caller closes after a failure too. NULL stands for no hooks, and for the limits of
+ * the stored configuration. */
+enum store_rc root_open_stream(const struct store_root *, const struct asset_name *,
+                               const struct store_hooks *, const struct store_limits *, struct root_store *);
+enum store_rc root_close_stream(struct root_store *);
+/* Opens a store only to read its state. */
+enum store_rc root_stream_state(const struct store_root *, const struct asset_name *, struct store_state *);
+
+/* Must precede a change of files below the path, or a start would repeat the journal's edits over it. */
+enum store_rc root_settle_edits(const struct store_root *, const char *path);
 /* The journal of a killed server names files by their paths. These write what it holds for one stream, or
  * for all Raft groups under an account, into the files, which may be moved afterwards. */
 enum store_rc root_replay_stream(const struct store_root *, const struct asset_name *);

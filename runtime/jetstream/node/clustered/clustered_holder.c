@@ -18,7 +18,8 @@
 /* The Go server deletes the volume's ID, but leaves this copy of it. */
 static bool path_of_id(const struct js_clustered *c, char path[DISK_PATH_MAX])
 {
-    return root_path(&c->node->root, path, "%.*s/_js_/_meta_/holder.id", ROOT_TEXT(c->node->options.system_account));
+    return root_path(&c->node->root, path, "%.*s/_js_/_meta_/holder.id",
+                     ROOT_TEXT(c->node->options.system_account));
 }
 
 void js_holder_open(struct js_clustered *c)
@@ -31,9 +32,9 @@ void js_holder_open(struct js_clustered *c)
 static bool save_id(const struct js_clustered *c)
 {
     char path[DISK_PATH_MAX], line[OWNER_ID_LINE];
-    return path_of_id(c, path) &&
-           (root_has(&c->node->root, path) ||
-            storage_put_later(c->node->api_shard->host.port, path, owner_id_line(c->holder + sizeof(raft_id), line)) == 0);
+    return path_of_id(c, path) && (root_has(&c->node->root, path) ||
+                                   storage_put_later(c->node->api_shard->host.port, path,
+                                                     owner_id_line(c->holder + sizeof(raft_id), line)) == 0);
 }
 
 static bool is_confirmed(const struct js_clustered *c)
@@ -71,12 +72,13 @@ bool js_holder_is_away(const struct js_clustered *c, slice account, const struct
     bool lacks = js_stored_lacks(c, account, s);
     if (!lacks && !js_holder_is_outdated(c, s))
         return false;
-    js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
-                 "its %s copy is on another volume %sof server %.*s. Mount that, delete the stream, or let it %s "
-                 "with jetstream { confirm_change: \"empty-volume=%s\" }",
-                 lacks ? "only" : "newest", is_named(c, s) ? "or later snapshot " : "",
-                 ROOT_TEXT(c->node->options.server), lacks ? "begin again, empty," : "go on from this older one",
-                 c->node->volume.id);
+    js_fail_text(
+        why, JS_ERR_STREAM_OFFLINE_REASON,
+        "its %s copy is on another volume %sof server %.*s. Mount that, delete the stream, or let it %s "
+        "with jetstream { confirm_change: \"empty-volume=%s\" }",
+        lacks ? "only" : "newest", is_named(c, s) ? "or later snapshot " : "",
+        ROOT_TEXT(c->node->options.server), lacks ? "begin again, empty," : "go on from this older one",
+        c->node->volume.id);
     return true;
 }
 
@@ -119,7 +121,8 @@ void js_holder_report(void *clustered)
             continue;
         const struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
         if (h == NULL || h->ending) {
-            if (away.len < ANNOUNCEMENT_MAX && js_holder_is_away(c, s->account, s->now, &(struct js_failure){0}))
+            if (away.len < ANNOUNCEMENT_MAX &&
+                js_holder_is_away(c, s->account, s->now, &(struct js_failure){0}))
                 adopt_list_add(&away, s->account, s->now->group.name, SLICE_EMPTY);
         } else if (needs_claim(c, s->now)) {
             claims = true;
@@ -197,9 +200,10 @@ bool js_holder_allows(const struct js_clustered *c, const struct js_task *t, str
     if (t->kind != JS_STREAM_UPDATE && t->kind != JS_MOVE && t->kind != JS_CONSUMER_CREATE &&
         t->kind != JS_CONSUMER_UPDATE)
         return true;
-    const struct asset_stream *s = meta_engine_stream(js_clustered_table(c), t->account,
-                                                      t->kind == JS_STREAM_UPDATE ? t->stream_config.name : t->stream);
-    return s == NULL || !announcements_have_stream(&c->away, s->account, s->now->group.name, c->node->api_loop->now) ||
+    const struct asset_stream *s = meta_engine_stream(
+        js_clustered_table(c), t->account, t->kind == JS_STREAM_UPDATE ? t->stream_config.name : t->stream);
+    return s == NULL ||
+           !announcements_have_stream(&c->away, s->account, s->now->group.name, c->node->api_loop->now) ||
            js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                         "its data is on another volume. The stream's info has the ways forward");
 }

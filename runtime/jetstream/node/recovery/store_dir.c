@@ -1,5 +1,6 @@
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "jetstream/assignments/apply_logs.h"
 #include "jetstream/directory/confirmed.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "store/storage_edit.h"
@@ -137,6 +138,11 @@ bool js_store_dir_survey(struct js_node *n, struct owner_survey *found, char err
                             found, &self, err);
 }
 
+static void warn(void *log, const char *line)
+{
+    log_wrn((struct log *)log, "%s", line);
+}
+
 static bool make_changes(struct js_node *n, struct confirmed c, struct owner_survey *found,
                          char err[OWNER_ERROR_MAX])
 {
@@ -145,7 +151,7 @@ static bool make_changes(struct js_node *n, struct confirmed c, struct owner_sur
     if (c.single || c.server || c.cluster || c.system_account)
         log_wrn(n->options.log, "JetStream changes its store as confirm_change says: \"%.*s\"",
                 LOG_SLICE(n->options.confirm_change));
-    bool ok = confirmed_apply(c, &change, &self);
+    bool ok = (!c.single || apply_logs(&change, warn, n->options.log)) && confirmed_apply(c, &change, &self);
     *found = change.found;
     if (!ok)
         memcpy(err, change.err, OWNER_ERROR_MAX);
