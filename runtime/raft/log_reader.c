@@ -23,8 +23,12 @@ int raft_log_reader_open(struct raft_log_reader *r, struct disk *disk, const cha
     else if (rc != -ENOENT)
         return rc;
     r->index = r->snapshot.index;
-    const struct raft_log_files log = {
-        .disk = disk, .dir = dir, .group = group, .block_size = RAFT_LOG_BLOCK, .base = r->index, .keys = keys};
+    const struct raft_log_files log = {.disk = disk,
+                                       .dir = dir,
+                                       .group = group,
+                                       .block_size = RAFT_LOG_BLOCK,
+                                       .base = r->index,
+                                       .keys = keys};
     return raft_log_open_files(&log, &r->log, &r->damaged);
 }
 

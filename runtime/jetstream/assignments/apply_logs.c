@@ -27,7 +27,8 @@ static enum store_rc open_log(const struct store_change *c, slice group, struct 
     enum store_rc settled = root_settle_edits(r, dir);
     if (settled != STORE_OK)
         return settled;
-    int rc = raft_log_reader_open(log, r->disk, dir, group, keys.key.len + keys.prev_key.len > 0 ? &keys : NULL);
+    int rc =
+        raft_log_reader_open(log, r->disk, dir, group, keys.key.len + keys.prev_key.len > 0 ? &keys : NULL);
     return rc == -ENOKEY || rc == -EKEYREJECTED ? STORE_CORRUPT : files_rc(rc);
 }
 
@@ -41,17 +42,20 @@ static enum store_rc end_log(const struct pass *p, struct raft_log_reader *log, 
         return rc;
     if ((rc == STORE_OK && !log->damaged) || rc == STORE_NOT_FOUND)
         return STORE_OK;
-    snprintf(line, sizeof line,
-             "The Raft log of '%.*s > %.*s%s%.*s' could not be applied to its end, so the latest changes may be "
-             "missing",
-             ROOT_TEXT(a->account), ROOT_TEXT(a->stream), a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer));
+    snprintf(
+        line, sizeof line,
+        "The Raft log of '%.*s > %.*s%s%.*s' could not be applied to its end, so the latest changes may be "
+        "missing",
+        ROOT_TEXT(a->account), ROOT_TEXT(a->stream), a->consumer.len > 0 ? " > " : "",
+        ROOT_TEXT(a->consumer));
     p->warn(p->ctx, line);
     return STORE_OK;
 }
 
 static enum store_rc read_table(const struct pass *p, struct meta_engine *table)
 {
-    const struct asset_name name = {.account = p->change->found.owner.system_account, .stream = SLICE_LIT("_meta_")};
+    const struct asset_name name = {.account = p->change->found.owner.system_account,
+                                    .stream = SLICE_LIT("_meta_")};
     struct raft_log_reader log;
     struct js_failure why = {0};
     enum store_rc rc = open_log(p->change, name.stream, &log);
@@ -59,7 +63,8 @@ static enum store_rc read_table(const struct pass *p, struct meta_engine *table)
     while (ok && rc == STORE_OK && raft_log_reader_has_next(&log)) {
         rc = files_rc(raft_log_reader_next(&log));
         for (size_t i = 0; ok && i < log.count; i++)
-            ok = log.entries.list[i].type != RAFT_NORMAL || meta_engine_apply(table, log.entries.list[i].data, &why);
+            ok = log.entries.list[i].type != RAFT_NORMAL ||
+                 meta_engine_apply(table, log.entries.list[i].data, &why);
     }
     return end_log(p, &log, &name, ok ? rc : meta_engine_has_failed(table) ? STORE_CORRUPT : STORE_NO_MEMORY);
 }
@@ -75,7 +80,8 @@ static enum store_rc apply_to_consumer(const struct pass *p, const struct asset_
         return STORE_OK;
     enum store_rc rc = open_log(c, k->group.name, &log);
     if (rc == STORE_OK)
-        rc = offline_apply_consumer(c->root, &name, consumer_policy_of(&k->config, &s->now->config), &log, c->now);
+        rc = offline_apply_consumer(c->root, &name, consumer_policy_of(&k->config, &s->now->config), &log,
+                                    c->now);
     return end_log(p, &log, &name, rc);
 }
 
@@ -92,7 +98,8 @@ static enum store_rc apply_to_stream(const struct pass *p, const struct asset_st
     bool same = created == js_time_ns(s->now->created);
     enum store_rc rc = same ? open_log(c, s->now->group.name, &log) : STORE_NOT_FOUND;
     if (rc == STORE_OK)
-        rc = s->stopped != NULL ? STORE_BAD_STATE : offline_apply_stream(c->root, &name, &config, &log, c->now);
+        rc = s->stopped != NULL ? STORE_BAD_STATE
+                                : offline_apply_stream(c->root, &name, &config, &log, c->now);
     stream_config_free(&config);
     rc = end_log(p, &log, &name, rc);
     for (size_t i = 0; same && s->stopped == NULL && rc == STORE_OK && i < s->consumers.count; i++)
@@ -107,14 +114,16 @@ bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line
     if (!c->found.owner.member || !c->found.has_meta_group)
         return true;
     struct meta_engine *table = meta_engine_new(SLICE_EMPTY, &(struct meta_sink){.ctx = NULL});
-    enum store_rc rc = table == NULL ? STORE_NO_MEMORY : root_replay_groups(c->root, c->found.owner.system_account);
+    enum store_rc rc =
+        table == NULL ? STORE_NO_MEMORY : root_replay_groups(c->root, c->found.owner.system_account);
     if (rc == STORE_OK)
         rc = read_table(&p, table);
     for (struct meta_walk w = {.table = table}; rc == STORE_OK && meta_walk_next(&w);)
         rc = apply_to_stream(&p, w.stream);
     meta_engine_free(table);
     if (rc != STORE_OK)
-        snprintf(c->err, sizeof c->err, "the Raft logs could not be applied (%s); remove the cause and try again",
+        snprintf(c->err, sizeof c->err,
+                 "the Raft logs could not be applied (%s); remove the cause and try again",
                  store_rc_text(rc));
     return rc == STORE_OK;
 }

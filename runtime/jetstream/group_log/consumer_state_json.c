@@ -16,6 +16,7 @@ struct document {
     slice pending, redelivered; /* objects with a sequence for each key */
     uint64_t midge_lasts_through, midge_skipped_through, midge_filters;
     slice midge_remarks;
+    int64_t midge_until;
 };
 
 static const struct codec_json_field position_rows[] = {
@@ -41,6 +42,7 @@ static const struct codec_json_field document_rows[] = {
     FIELD(struct document, midge_skipped_through, CODEC_JSON_T_UINT, OMIT),
     FIELD(struct document, midge_remarks, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, midge_filters, CODEC_JSON_T_UINT, OMIT),
+    FIELD(struct document, midge_until, CODEC_JSON_T_INT, OMIT),
 };
 static const struct codec_json_table document_table =
     CODEC_JSON_TABLE("server.ConsumerState", struct document, document_rows);
@@ -100,6 +102,14 @@ bool consumer_state_put_json(struct codec_json_writer *w, const struct consumer_
     return ok;
 }
 
+void consumer_state_json_limit(struct codec_out *json, int64_t until)
+{
+    char member[48];
+    snprintf(member, sizeof member, ",\"midge_until\":%" PRId64 "}", until > 0 ? until : 1);
+    json->len--; /* its closing brace */
+    codec_out_put(json, slice_str(member));
+}
+
 /* ---- in ---- */
 
 static bool read_table(const struct codec_json_table *table, void *into, slice json)
@@ -156,6 +166,12 @@ static bool read_map(struct seqmap *map, slice json, bool pending)
             return false;
     }
     return e == CODEC_JSON_OBJECT_END;
+}
+
+int64_t consumer_state_json_until(slice json)
+{
+    struct document d = {.pending = SLICE_EMPTY};
+    return read_table(&document_table, &d, json) ? d.midge_until : 0;
 }
 
 bool consumer_state_read_json(struct consumer_state *s, slice json)

@@ -105,8 +105,8 @@ static enum store_rc feed_stream(struct stream_group *g, struct raft_log_reader 
     return rc;
 }
 
-static enum store_rc open_and_feed(const struct store_root *r, const struct asset_name *name, struct stream *s,
-                                   struct stream_group *g, struct raft_log_reader *log)
+static enum store_rc open_and_feed(const struct store_root *r, const struct asset_name *name,
+                                   struct stream *s, struct stream_group *g, struct raft_log_reader *log)
 {
     const struct store_hooks hooks = stream_store_hooks(s);
     const struct store_limits limits = stream_replica_store_limits(stream_config(s));
@@ -126,7 +126,8 @@ static enum store_rc open_and_feed(const struct store_root *r, const struct asse
 }
 
 enum store_rc offline_apply_stream(const struct store_root *r, const struct asset_name *name,
-                                   const struct stream_config *stored, struct raft_log_reader *log, int64_t now)
+                                   const struct stream_config *stored, struct raft_log_reader *log,
+                                   int64_t now)
 {
     if (!raft_log_reader_has_next(log)) /* The store is durable up to its own snapshot. */
         return STORE_OK;
@@ -144,20 +145,21 @@ enum store_rc offline_apply_stream(const struct store_root *r, const struct asse
     struct stream_config config = *stored;
     config.retention = RETENTION_LIMITS; /* No consumer has joined, so only the log may remove messages. */
     ledger_init(&batches, 1);
-    struct stream_options o = {.config = &config,
-                               .wall_offset = now,
-                               .account = name->account,
-                               .max_payload = INT32_MAX,
-                               .sink = {.answer = ignore_message,
-                                        .republish = ignore_message,
-                                        .batch_abandoned = ignore_batch,
-                                        .log = ignore_line,
-                                        .wake_at = ignore_number},
-                               .quota = {.server_has_room = has_room, .reserve = reserve, .changed = ignore_number},
-                               .atomic_batches = &batches,
-                               .fast_batches = &batches,
-                               .log = stream_group_log(g),
-                               .find_zone = find_no_zone};
+    struct stream_options o = {
+        .config = &config,
+        .wall_offset = now,
+        .account = name->account,
+        .max_payload = INT32_MAX,
+        .sink = {.answer = ignore_message,
+                 .republish = ignore_message,
+                 .batch_abandoned = ignore_batch,
+                 .log = ignore_line,
+                 .wake_at = ignore_number},
+        .quota = {.server_has_room = has_room, .reserve = reserve, .changed = ignore_number},
+        .atomic_batches = &batches,
+        .fast_batches = &batches,
+        .log = stream_group_log(g),
+        .find_zone = find_no_zone};
     r->random(r->random_ctx, o.hash_seed, sizeof o.hash_seed);
     struct stream *s = stream_new(&o);
     enum store_rc rc = s != NULL ? open_and_feed(r, name, s, g, log) : STORE_NO_MEMORY;

@@ -578,6 +578,7 @@ void js_clustered_drop_restored(struct js_clustered *);
  *   yes     (the stream has several replicas)               is set aside
  *   yes     no such name; its subjects are free             is offered to the cluster
  *   yes     it, on this server alone                        runs
+ *   yes     another copy of it, without our consumers       waits until those are adopted
  *   yes     anything else                                   is set aside
  *   no      not this stream, and a tombstone is known       is deleted (clustered_deleted.c)
  *   no      not this stream                                 is set aside
@@ -714,6 +715,8 @@ bool js_adopt_step(struct js_clustered *, bool current);
 /* Returns whether nothing is listed, and no rename is unfinished. */
 bool js_adopt_is_complete(const struct js_clustered *);
 bool js_adopt_is_listed(const struct js_clustered *, const struct asset_name *);
+/* Returns whether a stored stream has listed consumers that the cluster's adopted copy of it lacks. */
+bool js_adopt_has_consumers_for(const struct js_clustered *, const struct asset_name *);
 /* Returns whether the group is this server alone, under the name that it had before a rename. */
 bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_group *);
 

@@ -1,5 +1,7 @@
+#include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/directory/adopt_list.h"
+#include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #define PREFIX "$SYS.JSC."
@@ -36,11 +38,63 @@ struct progress {
     struct byte_buf announced; /* the next announcement */
 };
 
+static bool awaits_adoption(const struct js_clustered *c, const struct asset_stream *s,
+                            const struct found_consumer *f)
+{
+    return !f->config.direct && f->offline[0] == '\0' && meta_engine_consumer(s, f->name) == NULL &&
+           js_adopt_is_listed(c, &(struct asset_name){s->account, s->name, f->name});
+}
+
+/* Only a stream that has never had replicas can be an adopted one. Any other is that of this store's old
+ * cluster, which may have deleted those consumers. */
+bool js_adopt_has_consumers_for(const struct js_clustered *c, const struct asset_name *name)
+{
+    struct js_account *a = js_account_find(c->node, name->account);
+    const struct asset_stream *s = meta_engine_stream(c->table, name->account, name->stream);
+    if (a == NULL || s == NULL || group_has_log(&s->now->group) || s->now->group.holder.len > 0)
+        return false;
+    struct found_consumer *all = stored_read_consumers(js_stored(a), s->name);
+    bool has = false;
+    for (const struct found_consumer *f = all; f != NULL; f = f->next)
+        has |= awaits_adoption(c, s, f);
+    stored_free_consumers(all);
+    return has;
+}
+
+/* Offers consumers with their states, because the cluster has adopted another server's copy of their stream.
+ */
+static void offer_to_other_copy(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct store_state copy = {0};
+    enum store_rc rc =
+        root_stream_state(&c->node->root, &(struct asset_name){s->account, s->name, SLICE_EMPTY}, &copy);
+    struct found_consumer *all = stored_read_consumers(js_stored(a), s->name);
+    for (struct found_consumer *f = all; f != NULL; f = f->next) {
+        if (!awaits_adoption(c, s, f))
+            continue;
+        struct codec_out body = js_out();
+        bool has_state = js_load_restored_again(a, &s->now->config, f) && rc == STORE_OK;
+        if (has_state)
+            consumer_state_json_limit(&f->state, copy.last_ts);
+        has_state = has_state && codec_out_ok(&f->state);
+        if (!has_state)
+            log_wrn(c->node->options.log,
+                    "JetStream consumer '%.*s > %.*s > %.*s' starts again, because its state cannot be read",
+                    LOG_SLICE(s->account), LOG_SLICE(s->name), LOG_SLICE(f->name));
+        meta_consumer_request_write(&body, s, f->name, f->created, &f->config,
+                                    has_state ? codec_out_slice(&f->state) : SLICE_EMPTY);
+        js_clustered_send(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), &body);
+    }
+    stored_free_consumers(all);
+}
+
 /* Offers the listed consumers that the table lacks, and keeps them on the list. While the table lacks their
  * stream too, `s` is NULL and the offers name the stream's creation time. They follow the stream's offer at
- * once, because an interest stream drops messages while it has no consumers. */
+ * once, because an interest stream drops messages while it has no consumers. Under limits retention a
+ * consumer with one replica waits instead, because the copy that is adopted may lack its state. */
 static void offer_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
-                            const struct asset_stream *s, int64_t created, struct byte_buf *left)
+                            const struct asset_stream *s, int64_t created, bool limits, struct byte_buf *left)
 {
     const struct asset_stream named = {.account = g->account, .name = g->stream};
     struct found_consumer *all =
@@ -48,13 +102,14 @@ static void offer_consumers(struct js_clustered *c, struct js_account *a, const 
     uint8_t head[8];
     put_u64(head, (uint64_t)created);
     for (struct found_consumer *f = all; f != NULL; f = f->next) {
-        if (f->config.direct || f->offline[0] != '\0' || names_get(&g->consumers, f->name) == NULL ||
-            (s != NULL && meta_engine_consumer(s, f->name) != NULL))
+        if (!awaits_adoption(c, s != NULL ? s : &named, f))
+            continue;
+        adopt_list_add(left, g->account, g->stream, f->name);
+        if (s == NULL && limits && f->config.num_replicas == 1)
             continue;
         struct codec_out body = js_out();
         if (f->config.num_replicas > 1)
             f->config.num_replicas = 0;
-        adopt_list_add(left, g->account, g->stream, f->name);
         codec_out_put(&body, s == NULL ? slice_make(head, sizeof head) : SLICE_EMPTY);
         meta_consumer_request_write(&body, &named, f->name, f->created, &f->config, SLICE_EMPTY);
         js_clustered_send(
@@ -90,9 +145,9 @@ static void advance_stream(struct js_clustered *c, struct js_account *a, const s
     struct codec_out body = js_out();
     meta_offer_write(&body, g->account, g->stream, slice_str(c->self), created, &config);
     js_clustered_send(c, SLICE_LIT(PREFIX OFFER), &body);
-    stream_config_free(&config);
     adopt_list_add(&p->left, g->account, g->stream, SLICE_EMPTY);
-    offer_consumers(c, a, g, NULL, created, &p->left);
+    offer_consumers(c, a, g, NULL, created, config.retention == RETENTION_LIMITS, &p->left);
+    stream_config_free(&config);
 }
 
 /* Advances the entries of a stream whose name the table has. The change of the table has decided the stream.
@@ -104,9 +159,13 @@ static void advance_consumers(struct js_clustered *c, struct js_account *a, cons
     if (g->has_stream && names_get(&a->streams, g->stream) == NULL &&
         js_stored_review(c, &name, NULL) == JS_STORED_WAITS) {
         buf_slice(&p->left, g->entries);
+        if (p->offers &&
+            js_time_ns(s->now->created) == stored_created(js_stored(a), g->stream, SLICE_EMPTY) &&
+            js_adopt_has_consumers_for(c, &name))
+            offer_to_other_copy(c, a, s);
     } else if (p->offers) {
         if (js_time_ns(s->now->created) == stored_created(js_stored(a), g->stream, SLICE_EMPTY))
-            offer_consumers(c, a, g, s, 0, &p->left);
+            offer_consumers(c, a, g, s, 0, false, &p->left);
     } else {
         for (size_t i = 0; i < g->consumers.count; i++) {
             if (meta_engine_consumer(s, g->consumers.items[i].name) == NULL)

@@ -107,6 +107,8 @@ static struct verdict judge_listed(const struct js_clustered *c, const struct st
         return removed(JS_REMOVAL_NAME_TAKEN);
     const struct asset_group *g = &s->assigned->group;
     bool alone = group_has_log(g) ? group_founder(g, self) : asset_group_has(g, self);
+    if (!alone && js_adopt_has_consumers_for(c, s->name))
+        return (struct verdict){.state = JS_STORED_WAITS};
     if (!alone)
         return removed(JS_REMOVAL_ELSEWHERE);
     return (struct verdict){.state = JS_STORED_RUNS};

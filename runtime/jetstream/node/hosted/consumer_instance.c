@@ -93,8 +93,8 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
     return true;
 }
 
-bool consumer_instance_set_initial_state(struct consumer_instance *c, slice state, int64_t wall,
-                                         struct js_failure *why)
+bool consumer_instance_set_initial_state(struct consumer_instance *c, const struct hosted_stream *h,
+                                         slice state, struct js_failure *why)
 {
     struct consumer_state s = {0};
     char reason[64] = "";
@@ -102,7 +102,10 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, slice stat
         return true;
     if (!consumer_state_read_json(&s, state))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "the initial state cannot be read");
-    enum store_rc rc = consumer_store_update(c->state, &s, true, wall, reason);
+    int64_t until = consumer_state_json_until(state);
+    if (until != 0 && !c->logged) /* A replica's log has the result. */
+        (void)consumer_state_reconcile(&s, store_age_bound(store_local(stream_store(h->engine)), until) - 1);
+    enum store_rc rc = consumer_store_update(c->state, &s, true, js_shard_wall(h->shard), reason);
     consumer_state_free(&s);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
                                           reason[0] != '\0' ? reason : store_rc_text(rc));

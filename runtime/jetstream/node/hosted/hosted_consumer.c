@@ -686,8 +686,7 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
     /* A failure deletes only a consumer that this call has created. */
     bool existed = c->instance.state != NULL && (consumer_store_has_state(c->instance.state) ||
                                                  consumer_store_is_created(c->instance.state));
-    if (ok &&
-        consumer_instance_set_initial_state(&c->instance, from->initial, js_shard_wall(s->shard), why) &&
+    if (ok && consumer_instance_set_initial_state(&c->instance, s, from->initial, why) &&
         start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
                      why) &&
         (names_put(&s->consumers, consumer_name(c->engine), c) ||

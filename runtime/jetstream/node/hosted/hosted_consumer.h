@@ -39,8 +39,8 @@ bool consumer_instance_open(struct consumer_instance *, struct hosted_stream *, 
                             const struct consumer_config *, int64_t created, struct js_failure *);
 /* Stores the state from a backup, given as JSON (consumer_state_json.h). Does nothing if `state` is empty or
  * the store already has a state. */
-bool consumer_instance_set_initial_state(struct consumer_instance *, slice state, int64_t wall,
-                                         struct js_failure *);
+bool consumer_instance_set_initial_state(struct consumer_instance *, const struct hosted_stream *,
+                                         slice state, struct js_failure *);
 /* Registers with the stream, which calls the operations with `ctx` until the instance leaves. */
 bool consumer_instance_join(struct consumer_instance *, struct hosted_stream *,
                             const struct consumer_config *, const struct stream_consumer_ops *, void *ctx,

@@ -307,8 +307,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         hosted_consumer_suspend(r->suspended = alone, &r->instance);
     r->instance.logged = true;
     if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
-        !consumer_instance_set_initial_state(&r->instance, c->state, js_shard_wall(h->shard), why) ||
-        !make_engine(r, why) ||
+        !consumer_instance_set_initial_state(&r->instance, h, c->state, why) || !make_engine(r, why) ||
         !consumer_instance_join(&r->instance, h, config, &consumer_group_ops, r->engine, why) ||
         !join(r, why)) {
         set_state(r, CONSUMER_REPLICA_CLOSING);
