@@ -5,12 +5,15 @@
  *
  *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
  * from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
+ *      That includes a stream or consumer that begins again because all its members have lost their logs.
+ *      Only the chosen first leader of a new group knows that it does not.
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */
 #include "raft/raft_private.h"
 
 uint64_t raft_next_term(const struct raft *r)
 {
-    bool leaps = !r->had_leader && r->log.last > 0 && r->cfg.restart_term > r->term;
+    bool begins_again = r->cfg.managed && !r->cfg.volatile_log && (r->forgot_log || !r->preferred);
+    bool leaps = !r->had_leader && (r->log.last > 0 || begins_again) && r->cfg.restart_term > r->term;
     return leaps ? r->cfg.restart_term : r->term + 1;
 }
 
