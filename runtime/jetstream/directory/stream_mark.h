@@ -11,7 +11,7 @@ enum stream_mark {
     MARK_RECEIVING, /* The backup's messages are not in place yet. */
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
-    MARK_AWAY,      /* This server has had its copy on another volume. */
+    MARK_AWAY,      /* This server has had its copy on another volume or snapshot. */
     MARK_PARTIAL,   /* This disk is from a time when it was still fetching its copy. */
     STREAM_MARKS
 };

@@ -641,12 +641,12 @@ void js_stored_review_consumer(struct js_clustered *, const struct meta_change *
 /* Returns why a hosted stream has to go after a change that removes it or takes it from this server. */
 enum js_removal_reason js_stored_reason(const struct js_clustered *, const struct meta_change *);
 
-/* ==== clustered_holder.c: keeps a stream offline while its data is on another volume or a later snapshot.
+/* ==== clustered_holder.c: keeps a stream offline while its data is on another volume or snapshot.
  *
  * A stream is *away* if this server has its only copy, `empty-volume=` confirms no loss, and a row applies:
  *
  *   its directory   the evidence
- *   is missing      MARK_AWAY: the members have seen this server on another volume
+ *   is missing      MARK_AWAY: the members have seen this server on another volume, or were rolled back
  *   is missing      asset_group.holder names this server, so the stream came here with its data
  *   is outdated     asset_group.holder names another volume of this server
  *   is outdated     MARK_PARTIAL

@@ -251,9 +251,10 @@ bool js_clustered_amend_failure(const struct js_clustered *c, const struct js_ta
     bool missing = why->error == JS_ERR_STREAM_NOT_FOUND && !c->ended;
     const struct asset_stream *s =
         missing ? meta_engine_stream(js_clustered_table(c), t->account, t->stream) : NULL;
-    if (s != NULL && !js_holder_is_away(c, s->account, s->now, why))
-        js_fail(why, JS_ERR_STREAM_OFFLINE);
-    return s == NULL || s->now->group.peers.count <= 1;
+    if (s == NULL || js_holder_is_away(c, s->account, s->now, why))
+        return true;
+    js_fail(why, JS_ERR_STREAM_OFFLINE);
+    return s->now->group.peers.count <= 1;
 }
 
 /* ---- reports ---- */

@@ -72,13 +72,12 @@ bool js_holder_is_away(const struct js_clustered *c, slice account, const struct
     bool lacks = js_stored_lacks(c, account, s);
     if (!lacks && !js_holder_is_outdated(c, s))
         return false;
-    js_fail_text(
-        why, JS_ERR_STREAM_OFFLINE_REASON,
-        "its %s copy is on another volume %sof server %.*s. Mount that, delete the stream, or let it %s "
-        "with jetstream { confirm_change: \"empty-volume=%s\" }",
-        lacks ? "only" : "newest", is_named(c, s) ? "or later snapshot " : "",
-        ROOT_TEXT(c->node->options.server), lacks ? "begin again, empty," : "go on from this older one",
-        c->node->volume.id);
+    js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
+                 "its %s copy is on another volume or snapshot of server %.*s. Mount that, delete the "
+                 "stream, or let it %s "
+                 "with jetstream { confirm_change: \"empty-volume=%s\" }",
+                 lacks ? "only" : "newest", ROOT_TEXT(c->node->options.server),
+                 lacks ? "begin again, empty," : "go on from this older one", c->node->volume.id);
     return true;
 }
 
@@ -149,16 +148,35 @@ static bool has_skipped_its_fetch(const struct js_clustered *c, const struct met
            group_learner(&m->old_stream->group, slice_str(c->self), true);
 }
 
+/* After a rollback, a stream can return to a server that has moved or deleted it in the lost history. */
+static bool has_given_it_up(const struct js_clustered *c, const struct meta_change *m)
+{
+    const struct js_node *n = c->node;
+    return c->rebuilt != NULL && m->stream->config.storage == STORE_FILE &&
+           js_time_ns(m->stream->created) < js_node_wall(n) - (n->api_loop->now - n->began) &&
+           js_stored_lacks(c, m->account, m->stream);
+}
+
+static void mark(const struct js_clustered *c, const struct stream_assignment *s, enum stream_mark kind)
+{
+    if (js_stored_has_mark(c, s, kind))
+        return;
+    js_stored_set_mark(c, s, kind, true);
+    js_stored_sync_marks(c);
+}
+
 void js_holder_note(struct js_clustered *c, const struct meta_change *m)
 {
-    if (m->consumer != NULL || m->effect != META_RUN || c->ended || !has_only_copy(c, m->stream))
+    if (m->consumer != NULL || m->effect != META_RUN || c->ended)
         return;
-    if (is_confirmed(c)) {
+    if (has_given_it_up(c, m))
+        mark(c, m->stream, MARK_AWAY);
+    if (!has_only_copy(c, m->stream))
+        return;
+    if (is_confirmed(c))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
-    } else if (has_skipped_its_fetch(c, m)) {
-        js_stored_set_mark(c, m->stream, MARK_PARTIAL, true);
-        js_stored_sync_marks(c);
-    }
+    else if (has_skipped_its_fetch(c, m))
+        mark(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder_timer.slot == 0 &&
         (is_named(c, m->stream) || js_stored_has_mark(c, m->stream, MARK_AWAY)))
         js_node_arm(c->node, &c->holder_timer, SOON, js_holder_report, c);

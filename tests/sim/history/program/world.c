@@ -35,6 +35,9 @@ static const char *config_of(void *ctx, unsigned server)
         if (json_get(w->settings, keys[i]) != NULL)
             text_append(&text, "%s: %s\n", keys[i], json_show(json_get(w->settings, keys[i])));
     }
+    if (w->run->rolled_back) /* No snapshot may have a stream that has moved; snapshot_sim.h checks that
+                                guard. */
+        text_append(&text, "confirm_change: \"empty-volume=any\"\n");
     if (w->key > 0)
         text_append(&text, "key: key%u\n", w->key % 2);
     if (w->key > 1) /* Two keys alternate, because a tier needs the old one for some time. */
