@@ -236,12 +236,12 @@ enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone)
 }
 
 /* Disks that were restored from both sides of a change disagree about who may vote, so that nobody may win.
- * The caller knows that `peers` is the last membership that was committed. */
+ * The caller knows that `peers` has the last membership that was committed. */
 enum raft_rc raft_reassign(struct raft *r, const struct raft_peers *peers)
 {
     if (!r->cfg.managed)
         return RAFT_NOT_MANAGED;
-    if (r->had_leader)
+    if (r->leader != 0)
         return RAFT_LEADER_KNOWN;
     if (!named(peers, r->cfg.id))
         return RAFT_PEER_NOT_FOUND;

@@ -328,8 +328,20 @@ static bool has_other_members(const struct converge_view *v, const struct asset_
     return members != group->peers.count;
 }
 
-/* Gives a group without a leader the members of its settled assignment, after an election has had its time.
- */
+/* Returns whether a member is a server that runs no replica, because the assignment does not name it. */
+static bool has_unassigned_member(const struct converge_view *v, const struct asset_group *group)
+{
+    for (size_t i = 0; i < v->count; i++) {
+        slice id = slice_str(v->peers[i].id);
+        if (v->peers[i].member && !asset_group_has(group, id) && !group_lingers(group, id))
+            return true;
+    }
+    return false;
+}
+
+/* Gives a group without a leader the members of its assignment, after an election has had its time. During a
+ * move those include learners. They cannot elect a replica that only lags: each has a longer log than that
+ * replica, or casts empty votes. */
 static void reassign(struct converging *g, const struct asset_group *group)
 {
     struct js_clustered *c = g->clustered;
@@ -342,6 +354,10 @@ static void reassign(struct converging *g, const struct asset_group *group)
     for (size_t i = 0; i < group->peers.count && i < PEER_SET_MAX; i++) {
         if (group->peers.items[i].len == sizeof(raft_id))
             g->peers[g->peer_count++] = raft_id_of((const char *)group->peers.items[i].ptr);
+    }
+    for (size_t i = 0; i < g->view.count && g->peer_count < PEER_SET_MAX; i++) {
+        if (g->view.peers[i].member && group_lingers(group, slice_str(g->view.peers[i].id)))
+            g->peers[g->peer_count++] = raft_id_of(g->view.peers[i].id);
     }
     log_limited_key(c->node->options.log, LOG_WRN, group->name,
                     "JetStream cluster '%.*s > %.*s' has no leader, and its group %s has other members than "
@@ -364,8 +380,9 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
                                 .online = &online,
                                 .waited = g->waits >= LONG_WAIT,
                                 .stream = a != NULL ? &s->now->group : NULL};
-    if (!converge_needed(in.group, in.replicas) && g->view.leaderless &&
-        has_other_members(&g->view, in.group)) {
+    if (g->view.leaderless &&
+        (converge_needed(in.group, in.replicas) ? has_unassigned_member : has_other_members)(&g->view,
+                                                                                             in.group)) {
         reassign(g, in.group);
         return;
     }
@@ -410,6 +427,8 @@ static void step_done(struct net_task *task, struct net_loop *l)
     if (s == NULL || (g->consumer.len > 0 && a == NULL))
         return; /* its end has not come here yet */
     int64_t wait = g->waits < LONG_WAIT && g->pace << g->waits < LATER ? g->pace << g->waits : LATER;
+    if (g->act == CONVERGE_WAIT && g->view.term == 0 && (g->led || !g->view.leaderless))
+        g->waits = 0; /* reassign counts only the time without a leader. */
     g->led = g->act == CONVERGE_WAIT ? g->view.term != 0 : g->led;
     if (g->act != CONVERGE_WAIT)
         again(g, wait);

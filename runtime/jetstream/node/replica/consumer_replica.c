@@ -156,7 +156,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
         leader_wait_drop(&r->member.unled);
         close_suspended(r);
     }
-    if (note->note == RAFT_NOTE_LEADER)
+    if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_LEADER_LOST)
         group_member_check_peers(&r->member);
     if (note->note == RAFT_NOTE_DIVERGED) {
         complain(r, "its state is fetched again: " JS_ROLLBACK_TEXT);

@@ -420,6 +420,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
         atomic_store(&h->leader, 0);
         if (atomic_load(&h->leaderless) == 0)
             atomic_store(&h->leaderless, h->shard->loop->now);
+        group_member_check_peers(&r->member);
         return;
     case RAFT_NOTE_DIVERGED:
         yield_to_rollback(r);

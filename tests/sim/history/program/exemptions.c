@@ -177,9 +177,6 @@ static const struct exemption exemptions[] = {
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
-    /* A replica that has had a leader among the old members does not take those of its assignment. */
-    {"rollback-across-new-members", DEFECT, " unhealthy: .*group node unhealthy", "^event S roll_back",
-     {"snapshot_disk(.|\n)*event . (scale|move|replace_|evacuate)"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
