@@ -31,6 +31,8 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_stored
     r->learner = config->learner;
     r->preferred = config->preferred;
     r->term = s->term;
+    if (config->restart_term > 0 && config->restart_term < s->term) /* The clock is behind; see rollback.c. */
+        r->cfg.restart_term = s->term + UINT64_C(2) * RAFT_TERM_LEAP;
     r->vote = RAFT_BUG(RAFT_BUG_FORGET_VOTE) ? 0 : s->vote;
     r->snapshot = (struct raft_pos){s->snapshot_term, s->snapshot_index};
     raft_map_reset(&r->log, s->snapshot_index, s->snapshot_term);

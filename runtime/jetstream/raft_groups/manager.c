@@ -260,6 +260,19 @@ bool js_cluster_begin(struct js_cluster *c, unsigned loop)
     return js_wire_open(&c->wires[loop], c, loop);
 }
 
+/* A large term is the time of a restart in milliseconds (raft/rollback.c). */
+static void warn_of_early_clock(const struct js_cluster *c)
+{
+    int64_t behind_s =
+        (int64_t)(js_group_state(c->meta.group).term / 1000) - env_wall_ns(c->options.env) / RAFT_S;
+    if (behind_s > 60)
+        log_wrn(
+            c->options.log,
+            "JetStream's store was written by a clock that was %lld seconds ahead of this one. Correct the "
+            "clocks before you start from volume snapshots, or new messages can be lost",
+            (long long)behind_s);
+}
+
 int js_cluster_start(struct js_cluster *c, unsigned expected)
 {
     const struct js_wire *w = &c->wires[c->api_loop->index];
@@ -269,6 +282,8 @@ int js_cluster_start(struct js_cluster *c, unsigned expected)
         return -ENOMEM;
     net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
     int rc = js_meta_open(c, expected);
+    if (rc == 0 && c->meta.group != NULL)
+        warn_of_early_clock(c);
     js_identity_report(c);
     return rc;
 }
