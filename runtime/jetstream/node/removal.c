@@ -14,6 +14,7 @@ static const struct {
     [JS_REMOVAL_UNASSIGNED] = {"unassigned", "the cluster has no assignment for it"},
     [JS_REMOVAL_ELSEWHERE] = {"runs_elsewhere", "the cluster runs it on other servers, without this copy"},
     [JS_REMOVAL_OTHER_VOLUME] = {"other_volume", "it was removed while this server ran on another volume"},
+    [JS_REMOVAL_OTHER_HISTORY] = {"other_history", "servers that were rolled back or cloned have deleted it"},
     [JS_REMOVAL_NAME_TAKEN] = {"name_taken", "the cluster has another one of that name"},
     [JS_REMOVAL_SUBJECTS_TAKEN] = {"subjects_taken", "another stream of the cluster has its subjects"},
     [JS_REMOVAL_FORMER_REPLICA] = {"former_replica", "it is one of several replicas, and may be behind"},

@@ -27,6 +27,7 @@ enum js_removal_reason {
     JS_REMOVAL_UNASSIGNED,     /* the cluster does not know the asset, and no delete of it is known */
     JS_REMOVAL_ELSEWHERE,      /* other servers run the stream, and this one has not handed it over */
     JS_REMOVAL_OTHER_VOLUME,   /* the stream was removed while this server ran without this copy */
+    JS_REMOVAL_OTHER_HISTORY,  /* a quorum that was rolled back or cloned has deleted the stream */
     JS_REMOVAL_NAME_TAKEN,     /* the cluster has another asset of that name */
     JS_REMOVAL_SUBJECTS_TAKEN, /* the cluster has another stream with its subjects */
     JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */

@@ -156,6 +156,15 @@ static void mark_if_away(const struct js_clustered *c, const struct meta_change 
         js_stored_sync_marks(c);
 }
 
+/* A client that has deleted the stream in another history has not seen all of this copy. */
+static enum js_removal_reason why_unassigned(const struct js_clustered *c, slice account, slice stream,
+                                             int64_t created)
+{
+    if (!tombstones_have(&c->deleted, account, stream, created, slice_str(c->self)))
+        return JS_REMOVAL_UNASSIGNED;
+    return c->rebuilt != NULL ? JS_REMOVAL_OTHER_HISTORY : JS_REMOVAL_DELETED;
+}
+
 static struct verdict judge(const struct js_clustered *c, const struct stored_stream *s)
 {
     if (js_adopt_is_listed(c, s->name))
@@ -163,10 +172,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
     if (!is_stream(s->assigned, s) && s->config.num_replicas <= 1 && was_for_other_volume(c))
         return removed(JS_REMOVAL_OTHER_VOLUME);
     if (!is_stream(s->assigned, s))
-        return removed(
-            tombstones_have(&c->deleted, s->name->account, s->name->stream, s->created, slice_str(c->self))
-                ? JS_REMOVAL_DELETED
-                : JS_REMOVAL_UNASSIGNED);
+        return removed(why_unassigned(c, s->name->account, s->name->stream, s->created));
     if (js_clustered_runs_here(c, &s->assigned->group))
         return (struct verdict){.state = may_be_ahead(c, s) ? JS_STORED_WAITS : JS_STORED_RUNS};
     if (js_adopt_is_on_former_name(c, &s->assigned->group))
@@ -246,10 +252,7 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *c, const stru
     if (!group_has_log(&last->group) && was_for_other_volume(c))
         return JS_REMOVAL_OTHER_VOLUME;
     if (m->effect == META_REMOVED)
-        return tombstones_have(&c->deleted, m->account, last->config.name, js_time_ns(last->created),
-                               slice_str(c->self))
-                   ? JS_REMOVAL_DELETED
-                   : JS_REMOVAL_UNASSIGNED;
+        return why_unassigned(c, m->account, last->config.name, js_time_ns(last->created));
     return group_has_log(&last->group) && c->rebuilt == NULL ? JS_REMOVAL_REQUESTED : JS_REMOVAL_ELSEWHERE;
 }
 
