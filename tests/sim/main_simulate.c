@@ -13,6 +13,7 @@
 #include "sim/repair_sim.h"
 #include "sim/resize_sim.h"
 #include "sim/share_sim.h"
+#include "sim/snapshot_sim.h"
 #include "tier/tier_sim.h"
 #include "store/file_store.h"
 
@@ -30,6 +31,7 @@ static const struct {
     {"resize", resize_sim},     {"share", share_sim_run},
     {"tier", tier_sim},         {"planned", planned_sim},
     {"guard", guard_sim},       {"guarded-work", guarded_work_sim},
+    {"snapshot", snapshot_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

@@ -2,6 +2,7 @@
  * acknowledged after that must be kept and delivered. */
 #include "sim/json_edit.h"
 #include "sim/operator_rig.h"
+#include "sim/snapshot_sim.h"
 #include "sim/volume_snapshot.h"
 #include "unit.h"
 
@@ -195,9 +196,84 @@ static void a_replica_yields_for_a_lost_delete(void)
     close_cluster();
 }
 
+static void limit_messages(unsigned count)
+{
+    CU_ASSERT(rig_expect(
+        rig, 0, "$JS.API.STREAM.UPDATE.S",
+        text_of("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"max_msgs\":%u}", count),
+        "\"state\""));
+}
+
+/* The elections decide whether the stream's log keeps updates that the meta group loses. */
+static void limits_follow_the_assignment(void)
+{
+    for (unsigned seed = 1; seed <= 24; seed++) {
+        open_cluster(seed, "");
+        take_older_snapshots();
+        for (unsigned n = 0; n <= seed % 2 * 3; n++)
+            limit_messages(2 + n % 2);
+        roll_back();
+        start(0, 2);
+        rig_run(rig, 20 * RIG_SECOND);
+        publish("new", 4);
+        CU_ASSERT(rig_expect(rig, 0, "$JS.API.STREAM.INFO.S", "", "\"state\""));
+        CU_ASSERT((strstr(rig->reply, "\"max_msgs\":-1") != NULL) ==
+                  (strstr(rig->reply, "\"messages\":4") != NULL));
+        limit_messages(9);
+        close_cluster();
+    }
+}
+
+static void a_delete_after_the_rollback_keeps_the_newer_copy(void)
+{
+    open_cluster(1, "");
+    take_older_snapshots();
+    add_consumer(0, 3);
+    add_consumer(1, 3);
+    publish("lost-message", 1);
+    roll_back();
+    start(0, 1);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.DELETE.S", "", "not found"));
+    start(2, 2);
+    rig_run(rig, 20 * RIG_SECOND);
+    CU_ASSERT(operator_disk_has(&op, 2, OPERATOR_DIR "/A/set-aside", "lost-message"));
+    close_cluster();
+}
+
+static void the_new_history_wins_under_an_earlier_clock(void)
+{
+    open_cluster(1, "");
+    roll_back(); /* Nothing is lost yet, but the terms come from the clock afterwards. */
+    start(0, 2);
+    publish("common", 2);
+    take_older_snapshots();
+    for (unsigned i = 0; i < 6; i++)
+        CU_ASSERT(rig_lead(rig, i % 3));
+    publish("lost-message", 6);
+    roll_back();
+    for (unsigned i = 0; i < 3; i++)
+        sim_server_skew(rig->servers[i], -3600 * RIG_SECOND);
+    start(0, 1);
+    publish("new", 1);
+    start(2, 2);
+    CU_ASSERT(rig_await_copy(rig, 2, 3));
+    close_cluster();
+}
+
+static void snapshots_around_a_move_lose_nothing(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(the_newest_replica_yields),          UNIT_TEST(consumers_get_all_new_messages),
-    UNIT_TEST(assignments_follow_the_quorum),      UNIT_TEST(a_source_resumes_at_the_last_common_message),
+    UNIT_TEST(limits_follow_the_assignment),
+    UNIT_TEST(a_delete_after_the_rollback_keeps_the_newer_copy),
+    UNIT_TEST(the_new_history_wins_under_an_earlier_clock),
+    UNIT_TEST(snapshots_around_a_move_lose_nothing),
+    UNIT_TEST(the_newest_replica_yields),
+    UNIT_TEST(consumers_get_all_new_messages),
+    UNIT_TEST(assignments_follow_the_quorum),
+    UNIT_TEST(a_source_resumes_at_the_last_common_message),
     UNIT_TEST(a_replica_yields_for_a_lost_delete),
 };
 UNIT_MAIN("rollbacks", tests)

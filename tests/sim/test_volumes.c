@@ -1,6 +1,8 @@
 /* A member's volume is missing, cloned, or vanishes while the server runs. */
+#include "jetstream/directory/volume.h"
 #include "sim/json_edit.h"
 #include "sim/operator_rig.h"
+#include "sim/rig_consumers.h"
 #include "sim/volume_snapshot.h"
 #include "unit.h"
 
@@ -287,6 +289,165 @@ static void all_volumes_come_back_under_new_names(void)
     }
 }
 
+static bool update(const char *more, const char *wanted)
+{
+    return rig_expect(rig, 0, "$JS.API.STREAM.UPDATE.S",
+                      text_of("{\"name\":\"S\",\"subjects\":[\"s.x\"],%s}", more), wanted);
+}
+
+static void confirm(unsigned server, const char *words)
+{
+    snprintf(op.configs[server].confirm_change, sizeof op.configs[server].confirm_change, "%s", words);
+}
+
+static void a_refused_update_changes_nothing(void)
+{
+    unsigned host = open_cluster(1, 1);
+    CU_ASSERT(rig_await(rig, 0, "s.x", "next", "\"seq\":2"));
+    remount(host);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_lead_meta(rig, i) && update("\"max_msgs\":1", "10194") &&
+                  update("\"num_replicas\":3", "10194"));
+    remount(host);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":2") &&
+              update("\"max_msgs\":1", "\"state\""));
+    rig_close(rig);
+}
+
+/* On the second volume the stream is scaled down, or begins again. Each seed takes one of the ways forward.
+ */
+static void an_outdated_only_copy_is_not_served(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        unsigned replicas = seed % 2 ? 3 : 1, host = open_cluster(seed, replicas),
+                 last = replicas == 3 ? 3 : 2;
+        CU_ASSERT(rig_add_durable(rig, "C", 0));
+        confirm(host, replicas == 1 ? "empty-volume=any" : "");
+        remount(host);
+        CU_ASSERT(replicas == 1 || (rig_lead(rig, host) && update("\"num_replicas\":1", "\"state\"")));
+        rig_run(rig, 5 * RIG_SECOND);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "newer", text_of("\"seq\":%u", last)));
+        confirm(host, "");
+        remount(host);
+        for (unsigned starts = 0; starts < 2; starts++) {
+            CU_ASSERT_PTR_NULL(strstr(rig_request(rig, 0, false, "s.x", "lost", RIG_SECOND), "\"seq\""));
+            CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.INFO.S", "", "newest copy is on another volume"));
+            confirm(host, starts == 1 && seed % 3 == 1 ? "empty-volume=any" : "");
+            stop(host, host);
+            start(host, host);
+        }
+        confirm(host, "");
+        stop(host, host);
+        if (seed % 3 == 2)
+            swap(host, host);
+        CU_ASSERT_EQUAL(disk_unlink(operator_disk(&op, host), OPERATOR_DIR "/" VOLUME_FILE),
+                        0); /* as Go does */
+        start(host, host);
+        CU_ASSERT(seed % 3 == 0 ? rig_expect(rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true")
+                                : rig_expect(rig, 0, "s.x", "next",
+                                             text_of("\"seq\":%u", seed % 3 == 1 ? 2 : last + 1)));
+        rig_close(rig);
+    }
+}
+
+/* The old history is longer or shorter than the new one, and may have a term from the clock. */
+static void old_replicas_yield_to_a_stream_that_began_again(void)
+{
+    for (unsigned seed = 1; seed <= 8; seed++) {
+        unsigned hosts[RIG_SERVERS_MAX] = {0}, count = seed % 2 ? 1 : 6;
+        (void)open_cluster(seed, 2);
+        CU_ASSERT(rig_replicas(rig, 0, hosts) == 2 && rig_await(rig, 0, "s.x", MESSAGE, "\"seq\":3"));
+        if (seed > 4) {
+            stop(0, 2);
+            start(0, 2);
+        }
+        stop(0, 2);
+        for (unsigned i = 0; i < 2; i++) {
+            swap(hosts[i], hosts[i]);
+            confirm(hosts[i], "empty-volume=any");
+        }
+        start(0, 2);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "new", text_of("\"seq\":%u", count)));
+        if (seed % 4 < 2) { /* The new history gets a snapshot. */
+            stop(0, 2);
+            start(0, 2);
+        }
+        for (unsigned i = 0; i < 2; i++) {
+            remount(hosts[i]);
+            CU_ASSERT(rig_await_copy(rig, hosts[i], count));
+            CU_ASSERT(operator_disk_has(&op, hosts[i], OPERATOR_DIR "/A/set-aside", MESSAGE));
+            CU_ASSERT(!operator_disk_has(&op, hosts[i], RIG_STREAM_DIR, MESSAGE));
+        }
+        rig_close(rig);
+    }
+}
+
+/* Both replicas have each acknowledged entry in their logs, but a follower has not applied the last one. */
+static void make_single_applies_the_logs(void)
+{
+    for (unsigned seed = 1; seed <= 16; seed++) {
+        operator_open(&op, seed, getenv("LOG") != NULL ? stdout : NULL);
+        for (unsigned i = 0; i < 3; i++)
+            op.configs[i].key = seed % 3 == 0 ? "secret" : NULL;
+        start(0, 2);
+        CU_ASSERT(
+            rig_create(rig, 0,
+                       seed > 8 ? "\"num_replicas\":3,\"retention\":\"interest\"" : "\"num_replicas\":3") &&
+            rig_add_durable(rig, "C", 0) && rig_publish(rig, 0, 1, 9, 1, 20) && rig_consume(rig, "C", 4));
+        CU_ASSERT(rig_lead(rig, 1) && rig_lead_consumer(rig, 1, "C"));
+        stop(2, 2);
+        CU_ASSERT(rig_consume(rig, "C", 1));
+        rig_stall(rig, 0, 1, true);
+        (void)rig_request(rig, 1, false, "s.0", "last", 50 * RIG_MS);
+        rig_stall(rig, 1, 0, true);
+        rig_stall(rig, 0, 1, false);
+        rig_run(rig, 50 * RIG_MS);
+        operator_end(&op, 0, seed % 2 ? SIM_END_KILL : SIM_END_POWER);
+        stop(1, 1);
+        op.configs[0].cluster = NULL;
+        CU_ASSERT(seed % 4 == 0 || operator_change(&op, 0, operator_make_single, NULL, (uint64_t)seed * 11));
+        CU_ASSERT_FATAL(operator_start_as_advised(&op, 0, true));
+        CU_ASSERT(rig_has_acked(rig, "C", 5) && strstr(rig->reply, "\"num_pending\":5") != NULL);
+        rig_close(rig);
+    }
+}
+
+/* The third volume has a message more than the adopted copy, which has got another one in its place. */
+static void consumers_come_from_all_copies(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        bool late = seed % 2;
+        (void)open_cluster(seed, 3);
+        for (unsigned n = 0; n < 9; n++)
+            CU_ASSERT(rig_add_durable(rig, text_of("c%u", n), 1) && rig_consume(rig, text_of("c%u", n), 1));
+        for (unsigned i = 0; late && i < 2; i++)
+            volume_snapshot_take(rig->servers[i]);
+        CU_ASSERT(rig_await(rig, 0, "s.x", "second", "\"seq\":2"));
+        for (unsigned n = 0; n < 9; n++)
+            CU_ASSERT(rig_consume(rig, text_of("c%u", n), 1));
+        for (unsigned i = 0; i < 3; i++) {
+            operator_end(&op, i, SIM_END_KILL);
+            volume_snapshot_restore(rig->servers[i]);
+            op.configs[i].name[0] = 'n';
+        }
+        for (unsigned i = 0; i < 3; i++) {
+            if (late && i == 2) { /* An empty volume stands in while the cluster is founded. */
+                swap(2, 2);
+                start(2, 2);
+                CU_ASSERT(rig_await(rig, 0, "s.x", "other", "\"seq\":2"));
+                stop(2, 2);
+                swap(2, 2);
+            }
+            CU_ASSERT_FATAL(operator_start_as_advised(&op, i, true));
+        }
+        for (unsigned n = 0; n < 9; n++)
+            CU_ASSERT(rig_has_acked(rig, text_of("c%u", n), late ? 1 : 2));
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(operator_await_health(&op, i));
+        rig_close(rig);
+    }
+}
+
 static void a_new_cluster_says_how_many_it_awaits(void)
 {
     operator_open(&op, 1, NULL);
@@ -296,6 +457,11 @@ static void a_new_cluster_says_how_many_it_awaits(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_refused_update_changes_nothing),
+    UNIT_TEST(an_outdated_only_copy_is_not_served),
+    UNIT_TEST(old_replicas_yield_to_a_stream_that_began_again),
+    UNIT_TEST(make_single_applies_the_logs),
+    UNIT_TEST(consumers_come_from_all_copies),
     UNIT_TEST(all_volumes_come_back_under_new_names),
     UNIT_TEST(a_new_cluster_says_how_many_it_awaits),
     UNIT_TEST(a_vanished_volume_acknowledges_nothing),
