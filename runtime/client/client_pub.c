@@ -215,7 +215,8 @@ __attribute__((noinline)) bool client_may_use_targets(struct client *c, const st
     char q[CLIENT_QUOTE_MAX];
     if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c)))
         return true;
-    struct targets_check check = {.permissions = c->principal.perms};
+    struct targets_check check = {.permissions = c->principal.perms,
+                                  .share = account_share(c->principal.account)};
     if (targets_allow_dead_letter(&check, m->hdr) && (!checks_targets(c) || targets_allowed(&check, m)))
         return true;
     refuse(c, "Publish to", client_quote(m->subject, q));

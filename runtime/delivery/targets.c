@@ -1,6 +1,8 @@
 #include "delivery/targets.h"
 
+#include "account/mapping.h"
 #include "account/reply_prefix.h"
+#include "account/share.h"
 
 #include <midge/headers.h>
 #include <midge/json.h>
@@ -34,6 +36,27 @@ static bool may_publish(struct targets_check *c, const char *what, slice pattern
                       : permissions_rule(c->permissions, true, pattern, SLICE_EMPTY, rule));
 }
 
+static bool overlaps_api(slice pattern)
+{
+    return codec_subject_collide(pattern, SLICE_LIT("$JS.API.>")) ||
+           codec_subject_collide(pattern, SLICE_LIT("$JS.*.API.>"));
+}
+
+/* The API would take what a server or a responder sends there for a request, whose targets nobody checks. */
+static bool may_relay_to(struct targets_check *c, const char *what, slice pattern)
+{
+    if (pattern.len == 0)
+        return true;
+    bool is_api = overlaps_api(pattern);
+    for (size_t i = 0; !is_api && c->share != NULL && i < c->share->service_count; i++) {
+        const struct service_import *import = &c->share->services[i];
+        is_api = slice_starts(import->subject, SLICE_LIT("$JS.")) && overlaps_api(import->subject) &&
+                 codec_subject_collide(pattern, import->local);
+    }
+    return may_publish(c, what, pattern) &&
+           (!is_api || refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API"));
+}
+
 static bool is_servers_inbox(slice subject)
 {
     static const char *const prefixes[] = {"_R_.",    "$JSC.R.",    "$JS.S.",     "$JS.M.",        "$JS.ACK.",
@@ -50,7 +73,23 @@ static bool may_receive_on(struct targets_check *c, const char *what, slice subj
     subject = reply_prefix_strip(subject);
     return (slice_starts(subject, SLICE_LIT("_INBOX")) &&
             permissions_receive(c->permissions, subject, SLICE_EMPTY)) ||
-           (c->is_server && is_servers_inbox(subject)) || may_publish(c, what, subject);
+           (c->is_server && is_servers_inbox(subject)) || may_relay_to(c, what, subject);
+}
+
+/* The account's mappings apply to what a responder publishes. */
+static bool may_receive_mapped(void *check, slice subject)
+{
+    return may_receive_on(check, "mapped reply", subject);
+}
+
+static bool may_reply_on(struct targets_check *c, slice reply)
+{
+    if (!may_receive_on(c, "reply", reply))
+        return false;
+    c->refusal[0] = '\0';
+    return reply.len == 0 || c->share == NULL ||
+           account_mappings_all(c->share->mappings, reply, may_receive_mapped, c) ||
+           (c->refusal[0] == '\0' && refuse(c, "mapped reply", reply, "too long"));
 }
 
 /* ---- the bodies of JetStream requests ---- */
@@ -91,13 +130,16 @@ static const struct codec_json_field request_rows[] = {
 static const struct codec_json_table request_table =
     CODEC_JSON_TABLE("request", struct request, request_rows);
 
-static bool may_publish_below(struct targets_check *c, const char *what, slice prefix, const char *rest)
+typedef bool (*target_fn)(struct targets_check *, const char *what, slice pattern);
+
+static bool check_below(struct targets_check *c, target_fn allows, const char *what, slice prefix,
+                        const char *rest)
 {
     char text[SUBJECT_MAX];
     struct codec_out pattern = codec_out_on(text, sizeof text);
     codec_out_put(&pattern, prefix);
     codec_out_put(&pattern, slice_str(rest));
-    return codec_out_ok(&pattern) ? may_publish(c, what, codec_out_slice(&pattern))
+    return codec_out_ok(&pattern) ? allows(c, what, codec_out_slice(&pattern))
                                   : refuse(c, what, prefix, "too long");
 }
 
@@ -108,16 +150,17 @@ static bool may_republish(struct targets_check *c, slice dest)
     while (codec_subject_token(&rest, &token)) {
         bool is_reference = token.len > 1 && token.ptr[0] == '$' && token.ptr[1] <= '9';
         if (is_reference || slice_starts(token, SLICE_LIT("{{")))
-            return may_publish_below(c, "republish", slice_first(dest, (size_t)(token.ptr - dest.ptr)), ">");
+            return check_below(c, may_relay_to, "republish",
+                               slice_first(dest, (size_t)(token.ptr - dest.ptr)), ">");
     }
-    return may_publish(c, "republish", dest.len > 0 ? dest : SLICE_LIT(">"));
+    return may_relay_to(c, "republish", dest.len > 0 ? dest : SLICE_LIT(">"));
 }
 
 static bool may_copy(struct targets_check *c, const struct origin_stream *o)
 {
     const struct subjects *e = &o->external;
-    return (e->api.len == 0 || may_publish_below(c, "external api", e->api, ".CONSUMER.>")) &&
-           (e->deliver.len == 0 || may_publish_below(c, "external deliver", e->deliver, ".>"));
+    return (e->api.len == 0 || check_below(c, may_publish, "external api", e->api, ".CONSUMER.>")) &&
+           (e->deliver.len == 0 || check_below(c, may_relay_to, "external deliver", e->deliver, ".>"));
 }
 
 static bool may_request(struct targets_check *c, const struct message *m)
@@ -157,11 +200,11 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
                                         ".STREAM.UPDATE.", ".STREAM.SNAPSHOT."};
     if (permissions_publish_all(c->permissions, SLICE_LIT(">")))
         return true;
-    if (!may_receive_on(c, "reply", m->reply) ||
+    if (!may_reply_on(c, m->reply) ||
         !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")))
         return false;
     if (is_call(m->subject, ".STREAM.RESTORE."))
-        return refuse(c, "request", m->subject, "a backup can name any subject");
+        return refuse(c, "request", m->subject, "hardening.check_targets: a backup can name any subject");
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
         if (is_call(m->subject, calls[i]))
             return may_request(c, m);

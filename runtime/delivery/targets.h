@@ -13,12 +13,14 @@ enum { TARGETS_REFUSAL_MAX = 2 * PERMISSIONS_RULE_TEXT + 64 };
 
 struct targets_check {
     const struct permissions *permissions; /* of the publisher; may be NULL */
+    const struct share *share;             /* of its account; may be NULL */
     bool is_server;                        /* a leaf node, which has the servers' reply subjects too */
     char refusal[TARGETS_REFUSAL_MAX];     /* output, for the log: the target and the rule */
 };
 
 /* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox
- * that it may subscribe to. A request whose targets cannot be read is refused, and so is a restore. */
+ * that it may subscribe to. No target may lead into the JetStream API. A request whose targets cannot be read
+ * is refused, and so is a restore. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
 /* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the

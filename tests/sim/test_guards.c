@@ -206,6 +206,11 @@ static void test_targets_keep_to_the_publish_list(void)
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"deliver\":\"admin\"}}}", false},
         {"$JS.API.STREAM.SNAPSHOT.S", "", "", "{\"deliver_subject\":\"admin.stop\"}", false},
         {"$JS.API.STREAM.RESTORE.S", "", "", "{}", false},
+        {"$JS.API.DIRECT.GET.S", "$JS.API.STREAM.CREATE.X", "", "", false},
+        {"$JS.API.STREAM.CREATE.S", "", "", "{\"republish\":{\"src\":\">\",\"dest\":\"$JS.API.>\"}}", false},
+        {"$JS.API.CONSUMER.CREATE.S", "", "",
+         "{\"config\":{\"deliver_subject\":\"$JS.API.STREAM.CREATE.X\"}}", false},
+        {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"api\":\"$JS.API\"}}}", true},
     };
     for (int hardened = 0; hardened < 2; hardened++) {
         start(example(hardened));
@@ -221,6 +226,21 @@ static void test_targets_keep_to_the_publish_list(void)
         CU_ASSERT_EQUAL(messages_of(admin), !hardened);
         end();
     }
+}
+
+static void test_targets_follow_mappings_and_imports(void)
+{
+    start(LISTEN JETSTREAM "hardening { check_targets: true }\naccounts {\n"
+                           "B { jetstream: on, exports: [{service: \"$JS.API.>\"}] }\n"
+                           "A { mappings { \"a.old\": \"admin.x\", \"a.moved\": \"a.x\" }\n"
+                           "imports: [{service: {account: B, subject: \"$JS.API.>\"}, to: \"a.js.>\"}]\n"
+                           "users: [{user: u, password: p, permissions { publish: \"a.>\" }}] } }\n");
+    struct sim_client *c = log_in("u");
+    CU_ASSERT_EQUAL(occurrences(request(c, "a.x", "a.moved", "", ""), "Permissions Violation"), 0);
+    CU_ASSERT_EQUAL(occurrences(request(c, "a.x", "a.old", "", ""), "Permissions Violation"), 1);
+    CU_ASSERT_EQUAL(occurrences(request(c, "a.x", "a.js.STREAM.CREATE.X", "", ""), "Permissions Violation"),
+                    1);
+    end();
 }
 
 static void test_only_a_load_balancer_names_the_address(void)
@@ -671,6 +691,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_each_open_guard_gets_a_warning),
     UNIT_TEST(test_empty_lists_are_not_silent),
     UNIT_TEST(test_targets_keep_to_the_publish_list),
+    UNIT_TEST(test_targets_follow_mappings_and_imports),
     UNIT_TEST(test_only_a_load_balancer_names_the_address),
     UNIT_TEST(test_a_system_leaf_opens_no_sessions_to_another),
     UNIT_TEST(test_wills_are_mapped_and_charged),

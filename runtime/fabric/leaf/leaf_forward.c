@@ -165,7 +165,8 @@ static bool may_use_targets(const struct leaf *f, const struct message *m)
 {
     if (f->principal.perms == NULL || !leaf_hardening(f)->check_targets)
         return true;
-    struct targets_check check = {.permissions = f->principal.perms, .is_server = true};
+    struct targets_check check = {
+        .permissions = f->principal.perms, .share = account_share(f->principal.account), .is_server = true};
     if (targets_allowed(&check, m))
         return true;
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
