@@ -8,6 +8,7 @@
 #include "server/cli/settings.h"
 
 #include <glob.h>
+#include <midge/subject.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -40,16 +41,29 @@ static bool covers(const struct claim_revocations *list, const struct claim_revo
 }
 
 /* Returns a copy of the first key that only `theirs` revokes, or an empty slice. */
+static slice first_uncovered(const struct claim_revocations *own, const struct claim_revocations *theirs)
+{
+    for (size_t i = 0; i < theirs->count; i++) {
+        if (!covers(own, &theirs->items[i]))
+            return cli_format("%.*s", CLI_S(theirs->items[i].key));
+    }
+    return SLICE_EMPTY;
+}
+
+/* Compares the revoked users, and the deactivated importers of exports that overlap. */
 static slice lost_revocation(const struct jwt *own, const struct jwt *theirs)
 {
     if (theirs == NULL || theirs->kind != JWT_ACCOUNT || own->kind != JWT_ACCOUNT)
         return SLICE_EMPTY;
-    for (size_t i = 0; i < theirs->account.revocations.count; i++) {
-        const struct claim_revocation *r = &theirs->account.revocations.items[i];
-        if (!covers(&own->account.revocations, r))
-            return cli_format("%.*s", CLI_S(r->key));
+    const struct claim_export *before = theirs->account.exports.items, *after = own->account.exports.items;
+    slice lost = first_uncovered(&own->account.revocations, &theirs->account.revocations);
+    for (size_t i = 0; i < theirs->account.exports.count; i++) {
+        for (size_t k = 0; lost.len == 0 && k < own->account.exports.count; k++) {
+            if (before[i].type == after[k].type && codec_subject_collide(before[i].subject, after[k].subject))
+                lost = first_uncovered(&after[k].revocations, &before[i].revocations);
+        }
     }
-    return SLICE_EMPTY;
+    return lost;
 }
 
 /* An old copy of the operator's directory would undo revocations, also after an edit has renewed its JWT. */
@@ -71,10 +85,10 @@ static void refuse_if_older(const char *name)
     if (older)
         cli_fail(CLI_FAILED, "the servers have a newer JWT of account %s; --force replaces it", name);
     if (lost.len > 0)
-        cli_fail(
-            CLI_FAILED,
-            "the servers have revoked %.*s of account %s; revoke it here too, or admit it again with --force",
-            CLI_S(lost), name);
+        cli_fail(CLI_FAILED,
+                 "the servers have revoked %.*s of account %s; revoke or deactivate it here too, or admit it "
+                 "again with --force",
+                 CLI_S(lost), name);
 }
 
 static void push(const char *name)

@@ -468,6 +468,31 @@ static slice apply_account(const struct call *c, slice nats, const struct given 
                                  import ? import_of(c, g->value, type) : export_of(c, g->value, type)));
 }
 
+/* An export that replaces one with revocations gets them, because the old tokens would fit it too. */
+static slice keep_deactivations(slice nats, slice old)
+{
+    slice revoked = json_member(old, "revocations"), subject = json_get_text(old, "subject"),
+          exports = SLICE_LIT("[]");
+    bool kept_one = false;
+    if (revoked.len == 0)
+        return nats;
+    for (struct json_walk w = json_walk_of(json_member(nats, "exports")); json_next(&w);) {
+        slice own = json_member(w.value, "revocations");
+        bool inherits = (own.len == 0 || slice_eq(own, revoked)) &&
+                        slice_eq_str(json_member(w.value, "token_req"), "true") &&
+                        slice_eq(json_member(w.value, "type"), json_member(old, "type")) &&
+                        codec_subject_collide(json_get_text(w.value, "subject"), subject);
+        exports = json_append(exports, inherits ? json_with(w.value, "revocations", revoked) : w.value);
+        kept_one |= inherits;
+    }
+    if (!kept_one)
+        fprintf(stderr,
+                "midge creds: warning: the deactivations of \"%.*s\" are gone; repeat them for any private "
+                "export of that subject\n",
+                (int)subject.len, (const char *)subject.ptr);
+    return json_with(nats, "exports", exports);
+}
+
 /* Returns the account's JWT. Nothing is written, so a JWT that is refused leaves no trace. */
 static slice sign_account(const char *name, slice key, slice nats)
 {
@@ -498,6 +523,14 @@ static void make_account(const struct call *c, const char *name)
                        : old->generic.json;
     for (size_t i = 0; i < c->count; i++)
         nats = apply_account(c, nats, &c->given[i]);
+    if (!fresh && option(c, OPT_REMOVE_EXPORT) != NULL) {
+        for (struct json_walk w = json_walk_of(json_member(old->generic.json, "exports")); json_next(&w);)
+            nats = keep_deactivations(nats, w.value);
+    }
+    if (strcmp(name, SYSTEM) == 0 && slice_eq_str(json_member(json_member(nats, "limits"), "conn"), "0"))
+        fputs("midge creds: warning: push logs in to " SYSTEM
+              ", so no later push could undo --connections 0\n",
+              stderr);
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id == OPT_TOKEN && !c->given[i].used)
             die("%s activates no import of this command", c->given[i].value);

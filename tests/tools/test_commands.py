@@ -740,9 +740,15 @@ def test_least_privilege(p):
     p.start("reply", "find", "--creds", "A/service.creds")
     assert ask("B") == "x\n" and "no responders" in ask("C", NO_REPLY)
     p.run("pub", "find", "x", "--creds", "A/service.creds", code=REFUSED)
+    stale = (p.dir / "A/account.jwt").read_text()
     creds("deactivate A B find")
+    creds("account A --remove-export find --export-service find --private")
     creds("push A")
     assert "no responders" in ask("B", NO_REPLY)
+    (p.dir / "A/account.jwt").write_text(stale)
+    for _ in range(4):  # Each edit adds at least a second to the issue time.
+        creds("account A --connections 9")
+    assert "have revoked" in creds("push A", code=1)
     assert "user app of B" in creds("revoke A " + (p.dir / "B/app.pub").read_text(), code=1)
 
 
