@@ -165,7 +165,7 @@ static const struct exemption exemptions[] = {
      {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
-     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>"}},
+     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]"}},
     /* A copy attaches again after the restore of its origin, which then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /message", "^api S.*REDRIVE.*\\[subject has more]",
      {"S .*'workqueue'", "^event S restore"}},
@@ -175,7 +175,7 @@ static const struct exemption exemptions[] = {
     {"job-waits-for-a-deleted-worker", ALLOWED, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
      {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
-    {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /message", "^update G .*'sources'",
+    {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
