@@ -123,6 +123,11 @@ void disturb_end(struct run *run, const char *uncertain)
     events_end(&run->subject.site);
     if (run->has_trouble) /* what the trouble has delayed arrives, and a stream notices that its disk works */
         world_sleep(&run->subject, 1200 * MS);
+    /* After a request has timed out, TCP retransmits so rarely that the cut goes on, and can still end a
+     * route. */
+    if (run->has_trouble && run->trouble.kind == EVENT_CUT_LINK &&
+        world_now(&run->subject) - run->step_began > REPLY_TIMEOUT)
+        world_sleep(&run->subject, REPLY_TIMEOUT);
     recover(run, uncertain);
 }
 
