@@ -378,7 +378,9 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
         refused(d, p, at);
         return;
     }
-    js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED));
+    js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s",
+                 is_replicated(d->s) ? "the stream's log is temporarily unavailable"
+                                     : store_rc_text(STORE_WRITE_FAILED));
     if (is_replicated(d->s)) {
         (*at)->coming++;
         if (propose(d))

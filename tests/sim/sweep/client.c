@@ -84,7 +84,9 @@ void sweep_collect(struct sweep *s, struct transcript *t)
     while (sim_frame_next(&text, &f, NULL)) {
         struct transcript body = {""};
         transcript_add(&body, "%.*s", (int)f.size, f.data);
-        transcript_add(t, "%s %.*s ", f.subject, (int)strcspn(f.header, "\r"), f.header);
+        /* A leader that cannot confirm its lead marks its reply, whose contents must still be right. */
+        bool is_marked = strstr(f.header, "NATS/1.0\r\nMidge-Stale: true\r\n\r\n") == f.header;
+        transcript_add(t, "%s %.*s ", f.subject, is_marked ? 0 : (int)strcspn(f.header, "\r"), f.header);
         if (body.text[0] == '{')
             add_members(t, body.text);
         else
