@@ -158,6 +158,10 @@ static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wro
         client_close(c, CLOSE_SLOW_DEADLINE);
         return;
     }
+    if (c->speech != NULL && c->speech->is_paced != NULL && c->speech->is_paced(c, wrote)) {
+        conn->late = c->slow;
+        return;
+    }
     bool again = c->slow;
     c->slow = true;
     count_slow(c);

@@ -56,6 +56,9 @@ struct client_speech {
     void (*reauthorized)(struct client *c);
     /* Optional. A reload has removed its user or account; it is closed next. */
     void (*removed)(struct client *c);
+    /* Optional. The write deadline has passed, in which the socket took some bytes if `wrote`. Returns true
+     * if the server itself has filled the socket, so that the client is no slow consumer. */
+    bool (*is_paced)(struct client *c, bool wrote);
     void (*last_words)(struct client *c, enum close_reason why); /* it will close: this still goes out */
     void (*leaving)(struct client *c, enum close_reason why);    /* it closes; still bound to its account */
     void (*free)(struct client *c);

@@ -3,6 +3,8 @@
 #include "base/container_of.h"
 #include "mqtt/reaper.h"
 #include "mqtt/retained.h"
+#include "mqtt/session_private.h"
+#include "mqtt/sync.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -47,11 +49,14 @@ void mqtt_wake(struct mqtt_waiter *w)
     net_post(w->loop, &w->task);
 }
 
+static void ask_next(struct mqtt_account *a);
+
+/* Logins that have joined a passive attempt find no error after its failure, and make their own. */
 static void end_building(struct mqtt_account *a, const char *error)
 {
     pthread_mutex_lock(&a->lock);
     a->state = error == NULL ? MQTT_ACCOUNT_READY : MQTT_ACCOUNT_NEW;
-    snprintf(a->error, sizeof a->error, "%s", error == NULL ? "" : error);
+    snprintf(a->error, sizeof a->error, "%s", error == NULL || a->building.is_passive ? "" : error);
     struct mqtt_waiter *w = a->waiters;
     a->waiters = NULL;
     pthread_mutex_unlock(&a->lock);
@@ -60,13 +65,13 @@ static void end_building(struct mqtt_account *a, const char *error)
         mqtt_wake(w);
         w = next;
     }
-    if (error == NULL)
+    if (error == NULL && !atomic_exchange(&a->was_ready, true)) {
         mqtt_reaper_start(a->reaper);
+        mqtt_sync_start(a->sync);
+    }
 }
 
 /* ---- the streams ---- */
-
-static void ask_next(struct mqtt_account *a);
 
 static slice stream_config(const struct mqtt_account *a, const struct stream_spec *s, char *out, size_t size)
 {
@@ -183,13 +188,13 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     char error[MQTT_ERROR_MAX] = "", why[MQTT_ERROR_MAX];
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_config);
     int64_t code = answer.error.err_code;
-    bool missing = !ok && !b->creating && code == MQTT_JS_NO_STREAM;
+    bool missing = !ok && !b->creating && !b->is_passive && code == MQTT_JS_NO_STREAM;
     if (b->creating && lower_replicas(a, code)) {
         free(answer.memory);
         ask_next(a);
         return;
     }
-    if (b->at == 0 && !missing)
+    if (b->at == 0 && !missing && (ok || !b->is_passive))
         log_creating(a, ok ? answer.config.replicas : b->replicas);
     if (!ok && !missing && !(b->creating && code == ERR_NAME_IN_USE))
         snprintf(error, sizeof error, "%s %s stream for account \"%.*s\": %s",
@@ -197,7 +202,8 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
                  mqtt_error_text(&answer.error, why));
     if (ok)
         compare_replicas(a, &specs[b->at], answer.config.replicas);
-    if (ok && b->at == 0)
+    b->retained_end = answer.state.last_seq; /* That stream is the last. */
+    if (ok && b->at == 0 && !a->was_ready)
         adopt_token(a, r->data);
     if (ok && answer.state.messages > 0) {
         a->had_records = a->had_records || strcmp(specs[b->at].name, "$MQTT_sess") == 0;
@@ -225,7 +231,7 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
 
 static void load_retained(struct mqtt_account *a)
 {
-    mqtt_retained_load(a, a->building.loop, end_building);
+    mqtt_retained_load(a, a->building.loop, a->building.retained_end, end_building);
 }
 
 static void on_pong(void *ctx, const struct mqtt_reply *r)
@@ -260,6 +266,7 @@ static void ask_next(struct mqtt_account *a)
     int n =
         snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.%s", b->creating ? "CREATE" : "INFO", s->name);
     const struct mqtt_request q = {.kind = b->creating ? "SC" : "SL",
+                                   .patience = b->is_passive ? MQTT_BRIEFLY : MQTT_LOGIN_PATIENCE,
                                    .subject = slice_make(subject, (size_t)n),
                                    .body =
                                        b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};
@@ -267,27 +274,47 @@ static void ask_next(struct mqtt_account *a)
         end_building(a, "out of memory");
 }
 
-bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w)
+void mqtt_account_recheck(struct mqtt_account *a)
+{
+    pthread_mutex_lock(&a->lock);
+    if (a->state == MQTT_ACCOUNT_READY)
+        a->state = MQTT_ACCOUNT_NEW;
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* Like mqtt_account_ready. Without `w` the attempt is passive. */
+static bool open_account(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w)
 {
     pthread_mutex_lock(&a->lock);
     enum mqtt_account_state state = a->state;
-    if (state != MQTT_ACCOUNT_READY) {
+    if (state != MQTT_ACCOUNT_READY && w != NULL) {
         w->loop = l;
         w->next = a->waiters;
         a->waiters = w;
-        a->state = MQTT_ACCOUNT_BUILDING;
     }
+    if (state == MQTT_ACCOUNT_NEW)
+        a->state = MQTT_ACCOUNT_BUILDING;
     pthread_mutex_unlock(&a->lock);
-    if (state == MQTT_ACCOUNT_READY)
-        return true;
-    if (state == MQTT_ACCOUNT_BUILDING)
-        return false;
-    a->building = (struct mqtt_building){.loop = l, .replicas = mqtt_settings_now(a->host).replicas};
+    if (state != MQTT_ACCOUNT_NEW)
+        return state == MQTT_ACCOUNT_READY;
+    a->building = (struct mqtt_building){
+        .loop = l, .replicas = mqtt_settings_now(a->host).replicas, .is_passive = w == NULL};
     if (mqtt_link_open(a, &l->reader))
         ask_next(a);
     else
         end_building(a, "out of memory");
     return false;
+}
+
+/* A single server sends no pings without connected sessions, so it looks here for a deleted stream. */
+bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w)
+{
+    char room[MQTT_NAME];
+    slice queues = a->host->alone ? mqtt_link_subject(a, "*", room) : SLICE_EMPTY;
+    if (queues.len > 0 && !mqtt_is_served(a->host, l, a->account, queues))
+        mqtt_account_recheck(a);
+    a->has_logins = true;
+    return open_account(a, l, w);
 }
 
 /* ---- life ---- */
@@ -323,8 +350,8 @@ static struct mqtt_account *new_account(struct mqtt_host *h, struct account *acc
     a->reaper = mqtt_reaper_new(a);
     if (a->account != NULL)
         choose_domain(a);
-    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_requests_open(a, r) &&
-        mqtt_takeover_open(a, r))
+    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_sync_new(a) &&
+        mqtt_requests_open(a, r) && mqtt_takeover_open(a, r))
         return a;
     if (a->account != NULL && a->reply_sub != NULL)
         sublist_remove(a->account->sublist, r, a->reply_sub);
@@ -346,10 +373,29 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
     return a;
 }
 
+/* The stream of the sessions shows itself by its subscription, also from beyond a route or leaf link. */
+void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct account *account)
+{
+    struct mqtt_account probe = {.host = h, .account = account};
+    char subject[3 * MQTT_NAME];
+    pthread_mutex_lock(&h->lock);
+    choose_domain(&probe);
+    pthread_mutex_unlock(&h->lock);
+    if (!mqtt_is_served(h, l, account, mqtt_record_subject(&probe, ">", subject)))
+        return;
+    struct mqtt_account *a = mqtt_account_of(h, account, &l->reader);
+    if (a == NULL || a->was_ready || l->now < a->open_at)
+        return;
+    a->open_at = l->now + a->open_pause;
+    a->open_pause += a->open_pause < 60 * MQTT_SECOND ? MQTT_SECOND / 2 : 0;
+    open_account(a, l, NULL);
+}
+
 /* The loops are joined, and the account's subscriptions go with it. */
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r)
 {
     mqtt_migration_free(a);
+    mqtt_sync_free(a->sync);
     mqtt_reaper_free(a->reaper);
     mqtt_retained_free(a->retained);
     account_unref(a->account, r);

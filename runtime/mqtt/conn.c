@@ -217,7 +217,7 @@ static size_t on_bytes(struct client *c, slice all)
     slice in = all;
     c->last_active = c->conn.loop->now;
     delivery_begin_read(client_delivery(c));
-    while (!c->conn.closing && c->conn.parked == 0 && in.len > 0 &&
+    while (!c->conn.closing && c->conn.parked == 0 && in.len > 0 && mqtt_batch_admits(c, in.ptr[0]) &&
            !delivery_yields(client_delivery(c), &c->conn, in)) {
         struct codec_mqtt_event ev;
         m->parser.max_packet = m->parser.connected && !mqtt_is_v5(c) &&
@@ -245,6 +245,7 @@ static size_t on_bytes(struct client *c, slice all)
             break;
         on_packet(c, &ev);
     }
+    mqtt_batch_start(c);
     return (size_t)(in.ptr - all.ptr);
 }
 
@@ -353,6 +354,11 @@ static void on_reauthorized(struct client *c)
         return;
     mqtt_filters_authorize(s);
     mqtt_filters_resume(s);
+    if (s->closed || s->arms_will == mqtt_will_arms(c))
+        return;
+    s->arms_will = !s->arms_will;
+    s->lifecycle.has_will = true;
+    mqtt_session_save(s, !s->arms_will);
 }
 
 static void on_free(struct client *c)
@@ -372,6 +378,7 @@ static const struct client_speech speech = {.bytes = on_bytes,
                                             .refused = on_refused,
                                             .reauthorized = on_reauthorized,
                                             .removed = mqtt_free_will,
+                                            .is_paced = mqtt_is_paced,
                                             .last_words = last_words,
                                             .leaving = on_leaving,
                                             .free = on_free};

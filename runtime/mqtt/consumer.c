@@ -1,7 +1,9 @@
 /* The requests that create, check, rewind and delete a feed's consumer.
  *
  * A shared subscription has one pull consumer for its whole group. Each member session has an empty message
- * on $MQTT.sess.$share.<consumer>.<session>, and the last one to leave deletes the consumer. */
+ * on $MQTT.sess.$share.<consumer>.<session>, and the last one to leave deletes the consumer.
+ * Before that it writes a notice on $MQTT.sess.$share.<consumer>_ending.<session>, and looks for members
+ * again. A new member looks for notices after it has joined, so one of the two sees the other. */
 #include "mqtt/session_private.h"
 
 #include <stdio.h>
@@ -109,7 +111,7 @@ static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
 static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
-    if (f->state == MQTT_FEED_CHECK && answer->error.err_code == MQTT_JS_NO_CONSUMER) {
+    if (f->state == MQTT_FEED_CHECK && answer->outcome == MQTT_ABSENT) {
         if (s->client != NULL && !s->queue_left)
             client_log(s->client, LOG_WRN,
                        "JetStream consumer \"%s\" of the session is gone; creating it again",
@@ -119,10 +121,6 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
         f->consumer.start = f->was_lost ? 0 : f->consumer.start;
     } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer.max_pending > 1) {
         f->consumer.max_pending /= 2; /* until the limit of the account or the server allows it */
-    } else if (f->shared && f->fresh && !f->was_lost && answer->has_error && answer->error.err_code == 0) {
-        /* A cluster does not reply if a member that is leaving deletes the consumer before it has a leader.
-         */
-        f->was_lost = true;
     } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;
@@ -164,8 +162,7 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answe
 {
     struct mqtt_session *s = f->session;
     char why[MQTT_ERROR_MAX];
-    int64_t code = answer->error.err_code;
-    if (answer->has_error && code != MQTT_JS_NO_CONSUMER && !mqtt_stream_is_gone(s->account, answer)) {
+    if (answer->has_error && answer->outcome != MQTT_ABSENT && !mqtt_stream_is_gone(s->account, answer)) {
         s->abandoned = true;
         if (!s->loop->stopping)
             log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
@@ -184,62 +181,116 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 /* ---- the members of a group ---- */
 
-static slice member_subject(const struct mqtt_feed *f, const char *session, char out[3 * MQTT_NAME])
+#define MEMBER ""
+#define NOTICE "_ending"
+
+enum group_verb { GROUP_WRITE, GROUP_FIND, GROUP_PURGE };
+
+/* Sends a request about the group's MEMBER or NOTICE messages of a session, which may be "*". */
+static void ask_group(struct mqtt_feed *f, enum group_verb verb, const char *kind, const char *session,
+                      mqtt_session_reply_fn *fn)
 {
-    char last[2 * MQTT_NAME];
-    snprintf(last, sizeof last, "$share.%s.%s", f->consumer.durable, session);
-    return mqtt_record_subject(f->session->account, last, out);
+    char last[2 * MQTT_NAME], subject[3 * MQTT_NAME], body[MQTT_RECORD_GET];
+    snprintf(last, sizeof last, "$share.%s%s.%s", f->consumer.durable, kind, session);
+    struct mqtt_request q = {.kind = "MS",
+                             .subject = mqtt_record_subject(f->session->account, last, subject)};
+    if (verb == GROUP_FIND) {
+        q = mqtt_record_get(f->session->account, last, body);
+    } else if (verb == GROUP_PURGE) {
+        snprintf(body, sizeof body, "{\"filter\":\"%s\"}", subject);
+        q = (struct mqtt_request){
+            .kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"), .body = slice_str(body)};
+    }
+    mqtt_session_request(f->session, &q, fn, f);
+}
+
+static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
+
+static void look_again(void *ctx, const struct mqtt_reply *unused)
+{
+    struct mqtt_feed *f = ctx;
+    struct mqtt_session *s = f->session;
+    (void)unused;
+    ask_group(f, GROUP_FIND, NOTICE, "*", on_notice);
+    mqtt_session_settle(s);
+}
+
+/* A notice that stays for five seconds was left by a crash. */
+static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    enum { POLLS_MAX = 100 };
+    struct mqtt_feed *f = ctx;
+    if (answer->has_error && answer->outcome != MQTT_ABSENT)
+        fail(f, answer);
+    else if (f->state != MQTT_FEED_CREATE || s->closed)
+        mqtt_feed_requested(f, true);
+    else if (!answer->has_message)
+        create(f);
+    else if (++f->polls >= POLLS_MAX)
+        ask_group(f, GROUP_PURGE, NOTICE, "*", on_notice);
+    else if (mqtt_pause(s->account, s->loop, MQTT_BRIEFLY / POLLS_MAX, look_again, f, NULL))
+        mqtt_session_hold(s);
+    else
+        fail(f, &MQTT_NO_MEMORY);
 }
 
 static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
-    struct mqtt_feed *f = ctx;
     (void)s;
-    if (!mqtt_response_has(answer, answer->seq > 0))
-        fail(f, answer);
-    else if (f->state == MQTT_FEED_CREATE)
-        create(f);
+    if (mqtt_response_has(answer, answer->seq > 0))
+        ask_group(ctx, GROUP_FIND, NOTICE, "*", on_notice);
     else
-        mqtt_feed_requested(f, true);
+        fail(ctx, answer);
 }
 
 static void join(struct mqtt_feed *f)
 {
-    char subject[3 * MQTT_NAME];
-    const struct mqtt_request q = {.kind = "MS", .subject = member_subject(f, f->session->hash, subject)};
-    mqtt_session_request(f->session, &q, on_joined, f);
+    f->polls = 0;
+    ask_group(f, GROUP_WRITE, MEMBER, f->session->hash, on_joined);
 }
 
-static void on_other_member(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+/* Also after another member was found: an earlier attempt of this session may have left its notice. */
+static void withdraw_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    if (answer->has_error && answer->outcome != MQTT_ABSENT)
+        end_delete(ctx, answer);
+    else
+        ask_group(ctx, GROUP_PURGE, NOTICE, s->hash, on_deleted);
+}
+
+static void on_second_look(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    if (answer->outcome == MQTT_ABSENT)
+        ask(ctx, "CD", "DELETE", SLICE_EMPTY, withdraw_notice);
+    else
+        withdraw_notice(s, ctx, answer);
+}
+
+/* A full store takes no new member either, and the deletion makes room. */
+static void on_noticed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;
-    if (answer->error.err_code == MQTT_JS_NO_MESSAGE)
-        ask(ctx, "CD", "DELETE", SLICE_EMPTY, on_deleted);
-    else
+    if (answer->has_error && answer->outcome != MQTT_FULL)
         end_delete(ctx, answer);
+    else
+        ask_group(ctx, GROUP_FIND, MEMBER, "*", on_second_look);
+}
+
+static void on_first_look(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    if (answer->outcome == MQTT_ABSENT)
+        ask_group(ctx, GROUP_WRITE, NOTICE, s->hash, on_noticed);
+    else
+        withdraw_notice(s, ctx, answer);
 }
 
 static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
-    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
-    struct codec_out body = codec_out_on(room, sizeof room);
-    const struct mqtt_request q = {.kind = "ML",
-                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-                                   .body = mqtt_last_msg_body(member_subject(ctx, "*", subject), &body)};
+    (void)s;
     if (answer->has_error)
         end_delete(ctx, answer);
     else
-        mqtt_session_request(s, &q, on_other_member, ctx);
-}
-
-static void leave(struct mqtt_feed *f)
-{
-    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
-    member_subject(f, f->session->hash, subject);
-    snprintf(body, sizeof body, "{\"filter\":\"%s\"}", subject);
-    const struct mqtt_request q = {
-        .kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"), .body = slice_str(body)};
-    mqtt_session_request(f->session, &q, on_left, f);
+        ask_group(ctx, GROUP_FIND, MEMBER, "*", on_first_look);
 }
 
 void mqtt_consumer_request(struct mqtt_feed *f)
@@ -252,7 +303,7 @@ void mqtt_consumer_request(struct mqtt_feed *f)
     } else if (f->state == MQTT_FEED_CREATE) {
         (f->shared ? join : create)(f);
     } else if (f->shared) {
-        leave(f);
+        ask_group(f, GROUP_PURGE, MEMBER, f->session->hash, on_left);
     } else {
         ask(f, "CD", "DELETE", SLICE_EMPTY, on_deleted);
     }

@@ -1,6 +1,8 @@
 /* A message of MQTT to everybody, and what is kept of it: for sessions, and for who subscribes later. */
 #include "mqtt/retained.h"
+#include "mqtt/session_private.h"
 #include "mqtt/sparkplug.h"
+#include "mqtt/sync.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +18,7 @@ static bool may_trace(void *client, slice destination)
 static slice pub_header(const struct mqtt_publisher *s, const struct mqtt_publication *p, bool stored,
                         struct codec_out *out)
 {
-    const char *msg_id = stored ? p->msg_id : "", *session = stored ? s->session : "";
+    const char *msg_id = stored ? p->msg_id : "", *session = stored && s->is_named ? s->session->hash : "";
     *out = (struct codec_out){.grow = delivery_text_grow};
     codec_out_put(out, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:"));
     codec_out_byte(out, (char)('0' + p->qos));
@@ -82,117 +84,71 @@ static void fail_for_memory(const struct mqtt_publisher *s, struct mqtt_ack *a)
         log_err(s->account->host->clients->log, "out of memory: an MQTT will or QoS 0 message is lost");
 }
 
-/* ---- writes of retained messages and wills ---- */
+/* ---- writes ---- */
 
-#define WILL_RETRY MQTT_SECOND
-enum { WILL_TRIES = 120 };
-
+/* A write of a retained message or a will. */
 struct write {
-    struct mqtt_account *account;
-    struct net_loop *loop;
-    struct client *client;        /* held; NULL: it has gone */
-    struct mqtt_ack *ack;         /* that waits for it; NULL: none */
-    struct mqtt_node *node;       /* of a retained message in the index; NULL: none */
-    uint32_t version;             /* of that node */
-    bool is_will;                 /* a shutdown waits for it */
-    unsigned tries;               /* that are left */
-    struct mqtt_message *request; /* only its subject, unless it can be tried again */
+    struct mqtt_session *session;
+    struct mqtt_ack *ack;   /* that waits for it; NULL: none */
+    struct mqtt_node *node; /* of a retained message in the index; NULL: none */
 };
 
-static void end_write(struct write *w, uint64_t seq)
+static void on_stored(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
 {
+    struct mqtt_ack *a = ctx;
+    (void)m;
+    if (answer->outcome != MQTT_DONE)
+        mqtt_ack_fail(a, answer);
+    else
+        mqtt_of(a->client)->stored_at = a->client->conn.loop->now;
+    mqtt_ack_settle(a);
+}
+
+static void log_failure(const struct mqtt_session *s, slice subject, const struct mqtt_js_error *e)
+{
+    char why[MQTT_ERROR_MAX];
+    bool retained = slice_starts(subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
+    subject = slice_from(subject, retained ? sizeof MQTT_RETAINED_PREFIX - 1 : sizeof QUEUES_TOPICS - 1);
+    log_err(s->account->host->clients->log,
+            "%s%sunable to store %s for account \"%.*s\", subject \"%.*s\": %s",
+            s->client != NULL ? s->client->label : "", s->client != NULL ? " - " : "",
+            retained ? "retained message" : "will", LOG_SLICE(s->account->account->name), LOG_SLICE(subject),
+            mqtt_error_text(e, why));
+}
+
+static void on_written(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
+{
+    struct write *w = ctx;
     if (w->node != NULL)
-        mqtt_retained_stored(w->account->retained, w->node, seq);
+        mqtt_retained_stored(w->session->account->retained, w->node,
+                             answer->outcome == MQTT_DONE ? answer->seq : 0);
+    if (answer->outcome != MQTT_DONE)
+        log_failure(w->session, m->subject, &answer->error);
     if (w->ack != NULL)
-        mqtt_ack_settle(w->ack);
-    if (w->client != NULL)
-        net_conn_unhold(&w->client->conn);
-    if (w->is_will)
-        atomic_fetch_sub(&w->account->host->will_writes, 1);
-    mqtt_message_drop(w->request);
+        on_stored(w->ack, m, answer);
     free(w);
 }
 
-static void fail_write(struct write *w, const struct mqtt_js_error *e)
+static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr,
+                        const struct mqtt_publication *p, struct mqtt_ack *a)
 {
-    char why[MQTT_ERROR_MAX];
-    slice subject = w->request->subject;
     bool retained = slice_starts(subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
-    subject = slice_from(subject, retained ? sizeof MQTT_RETAINED_PREFIX - 1 : sizeof "$MQTT.msgs." - 1);
-    log_err(w->account->host->clients->log,
-            "%s%sunable to store %s for account \"%.*s\", subject \"%.*s\": %s",
-            w->client != NULL ? w->client->label : "", w->client != NULL ? " - " : "",
-            retained ? "retained message" : "will", LOG_SLICE(w->account->account->name), LOG_SLICE(subject),
-            mqtt_error_text(e, why));
-    if (w->ack != NULL)
-        mqtt_ack_fail(w->ack, e);
-    end_write(w, 0);
-}
-
-static void retry_write(void *ctx, const struct mqtt_reply *r);
-
-static void on_written(void *ctx, const struct mqtt_reply *r)
-{
-    struct write *w = ctx;
-    struct mqtt_js_response answer;
-    mqtt_parse_response(r, &answer);
-    if (mqtt_response_has(&answer, answer.seq > 0))
-        end_write(w, answer.seq);
-    else if (--w->tries == 0 || !mqtt_pause(w->account, w->loop, WILL_RETRY, retry_write, w))
-        fail_write(w, &answer.error);
-    free(answer.memory);
-}
-
-static void send_write(struct write *w, const struct mqtt_request *q)
-{
-    if (!mqtt_send_request(w->account, w->loop, q, on_written, w))
-        fail_write(w, &(struct mqtt_js_error){.description = w->loop->stopping ? SLICE_LIT("server shutdown")
-                                                                               : SLICE_LIT("out of memory")});
-}
-
-/* A retained will must not replace what was published after it. */
-static void retry_write(void *ctx, const struct mqtt_reply *r)
-{
-    struct write *w = ctx;
-    const struct mqtt_message *m = w->request;
-    (void)r;
-    if (w->node != NULL && mqtt_retained_has_changed(w->account->retained, w->node, w->version))
-        end_write(w, 0);
-    else
-        send_write(w, &(struct mqtt_request){
-                          .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload});
-}
-
-static void start_write(const struct mqtt_publisher *s, const struct mqtt_request *q, bool is_will,
-                        struct mqtt_ack *a)
-{
-    struct write *w = malloc(sizeof *w);
-    struct mqtt_message *request =
-        mqtt_message_new(q->subject, is_will ? q->hdr : SLICE_EMPTY, is_will ? q->body : SLICE_EMPTY, 0);
-    if (w == NULL || request == NULL) {
-        free(w);
-        mqtt_message_drop(request);
+    unsigned flags = (retained ? MQTT_WRITE_REPLACES : MQTT_WRITE_ORDERED) |
+                     (p->is_will ? MQTT_WRITE_WILL : 0u) | (a != NULL ? MQTT_WRITE_ACKED : 0u);
+    struct write *w = hdr.len == 0 ? NULL : malloc(sizeof *w);
+    if (w == NULL) {
         fail_for_memory(s, a);
         return;
     }
-    *w = (struct write){.account = s->account,
-                        .loop = s->loop,
-                        .client = is_will ? NULL : s->client,
-                        .ack = a,
-                        .tries = is_will ? WILL_TRIES : 1,
-                        .is_will = is_will,
-                        .request = request};
-    if (is_will)
-        atomic_fetch_add(&s->account->host->will_writes, 1);
-    if (slice_starts(q->subject, SLICE_LIT(MQTT_RETAINED_PREFIX)))
-        w->node = mqtt_retained_publish(s->account->retained,
-                                        slice_from(q->subject, sizeof MQTT_RETAINED_PREFIX - 1), q->hdr,
-                                        q->body, &w->version);
-    if (w->client != NULL)
-        net_conn_hold(&w->client->conn);
+    *w = (struct write){.session = s->session, .ack = a};
+    if (retained)
+        w->node = mqtt_retained_publish(
+            s->account->retained, slice_from(subject, sizeof MQTT_RETAINED_PREFIX - 1), hdr, p->payload);
     if (a != NULL)
         mqtt_ack_wait(a);
-    send_write(w, q);
+    if (!mqtt_write(s->session, mqtt_message_new(subject, hdr, p->payload, 0), flags, on_written, w))
+        on_written(w, &(struct mqtt_message){.subject = subject},
+                   &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
 }
 
 /* The message that new subscribers will get; an empty payload takes it away. */
@@ -219,16 +175,14 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
             codec_out_put(&hdr, s->user);
         }
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
+        mqtt_sync_stamp(s->account->sync, subject, &hdr);
         codec_out_put(&hdr, p->lines);
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
     }
-    if (hdr.len == 0 || !codec_out_ok(&hdr)) {
+    if (hdr.len == 0 || !codec_out_ok(&hdr))
         fail_for_memory(s, a);
-    } else {
-        const struct mqtt_request q = {
-            .kind = "MS", .subject = slice_make(to, len), .hdr = codec_out_slice(&hdr), .body = p->payload};
-        start_write(s, &q, p->is_will, a);
-    }
+    else
+        start_write(s, slice_make(to, len), codec_out_slice(&hdr), p, a);
     free(to);
     free(topic);
     free(hdr.ptr);
@@ -266,14 +220,16 @@ static void store(const struct mqtt_publisher *s, const struct mqtt_publication 
                   struct mqtt_ack *a)
 {
     struct codec_out hdr;
-    const struct mqtt_request q = {
-        .kind = "MS", .subject = to, .hdr = pub_header(s, p, true, &hdr), .body = p->payload};
-    if (q.hdr.len == 0)
+    slice block = pub_header(s, p, true, &hdr);
+    if (a == NULL) {
+        start_write(s, to, block, p, NULL);
+    } else if (block.len > 0 && mqtt_write(s->session, mqtt_message_new(to, block, p->payload, 0),
+                                           MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, on_stored, a)) {
+        mqtt_of(a->client)->stored_at = s->loop->now;
+        mqtt_ack_wait(a);
+    } else {
         fail_for_memory(s, a);
-    else if (a != NULL)
-        mqtt_ack_store(a, &q);
-    else
-        start_write(s, &q, true, NULL);
+    }
     free(hdr.ptr);
 }
 

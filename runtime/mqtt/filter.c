@@ -3,6 +3,8 @@
  * each for its parent. */
 #include "mqtt/session_private.h"
 
+#include "mqtt/sync.h"
+#include <midge/subject.h>
 #include <stdlib.h>
 
 enum { FILTER_BYTES = 40 }; /* of the record, beside the subject */
@@ -99,7 +101,75 @@ static void free_filter(struct mqtt_session *s, struct mqtt_filter *f, void (*en
     s->reading.outdated = true;
     mqtt_match_remove(s, f);
     free(f->retained_from);
+    free(f->inherited);
     free(f);
+}
+
+bool mqtt_filter_inherits(const struct mqtt_session *s, const struct mqtt_filter *f)
+{
+    return f->inherited != NULL && mqtt_filter_parts(f) > 0 &&
+           (mqtt_filter_position(s, f, 0) < f->own_from ||
+            mqtt_filter_position(s, f, mqtt_filter_parts(f) - 1) < f->own_from);
+}
+
+static slice part_of(const struct mqtt_filter *f, size_t part)
+{
+    return part == 0 ? f->subject : mqtt_parent_of(f->subject);
+}
+
+/* Moves a part of `heir` back to a part of `old`. Returns false on allocation failure. */
+static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t part,
+                    const struct mqtt_filter *old, size_t old_part)
+{
+    struct byte_buf list = {0};
+    bool inherits = mqtt_filter_inherits(s, heir);
+    buf_slice(&list, inherits ? slice_str(heir->inherited) : SLICE_EMPTY);
+    buf_slice(&list, part_of(old, old_part));
+    buf_bytes(&list, " ", sizeof " ");
+    if (list.failed) {
+        buf_free(&list);
+        return false;
+    }
+    free(heir->inherited);
+    heir->inherited = (char *)list.ptr;
+    heir->own_from = inherits ? heir->own_from : heir->positions[part];
+    if (old->positions[old_part] < heir->positions[part])
+        heir->positions[part] = old->positions[old_part];
+    return true;
+}
+
+/* The heirs are younger filters. An older one has the messages already. */
+void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    enum { INHERITED_MAX = 128 << 10 }; /* bytes that one filter may add to the record */
+    size_t added = 0;
+    if (!s->queued || f->paused || mqtt_filter_parts(f) == 0)
+        return;
+    mqtt_reader_stop(s);
+    MQTT_EACH_FILTER(s, heir)
+    {
+        for (size_t i = 0; heir != f && i < mqtt_filter_parts(heir) * mqtt_filter_parts(f); i++) {
+            size_t part = i / mqtt_filter_parts(f), old = i % mqtt_filter_parts(f);
+            uint64_t start = mqtt_filter_inherits(s, heir) ? heir->own_from : heir->positions[part];
+            if (f->positions[old] >= start || added > INHERITED_MAX ||
+                !codec_subject_collide(part_of(heir, part), part_of(f, old)))
+                continue;
+            added += f->subject.len + FILTER_BYTES;
+            if (!inherit(s, heir, part, f, old))
+                mqtt_fail(s->client, "out of memory");
+        }
+    }
+    for (struct mqtt_entry *e = s->queue.publishes.first; added > 0 && e != NULL; e = e->next)
+        e->overlaps |= e->filter == f && !e->retained;
+}
+
+void mqtt_filters_want(struct mqtt_session *s)
+{
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (f->group.len == 0 && s->client != NULL)
+            mqtt_sync_want(s->account->sync, s->loop, f->subject);
+    }
 }
 
 void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)

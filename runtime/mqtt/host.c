@@ -1,5 +1,6 @@
 #include "mqtt/reaper.h"
 #include "mqtt/session_private.h"
+#include "mqtt/sync.h"
 
 #include "store/format/hash.h"
 #include <stdlib.h>
@@ -34,6 +35,8 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->uses_consumers = settings->uses_consumers;
     atomic_init(&h->session_expiry, settings->session_expiry);
     env_random(clients->env, &h->seed, sizeof h->seed);
+    for (size_t i = 0; i < NET_LOOPS_MAX; i++) /* A late reply to the last process must find no request. */
+        h->calls[i].last_id = (uint64_t)h->start;
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
     atomic_init(&h->api_timeout, settings->api_timeout);
@@ -72,9 +75,10 @@ struct mqtt_account *mqtt_first_account(struct mqtt_host *h)
     return a;
 }
 
+/* After a failure the first login tries again, and reports it. */
 static void on_prepared(void *ctx)
 {
-    (void)ctx; /* after a failure the first login tries again, and reports it */
+    (void)ctx;
 }
 
 static void prepare(void *ctx)
@@ -95,21 +99,41 @@ void mqtt_host_prepare(struct mqtt_host *h)
     mqtt_wake(&h->prepare);
 }
 
+static void discover(void *ctx)
+{
+    enum { ACCOUNTS_AT_ONCE = 1024 };
+    struct mqtt_host *h = ctx;
+    struct net_loop *l = &h->clients->loops->loops[0];
+    struct account *a = NULL;
+    if (l->stopping || atomic_load(&h->ending))
+        return;
+    for (unsigned n = 0; n < ACCOUNTS_AT_ONCE &&
+                         (a = accounts_at(accounts_now(&h->clients->accounts), h->discovered++)) != NULL;
+         n++)
+        mqtt_account_discover(h, l, a);
+    if (a == NULL)
+        h->discovered = 0;
+    net_arm(l, &h->discovery, l->now + MQTT_SECOND, discover, h);
+}
+
+void mqtt_host_start(struct mqtt_host *h)
+{
+    discover(h);
+}
+
 static void check_end(void *ctx)
 {
     struct mqtt_host *h = ctx;
     struct mqtt_ending *e = &h->end;
-    unsigned open = atomic_load(&h->open_sessions), wills = 0;
-    /* A will passes from its session to the reaper and then to a write, so this order misses none. */
+    unsigned open = atomic_load(&h->open_sessions);
+    /* On other loops a will only passes from its session to the reaper, so this order misses none. */
     for (const struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
-        wills += mqtt_reaper_wills(a->reaper);
-    open += atomic_load(&h->will_writes);
-    if (open < e->open || wills < e->wills) {
+        open += mqtt_reaper_wills(a->reaper);
+    if (open < e->open) {
         e->open = open;
         e->deadline = e->loop->now + END_TIMEOUT;
     }
-    e->wills = wills;
-    if (open + wills == 0 || e->loop->now >= e->deadline ||
+    if (open == 0 || e->loop->now >= e->deadline ||
         !net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
         e->done(e->ctx);
 }
@@ -128,10 +152,14 @@ void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *c
 
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l)
 {
-    if (l->index == 0)
+    if (l->index == 0) {
         net_disarm(l, &h->end.timer);
-    for (struct mqtt_account *a = mqtt_first_account(h); l->index == 0 && a != NULL; a = a->next)
+        net_disarm(l, &h->discovery);
+    }
+    for (struct mqtt_account *a = mqtt_first_account(h); l->index == 0 && a != NULL; a = a->next) {
         mqtt_reaper_stop(a->reaper);
+        mqtt_sync_stop(a->sync);
+    }
     mqtt_requests_end(h, l);
 }
 

@@ -22,6 +22,7 @@ bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info
         return false;
     bool valid = slice_starts(address, SLICE_LIT(QUEUES_ADDRESS)) &&
                  queue_name_is_valid(slice_from(address, ADDRESS_PREFIX));
+    a->link.store = (uint32_t)info->state.queues.store;
     atomic_store(&a->link.address, valid ? get_u64(address.ptr + ADDRESS_PREFIX) : 0);
     return true;
 }
@@ -73,8 +74,10 @@ static void on_pong(void *ctx, const struct mqtt_reply *reply)
         a->link.in_doubt = true;
     else if (atomic_exchange(&a->link.id, answer.link) != answer.link)
         mqtt_signal_all(a, MQTT_SIGNAL_LINK, answer.link);
-    if (ok)
+    if (ok) {
+        a->link.store = (uint32_t)answer.store;
         mqtt_restore_queues(a, &a->host->clients->loops->loops[0], &answer, NULL);
+    }
     free(answer.memory);
 }
 

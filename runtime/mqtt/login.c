@@ -147,6 +147,7 @@ static void greet(struct mqtt_session *s)
     mqtt_of(c)->receiver = s->queued ? mqtt_session_ref(s) : NULL;
     resume_filters(s); /* It authorizes them again: there may have been a reload. */
     mqtt_reader_authorize(s);
+    mqtt_filters_want(s);
     mqtt_each_feed(s, mqtt_feed_sync);
     mqtt_each_feed(s, mqtt_feed_listen);
     if (!s->closed)
@@ -208,7 +209,9 @@ static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = env_wall_ns(s->loop->env);
+    s->arms_will = mqtt_will_arms(s->client);
     s->lifecycle = (struct mqtt_lifecycle){
+        .has_will = s->arms_will,
         .clean = m->ends,
         .expiry = m->expiry,
         .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
@@ -230,17 +233,18 @@ static bool is_over(const struct mqtt_session *s)
             now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= mqtt_session_expiry(s));
 }
 
-/* The other server may have a connection of the session, or may be deleting it. */
-static bool may_be_open_elsewhere(const struct mqtt_session *s)
+bool mqtt_may_be_open_elsewhere(const struct mqtt_session *s)
 {
     const struct mqtt_host *h = s->account->host;
-    return !h->alone && s->lifecycle.created != 0 && (s->lifecycle.left == 0 || s->lifecycle.clean) &&
+    return !h->alone && s->lifecycle.created != 0 &&
+           (s->lifecycle.left == 0 || s->lifecycle.clean ||
+            (s->will != NULL && s->lifecycle.will_due == 0)) &&
            strcmp(s->lifecycle.origin, h->node) != 0;
 }
 
 static void take_record(struct mqtt_session *s)
 {
-    if (s->present && !s->requested_handover && may_be_open_elsewhere(s)) {
+    if (s->present && !s->requested_handover && mqtt_may_be_open_elsewhere(s)) {
         s->requested_handover = s->took_over = true;
         mqtt_session_request_handover(s);
         mqtt_session_then(s, take_record);
@@ -256,13 +260,15 @@ static void take_record(struct mqtt_session *s)
      */
     s->has_staged = s->present || s->account->had_staged;
     if (!s->present || is_over(s)) {
-        mqtt_session_request_will(s);
         mqtt_session_empty(s);
         s->present = false;
-    } else { /* The client is back in time. */
+    }
+    /* The end of a session ends its will's delay. Any other will is void, since the client is back. */
+    if (s->present || s->lifecycle.will_due == 0) {
         mqtt_will_free(s->will);
         s->will = NULL;
     }
+    s->took_over |= s->will != NULL;
     mqtt_session_then(s, save_record);
 }
 
@@ -270,7 +276,7 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     (void)ctx;
-    if (answer->error.err_code == MQTT_JS_NO_MESSAGE)
+    if (answer->outcome == MQTT_ABSENT)
         return;
     if (!mqtt_response_has(answer, answer->has_message)) {
         snprintf(text, sizeof text, "loading session record: %s", mqtt_error_text(&answer->error, why));
@@ -304,7 +310,7 @@ static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_j
     struct mqtt_lifecycle lifecycle;
     char *owner = mqtt_record_lifecycle(answer, &lifecycle);
     (void)ctx;
-    if (owner != NULL ? strcmp(owner, s->id) != 0 : answer->error.err_code == MQTT_JS_NO_MESSAGE)
+    if (owner != NULL ? strcmp(owner, s->id) != 0 : answer->outcome == MQTT_ABSENT)
         refuse_record(s, MQTT_BAD_CLIENT_ID, MQTT_OTHER_ID);
     else if (owner == NULL || s->tries == 0)
         refuse_record(s, MQTT_UNAVAILABLE, "another client ID with the same hash is connecting");
@@ -325,6 +331,8 @@ static void claim(struct mqtt_session *s)
         mqtt_session_then(s, result == MQTT_CLAIMED ? load_record : claim);
 }
 
+static void open_account(struct mqtt_session *s);
+
 static void check_account(struct mqtt_session *s)
 {
     struct mqtt_account *a = s->account;
@@ -335,6 +343,8 @@ static void check_account(struct mqtt_session *s)
     pthread_mutex_unlock(&a->lock);
     if (ready)
         claim(s);
+    else if (error[0] == '\0')
+        open_account(s);
     else
         give_up(s, MQTT_UNAVAILABLE, error);
 }
@@ -342,6 +352,14 @@ static void check_account(struct mqtt_session *s)
 static void on_account(void *ctx)
 {
     mqtt_session_settle(ctx);
+}
+
+static void open_account(struct mqtt_session *s)
+{
+    s->waiter = (struct mqtt_waiter){.fn = on_account, .ctx = s};
+    if (!mqtt_account_ready(s->account, s->loop, &s->waiter))
+        mqtt_session_hold(s);
+    mqtt_session_then(s, check_account);
 }
 
 void mqtt_begin_session(struct client *c)
@@ -358,9 +376,6 @@ void mqtt_begin_session(struct client *c)
     m->session = s;
     s->tries = LOGIN_TRIES;
     s->has_will = m->will != NULL;
-    s->waiter = (struct mqtt_waiter){.fn = on_account, .ctx = s};
     net_conn_park(&c->conn);
-    if (!mqtt_account_ready(m->account, l, &s->waiter))
-        mqtt_session_hold(s);
-    mqtt_session_then(s, check_account);
+    open_account(s);
 }

@@ -149,10 +149,19 @@ void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqt
             .consider = consider_live, .subject = subject, .own = own, .found = found, .ids = ids});
 }
 
+static bool is_inherited(const char *list, slice subject)
+{
+    for (const char *end; (end = strchr(list, ' ')) != NULL; list = end + 1) {
+        if (codec_subject_matches(slice_make(list, (size_t)(end - list)), subject))
+            return true;
+    }
+    return false;
+}
+
 static void consider_stored(struct search *s, struct mqtt_filter *f, bool parent)
 {
     if (f->paused || !add_options(s, f->options) || !mqtt_filter_is_stored(f) ||
-        s->seq <= f->positions[parent])
+        s->seq <= f->positions[parent] || (s->seq <= f->own_from && !is_inherited(f->inherited, s->subject)))
         return;
     if (s->found->filter == NULL || f->qos > s->found->filter->qos) {
         s->found->filter = f;

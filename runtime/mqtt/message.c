@@ -14,6 +14,8 @@ struct mqtt_message *mqtt_message_new(slice subject, slice hdr, slice payload, u
     atomic_init(&m->refs, 1);
     atomic_init(&m->replaced, false);
     atomic_init(&m->seq, 0);
+    m->time = 0;
+    m->seen = 0;
     m->qos = qos;
     m->partial = false;
     m->subject = bytes_keep(&at, subject);
@@ -41,6 +43,22 @@ uint8_t mqtt_published_qos(slice hdr)
         value.ptr[0] < '0' || value.ptr[0] > '9')
         return 0;
     return value.ptr[0] > '2' ? 2 : (uint8_t)(value.ptr[0] - '0');
+}
+
+struct mqtt_stamp mqtt_stamp_of(slice hdr)
+{
+    enum { DOMAIN_HASH = 8 };
+    const struct mqtt_stamp none = {.time = 0};
+    slice value;
+    int64_t time = 0;
+    if (!codec_headers_get(hdr, SLICE_LIT(MQTT_STAMP), &value) || value.len <= DOMAIN_HASH + 1)
+        return none;
+    for (size_t i = DOMAIN_HASH + 1; i < value.len; i++) {
+        if (value.ptr[i] < '0' || value.ptr[i] > '9' || time >= INT64_MAX / 11)
+            return none;
+        time = time * 10 + (value.ptr[i] - '0');
+    }
+    return (struct mqtt_stamp){slice_first(value, DOMAIN_HASH), time};
 }
 
 /* As servers before 2.10 store them: JSON, without headers. */
@@ -91,5 +109,7 @@ struct mqtt_message *mqtt_message_of_retained(slice subject, slice hdr, slice da
     struct mqtt_message *m =
         flags < 0 ? NULL : mqtt_message_new(subject, hdr, data, (uint8_t)(flags >> 1 & 3));
     free(memory);
+    if (m != NULL)
+        m->time = mqtt_stamp_of(hdr).time;
     return m;
 }

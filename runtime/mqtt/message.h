@@ -10,6 +10,8 @@ struct mqtt_message {
     atomic_uint refs;
     atomic_bool replaced; /* retained: its topic has a newer message, or none */
     _Atomic uint64_t seq; /* retained: in the stream; 0 until JetStream has confirmed it */
+    int64_t time;         /* retained: when it was published, in ns of Unix time */
+    uint32_t seen;        /* [first loop] retained: the last pull that brought it (sync.c) */
     uint8_t qos;          /* as published */
     bool partial;         /* the payload was left out to save memory: load it by sequence */
     slice subject;        /* without the prefix of the stream */
@@ -31,6 +33,15 @@ static inline size_t mqtt_message_size(const struct mqtt_message *m)
 
 /* Returns the QoS with which MQTT published a message with these headers; 0 for other publishers. */
 uint8_t mqtt_published_qos(slice hdr);
+
+/* With leaf connections, a retained message has this header: the hash of its publisher's domain, and its
+ * time. */
+#define MQTT_STAMP "Nmqtt-RStamp"
+struct mqtt_stamp {
+    slice domain; /* empty: there is no stamp */
+    int64_t time;
+};
+struct mqtt_stamp mqtt_stamp_of(slice hdr);
 
 /* Decodes a message of the retained stream, also in the JSON form of Go servers before 2.10. Returns NULL
  * when it is malformed or a removal marker, and on allocation failure. */

@@ -45,7 +45,8 @@ static void ask(struct mqtt_migration *g, const char *kind, const char *call, sl
     char subject[2 * MQTT_NAME + 300];
     const struct mqtt_reply none = {.failed = "out of memory"};
     int n = snprintf(subject, sizeof subject, "$JS.API.%s.%.255s", call, current(g));
-    const struct mqtt_request q = {.kind = kind, .subject = slice_make(subject, (size_t)n), .body = body};
+    const struct mqtt_request q = {
+        .kind = kind, .patience = MQTT_BRIEFLY, .subject = slice_make(subject, (size_t)n), .body = body};
     if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
 }
@@ -71,8 +72,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_migration *g = ctx;
     struct mqtt_js_response answer;
-    bool ok =
-        mqtt_parse_response(r, &answer) ? answer.seq > 0 : answer.error.err_code == MQTT_JS_WRONG_SEQUENCE;
+    bool ok = mqtt_parse_response(r, &answer) ? answer.seq > 0 : answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
     if (ok)
         ask(g, "SD", "STREAM.DELETE", SLICE_EMPTY, on_deleted);

@@ -24,6 +24,9 @@ struct mqtt_settings {
     uint32_t max_ack_pending;
     uint32_t max_filters;    /* per session */
     bool alone;              /* there is no cluster, gateway or leaf node */
+    size_t hubs;             /* the leaf connections that it dials */
+    bool is_hub;             /* it accepts leaf connections */
+    bool is_edge;            /* delivery/mqtt_edge.h */
     int64_t replicas;        /* of the MQTT streams */
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
     /* Unless they are given, a stream that cannot have `replicas` gets fewer, down to this number. */
@@ -61,9 +64,12 @@ void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
  * wills are saved, or none has been for two seconds. A second call does nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
-/* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. The first
- * loop also publishes the wills that are left, without storing them. */
+/* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. */
 void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l);
+
+/* [first loop, once] Starts to open the accounts whose MQTT streams exist, so that their wills are published
+ * and their sessions expire without a login. */
+void mqtt_host_start(struct mqtt_host *h);
 
 /* [any, once] Starts to create the streams of the global account, so that the first client need not wait for
  * them. Does nothing if users are configured. */

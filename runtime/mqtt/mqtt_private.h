@@ -34,17 +34,18 @@ enum {
 
 #define MQTT_SECOND INT64_C(1000000000)
 
-/* Error codes of the JetStream API. */
-enum {
-    MQTT_JS_ACCOUNT_FULL = 10002,
-    MQTT_JS_NO_CONSUMER = 10014,
-    MQTT_JS_SERVER_FULL = 10023,
-    MQTT_JS_NO_MESSAGE = 10037,
-    MQTT_JS_NO_SEQUENCE = 10043,
-    MQTT_JS_NO_STREAM = 10059,
-    MQTT_JS_WRONG_SEQUENCE = 10071,
-    MQTT_JS_PENDING_LIMIT = 10121,
-    MQTT_JS_SEQUENCE_IN_FLIGHT = 10164, /* a replicated stream has another write to the subject in flight */
+/* The error codes of the JetStream API that need more than an enum mqtt_outcome. */
+enum { MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
+
+/* What has become of a request. Only response.c interprets error codes and texts. */
+enum mqtt_outcome {
+    MQTT_DONE,
+    MQTT_ABSENT,   /* There is no such message, consumer or queue. */
+    MQTT_CONFLICT, /* Another write came first. */
+    MQTT_FULL,     /* A limit or the disk leaves no room. */
+    MQTT_PASSING,  /* There was no reply, or an error that can end by itself. The request may have taken
+                      effect. */
+    MQTT_REFUSED,  /* Any other error. */
 };
 
 /* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_FILTERED. */
@@ -64,7 +65,7 @@ enum {
  * add. */
 #define MQTT_COUNTED_HDR SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:0\r\n\r\n")
 
-/* ---- requests to JetStream: request.c ---- */
+/* ---- requests to JetStream: request.c, response.c ---- */
 
 struct mqtt_account;
 struct mqtt_session;
@@ -72,17 +73,31 @@ struct mqtt_session;
 /* A request. Its slices need to be valid only during the call that sends it. */
 struct mqtt_request {
     const char *kind; /* two letters for the reply subject: docs/spec/mqtt.md, 6.1 */
-    slice hash;       /* the hash of the client id if `kind` is "SP"; otherwise empty */
+    slice
+        hash; /* for the reply subject: with "SP" the hash of the client id, with "MS" a struct queue_order */
     slice subject, hdr, body;
-    /* The timeout in ns; the request then also fails at once without responders. 0 selects js_api_timeout. */
+    /* Above 0: the request is a probe. It is sent once, without admission, and fails after so many ns or at
+     * once without responders. */
     int64_t timeout;
+    int64_t patience; /* any other is repeated for js_api_timeout, or for so many ns if that is less; 0: no
+                         less */
+    /* If not NULL, this holds the pending request for mqtt_cancel, and NULL from its callback on. A request
+     * with a handle and no timeout is repeated and ended by its caller alone, who repeats it by sending it
+     * again. */
+    struct mqtt_pending_request **handle;
     bool unwatched; /* "SP": the record needs nothing from the reapers of other servers */
 };
+
+/* The patience for a request that has a retry of its own, or that a client would not wait for. */
+#define MQTT_BRIEFLY        (5 * MQTT_SECOND)
+#define MQTT_LOGIN_PATIENCE (15 * MQTT_SECOND)
+#define MQTT_NO_RESPONDERS  "no responders"
 
 /* The outcome of a request, valid during the callback. */
 struct mqtt_reply {
     const char *failed; /* why no reply came; NULL: `data` is the reply */
     slice data;
+    bool repeated; /* an earlier attempt may have taken effect */
 };
 typedef void mqtt_reply_fn(void *ctx, const struct mqtt_reply *r);
 
@@ -98,13 +113,26 @@ struct mqtt_lane {
 /* [loop] Returns whether messages wait for admission to the streams. */
 bool mqtt_writes_wait(const struct mqtt_account *a, const struct net_loop *l);
 /* [loop] Calls `fn` like that of a request without a reply, after `delay` ns or when the loop stops. Returns
- * false like mqtt_send_request. */
-bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx);
-/* [loop] Sends a request. The callback runs exactly once on this loop, never before this function returns,
- * and `ctx` must live until then. Returns false, without sending or calling back, on allocation failure or
- * after the loop has stopped. */
+ * false like mqtt_send_request. `handle` may be NULL. */
+bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx,
+                struct mqtt_pending_request **handle);
+/* [loop] Sends a request, and repeats it after passing failures. The callback runs exactly once on this loop,
+ * never before this function returns, and `ctx` must live until then. Returns false, without sending or
+ * calling back, on allocation failure or after the loop has stopped. */
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
+/* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
+void mqtt_cancel(struct mqtt_pending_request **handle);
+/* Returns when the request's lane last made progress, if it still waits for admission; otherwise 0. */
+int64_t mqtt_admission_progress(const struct mqtt_pending_request *call);
+/* Returns the pause before the next look at something that has been awaited for so long. */
+static inline int64_t mqtt_backoff(int64_t waited)
+{
+    return waited > MQTT_SECOND ? MQTT_SECOND / 4 : waited / 4 + MQTT_SECOND / 1000;
+}
+/* [loop] Returns whether the account has a subscription to exactly `pattern`, which ends in a wildcard, on
+ * this server or another. */
+bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, slice pattern);
 /* [loop] Publishes a message in the account and expects no reply. Failures are not reported. */
 void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
 /* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`. */
@@ -125,7 +153,7 @@ bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r);
 
 /* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */
 struct mqtt_js_message {
-    slice subject, hdrs, data;
+    slice subject, hdrs, data, time;
     uint64_t seq;
 };
 struct mqtt_js_error {
@@ -133,6 +161,8 @@ struct mqtt_js_error {
     slice description;
 };
 struct mqtt_js_response {
+    enum mqtt_outcome outcome;
+    bool repeated; /* as in struct mqtt_reply */
     struct mqtt_js_error error;
     bool has_error;
     struct mqtt_js_message message;
@@ -146,10 +176,11 @@ struct mqtt_js_response {
         uint64_t messages, last_seq;
         struct mqtt_js_queues {
             slice address;
+            uint64_t store, count;
         } queues;
         bool has_queues;
-    } state;               /* of a stream */
-    uint64_t ticket, link; /* of a queue: jetstream/mqtt_queues/wire.h */
+    } state;                      /* of a stream */
+    uint64_t ticket, link, store; /* of a queue: jetstream/mqtt_queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;
@@ -174,12 +205,15 @@ bool mqtt_response_has(struct mqtt_js_response *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
 bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer);
-/* Returns whether the error says that the server or the account has used up its storage. */
-static inline bool mqtt_store_is_full(const struct mqtt_js_error *e)
-{
-    return e->err_code == MQTT_JS_ACCOUNT_FULL || e->err_code == MQTT_JS_SERVER_FULL;
-}
-#define MQTT_NO_MEMORY ((struct mqtt_js_error){.description = SLICE_LIT("out of memory")})
+/* Returns whether another attempt is worthwhile after this response, when the trouble has lasted for so long.
+ */
+bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_response *answer,
+                            int64_t lasted);
+/* A response for a failure on this server. */
+#define MQTT_FAILURE(text)      \
+    ((struct mqtt_js_response){ \
+        .outcome = MQTT_REFUSED, .has_error = true, .error = {.description = slice_str(text)}})
+#define MQTT_NO_MEMORY MQTT_FAILURE("out of memory")
 /* mqtt_error_text formats an error for the log, with its code if it has one, and returns `out`. */
 enum { MQTT_ERROR_MAX = 512 };
 const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX]);
@@ -205,14 +239,14 @@ void mqtt_wake(struct mqtt_waiter *w);
 struct mqtt_link {
     struct delivery_service service; /* receives the deliveries */
     struct sub *sub;
-    _Atomic uint64_t address; /* the eight characters that end it; 0: the stream has offered no queues */
-    _Atomic uint64_t id;      /* under which all sessions here are known to have opened their queues */
-    atomic_uint readers;      /* sessions that have a ticket */
-    atomic_bool in_doubt;     /* a request got no reply, so the address is to be looked up again */
-    int64_t lookup_at;        /* [first loop] */
-    /* These two belong to the loop that opens the account, and then to the first. */
-    uint64_t restored; /* the link id under which no queue is left to restore; 0: none */
-    bool restoring;
+    _Atomic uint64_t address;  /* the eight characters that end it; 0: the stream has offered no queues */
+    _Atomic uint64_t id;       /* under which all sessions here are known to have opened their queues */
+    atomic_uint readers;       /* sessions that have a ticket */
+    atomic_bool in_doubt;      /* a request got no reply, so the address is to be looked up again */
+    int64_t lookup_at;         /* [first loop] */
+    _Atomic uint32_t store;    /* for struct queue_order; 0: the leader keeps no order */
+    _Atomic uint64_t restored; /* the link id under which no queue is left to restore; 0: none */
+    atomic_bool restoring;
     char inbox[MQTT_NAME];
 };
 
@@ -234,6 +268,8 @@ struct mqtt_account {
         size_t at;
         int64_t replicas;
         bool creating;
+        bool is_passive;        /* no login has asked for it, so it creates no stream */
+        uint64_t retained_end;  /* the last sequence of $MQTT_rmsgs */
     } building;                 /* the progress of the loop that creates the streams */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
     struct mqtt_waiter *waiters;
@@ -241,16 +277,21 @@ struct mqtt_account {
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
     struct mqtt_link link;
+    struct mqtt_sync *sync; /* sync.h; NULL without leaf connections */
+    atomic_bool was_ready, has_logins;
+    int64_t open_at, open_pause; /* [first loop] of the next attempt to open it without a login */
+    bool sweeping;               /* [first loop] orphans.c */
     /* What replies have shown of the account's streams: the hash of their domain (0: not known), and
      * whether they are reached over a leaf link. */
     _Atomic uint64_t store_domain;
     atomic_bool store_is_remote;
-    atomic_uint subscribing;      /* connections whose `subscribing` is set */
-    atomic_uint reaping;          /* sessions that the reaper has open */
-    bool had_records, had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
-    char domain[MQTT_NAME];       /* the JetStream domain of requests; "": the local one */
-    bool has_domain;              /* a domain is configured, perhaps as "" */
-    char token[MQTT_NAME];        /* in the subjects of sessions: "" or "<domain>." */
+    atomic_uint subscribing; /* connections whose `subscribing` is set */
+    atomic_uint reaping;     /* sessions that the reaper has open */
+    atomic_bool had_records,
+        had_staged;         /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
+    char domain[MQTT_NAME]; /* the JetStream domain of requests; "": the local one */
+    bool has_domain;        /* a domain is configured, perhaps as "" */
+    char token[MQTT_NAME];  /* in the subjects of sessions: "" or "<domain>." */
     struct mqtt_lane lanes[][MQTT_LANES]; /* by loop index; each belongs to its loop */
 };
 
@@ -263,14 +304,19 @@ void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r);
  * up or create them, and returns false. w->fn runs later on `l` and must check a->state; a->error says why
  * the attempt failed. */
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w);
+/* [first loop] Starts to open the account if its streams exist. */
+void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct account *account);
+/* [any] Reports that a stream is missing, so that the next login creates it. */
+void mqtt_account_recheck(struct mqtt_account *a);
 /* [any] Returns the first account of the host's list. The list grows only at its front, so it can be walked
  * without a lock. */
 struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
 
 /* ---- the link to the queues: link.c. Any loop, unless one is named. ---- */
 
-#define MQTT_LINK_LOOKUP \
-    ((struct mqtt_request){.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
+#define MQTT_LINK_LOOKUP    \
+    ((struct mqtt_request){ \
+        .kind = "SL", .patience = MQTT_BRIEFLY, .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
 
 /* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
 bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
@@ -296,6 +342,10 @@ void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l);
  * next ping repeats a pass that has failed. */
 bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,
                          void (*done)(struct mqtt_account *));
+
+/* orphans.c: [first loop] Starts to delete the offline queues that have no record, unless that is under way.
+ */
+void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l);
 
 /* ---- session takeover between servers: takeover.c ---- */
 
@@ -343,14 +393,15 @@ struct mqtt_host {
     uint64_t seed;                                  /* of hash tables */
     bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
-    atomic_uint open_sessions, will_writes;
+    atomic_uint open_sessions;
+    struct net_timer discovery; /* [first loop] */
+    size_t discovered;          /* the index of the next account that it looks at */
     struct mqtt_waiter prepare; /* of mqtt_host_prepare */
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
         int64_t deadline;
-        unsigned open;  /* sessions and writes of wills at the last progress */
-        unsigned wills; /* that waited at the last check */
+        unsigned open; /* sessions and waiting wills at the last progress */
         void (*done)(void *ctx);
         void *ctx;
     } end; /* of mqtt_host_end */
@@ -381,7 +432,7 @@ struct mqtt_will {
     bool retain;
     bool lost;      /* a subject mapping dropped it */
     uint32_t delay; /* the will delay in seconds */
-    /* The rest up to the slices is set when the will outlasts its connection. */
+    /* The login sets these two. */
     bool configured; /* its user is one of the configuration */
     char *user;
     slice subject, payload, properties;
@@ -394,13 +445,20 @@ struct mqtt_ack {
     struct mqtt_ack *next;
     struct client *client;        /* held while `waits` > 0 */
     struct mqtt_session *session; /* for QoS 2, held likewise; otherwise NULL */
-    uint64_t staged;              /* for PUBCOMP: the staged message to delete last; 0: none */
+    uint64_t staged;              /* the staged message to delete last; 0: none */
     uint8_t type;                 /* enum codec_mqtt_type */
     uint16_t id;
-    uint8_t reason;  /* for MQTT 5 */
-    uint8_t waits;   /* the number of outstanding replies */
-    bool dropped;    /* the connection has closed, so the last reply frees it */
-    bool authorized; /* for PUBCOMP: the permissions were checked when the message was staged */
+    uint8_t reason;               /* for MQTT 5 */
+    uint8_t waits;                /* the number of outstanding replies */
+    bool dropped;                 /* the connection has closed, so the last reply frees it */
+    bool is_loaded;               /* for PUBCOMP: `loaded` has the response */
+    bool staged_here;             /* for PUBCOMP: this connection has sent the PUBREC */
+    uint8_t conflicts;            /* for PUBREC: how often its packet id was found in use */
+    struct mqtt_message *staging; /* for PUBREC: the write, for the case that the packet id is in use */
+    /* For PUBCOMP: the next one that has yet to be released, and the staged message once it has been loaded.
+     */
+    struct mqtt_ack *next_release;
+    struct mqtt_js_response *loaded;
     struct permissions *permissions; /* for a dropped PUBCOMP: a reference to those of the connection */
 };
 
@@ -417,6 +475,9 @@ struct mqtt {
     int64_t stored_at;  /* when a message of it was last stored, if no flush has followed; otherwise 0 */
     int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
     struct mqtt_ack *acks, **acks_end;
+    struct {
+        struct mqtt_ack *first, *last;
+    } releases;
     uint32_t ack_count;
     bool greeted;                        /* CONNACK has been sent */
     bool clean;                          /* Clean Start: an existing session is discarded */
@@ -433,12 +494,14 @@ struct mqtt {
     /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
      * again. */
     int64_t waits_since, may_wait_at;
-    uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
-    bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool flushing;   /* parked by mqtt_wait_for_stored */
-    bool hurried;    /* it is being taken over, so its packets wait for nothing more */
-    bool held_back;  /* parked because MQTT_ACK_WINDOW is exceeded */
-    uint8_t reason;  /* the MQTT 5 reason of the close; 0: derived from the close reason */
+    uint8_t *staged;   /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
+    bool bridge;       /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool flushing;     /* parked by mqtt_wait_for_stored */
+    bool hurried;      /* it is being taken over, so its packets wait for nothing more */
+    bool store_failed; /* a message could not be stored, so no later one may be */
+    atomic_bool awaits_retained; /* a SUBSCRIBE has yet to look up its retained messages */
+    bool held_back;              /* parked because MQTT_ACK_WINDOW is exceeded */
+    uint8_t reason;              /* the MQTT 5 reason of the close; 0: derived from the close reason */
 };
 
 static inline struct mqtt *mqtt_of(const struct client *c)
@@ -512,8 +575,9 @@ struct mqtt_publisher {
     struct mqtt_account *account;
     struct net_loop *loop;
     struct origin *from;
-    slice user;            /* empty: not known */
-    const char *session;   /* the session's hash, for No Local; "" for plain MQTT 3.1.1 */
+    slice user; /* empty: not known */
+    struct mqtt_session *session;
+    bool is_named;         /* stored copies name the session, for No Local */
     struct client *client; /* NULL: the connection has closed */
 };
 /* [the publisher's loop] Delivers an authorized message to live subscribers, stores it if its QoS is above 0,
@@ -531,11 +595,8 @@ void mqtt_on_pubrel(struct client *c, uint16_t id);
 void mqtt_drop_acks(struct client *c);
 /* Returns the client as a publisher. The result borrows from the client. */
 struct mqtt_publisher mqtt_publisher_of(struct client *c);
-/* Sends a request that stores a message, and delays the acknowledgement until its PubAck. An error closes the
- * connection. */
-void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q);
 /* Closes the connection, so that the acknowledgement is never sent. The caller still settles its wait. */
-void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_error *e);
+void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_response *failure);
 /* Delays the acknowledgement until a matching call of mqtt_ack_settle. */
 void mqtt_ack_wait(struct mqtt_ack *a);
 /* Ends one wait, and sends the acknowledgements that are due. This may free `a`. */
@@ -547,22 +608,21 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
 /* Returns a copy of a will whose slices point elsewhere, for this user. NULL: allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
-/* Publishes and frees the will that the session has just removed from its record, if there is one. */
+/* Publishes and frees s->will if it is due, unless a reload has taken the permission away. */
 void mqtt_will_settle(struct mqtt_session *s);
+/* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
+bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);
+/* Returns whether the client has a will that its record is to hold for the case of a crash. */
+bool mqtt_will_arms(struct client *c);
 /* Returns whether a server that shuts down can leave the will to other servers, in its session's record. */
 bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w);
 /* Frees a will. NULL is allowed. */
 void mqtt_will_free(struct mqtt_will *w);
 /* Discards the client's will, if it has one. */
 void mqtt_free_will(struct client *c);
-/* Publishes the will of a closing connection if its user may do so, or hands a delayed one to the reaper. If
- * another server can have taken the session over, the will waits until the record shows that none has. The
- * client must still be bound to its account. */
+/* Gives the will of a closing connection to its session if its user may publish it, and publishes it unless
+ * it has a delay. The client must still be bound to its account. */
 void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why);
-/* [loop] Publishes a will that has outlasted its connection, unless a reload has taken the permission away.
- * The caller keeps `w`. */
-void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *session,
-                       const struct mqtt_will *w);
 
 /* login.c: handles CONNECT, and starts the authentication. */
 void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p);
@@ -586,7 +646,7 @@ void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p);
 void mqtt_send_reauthenticated(struct client *c);
 /* Frees the exchange in progress, if there is one. */
 void mqtt_auth_free(struct client *c);
-/* subscribe.c: handles SUBSCRIBE. The connection is parked until SUBACK has been sent. */
+/* subscribe.c: handles SUBSCRIBE. It joins the session's batch. */
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
 /* wait.c: sets or clears `subscribing`, and keeps the account's count. */
 void mqtt_set_subscribing(struct client *c, bool subscribing);
@@ -597,7 +657,11 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p);
 /* Ends that wait for good, and handles the packets that it has held. That may close the connection. */
 void mqtt_hurry(struct client *c);
-/* Handles UNSUBSCRIBE. The connection is parked until UNSUBACK has been sent. */
+/* Handles UNSUBSCRIBE likewise. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
+/* Returns whether the packet that begins with this byte may be read before the batch has been answered. */
+bool mqtt_batch_admits(const struct client *c, uint8_t first);
+/* Parks the connection until its batch has been answered, if it has one. Call it after reading. */
+void mqtt_batch_start(struct client *c);
 
 #endif

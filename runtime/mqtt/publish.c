@@ -1,6 +1,7 @@
 /* What MQTT clients publish. */
 #include "mqtt/session_private.h"
 
+#include "base/list.h"
 #include <midge/headers.h>
 #include <midge/json.h>
 #include <stdio.h>
@@ -8,7 +9,8 @@
 
 #define HDR_SIZE     25 /* of "NATS/1.0", Nmqtt-Pub and the empty line */
 #define STAGE_ID_MAX 2048
-#define ERR_STORE    10077
+
+enum { CONFLICTS_MAX = 8 };
 
 /* ---- acknowledgements, in order ---- */
 
@@ -16,7 +18,7 @@
 static bool is_ahead_of_store(const struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
-    return m->ack_count > MQTT_ACK_WINDOW || (m->ack_count > 0 && mqtt_writes_wait(m->account, c->conn.loop));
+    return m->ack_count > MQTT_ACK_WINDOW || (m->ack_count > 0 && mqtt_writes_are_many(m->session));
 }
 
 static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uint16_t id)
@@ -85,13 +87,15 @@ void mqtt_ack_wait(struct mqtt_ack *a)
 
 static void delete_staged(struct mqtt_ack *a);
 
-/* One answer less to wait for. */
 void mqtt_ack_settle(struct mqtt_ack *a)
 {
     struct client *c = a->client;
     if (a->waits == 1 && a->staged != 0)
         delete_staged(a);
-    a->waits--;
+    if (--a->waits == 0) {
+        mqtt_message_drop(a->staging);
+        a->staging = NULL;
+    }
     if (a->session != NULL)
         mqtt_session_settle(a->session);
     if (!a->dropped) {
@@ -103,45 +107,40 @@ void mqtt_ack_settle(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
-static void ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
+/* The caller holds a wait of its own. Returns false after closing the connection. */
+static bool ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
 {
     struct client *c = a->client;
-    mqtt_ack_wait(a);
-    if (mqtt_send_request(mqtt_of(c)->account, c->conn.loop, q, fn, a))
-        return;
-    a->waits--;
-    a->staged = 0;
-    if (a->session != NULL)
-        mqtt_session_settle(a->session);
-    net_conn_unhold(&c->conn);
-    mqtt_fail(c, "out of memory");
+    bool sent = q->body.len > 0 && mqtt_send_request(mqtt_of(c)->account, c->conn.loop, q, fn, a);
+    if (sent)
+        mqtt_ack_wait(a);
+    else
+        mqtt_ack_fail(a, &MQTT_NO_MEMORY);
+    return sent;
 }
 
-void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_error *e)
+/* Requests the message that is staged on this subject, like `ask`. */
+static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
+{
+    struct codec_out body = {.grow = delivery_text_grow};
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
+                                   .body =
+                                       subject.len > 0 ? mqtt_last_msg_body(subject, &body) : SLICE_EMPTY};
+    bool sent = ask(a, &q, fn);
+    free(body.ptr);
+    return sent;
+}
+
+void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_response *failure)
 {
     char why[MQTT_ERROR_MAX];
+    mqtt_of(a->client)->store_failed = true;
     a->staged = 0;
     if (!a->dropped)
-        mqtt_fail_for(a->client, mqtt_store_is_full(e) ? MQTT_QUOTA : MQTT_BUSY,
+        mqtt_fail_for(a->client, failure->outcome == MQTT_FULL ? MQTT_QUOTA : MQTT_BUSY,
                       "JetStream failed a pipelined QoS1/2 operation (pi=%u): %s; closing the connection",
-                      a->id, mqtt_error_text(e, why));
-}
-
-static void on_stored(void *ctx, const struct mqtt_reply *r)
-{
-    struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
-    mqtt_of(a->client)->stored_at = a->client->conn.loop->now;
-    if (!mqtt_parse_response(r, &answer) || !mqtt_response_has(&answer, answer.seq > 0))
-        mqtt_ack_fail(a, &answer.error);
-    free(answer.memory);
-    mqtt_ack_settle(a);
-}
-
-void mqtt_ack_store(struct mqtt_ack *a, const struct mqtt_request *q)
-{
-    mqtt_of(a->client)->stored_at = a->client->conn.loop->now;
-    ask(a, q, on_stored);
+                      a->id, mqtt_error_text(&failure->error, why));
 }
 
 /* ---- as who publishes ---- */
@@ -150,13 +149,13 @@ struct mqtt_publisher mqtt_publisher_of(struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
     const struct codec_connect *said = client_said(c);
-    return (struct mqtt_publisher){
-        .account = m->account,
-        .loop = c->conn.loop,
-        .from = &c->origin,
-        .user = said != NULL ? said->user : SLICE_EMPTY,
-        .session = (mqtt_is_v5(c) || m->bridge) && m->session != NULL ? m->session->hash : "",
-        .client = c};
+    return (struct mqtt_publisher){.account = m->account,
+                                   .loop = c->conn.loop,
+                                   .from = &c->origin,
+                                   .user = said != NULL ? said->user : SLICE_EMPTY,
+                                   .session = m->session,
+                                   .is_named = mqtt_is_v5(c) || m->bridge,
+                                   .client = c};
 }
 
 /* The server's own subjects lead into the streams that all users of the account share. So does JetStream's
@@ -194,15 +193,15 @@ static void publish(struct client *c, const struct mqtt_publication *said, struc
 }
 
 /* The server has owned a message since its PUBREC, and publishes it although the connection has closed after
- * the PUBREL. */
+ * the PUBREL. MQTT 5 has checked the permissions before the PUBREC. */
 static void publish_for_closed(const struct mqtt_publication *p, struct mqtt_ack *a)
 {
     struct origin from = {.from = FROM_CLIENT};
     struct mqtt_publisher publisher = mqtt_publisher_of(a->client);
     publisher.from = &from;
     publisher.client = NULL;
-    publisher.session = a->session->hash;
-    if (a->authorized ||
+    publisher.session = a->session;
+    if ((a->staged_here && mqtt_is_v5(a->client)) ||
         (!is_guarded(p->subject, permissions_names(a->permissions, true, p->subject)) &&
          client_could_have_published(a->client, publisher.account->account, a->permissions, p->subject)))
         mqtt_distribute(&publisher, p, a);
@@ -231,21 +230,56 @@ static slice stage_subject(const struct client *c, uint16_t id, char **text)
     return codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_EMPTY;
 }
 
-/* Returns whether the packet's subject has a message already. Every failure of a store has the same code. */
-static bool is_staged_already(const struct mqtt_js_error *e)
+static bool is_same_publish(const struct mqtt_message *m, const struct mqtt_js_message *staged)
 {
-    return e->err_code == ERR_STORE && slice_eq_str(e->description, "maximum messages per subject exceeded");
+    slice a, b;
+    return slice_eq(m->payload, staged->data) && codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Subject"), &a) &&
+           codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &b) && slice_eq(a, b);
 }
 
-static void on_staged(void *ctx, const struct mqtt_reply *r)
+static void write_staged(struct mqtt_ack *a);
+
+/* The packet id is in use. Usually the PUBLISH is a retransmission, but a device that has lost its state uses
+ * the id for a new message, and will never release the old one. If there is no message, it was still in
+ * flight. */
+static void on_rival(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
-    mqtt_parse_response(r, &answer);
-    if (!mqtt_response_has(&answer, answer.seq > 0) && !is_staged_already(&answer.error))
-        mqtt_ack_fail(a, &answer.error);
+    bool found = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_message);
+    if (answer.outcome == MQTT_ABSENT) {
+        write_staged(a);
+    } else if (!found) {
+        mqtt_ack_fail(a, &answer);
+    } else if (!a->dropped && !is_same_publish(a->staging, &answer.message)) {
+        client_log(a->client, LOG_WRN, "A new QoS2 message replaces one that was never released (pi=%u)",
+                   a->id);
+        a->staged = answer.message.seq;
+    }
     free(answer.memory);
     mqtt_ack_settle(a);
+}
+
+static void on_staged(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
+{
+    struct mqtt_ack *a = ctx;
+    if (answer->outcome == MQTT_CONFLICT && !a->dropped && ++a->conflicts < CONFLICTS_MAX)
+        load_staged(a, m->subject, on_rival);
+    else if (answer->outcome == MQTT_CONFLICT && !a->dropped)
+        mqtt_ack_fail(a, &MQTT_FAILURE("the packet id stays in use"));
+    else if (answer->has_error)
+        mqtt_ack_fail(a, answer);
+    mqtt_ack_settle(a);
+}
+
+static void write_staged(struct mqtt_ack *a)
+{
+    if (a->dropped)
+        return;
+    mqtt_ack_wait(a);
+    if (a->staging == NULL ||
+        !mqtt_write(a->session, mqtt_message_ref(a->staging), MQTT_WRITE_ACKED, on_staged, a))
+        on_staged(a, NULL, &MQTT_NO_MEMORY);
 }
 
 /* MQTT 5 learns at once that it may not publish there; 3.1.1 never does. */
@@ -325,12 +359,12 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     put_domain(&hdr, mqtt_of(c)->account);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
-    const struct mqtt_request q = {
-        .kind = "MS", .subject = where, .hdr = codec_out_slice(&hdr), .body = p->payload};
-    if (where.len == 0 || !codec_out_ok(&hdr))
+    if (where.len == 0 || !codec_out_ok(&hdr)) {
         mqtt_fail(c, "out of memory");
-    else if (a != NULL)
-        ask(a, &q, on_staged);
+    } else if (a != NULL) {
+        a->staging = mqtt_message_new(where, codec_out_slice(&hdr), p->payload, 2);
+        write_staged(a);
+    }
     free(hdr.ptr);
     free(to);
 }
@@ -341,9 +375,10 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
     mqtt_parse_response(r, &answer);
-    if (!mqtt_response_has(&answer, answer.success) && answer.error.err_code != MQTT_JS_NO_SEQUENCE &&
-        answer.error.err_code != MQTT_JS_NO_MESSAGE)
-        mqtt_ack_fail(a, &answer.error);
+    if (!mqtt_response_has(&answer, answer.success) && answer.outcome != MQTT_ABSENT)
+        mqtt_ack_fail(a, &answer);
+    else if (a->type == CODEC_MQTT_PUBREC)
+        write_staged(a);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -378,9 +413,9 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    /* The message also reaches the streams of other domains, whose own sequences are the same numbers. */
-    snprintf(msg_id, sizeof msg_id, "q2-%s%llu", mqtt_of(a->client)->account->token,
-             (unsigned long long)staged->seq);
+    /* Other domains have the same sequences, and so has a stream that was created again. */
+    snprintf(msg_id, sizeof msg_id, "q2-%s%llu-%x", mqtt_of(a->client)->account->token,
+             (unsigned long long)staged->seq, (unsigned)hash_bytes(staged->time, 0));
     struct codec_out lines = {.grow = delivery_text_grow};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
@@ -401,24 +436,43 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
     free(lines.ptr);
 }
 
+/* Without a staged message, a PUBREL on a resumed session repeats one that has succeeded. */
+static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
+{
+    if (mqtt_response_has(answer, answer->has_message)) {
+        if (!mqtt_of(a->client)->store_failed)
+            release(a, &answer->message);
+    } else if (answer->outcome != MQTT_ABSENT) {
+        mqtt_ack_fail(a, answer);
+    } else if (a->staged_here || !a->session->present) {
+        a->reason = MQTT_NO_SUCH_ID;
+        if (a->staged_here)
+            client_log(a->client, LOG_WRN, "A QoS2 message has left $MQTT_qos2in before its release (pi=%u)",
+                       a->id);
+    }
+}
+
+/* Retries can reorder the replies, so each release waits for the earlier ones. */
 static void on_loaded(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
-    bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.has_message);
-    if (ok)
-        release(a, &answer.message);
-    else if (!ok && answer.error.err_code == MQTT_JS_NO_MESSAGE)
-        a->reason = MQTT_NO_SUCH_ID;
-    else if (!ok)
-        mqtt_ack_fail(a, &answer.error);
-    free(answer.memory);
-    mqtt_ack_settle(a);
+    struct client *c = a->client;
+    struct mqtt *m = mqtt_of(c);
+    mqtt_parse_response(r, a->loaded);
+    a->is_loaded = true;
+    net_conn_hold(&c->conn);
+    while ((a = m->releases.first) != NULL && a->is_loaded) {
+        m->releases.first = a->next_release;
+        end_release(a, a->loaded);
+        free(a->loaded->memory);
+        free(a->loaded);
+        mqtt_ack_settle(a);
+    }
+    net_conn_unhold(&c->conn);
 }
 
 void mqtt_on_pubrel(struct client *c, uint16_t id)
 {
-    struct codec_out body = {.grow = delivery_text_grow};
     bool staged_here = swap_staged(mqtt_of(c), id, false);
     for (const struct mqtt_ack *a = mqtt_of(c)->acks; a != NULL; a = a->next) {
         if (a->type == CODEC_MQTT_PUBREC && a->id == id) {
@@ -430,19 +484,19 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
             return;
         }
     }
+    struct mqtt_ack *a = add_ack(c, CODEC_MQTT_PUBCOMP, id);
+    if (a == NULL)
+        return;
     char *text;
     slice where = stage_subject(c, id, &text);
-    struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBCOMP, id);
-    const struct mqtt_request q = {.kind = "ML",
-                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
-                                   .body = mqtt_last_msg_body(where, &body)};
-    if (where.len == 0 || !codec_out_ok(&body)) {
-        mqtt_fail(c, "out of memory");
-    } else if (a != NULL) {
-        a->authorized = staged_here && mqtt_is_v5(c);
-        ask(a, &q, on_loaded);
-    }
-    free(body.ptr);
+    a->staged_here = staged_here;
+    a->loaded = malloc(sizeof *a->loaded);
+    mqtt_ack_wait(a);
+    if (load_staged(a, a->loaded != NULL ? where : SLICE_EMPTY, on_loaded))
+        QUEUE_APPEND(&mqtt_of(c)->releases, a, next_release);
+    else
+        free(a->loaded);
+    mqtt_ack_settle(a);
     free(text);
 }
 

@@ -19,6 +19,7 @@ static void append(struct mqtt_entries *list, struct mqtt_entry *e)
     e->prev = list->last;
     e->next = NULL;
     e->sent_at = 0;
+    e->skipped = false;
     *(list->last != NULL ? &list->last->next : &list->first) = e;
     list->last = e;
     list->unsent = list->unsent != NULL ? list->unsent : e;
@@ -269,14 +270,12 @@ void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e)
 }
 
 /* The consumer may choose the same member again. So the message returns after a pause that doubles, and that
- * is random, to fall out of step with the members' pull requests. One that fits no member is dropped in the
- * end. */
-void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_decline why)
+ * is random, to fall out of step with the members' pull requests. */
+void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
 {
-    enum { DOUBLINGS_MAX = 11 /* of one millisecond */, UNFIT_DELIVERIES_MAX = 32 };
+    enum { DOUBLINGS_MAX = 11 /* of one millisecond */ };
     struct codec_ack_reply ack;
-    if (!mqtt_entry_is_shared(e) || e->ack == NULL || !codec_ack_reply_read(slice_str(e->ack), &ack) ||
-        (why == MQTT_DECLINE_UNFIT && ack.delivered >= UNFIT_DELIVERIES_MAX)) {
+    if (!mqtt_entry_is_shared(e) || e->ack == NULL || !codec_ack_reply_read(slice_str(e->ack), &ack)) {
         mqtt_entry_give_up(s, e);
         return;
     }
@@ -294,23 +293,27 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_
 
 /* ---- the client's acknowledgements ---- */
 
-/* A client may acknowledge what it got over its last connection before that is sent again. */
-static struct mqtt_entry *find_sent(const struct mqtt_session *s, uint16_t id, enum mqtt_entry_state state)
+/* Notes an acknowledgement as progress, and returns its entry or NULL. A client may acknowledge what it got
+ * over its last connection before that is sent again. */
+static struct mqtt_entry *take_ack(struct mqtt_session *s, uint16_t id, enum mqtt_entry_state state)
 {
     struct mqtt_entry *e = find_id(&s->queue, id);
-    return e != NULL && e->state == state && (e->sent_at != 0 || e->restored) ? e : NULL;
+    if (e == NULL || e->state != state || (e->sent_at == 0 && !e->restored))
+        return NULL;
+    mqtt_pace_acked(s, e);
+    return e;
 }
 
 void mqtt_queue_puback(struct mqtt_session *s, uint16_t id)
 {
-    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_PUBLISH);
+    struct mqtt_entry *e = take_ack(s, id, MQTT_ENTRY_PUBLISH);
     if (e != NULL)
         mqtt_entry_finish(s, e);
 }
 
 void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id)
 {
-    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_RELEASED);
+    struct mqtt_entry *e = take_ack(s, id, MQTT_ENTRY_RELEASED);
     if (e != NULL)
         mqtt_entry_finish(s, e);
 }
@@ -337,7 +340,7 @@ void mqtt_queue_store_pubrel(struct mqtt_session *s, uint16_t id)
 
 void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
 {
-    struct mqtt_entry *e = find_sent(s, id, MQTT_ENTRY_PUBLISH);
+    struct mqtt_entry *e = take_ack(s, id, MQTT_ENTRY_PUBLISH);
     const struct mqtt_entry *known = find_id(&s->queue, id);
     if (reason >= MQTT_UNSPECIFIED) { /* the client refuses the message */
         mqtt_queue_puback(s, id);
@@ -352,14 +355,6 @@ void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
 }
 
 /* ---- deliveries of consumers ---- */
-
-/* MQTT 3.1.1 gets a packet again after ack_wait. MQTT 5 forbids that on the same connection. While the
- * connection is parked, the acknowledgement may have come and be unread. */
-static bool is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_feed *f)
-{
-    return !mqtt_is_v5(s->client) && s->client->conn.parked == 0 && e->sent_at != 0 &&
-           s->loop->now - e->sent_at >= f->consumer.ack_wait / 2;
-}
 
 static void take_ack_subject(struct mqtt_entry *known, struct mqtt_entry *delivery)
 {
@@ -401,7 +396,7 @@ static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t
         if (is_new)
             acknowledge(s, known); /* an earlier copy */
         take_ack_subject(known, e);
-        if (delivered > 1 && is_overdue(s, known, f))
+        if (delivered > 1 && mqtt_entry_is_overdue(s, known, f->consumer.ack_wait))
             mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, MQTT_OK);
     }
     acknowledge(s, e);
@@ -416,7 +411,8 @@ static void accept_again(struct mqtt_session *s, struct mqtt_entry *known, struc
         return;
     if (known->sent_at == 0 && known->message == NULL)
         mqtt_entry_set_message(&s->queue, known, mqtt_message_ref(e->message));
-    else if (delivered > 1 && known->state == MQTT_ENTRY_PUBLISH && is_overdue(s, known, e->source.feed))
+    else if (delivered > 1 && known->state == MQTT_ENTRY_PUBLISH &&
+             mqtt_entry_is_overdue(s, known, e->source.feed->consumer.ack_wait))
         mqtt_entry_resend(s, known, e->message);
 }
 
@@ -649,6 +645,11 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
                 orphan(s, e);
         }
     }
+}
+
+void mqtt_queue_lose_stream(struct mqtt_session *s)
+{
+    each_of(&s->queue.publishes, s->reader, mqtt_entry_give_up);
 }
 
 void mqtt_queue_close(struct mqtt_session *s)

@@ -20,17 +20,28 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
  * moves on to PUBREL; otherwise it is freed. */
 void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
 
-enum mqtt_decline {
-    MQTT_DECLINE_DENIED, /* this client's permissions forbid the message */
-    MQTT_DECLINE_UNFIT,  /* it exceeds this client's Maximum Packet Size */
-};
 /* Ends an entry that this client cannot have. The entry of a shared subscription goes back to the group for
  * another member; any other is given up. */
-void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_decline why);
+void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e);
 /* Notes that the first unsent entry of the list is sent. */
 void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
 /* Sends an unacknowledged PUBLISH again, unless the outbox is full. */
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m);
+
+/* Requests the entry's message by its sequence, like mqtt_session_request. */
+void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
+/* Returns the message of the response for the caller to drop, or NULL on allocation failure. */
+struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m);
+
+/* pace.c: returns whether the next stored message has to wait for the socket. */
+bool mqtt_socket_is_full(struct mqtt_session *s);
+/* These note a message that was sent, and an entry that the client is acknowledging. */
+void mqtt_pace_sent(struct mqtt_session *s, const struct mqtt_message *m);
+void mqtt_pace_acked(struct mqtt_session *s, const struct mqtt_entry *e);
+/* Returns whether the entry's packet is to be sent again. */
+bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, int64_t ack_wait);
+/* Has the reader's packets sent again when they are overdue. A consumer redelivers its own. */
+void mqtt_plan_resend(struct mqtt_session *s);
 
 /* Moves an entry that has a packet id to another feed, or to none if that has the same message already. */
 void mqtt_entry_set_feed(struct mqtt_session *s, struct mqtt_entry *e, struct mqtt_feed *f);

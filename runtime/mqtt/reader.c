@@ -1,8 +1,8 @@
 /* The session's end of its queue in $MQTT_msgs (jetstream/mqtt_queues/queues.h): one feed for all its filters
  * that are not shared.
  *
- * Opening the queue is the answer to everything: a login, a change of filters, a lost delivery, a new leader
- * and an overdue packet. The queue then sends again from its positions, and the session skips what its own
+ * Opening the queue is the answer to everything: a login, a change of filters, a lost delivery and a new
+ * leader. The queue then sends again from its positions, and the session skips what its own
  * positions and its packets in flight show to be known. */
 #include "mqtt/queue_private.h"
 
@@ -22,6 +22,8 @@ static void ask(struct mqtt_feed *f, const char *verb, const struct byte_buf *bo
 {
     char subject[MQTT_NAME];
     struct mqtt_request q = {.kind = "QR", .body = buf_view(body)};
+    if (f->state != MQTT_FEED_DELETE) /* The feed repeats `open` itself, with its present filters. */
+        q.patience = MQTT_BRIEFLY;
     if (!body->failed) /* A request without a subject fails. */
         q.subject = mqtt_link_subject(f->session->account, verb, subject);
     mqtt_session_request(f->session, &q, fn, f);
@@ -171,7 +173,6 @@ void mqtt_reader_stop(struct mqtt_session *s)
 {
     struct mqtt_feed *reader = s->reader;
     s->reading.outdated = true;
-    s->reading.resends = false;
     if (reader == NULL || reader->state != MQTT_FEED_READY)
         return;
     mqtt_reader_acknowledge(s);
@@ -212,6 +213,7 @@ static bool take_positions(struct mqtt_session *s, const struct mqtt_js_response
             uint64_t position = (uint64_t)answer->positions.items[at++];
             bool is_void =
                 f->positions[part] > answer->seq && (answer->did_create || s->account->host->alone);
+            f->own_from = is_void ? 0 : f->own_from;
             if (is_void || position > f->positions[part])
                 f->positions[part] = position;
         }
@@ -246,16 +248,15 @@ static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *an
 static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    s->reading.failures++;
-    if (answer->error.err_code == 0)
+    if (answer->outcome == MQTT_PASSING)
         s->account->link.in_doubt = true;
     if (s->closed)
         return;
-    if (answer->error.err_code == QUEUE_FENCED) {
+    if (answer->outcome == MQTT_CONFLICT) {
         s->reading.refused_at = s->seq;
         s->reading.fence = answer->seq + 1;
     }
-    if (answer->error.err_code == QUEUE_FENCED || answer->error.err_code == QUEUE_MISSING)
+    if (answer->outcome == MQTT_CONFLICT || answer->outcome == MQTT_ABSENT)
         mqtt_session_save(s, true);
     else
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt queue"),
@@ -280,7 +281,6 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         f->state = MQTT_FEED_READY;
         s->reading.opened = s->changes;
         s->reading.newest = 0;
-        s->reading.failures = 0;
     }
     mqtt_feed_requested(f, ok);
 }
@@ -316,6 +316,7 @@ void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec
                 .parent = part == 1,
                 .paused = f->paused && !s->closed,
                 .restricted = spec.rules.len > 0 && is_restricted(s, f, part),
+                .inherits = mqtt_filter_inherits(s, f),
                 .has_position = s->strays != NULL,
                 .resumes = s->batch == NULL || position > 0,
                 .position = s->strays != NULL ? mqtt_filter_floor(s, f, part) : resumed};
@@ -344,7 +345,7 @@ static void on_lowered_ended(struct mqtt_session *s, void *ctx, struct mqtt_js_r
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
-    if (!mqtt_response_has(answer, answer->success) && answer->error.err_code != QUEUE_FENCED)
+    if (!mqtt_response_has(answer, answer->success) && answer->outcome != MQTT_CONFLICT)
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt lowered"),
                         "An MQTT session queues messages for a filter of QoS 0 until its next login: %s",
                         mqtt_error_text(&answer->error, why));
@@ -379,7 +380,7 @@ static void end_delete(struct mqtt_feed *f)
 static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    if (!mqtt_response_has(answer, answer->success) && answer->error.err_code != QUEUE_FENCED) {
+    if (!mqtt_response_has(answer, answer->success) && answer->outcome != MQTT_CONFLICT) {
         s->abandoned = true;
         s->account->link.in_doubt = true;
         if (!s->loop->stopping)
@@ -411,7 +412,6 @@ static void on_stream_info(struct mqtt_session *s, void *ctx, struct mqtt_js_res
         end_delete(f);
     } else {
         f->state = known ? MQTT_FEED_FAILED : f->state;
-        s->reading.failures++;
         if (known && s->active)
             mqtt_fail_for(s->client, MQTT_BUSY, "the stream of MQTT messages no longer serves queues");
         mqtt_feed_requested(f, false);
@@ -439,7 +439,7 @@ static void accept_message(struct mqtt_session *s, uint64_t seq, struct mqtt_mes
     }
     e->source = (struct mqtt_source){.feed = s->reader, .seq = seq};
     mqtt_entry_set_message(&s->queue, e, mqtt_message_ref(m));
-    mqtt_queue_accept(s, e, s->reading.resends ? 2 : 1);
+    mqtt_queue_accept(s, e, 1);
 }
 
 void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d)
@@ -465,43 +465,4 @@ void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d)
         mqtt_order_update(s);
         mqtt_session_wake(s);
     }
-}
-
-/* ---- packets that are overdue ---- */
-
-static void on_resend_timer(void *ctx)
-{
-    struct mqtt_session *s = ctx;
-    int64_t wait = s->reader->consumer.ack_wait, now = s->loop->now, oldest = now;
-    bool overdue = false;
-    if (s->closed)
-        return;
-    for (struct mqtt_entry *e = s->queue.releases.first; e != s->queue.releases.unsent; e = e->next) {
-        if (now - e->sent_at >= wait) {
-            mqtt_send_id(s->client, CODEC_MQTT_PUBREL, e->id, MQTT_OK);
-            e->sent_at = now;
-        }
-        oldest = e->sent_at < oldest ? e->sent_at : oldest;
-    }
-    for (const struct mqtt_entry *e = s->queue.publishes.first; e != s->queue.publishes.unsent; e = e->next) {
-        if (e->source.feed == s->reader && now - e->sent_at >= wait)
-            overdue = true;
-        else if (e->source.feed == s->reader && e->sent_at < oldest)
-            oldest = e->sent_at;
-    }
-    int64_t at = oldest + wait > now + wait / 4 ? oldest + wait : now + wait / 4;
-    if (s->queue.by_id.count > 0)
-        net_arm(s->loop, &s->queue.resend_timer, at, on_resend_timer, s);
-    if (overdue && is_reading(s)) {
-        mqtt_reader_reopen(s);
-        s->reading.resends = true;
-    }
-}
-
-void mqtt_reader_plan_resend(struct mqtt_session *s)
-{
-    if (s->reader != NULL && s->queue.by_id.count > 0 && s->queue.resend_timer.slot == 0 &&
-        !mqtt_is_v5(s->client))
-        net_arm(s->loop, &s->queue.resend_timer, s->loop->now + s->reader->consumer.ack_wait, on_resend_timer,
-                s);
 }

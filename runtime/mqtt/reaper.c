@@ -2,6 +2,7 @@
 
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
+#include "mqtt/sync.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,14 +10,24 @@
 #define RETRY       (2 * MQTT_SECOND)
 #define PEER_DEAD   (20 * MQTT_SECOND) /* without a reply to a probe */
 #define PEER_FORGET (86400 * MQTT_SECOND)
-#define BUSY_DELAY  (MQTT_SECOND / 10)
+#define STORE_STEADY                                                                      \
+    (10 * MQTT_SECOND) /* of that time, for which this server must have reached the store \
+                        */
+#define WILL_GRACE                                                                          \
+    (5 * MQTT_SECOND) /* after a start, in which the clients of the last process can return \
+                       */
+#define SWEEP_MAX  (3600 * MQTT_SECOND)
+#define BUSY_DELAY (MQTT_SECOND / 10)
 
-enum { BUSY_MAX = 32, PEERS_MAX = 1024 };
+enum { BUSY_MAX = 128, PEERS_MAX = 1024 };
 
-struct delayed_will {
-    struct mqtt_will *will;          /* NULL: there is none */
-    int64_t due;                     /* monotonic */
-    struct mqtt_lifecycle lifecycle; /* of the session when its connection closed */
+/* What this server knows better than the record about the will of a closed connection: that it is published
+ * or withdrawn, or a will that is due, does not fit into the record, or is to be published at a shutdown. */
+struct will_note {
+    int64_t connected;      /* names the connection; 0: there is no note */
+    struct mqtt_will *will; /* NULL: the will in the record is void */
+    int64_t due;            /* monotonic */
+    bool is_stored;         /* the record has had a copy */
 };
 
 /* A session whose record must be read at a certain time. */
@@ -24,9 +35,8 @@ struct watch {
     struct table_item link; /* first */
     struct mqtt_reaper *reaper;
     struct net_timer timer;
-    struct delayed_will delayed;
-    struct mqtt_waiter *waiters; /* for the end of an inspection */
-    bool reading, again;         /* again: the record has changed during the read */
+    struct will_note note;
+    bool reading, again; /* again: the record has changed during the read */
     char hash[MQTT_HASH + 1];
 };
 
@@ -50,6 +60,8 @@ struct mqtt_reaper {
     atomic_bool changed; /* there may be records after `scanned` */
     uint64_t scanned;    /* the sequence of the last record that the scan has read */
     unsigned busy;       /* watches that are being read */
+    int64_t started_at, swept_at;
+    int64_t cut_off_at; /* when a probe of the store last failed */
     bool scanning, rescan, stopped;
     /* What the scan has judged the records by. */
     bool uses_queues;
@@ -61,43 +73,43 @@ static int64_t wall_now(const struct mqtt_reaper *r)
     return env_wall_ns(r->loop->env);
 }
 
-/* ---- delayed wills ---- */
+#define NEVER INT64_MAX
 
-static void drop_will(struct mqtt_reaper *r, struct delayed_will *d)
+/* ---- notes about wills ---- */
+
+/* Ends the note, and returns its will for the caller to free. */
+static struct mqtt_will *take_will(struct mqtt_reaper *r, struct will_note *n)
 {
-    if (d->will != NULL)
+    struct mqtt_will *will = n->will;
+    if (will != NULL)
         atomic_fetch_sub(&r->wills, 1);
-    mqtt_will_free(d->will);
-    *d = (struct delayed_will){.will = NULL};
+    *n = (struct will_note){.will = NULL};
+    return will;
 }
 
-static void publish_will(struct watch *w)
+static bool is_ours(const struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
-    struct mqtt_reaper *r = w->reaper;
-    if (w->delayed.will != NULL)
-        mqtt_will_publish(r->account, r->loop, w->hash, w->delayed.will);
-    drop_will(r, &w->delayed);
+    return r->account->host->alone || strcmp(lifecycle->origin, r->account->host->node) == 0;
 }
 
-/* Returns whether the watch has a will that would be lost with this server's memory. */
-static bool must_release_will(const struct watch *w)
+/* A note ends when its client has come back, and when another server has taken the stored will. */
+static bool note_applies(const struct watch *w, const struct mqtt_lifecycle *lifecycle)
 {
-    return w->delayed.will != NULL && atomic_load(&w->reaper->account->host->ending);
+    const struct will_note *n = &w->note;
+    return lifecycle->connected == n->connected &&
+           (!n->is_stored ||
+            (lifecycle->has_will && (lifecycle->will_due != 0 || is_ours(w->reaper, lifecycle))));
 }
 
-/* `lifecycle` is NULL when the session has no record any more. */
-static void decide_will(struct watch *w, const struct mqtt_lifecycle *lifecycle)
+static int64_t note_due_in(const struct watch *w)
 {
-    const struct mqtt_lifecycle *then = &w->delayed.lifecycle;
-    if (w->delayed.will == NULL)
-        return;
-    /* No will may follow a newer connection. A clean start calls for it before it writes the record. */
-    bool ended = lifecycle == NULL;
-    if (!ended && (lifecycle->connected != then->connected || lifecycle->will_due != 0))
-        drop_will(w->reaper, &w->delayed); /* the client has come back, or the record has the will */
-    else if (ended || w->reaper->loop->now >= w->delayed.due ||
-             (must_release_will(w) && !mqtt_will_can_outlast(w->reaper->account->host, w->delayed.will)))
-        publish_will(w);
+    const struct will_note *n = &w->note;
+    struct mqtt_host *h = w->reaper->account->host;
+    if (n->connected == 0)
+        return NEVER;
+    if (n->will == NULL || (atomic_load(&h->ending) && !mqtt_will_can_outlast(h, n->will)))
+        return 0;
+    return n->due - w->reaper->loop->now;
 }
 
 /* ---- watches ---- */
@@ -124,26 +136,14 @@ static void schedule(struct watch *w, int64_t delay)
         net_arm(l, &w->timer, at, inspect, w);
 }
 
-static void call_waiters(struct watch *w)
-{
-    while (w->waiters != NULL) {
-        struct mqtt_waiter *first = w->waiters;
-        w->waiters = first->next;
-        first->fn(first->ctx);
-    }
-}
-
 static void end_inspection(struct watch *w)
 {
     struct mqtt_reaper *r = w->reaper;
     r->busy--;
     w->reading = false;
-    call_waiters(w);
     if (w->again)
         schedule(w, 0);
-    if (w->delayed.will != NULL)
-        schedule(w, must_release_will(w) ? BUSY_DELAY : w->delayed.due - r->loop->now);
-    if (w->timer.slot != 0 || w->delayed.will != NULL)
+    if (w->timer.slot != 0 || w->note.connected != 0)
         return;
     table_drop(&r->watches, &w->link);
     free(w);
@@ -161,27 +161,11 @@ static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
     return p;
 }
 
-#define NEVER INT64_MAX
-
-/* Returns in how many ns the record needs the reaper, unless this server turns out to have the session open.
- */
-static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
+/* Returns in how many ns the server that wrote the record counts as done with it. */
+static int64_t orphaned_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
-    const struct mqtt_host *h = r->account->host;
-    int64_t expiry = mqtt_expiry_in_force(h, lifecycle->expiry);
-    bool is_ours = h->alone || strcmp(lifecycle->origin, h->node) == 0;
-    /* The server that wrote the record may be one that cannot use a queue. */
-    bool converts = !mqtt_form_is_wanted(r->account, lifecycle->form) &&
-                    (h->uses_consumers || (is_ours && r->uses_queues));
-    if (lifecycle->left != 0) {
-        int64_t at = expiry > 0 ? lifecycle->left + expiry : NEVER;
-        at = lifecycle->will_due != 0 && lifecycle->will_due < at ? lifecycle->will_due : at;
-        return lifecycle->clean || converts ? 0 : at == NEVER ? NEVER : at - wall_now(r);
-    }
-    if (!lifecycle->clean && expiry == 0 && !converts)
-        return NEVER;
-    if (is_ours)
-        return 0;
+    if (is_ours(r, lifecycle))
+        return lifecycle->has_will ? r->started_at + WILL_GRACE - r->loop->now : 0;
     const struct peer *p =
         lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
     if (p == NULL || !p->dead)
@@ -189,9 +173,29 @@ static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecy
     return lifecycle->connected < p->silent_at ? 0 : TICK; /* The server may have returned since the probe. */
 }
 
+/* Returns in how many ns the record needs the reaper, unless this server turns out to have the session open.
+ */
+static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
+{
+    const struct mqtt_host *h = r->account->host;
+    int64_t expiry = mqtt_expiry_in_force(h, lifecycle->expiry);
+    /* The server that wrote the record may be one that cannot use a queue. */
+    bool converts = !mqtt_form_is_wanted(r->account, lifecycle->form) &&
+                    (h->uses_consumers || (is_ours(r, lifecycle) && r->uses_queues));
+    if (lifecycle->has_will && lifecycle->will_due == 0)
+        return orphaned_in(r, lifecycle);
+    if (lifecycle->left == 0)
+        return lifecycle->clean || expiry > 0 || converts || lifecycle->has_will ? orphaned_in(r, lifecycle)
+                                                                                 : NEVER;
+    int64_t at = expiry > 0 ? lifecycle->left + expiry : NEVER;
+    at = lifecycle->will_due != 0 && lifecycle->will_due < at ? lifecycle->will_due : at;
+    return lifecycle->clean || converts ? 0 : at == NEVER ? NEVER : at - wall_now(r);
+}
+
+/* The save has made the will this server's. A full store does not delay one that was its own already. */
 static void convert(struct mqtt_session *s)
 {
-    if (s->bound)
+    if (s->bound || (s->store_is_full && s->holds_note))
         mqtt_will_settle(s);
     if (s->lifecycle.clean)
         mqtt_session_close(s);
@@ -199,21 +203,20 @@ static void convert(struct mqtt_session *s)
         mqtt_session_convert(s, mqtt_session_close);
 }
 
-/* Returns whether decide_will has judged the present record, and left a will for other servers. */
-static bool must_copy_will(const struct watch *w)
+/* Gives the session the will that counts, and sets `will_due` to 0 if that is to be published now. */
+static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
 {
-    return must_release_will(w) && !w->again;
-}
-
-/* The watch keeps its will until it has read the copy in the record, since the save can fail. */
-static void copy_will(const struct watch *w, struct mqtt_session *s)
-{
-    const struct delayed_will *d = &w->delayed;
-    if (s->will != NULL || s->lifecycle.clean || s->lifecycle.connected != d->lifecycle.connected)
-        return;
-    s->will = mqtt_will_copy(d->will, slice_str(d->will->user));
-    if (s->will != NULL)
-        s->lifecycle.will_due = wall_now(w->reaper) + d->due - s->loop->now;
+    struct mqtt_lifecycle *life = &s->lifecycle;
+    if (w->note.connected != 0) {
+        life->will_due = now + note_due_in(w);
+        mqtt_will_free(s->will);
+        s->will = take_will(w->reaper, &w->note);
+        s->holds_note = true;
+    } else if (s->will != NULL && life->will_due == 0) {
+        life->will_due = life->left + s->will->delay * MQTT_SECOND;
+    }
+    if (s->will == NULL || life->clean || life->will_due <= now)
+        life->will_due = 0;
 }
 
 /* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
@@ -229,6 +232,8 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     /* An open session watches itself when it closes; the write below fails if it has closed since the read.
      */
     if (mqtt_session_claim(s, false) != MQTT_CLAIMED || mqtt_record_read(s, record->data) != NULL) {
+        if (w->note.connected != 0 || s->claimed)
+            schedule(w, s->claimed ? 30 * RETRY : BUSY_DELAY);
         mqtt_session_close(s);
         return;
     }
@@ -240,12 +245,8 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     life->created = life->created != 0 ? life->created : now;
     life->left = mqtt_disconnect_time(life, r->account->host, now);
     life->clean = life->clean || (expiry > 0 && life->left + expiry <= now);
-    life->will_due = life->clean || life->will_due <= now ? 0 : life->will_due;
-    if (must_copy_will(w))
-        copy_will(w, s);
-    if (life->clean)
-        publish_will(w);
-    else if (!mqtt_form_is_wanted(r->account, life->form))
+    choose_will(w, s, now);
+    if (!life->clean && !mqtt_form_is_wanted(r->account, life->form))
         s->abandoned = !mqtt_session_prepare(s);
     mqtt_session_save(s, true);
     mqtt_session_then(s, convert);
@@ -258,22 +259,19 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_lifecycle lifecycle;
     mqtt_parse_response(reply, &answer);
     char *id = mqtt_record_lifecycle(&answer, &lifecycle);
-    bool failed = answer.has_error && answer.error.err_code != MQTT_JS_NO_MESSAGE &&
-                  !mqtt_stream_is_gone(w->reaper->account, &answer);
-    int64_t now = w->reaper->loop->now;
-    if (failed) {
+    if (answer.has_error && answer.outcome != MQTT_ABSENT &&
+        !mqtt_stream_is_gone(w->reaper->account, &answer))
         schedule(w, RETRY);
-        w->delayed.due = w->delayed.due > now + RETRY ? w->delayed.due : now + RETRY;
-    } else if (!w->again || now >= w->delayed.due) {
-        decide_will(w, id == NULL ? NULL : &lifecycle);
+    else if (!w->again && (id == NULL || !note_applies(w, &lifecycle)))
+        mqtt_will_free(take_will(w->reaper, &w->note));
+    if (id != NULL && !w->again && !w->reaper->stopped) {
+        int64_t delay = due_in(w->reaper, &lifecycle);
+        delay = note_due_in(w) < delay ? note_due_in(w) : delay;
+        if (delay <= 0)
+            reap(w, slice_str(id), lifecycle.form, &answer.message);
+        else if (delay != NEVER)
+            schedule(w, delay);
     }
-    int64_t delay = id == NULL || w->reaper->stopped ? NEVER
-                    : must_copy_will(w)              ? 0
-                                                     : due_in(w->reaper, &lifecycle);
-    if (delay <= 0)
-        reap(w, slice_str(id), lifecycle.form, &answer.message);
-    else if (delay != NEVER)
-        schedule(w, delay);
     free(id);
     free(answer.memory);
     end_inspection(w);
@@ -283,19 +281,15 @@ static void inspect(void *ctx)
 {
     struct watch *w = ctx;
     struct mqtt_reaper *r = w->reaper;
-    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
-    struct codec_out body = codec_out_on(room, sizeof room);
+    char room[MQTT_RECORD_GET];
     w->again = w->reading;
     if (w->reading)
         return;
-    if (w->delayed.will == NULL && r->busy + atomic_load(&r->account->reaping) >= BUSY_MAX) {
+    if (w->note.will == NULL && r->busy + atomic_load(&r->account->reaping) >= BUSY_MAX) {
         schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)MQTT_SECOND));
         return;
     }
-    const struct mqtt_request q = {
-        .kind = "ML",
-        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-        .body = mqtt_last_msg_body(mqtt_record_subject(r->account, w->hash, subject), &body)};
+    const struct mqtt_request q = mqtt_record_get(r->account, w->hash, room);
     w->reading = mqtt_send_request(r->account, r->loop, &q, on_record, w);
     if (w->reading)
         r->busy++;
@@ -331,7 +325,7 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
         r->scanned = answer.message.seq;
         consider(r, &answer);
         scan_next(r);
-    } else if (answer.error.err_code != MQTT_JS_NO_MESSAGE && !mqtt_stream_is_gone(r->account, &answer)) {
+    } else if (answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer)) {
         r->changed = true;
     }
     free(answer.memory);
@@ -342,6 +336,15 @@ static void scan_next(struct mqtt_reaper *r)
     r->scanning = !r->stopped && mqtt_request_next_record(r->account, r->loop, r->scanned, on_scanned, r);
 }
 
+static void start_scan(struct mqtt_reaper *r)
+{
+    if (r->scanning || !(atomic_exchange(&r->changed, false) || r->rescan))
+        return;
+    r->scanned = r->rescan ? 0 : r->scanned;
+    r->rescan = false;
+    scan_next(r);
+}
+
 /* ---- other servers ---- */
 
 static void on_probed(void *ctx, const struct mqtt_reply *reply)
@@ -349,17 +352,40 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
     struct peer *p = ctx;
     struct mqtt_reaper *r = p->reaper;
     p->probing = false;
+    if (r->loop->now - r->tick.at > TICK)
+        return; /* This process has stood still, and the next tick notes that. */
     if (reply->failed != NULL)
         p->silent_at = wall_now(r) - TICK;
     if (reply->failed == NULL) {
         p->heard_at = r->loop->now;
         p->dead = false;
-    } else if (!p->dead && r->loop->now - p->heard_at >= PEER_DEAD) {
+    } else if (!p->dead && r->loop->now - p->heard_at >= PEER_DEAD &&
+               r->loop->now - r->cut_off_at >= STORE_STEADY) {
         p->dead = r->rescan = true;
+        start_scan(r);
     } else if (r->loop->now - p->heard_at >= PEER_FORGET) {
         table_drop(&r->peers, &p->link);
         free(p);
     }
+}
+
+/* The silence of the others proves nothing to a server that is cut off itself. */
+static void on_store_probed(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_reaper *r = ctx;
+    struct mqtt_js_response answer;
+    if (!mqtt_parse_response(reply, &answer) && answer.outcome != MQTT_ABSENT)
+        r->cut_off_at = r->loop->now;
+    free(answer.memory);
+}
+
+static void probe_store(struct mqtt_reaper *r)
+{
+    char room[MQTT_RECORD_GET];
+    struct mqtt_request q = mqtt_record_get(r->account, "none", room);
+    q.timeout = TICK;
+    if (!mqtt_send_request(r->account, r->loop, &q, on_store_probed, r))
+        r->cut_off_at = r->loop->now;
 }
 
 /* A server that returns after it was taken for dead is told to verify its sessions, which may have been
@@ -367,18 +393,23 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
 static void probe_peers(struct mqtt_reaper *r)
 {
     char subject[MQTT_NAME];
+    bool suspects = false;
     for (struct peer *p = table_item_after(&r->peers, NULL); p != NULL;
          p = table_item_after(&r->peers, &p->link)) {
         const struct mqtt_request q = {
             .kind = "HR", .subject = mqtt_probe_subject(p->node, p->dead, subject), .timeout = TICK};
         p->probing = p->probing || mqtt_send_request(r->account, r->loop, &q, on_probed, p);
+        suspects |= !p->dead && r->loop->now - p->heard_at > 2 * TICK;
     }
+    if (suspects)
+        probe_store(r);
 }
 
 /* Returns whether the records have to be judged again. */
 static bool follow_settings(struct mqtt_reaper *r)
 {
-    bool uses_queues = mqtt_uses_queues(r->account);
+    /* A store that midge has opened without serving a client stays fit for the Go server. */
+    bool uses_queues = mqtt_uses_queues(r->account) && r->account->has_logins;
     int64_t session_expiry = mqtt_expiry_in_force(r->account->host, 0);
     bool changed = uses_queues != r->uses_queues || session_expiry != r->session_expiry;
     r->uses_queues = uses_queues;
@@ -386,18 +417,28 @@ static bool follow_settings(struct mqtt_reaper *r)
     return changed;
 }
 
+static void sweep_if_due(struct mqtt_reaper *r)
+{
+    int64_t since = r->loop->now - r->swept_at;
+    if (r->session_expiry == 0 || (since < r->session_expiry && since < SWEEP_MAX))
+        return;
+    r->swept_at = r->loop->now;
+    mqtt_sweep_orphans(r->account, r->loop);
+}
+
 static void on_tick(void *ctx)
 {
     struct mqtt_reaper *r = ctx;
+    if (r->loop->now - r->tick.at > TICK) /* This process has stood still. */
+        r->cut_off_at = r->loop->now;
     r->rescan |= follow_settings(r);
     mqtt_link_tick(r->account, r->loop);
-    if (!r->scanning && (atomic_exchange(&r->changed, false) || r->rescan)) {
-        r->scanned = r->rescan ? 0 : r->scanned;
-        r->rescan = false;
-        scan_next(r);
-    }
+    start_scan(r);
+    sweep_if_due(r);
     probe_peers(r);
     mqtt_retained_expire(r->account, r->loop);
+    if (!mqtt_sync_needs_markers(r->account->sync))
+        mqtt_retained_delete_markers(r->account, r->loop);
     net_arm(r->loop, &r->tick, r->loop->now + TICK, on_tick, r);
 }
 
@@ -406,23 +447,11 @@ static void on_tick(void *ctx)
 struct note {
     struct net_task task;
     struct mqtt_reaper *reaper;
-    struct delayed_will delayed;
+    struct will_note will;
     int64_t delay;
     bool only_with_will;
-    struct mqtt_waiter *waiter; /* of mqtt_reaper_end_delay, or NULL */
     char hash[MQTT_HASH + 1];
 };
-
-static void end_delay(struct watch *w, struct mqtt_waiter *waiter)
-{
-    if (w == NULL || w->delayed.will == NULL) {
-        waiter->fn(waiter->ctx);
-        return;
-    }
-    w->delayed.due = w->reaper->loop->now;
-    waiter->next = w->waiters;
-    w->waiters = waiter;
-}
 
 static void run_note(struct net_task *task, struct net_loop *l)
 {
@@ -431,18 +460,16 @@ static void run_note(struct net_task *task, struct net_loop *l)
     slice hash = slice_str(n->hash);
     struct watch *w = n->only_with_will ? table_get(&r->watches, hash) : watch_of(r, hash);
     (void)l;
-    if (w != NULL && !r->stopped && n->delayed.will != NULL) {
-        decide_will(w, &n->delayed.lifecycle); /* an earlier will of this client id */
-        drop_will(r, &w->delayed);
-        w->delayed = n->delayed;
+    if (w != NULL && !r->stopped && n->will.connected != 0) {
+        mqtt_will_free(take_will(r, &w->note));
+        w->note = n->will;
         w->again = w->reading;
+        n->delay = n->delay == 0 ? note_due_in(w) : n->delay;
     } else {
-        drop_will(r, &n->delayed);
+        mqtt_will_free(take_will(r, &n->will));
     }
-    if (w != NULL && (!n->only_with_will || w->delayed.will != NULL))
-        schedule(w, must_release_will(w) ? 0 : n->delay);
-    if (n->waiter != NULL)
-        end_delay(w, n->waiter);
+    if (w != NULL && (!n->only_with_will || w->note.will != NULL))
+        schedule(w, n->delay);
     free(n);
 }
 
@@ -455,7 +482,7 @@ static bool post_note(struct mqtt_reaper *r, slice hash, const struct note *cont
     n->task.fn = run_note;
     n->reaper = r;
     snprintf(n->hash, sizeof n->hash, "%.*s", LOG_SLICE(hash));
-    if (n->delayed.will != NULL)
+    if (n->will.will != NULL)
         atomic_fetch_add(&r->wills, 1);
     net_post(r->loop, &n->task);
     return true;
@@ -475,18 +502,21 @@ void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool scan)
         post_note(r, hash, &(struct note){.only_with_will = true});
 }
 
-bool mqtt_reaper_keep_will(const struct mqtt_session *s, struct mqtt_will *w)
+void mqtt_reaper_keep_will(struct mqtt_session *s)
 {
-    int64_t delay = w->delay * MQTT_SECOND;
-    const struct note n = {.delay = s->abandoned ? 0 : delay, /* another server has the session already */
-                           .delayed = {.will = w, .due = s->loop->now + delay, .lifecycle = s->lifecycle}};
-    return post_note(s->account->reaper, slice_str(s->hash), &n);
-}
-
-bool mqtt_reaper_end_delay(struct mqtt_reaper *r, slice hash, struct mqtt_waiter *w)
-{
-    w->loop = r->loop;
-    return post_note(r, hash, &(struct note){.only_with_will = true, .waiter = w});
+    struct mqtt_reaper *r = s->account->reaper;
+    const struct mqtt_lifecycle *life = &s->lifecycle;
+    int64_t delay = life->will_due == 0 ? 0 : life->will_due - env_wall_ns(s->loop->env);
+    const struct note n = {.delay = s->abandoned ? RETRY / 2 : 0,
+                           .will = {life->connected, s->will, s->loop->now + delay, life->has_will}};
+    if (s->will == NULL && !(s->abandoned && life->has_will))
+        return;
+    if (!s->abandoned && life->has_will && mqtt_will_can_outlast(s->account->host, s->will))
+        mqtt_reaper_watch(r, s->hash, delay);
+    else if (post_note(r, slice_str(s->hash), &n))
+        s->will = NULL;
+    else
+        r->changed = true;
 }
 
 /* ---- lifetime ---- */
@@ -506,6 +536,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct mqtt_reaper *r = CONTAINER_OF(task, struct mqtt_reaper, start);
     r->stopped = r->stopped || l->stopping;
+    r->started_at = r->swept_at = l->now;
     follow_settings(r);
     if (r->account->had_records)
         r->changed = true;
@@ -523,7 +554,7 @@ void mqtt_reaper_release_wills(struct mqtt_reaper *r)
 {
     for (struct watch *w = table_item_after(&r->watches, NULL); w != NULL;
          w = table_item_after(&r->watches, &w->link)) {
-        if (must_release_will(w))
+        if (note_due_in(w) <= 0)
             schedule(w, 0);
     }
 }
@@ -540,8 +571,7 @@ void mqtt_reaper_stop(struct mqtt_reaper *r)
     for (struct watch *w = table_item_after(&r->watches, NULL); w != NULL;
          w = table_item_after(&r->watches, &w->link)) {
         net_disarm(r->loop, &w->timer);
-        publish_will(w);
-        call_waiters(w);
+        mqtt_will_free(take_will(r, &w->note));
     }
 }
 

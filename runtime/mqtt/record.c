@@ -11,9 +11,10 @@
  * | delivery.flight | for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the filter |
  * | delivery.topics | the subjects of the retained messages among those, in their order |
  * | delivery.retained | for each filter with retained messages left to send: where they go on |
- * | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) |
- * | queue_left | the name of a queue that is a leftover |
- * | will | a delayed will whose server has shut down | */
+ * | delivery.inherited | for each filter with the backlog of removed ones: their subjects, and its own start
+ * | | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) | |
+ * queue_left | the name of a queue that is a leftover | | will | the will, until it is published or withdrawn
+ * (will.c); release 0.3.0 ignores it without `due` | */
 #include "mqtt/queue_private.h"
 
 #include <midge/json.h>
@@ -39,10 +40,12 @@ struct stored_will {
     uint8_t qos;
     bool retain, configured;
     int64_t due;
+    uint32_t delay;
 };
 
 static const struct codec_json_field will_fields[] = {
     ROW(struct stored_will, due, "due", INT),
+    ROW(struct stored_will, delay, "delay", UINT),
     ROW(struct stored_will, subject, "subject", STRING),
     ROW(struct stored_will, payload, "payload", BYTES),
     ROW(struct stored_will, properties, "properties", BYTES),
@@ -149,12 +152,12 @@ static void write_flight(const struct mqtt_entries *list, struct codec_json_writ
     }
 }
 
-static void put_rest(const struct mqtt_filter *f, slice from, struct codec_json_writer *w)
+static void put_rest(const struct mqtt_filter *f, slice from, uint64_t seq, struct codec_json_writer *w)
 {
     codec_json_object(w);
     codec_json_put_int(w, "filter", f->index);
     codec_json_put_string(w, "from", from);
-    codec_json_put_uint(w, "seq", f->retained_seq);
+    codec_json_put_uint(w, "seq", seq);
     codec_json_object_end(w);
 }
 
@@ -172,14 +175,32 @@ static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_array(w);
     for (const struct mqtt_entry *e = s->queue.retained.first; e != NULL; last = e->filter, e = e->next) {
         if (e->filter != last && e->filter->qos > 0)
-            put_rest(e->filter, e->message->subject, w);
+            put_rest(e->filter, e->message->subject, e->filter->retained_seq, w);
     }
     MQTT_EACH_FILTER(s, f)
     {
         if (f->retained_from != NULL)
-            put_rest(f, slice_str(f->retained_from), w);
+            put_rest(f, slice_str(f->retained_from), f->retained_seq, w);
     }
     codec_json_array_end(w);
+}
+
+static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    bool any = false;
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (!mqtt_filter_inherits(s, f))
+            continue;
+        if (!any) {
+            codec_json_key(w, SLICE_LIT("inherited"));
+            codec_json_array(w);
+        }
+        any = true;
+        put_rest(f, slice_str(f->inherited), f->own_from, w);
+    }
+    if (any)
+        codec_json_array_end(w);
 }
 
 static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
@@ -205,6 +226,7 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     write_flight(&s->queue.publishes, w);
     codec_json_array_end(w);
     write_retained(s, w);
+    write_inherited(s, w);
     codec_json_object_end(w);
 }
 
@@ -216,11 +238,13 @@ static void put_unless_zero(struct codec_json_writer *w, const char *key, int64_
 
 static void write_will(const struct mqtt_session *s, struct codec_json_writer *w)
 {
-    const struct mqtt_will *will = s->will;
-    if (will == NULL || s->lifecycle.will_due == 0)
+    bool is_connected = s->client != NULL && !s->closed;
+    const struct mqtt_will *will = !is_connected ? s->will : s->arms_will ? mqtt_of(s->client)->will : NULL;
+    if (will == NULL || !s->lifecycle.has_will)
         return;
     const struct stored_will stored = {will->subject, will->payload, will->properties, slice_str(will->user),
-                                       will->qos,     will->retain,  will->configured, s->lifecycle.will_due};
+                                       will->qos,     will->retain,  will->configured, s->lifecycle.will_due,
+                                       will->delay};
     codec_json_key(w, SLICE_LIT("will"));
     codec_json_write(w, &will_table, &stored);
 }
@@ -268,7 +292,7 @@ struct record {
         uint16_t last_id;
         struct codec_json_ints cursors, flight;
         struct codec_json_strings topics;
-        struct codec_json_array retained; /* of struct rest */
+        struct codec_json_array retained, inherited; /* of struct rest */
     } delivery;
     bool has_delivery;
     void *memory;
@@ -295,6 +319,7 @@ static const struct codec_json_field delivery_fields[] = {
     ROW(struct delivery_state, cursors, "cursors", INTS),
     ROW(struct delivery_state, flight, "flight", INTS),
     ROW(struct delivery_state, topics, "topics", STRINGS),
+    CODEC_JSON_FIELD_OBJECTS(struct delivery_state, inherited, "inherited", 0, &rest_table),
     CODEC_JSON_FIELD_OBJECTS(struct delivery_state, retained, "retained", 0, &rest_table),
 };
 static const struct codec_json_table delivery_table =
@@ -362,6 +387,7 @@ static bool parse(slice json, struct record *r)
         lifecycle->created = 0; /* there is no server to ask about it */
     lifecycle->expiry = lifecycle->expiry > 0 ? lifecycle->expiry : 0;
     lifecycle->form = form_of(r);
+    lifecycle->has_will = r->has_will;
     lifecycle->will_due = r->will.due > 0 ? r->will.due : 0;
     return lifecycle->expiry <= mqtt_expiry(UINT32_MAX - 1) && lifecycle->left >= 0 &&
            lifecycle->left <= INT64_MAX / 2;
@@ -490,6 +516,20 @@ static bool read_entry(struct record *r, size_t at, size_t *topics)
     return mqtt_queue_restore(r->session, &e, retained ? r->delivery.topics.items[(*topics)++] : SLICE_EMPTY);
 }
 
+static bool read_rests(const struct record *r, const struct codec_json_array *list, bool are_retained)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        const struct rest *rest = (const struct rest *)list->items + i;
+        struct mqtt_filter *f = rest->filter < r->filter_count ? r->filters[rest->filter] : NULL;
+        char **text = f == NULL ? NULL : are_retained ? &f->retained_from : &f->inherited;
+        if (text == NULL || *text != NULL ||
+            (*text = strndup((const char *)slice_ptr(rest->from), rest->from.len)) == NULL)
+            return false;
+        *(are_retained ? &f->retained_seq : &f->own_from) = rest->seq;
+    }
+    return true;
+}
+
 static bool read_delivery(struct record *r)
 {
     const struct delivery_state *d = &r->delivery;
@@ -507,32 +547,25 @@ static bool read_delivery(struct record *r)
         if (!read_entry(r, i, &topics))
             return false;
     }
-    for (size_t i = 0; i < d->retained.count; i++) {
-        const struct rest *rest = (const struct rest *)d->retained.items + i;
-        struct mqtt_filter *f = rest->filter < r->filter_count ? r->filters[rest->filter] : NULL;
-        if (f == NULL || f->retained_from != NULL)
-            return false;
-        f->retained_seq = rest->seq;
-        f->retained_from = strndup((const char *)slice_ptr(rest->from), rest->from.len);
-        if (f->retained_from == NULL)
-            return false;
-    }
-    return true;
+    return read_rests(r, &d->retained, true) && read_rests(r, &d->inherited, false);
 }
 
 static bool read_will(const struct record *r)
 {
     const struct stored_will *w = &r->will;
-    if (r->lifecycle.will_due == 0)
+    if (!r->has_will)
         return true;
     if (w->qos > 2 || !codec_subject_is_literal(w->subject))
         return false;
     const struct mqtt_will will = {.qos = w->qos,
                                    .retain = w->retain,
+                                   .delay = w->delay,
                                    .configured = w->configured,
                                    .subject = w->subject,
                                    .payload = w->payload,
                                    .properties = w->properties};
+    if (!mqtt_will_is_storable(NULL, &will))
+        return true;
     r->session->will = mqtt_will_copy(&will, w->user);
     return r->session->will != NULL;
 }
@@ -594,7 +627,8 @@ char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecyc
     char *id = parsed ? strndup((const char *)r.id.ptr, r.id.len) : NULL;
     if (id == NULL && (parsed || r.memory == NULL)) {
         answer->has_error = true;
-        answer->error = MQTT_NO_MEMORY;
+        answer->outcome = MQTT_REFUSED;
+        answer->error = MQTT_NO_MEMORY.error;
     }
     if (id != NULL && r.lifecycle.form == MQTT_FORM_NONE && !read_members(&r, r.subs, note_stored_filter))
         r.lifecycle.form = MQTT_FORM_NONE;

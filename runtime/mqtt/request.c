@@ -1,18 +1,56 @@
-/* Questions to JetStream: a message with a reply subject that says which loop asked, and which question it
- * is.
- */
+/* Requests to JetStream: admission, retries, and the way of a reply back to the loop that asked.
+ *
+ * A request is repeated after an error that can pass, and after a silence. So each must
+ * be safe to repeat: it reads, names the sequence that it deletes or replaces, or creates something by its
+ * name. Messages are none of these, and writer.c repeats them. */
 #include "mqtt/mqtt_private.h"
 
 #include "base/container_of.h"
 #include "client/urls.h"
 #include "codec/bytes.h"
 #include "delivery/client_info.h"
+#include "delivery/mqtt_edge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 /* The weight that may be open: of API requests and records on each loop, and of messages on all loops. */
 enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
+
+#define SILENCE_PER_WEIGHT (MQTT_SECOND / 20)
+#define REFUSAL_PAUSE      (MQTT_SECOND / 100)
+#define REPLY_MAX          ((uint64_t)128 << 20)
+
+enum {
+    WRITES = 1,        /* it uses the lane of messages */
+    HEAVY = 2,         /* it weighs CONSUMER_WEIGHT */
+    SLOW = 4,          /* a silence means nothing before MQTT_BRIEFLY */
+    LAST_COUNTS = 8,   /* a late repeat would undo what follows it, so only the last attempt's reply counts */
+    NEEDS_STREAM = 16, /* its stream is known to exist, though a server that has just started denies that */
+    PIPELINED = 32,    /* the log does not name it */
+};
+
+static unsigned traits_of(const char *kind)
+{
+    static const struct {
+        char kind[3];
+        uint8_t traits;
+    } kinds[] = {{"MS", WRITES | PIPELINED},
+                 {"ML", NEEDS_STREAM},
+                 {"MD", NEEDS_STREAM | PIPELINED},
+                 {"QR", SLOW | LAST_COUNTS | PIPELINED},
+                 {"QF", WRITES | PIPELINED},
+                 {"SC", SLOW},
+                 {"SG", SLOW | LAST_COUNTS | NEEDS_STREAM},
+                 {"CC", SLOW | HEAVY | NEEDS_STREAM},
+                 {"CD", SLOW | HEAVY | LAST_COUNTS | NEEDS_STREAM},
+                 {"CR", SLOW | LAST_COUNTS}};
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (memcmp(kinds[i].kind, kind, 2) == 0)
+            return kinds[i].traits;
+    }
+    return 0;
+}
 
 struct mqtt_pending_request {
     struct table_item link; /* first */
@@ -21,46 +59,105 @@ struct mqtt_pending_request {
     struct mqtt_account *account;
     mqtt_reply_fn *answer;
     void *ctx;
-    int64_t asked;
+    struct mqtt_pending_request **handle;
+    int64_t asked;    /* when it was first sent */
+    int64_t patience; /* 0: its caller ends it */
     struct net_timer timer;
-    struct mqtt_lane *lane; /* NULL: it needs no admission */
-    size_t weight;
-    bool is_record, is_message;               /* it stores one */
-    bool finds_store;                         /* only the streams of the account reply to it */
+    struct mqtt_lane *lane;                   /* NULL: it needs no admission, and is not repeated */
     struct mqtt_pending_request *prev, *next; /* in the lane, while it waits */
-    struct waiting_message *waiting;          /* NULL: it has been sent */
-    char about[]; /* for the log, when no answer comes; "": it was a message to be stored */
-};
-
-struct waiting_message {
-    slice subject, reply, hdr, data;
+    struct byte_buf parts;                    /* of its reply */
+    struct byte_buf error;                    /* the last reply that called for a retry */
+    size_t weight;
+    unsigned traits;
+    unsigned attempts; /* that had a responder */
+    bool waits;        /* for admission */
+    bool unheard;      /* the last attempt had no responder */
+    char kind[3];
+    slice reply, subject, hdr, data; /* in `bytes`; the last two only if it may be sent later */
     uint8_t bytes[];
 };
 
-/* An answer on its way to the loop that asked. */
+/* A reply, or a part of one, on its way to the loop that asked. */
 struct came {
     struct net_task task;
     struct mqtt_host *host;
     uint64_t id;
     bool over_leaf;
+    uint64_t offset, total; /* of a part; `total` is 0 otherwise */
     size_t len;
     uint8_t data[];
 };
 
-static struct mqtt_pending_request *take_out(struct mqtt_request_table *list, uint64_t id)
+static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m);
+static void on_timer(void *ctx);
+
+static struct mqtt_request_table *table_of(const struct mqtt_pending_request *call)
 {
-    struct mqtt_pending_request *call = table_get(&list->open, slice_make(&id, sizeof id));
-    if (call != NULL)
-        table_drop(&list->open, &call->link);
-    return call;
+    return &call->account->host->calls[call->loop->index];
 }
 
-static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m);
-static void on_timeout(void *ctx);
-
-static int64_t api_timeout(const struct mqtt_pending_request *call)
+static bool is_kind(const struct mqtt_pending_request *call, const char *kind)
 {
-    return atomic_load_explicit(&call->account->host->api_timeout, memory_order_relaxed);
+    return memcmp(call->kind, kind, 2) == 0;
+}
+
+static bool is_repeated_here(const struct mqtt_pending_request *call)
+{
+    return call->lane != NULL && call->patience > 0;
+}
+
+static void put_hex(struct codec_out *out, uint64_t number, unsigned digits)
+{
+    while (digits-- > 0)
+        codec_out_byte(out, "0123456789abcdef"[number >> 4 * digits & 15]);
+}
+
+/* ---- attempts ---- */
+
+/* The timer is armed already or has just fired, or else the caller has a timer of its own. */
+static void wake_after(struct mqtt_pending_request *call, int64_t delay)
+{
+    int64_t at = env_mono_ns(call->loop->env) + delay, end = call->asked + call->patience;
+    net_arm(call->loop, &call->timer, at < end ? at : end, on_timer, call);
+}
+
+/* Returns for how long a reply is awaited. Within a single server only an allocation failure loses one. */
+static int64_t silence_of(const struct mqtt_pending_request *call)
+{
+    if (!is_repeated_here(call))
+        return call->patience;
+    return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_BRIEFLY
+                                                                                    : 2 * MQTT_SECOND) +
+           (int64_t)call->weight * SILENCE_PER_WEIGHT;
+}
+
+static void pause_after_failure(struct mqtt_pending_request *call)
+{
+    wake_after(call,
+               is_repeated_here(call) ? REFUSAL_PAUSE + mqtt_backoff(call->loop->now - call->asked) : 0);
+}
+
+static void attempt(struct mqtt_pending_request *call, struct message *m)
+{
+    call->unheard = publish(call->account, call->loop, m) == 0;
+    call->attempts += !call->unheard;
+    if (call->unheard)
+        pause_after_failure(call);
+    else if (call->patience > 0)
+        wake_after(call, silence_of(call));
+}
+
+static void attempt_copy(struct mqtt_pending_request *call)
+{
+    if (call->attempts > 0 && (call->traits & LAST_COUNTS)) {
+        struct codec_out id = codec_out_on(call->bytes + call->reply.len - MQTT_TOKEN + 2, 16);
+        table_drop(&table_of(call)->open, &call->link);
+        call->id = ++table_of(call)->last_id;
+        table_put(&table_of(call)->open, &call->link, slice_make(&call->id, sizeof call->id));
+        put_hex(&id, call->id, 16);
+    }
+    attempt(call, &(struct message){
+                      .subject = call->subject, .reply = call->reply, .hdr = call->hdr, .data = call->data});
 }
 
 /* ---- admission ---- */
@@ -68,7 +165,7 @@ static int64_t api_timeout(const struct mqtt_pending_request *call)
 static bool has_room(const struct mqtt_pending_request *call)
 {
     const struct mqtt_account *a = call->account;
-    bool writes = call->lane == &a->lanes[call->loop->index][MQTT_LANE_WRITES];
+    bool writes = call->traits & WRITES;
     return call->lane->open < (writes ? WRITES_OPEN_MAX / a->host->clients->loops->count : API_OPEN_MAX);
 }
 
@@ -77,90 +174,99 @@ bool mqtt_writes_wait(const struct mqtt_account *a, const struct net_loop *l)
     return a->lanes[l->index][MQTT_LANE_WRITES].first != NULL;
 }
 
-static bool join_lane(struct mqtt_pending_request *call, const struct message *m)
+int64_t mqtt_admission_progress(const struct mqtt_pending_request *call)
 {
-    struct mqtt_lane *lane = call->lane;
-    struct waiting_message *w = malloc(sizeof *w + m->subject.len + m->reply.len + message_size(m));
-    if (w == NULL)
-        return false;
-    uint8_t *at = w->bytes;
-    w->subject = bytes_keep(&at, m->subject);
-    w->reply = bytes_keep(&at, m->reply);
-    w->hdr = bytes_keep(&at, m->hdr);
-    w->data = bytes_keep(&at, m->data);
-    call->waiting = w;
-    call->prev = lane->last;
-    *(lane->last != NULL ? &lane->last->next : &lane->first) = call;
-    lane->last = call;
-    return true;
+    return call != NULL && call->waits ? call->lane->replied_at : 0;
 }
 
 static void leave_lane(struct mqtt_pending_request *call)
 {
     *(call->prev != NULL ? &call->prev->next : &call->lane->first) = call->next;
     *(call->next != NULL ? &call->next->prev : &call->lane->last) = call->prev;
-    free(call->waiting);
-    call->waiting = NULL;
+    call->waits = false;
 }
 
 static void admit_waiting(struct mqtt_lane *lane)
 {
     for (struct mqtt_pending_request *call; (call = lane->first) != NULL && has_room(call);) {
-        const struct waiting_message *w = call->waiting;
-        struct message m = {.subject = w->subject, .reply = w->reply, .hdr = w->hdr, .data = w->data};
-        publish(call->account, call->loop, &m);
         leave_lane(call);
         lane->open += call->weight;
         call->asked = env_mono_ns(call->loop->env);
-        net_arm(call->loop, &call->timer, call->asked + api_timeout(call), on_timeout, call);
+        attempt_copy(call);
     }
 }
 
-static void answer(struct mqtt_pending_request *call, const struct mqtt_reply *r)
+/* ---- the end of a request ---- */
+
+/* Runs the callback unless `r` is NULL, and frees the request. */
+static void finish(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
     struct mqtt_lane *lane = call->lane;
+    table_drop(&table_of(call)->open, &call->link);
     net_disarm(call->loop, &call->timer);
-    if (call->waiting != NULL)
+    if (call->handle != NULL)
+        *call->handle = NULL;
+    if (call->waits)
         leave_lane(call);
     else if (lane != NULL)
         lane->open -= call->weight;
-    if (lane != NULL && r->failed == NULL)
+    if (lane != NULL && r != NULL && r->failed == NULL)
         lane->replied_at = call->loop->now;
-    call->answer(call->ctx, r);
-    if (lane != NULL && !call->account->host->calls[call->loop->index].stopped)
+    if (r != NULL)
+        call->answer(call->ctx, r);
+    if (lane != NULL && !table_of(call)->stopped)
         admit_waiting(lane);
+    buf_free(&call->error);
+    buf_free(&call->parts);
     free(call);
 }
 
-static void on_timeout(void *ctx)
+void mqtt_cancel(struct mqtt_pending_request **handle)
 {
-    struct mqtt_pending_request *call = ctx;
-    char text[MQTT_ERROR_MAX], after[CODEC_DURATION_TEXT];
-    const struct mqtt_reply none = {.failed = text};
-    if (call->waiting != NULL && call->loop->now - call->lane->replied_at < api_timeout(call) &&
-        net_arm(call->loop, &call->timer, call->lane->replied_at + api_timeout(call), on_timeout, call))
-        return;
-    if (call->about[0] != '\0')
-        snprintf(text, sizeof text, "timeout after %s: %s",
-                 client_duration(call->loop->now - call->asked, after), call->about);
-    else
-        snprintf(text, sizeof text, "no JetStream ack within %s", client_duration(api_timeout(call), after));
-    if (take_out(&call->account->host->calls[call->loop->index], call->id) != NULL)
-        answer(call, &none);
+    if (*handle != NULL)
+        finish(*handle, NULL);
 }
 
+static void time_out(struct mqtt_pending_request *call)
+{
+    char text[MQTT_ERROR_MAX] = MQTT_NO_RESPONDERS, after[CODEC_DURATION_TEXT];
+    if (!(call->traits & PIPELINED))
+        snprintf(text, sizeof text, "timeout after %s: request type \"%s\" on \"%.*s\" (reply=\"%.*s\")",
+                 client_duration(call->loop->now - call->asked, after), call->kind, LOG_SLICE(call->subject),
+                 LOG_SLICE(call->reply));
+    else if (!call->unheard)
+        snprintf(text, sizeof text, "no JetStream ack within %s", client_duration(call->patience, after));
+    finish(call,
+           &(struct mqtt_reply){.failed = call->error.len > 0 ? NULL : text, .data = buf_view(&call->error)});
+}
+
+static void on_timer(void *ctx)
+{
+    struct mqtt_pending_request *call = ctx;
+    const struct mqtt_js_response unheard = {.outcome = MQTT_PASSING,
+                                             .error = {.description = SLICE_LIT(MQTT_NO_RESPONDERS)}};
+    if (mqtt_admission_progress(call) > call->asked)
+        call->asked = mqtt_admission_progress(call);
+    int64_t lasted = call->loop->now - call->asked;
+    if (!is_repeated_here(call) || lasted >= call->patience ||
+        (call->unheard && !mqtt_is_worth_retrying(call->account, &unheard, lasted)))
+        time_out(call);
+    else if (call->waits)
+        wake_after(call, call->patience);
+    else
+        attempt_copy(call);
+}
+
+/* A callback may cancel other requests. */
 void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l)
 {
     struct mqtt_request_table *list = &h->calls[l->index];
-    const struct mqtt_reply none = {.failed = "server shutdown"};
     list->stopped = true;
-    for (struct table_link *item = table_take_all(&list->open), *next; item != NULL; item = next) {
-        next = item->next;
-        answer(CONTAINER_OF(item, struct mqtt_pending_request, link), &none);
-    }
+    for (struct mqtt_pending_request *call; (call = table_item_after(&list->open, NULL)) != NULL;)
+        finish(call, &(struct mqtt_reply){.failed = "server shutdown"});
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 static uint64_t domain_hash(slice domain)
 {
@@ -185,17 +291,66 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
 {
     struct mqtt_account *a = call->account;
     slice ack = slice_make(k->data, k->len);
-    if (a->host->alone || (!call->is_record && !call->is_message))
+    if (a->host->alone || (!is_kind(call, "SP") && !is_kind(call, "MS")))
         return false;
     if (!slice_starts(ack, SLICE_LIT("{\"stream\"")))
         return k->over_leaf && !a->store_is_remote;
-    if (call->is_record && k->over_leaf == a->store_is_remote)
+    if (is_kind(call, "SP") && k->over_leaf == a->store_is_remote)
         a->store_domain = domain_hash(domain_of(ack));
     if (!k->over_leaf && !a->store_is_remote)
         return false;
     if (a->store_domain == 0)
-        return call->is_record && domain_of(ack).len == 0 && a->token[0] != '\0';
+        return is_kind(call, "SP") && domain_of(ack).len == 0 && a->token[0] != '\0';
     return domain_hash(domain_of(ack)) != a->store_domain;
+}
+
+/* Returns whether the reply is an error after which the request is repeated. */
+static bool calls_for_retry(const struct mqtt_pending_request *call, const struct mqtt_reply *r)
+{
+    enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
+    struct mqtt_js_response answer;
+    int64_t lasted = call->loop->now - call->asked;
+    if (!is_repeated_here(call) ||
+        memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)
+        return false;
+    mqtt_parse_response(r, &answer);
+    bool no_stream = answer.error.err_code == MQTT_JS_NO_STREAM;
+    bool retries = no_stream
+                       ? (call->traits & NEEDS_STREAM) && !call->account->host->alone && lasted < MQTT_BRIEFLY
+                       : mqtt_is_worth_retrying(call->account, &answer, lasted);
+    free(answer.memory);
+    if (no_stream && !retries)
+        mqtt_account_recheck(call->account);
+    return retries;
+}
+
+/* Returns whether the reply is complete. After a lost part the request is repeated. */
+static bool add_part(struct mqtt_pending_request *call, const struct came *k)
+{
+    if (k->offset == 0)
+        buf_free(&call->parts);
+    if (k->offset == call->parts.len && k->offset + k->len <= k->total && k->total <= REPLY_MAX)
+        buf_bytes(&call->parts, k->data, k->len);
+    if (is_repeated_here(call))
+        wake_after(call, silence_of(call) + (int64_t)(k->len / BYTES_PER_WEIGHT) * SILENCE_PER_WEIGHT);
+    return call->parts.len == k->total;
+}
+
+static void take_reply(struct mqtt_pending_request *call, const struct came *k)
+{
+    if (is_kind(call, "ML") || is_kind(call, "SL")) /* Only the account's own streams reply to these. */
+        call->account->store_is_remote = k->over_leaf;
+    if (call->waits || is_from_other_store(call, k) || (k->total > 0 && !add_part(call, k)))
+        return;
+    const struct mqtt_reply r = {.data = k->total > 0 ? buf_view(&call->parts) : slice_make(k->data, k->len),
+                                 .repeated = call->attempts > 1};
+    if (!calls_for_retry(call, &r)) {
+        finish(call, &r);
+        return;
+    }
+    buf_free(&call->error);
+    buf_slice(&call->error, r.data);
+    pause_after_failure(call);
 }
 
 static void on_came(struct net_task *task, struct net_loop *l)
@@ -203,13 +358,8 @@ static void on_came(struct net_task *task, struct net_loop *l)
     struct came *k = CONTAINER_OF(task, struct came, task);
     struct mqtt_pending_request *call =
         table_get(&k->host->calls[l->index].open, slice_make(&k->id, sizeof k->id));
-    const struct mqtt_reply r = {.data = slice_make(k->data, k->len)};
-    if (call != NULL && call->finds_store)
-        call->account->store_is_remote = k->over_leaf;
-    if (call != NULL && !is_from_other_store(call, k)) {
-        table_drop(&k->host->calls[l->index].open, &call->link);
-        answer(call, &r);
-    }
+    if (call != NULL)
+        take_reply(call, k);
     free(k);
 }
 
@@ -226,12 +376,12 @@ static bool read_hex(slice s, uint64_t *out)
     return true;
 }
 
-/* The last token is the loop, the question and some random characters. [any loop] */
+/* [any loop] The last token has the loop, the request's id and some random characters. */
 static enum delivery_verdict take_answer(struct delivery_service *s, struct delivery *d, struct origin *from,
                                          struct message *m)
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, replies);
-    uint64_t loop, id;
+    uint64_t loop, id, part;
     if (mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
         return DELIVERY_YES;
     if (m->subject.len < MQTT_TOKEN)
@@ -245,6 +395,11 @@ static enum delivery_verdict take_answer(struct delivery_service *s, struct deli
         return DELIVERY_NO;
     *k = (struct came){.task = {.fn = on_came}, .host = a->host, .id = id, .len = m->data.len};
     k->over_leaf = from->from == FROM_LEAF || from->from == FROM_SPOKE || from->cluster.len > 0;
+    if (slice_starts(m->hdr, SLICE_LIT(MQTT_PART_HEAD)) &&
+        read_hex(slice_first(slice_from(m->hdr, sizeof MQTT_PART_HEAD - 1), 16), &part)) {
+        k->offset = part >> 32;
+        k->total = (uint32_t)part;
+    }
     if (m->data.len > 0)
         memcpy(k->data, m->data.ptr, m->data.len);
     net_post(&a->host->clients->loops->loops[loop], &k->task);
@@ -288,7 +443,22 @@ bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r)
     return a->reply_sub != NULL;
 }
 
-/* ---- questions ---- */
+bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, slice pattern)
+{
+    char subject[3 * MQTT_NAME];
+    struct codec_out out = codec_out_on(subject, sizeof subject);
+    codec_out_put(&out, slice_first(pattern, pattern.len - 1));
+    codec_out_byte(&out, '_');
+    const struct sublist_result *r =
+        delivery_match(delivery_on(h->clients->delivery, l), a, codec_out_slice(&out));
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (slice_eq(sub_subject(r->plain[i]), pattern))
+            return true;
+    }
+    return false;
+}
+
+/* ---- sending ---- */
 
 static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m)
 {
@@ -342,24 +512,6 @@ slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])
     return slice_str(out);
 }
 
-/* A call with what is to be said when nobody answers. NULL: out of memory. */
-static struct mqtt_pending_request *new_call(const struct mqtt_request *q, slice reply)
-{
-    static const char format[] = "request type \"%s\" on \"%.*s\" (reply=\"%.*s\")";
-    bool pipelined = strcmp(q->kind, "MS") == 0 || strcmp(q->kind, "MD") == 0 || q->kind[0] == 'Q';
-    size_t room = pipelined ? 1 : sizeof format + q->subject.len + reply.len;
-    struct mqtt_pending_request *call = malloc(sizeof *call + room);
-    if (call == NULL)
-        return NULL;
-    *call = (struct mqtt_pending_request){.is_record = strcmp(q->kind, "SP") == 0,
-                                          .is_message = strcmp(q->kind, "MS") == 0,
-                                          .finds_store = strcmp(q->kind, "ML") == 0};
-    call->about[0] = '\0';
-    if (!pipelined)
-        snprintf(call->about, room, format, q->kind, LOG_SLICE(q->subject), LOG_SLICE(reply));
-    return call;
-}
-
 /* A question without a header of its own says whose it is, with an empty line too many, as the Go server has
  * it. */
 static slice who_asks(const struct mqtt_account *a, struct codec_out *out)
@@ -375,12 +527,6 @@ static slice who_asks(const struct mqtt_account *a, struct codec_out *out)
     codec_json_write(&w, &client_info_table, &info);
     codec_out_put(out, SLICE_LIT("\r\n\r\n\r\n"));
     return codec_out_slice(out);
-}
-
-static void put_hex(struct codec_out *out, uint64_t number, unsigned digits)
-{
-    while (digits-- > 0)
-        codec_out_byte(out, "0123456789abcdef"[number >> 4 * digits & 15]);
 }
 
 /* The last token is what take_answer reads. Each message that is stored has one: so it is put together by
@@ -411,35 +557,63 @@ bool mqtt_reply_is_unwatched(slice subject)
     return subject.ptr[subject.len - 1] >= 'g';
 }
 
-static void open_call(struct mqtt_pending_request *call, int64_t timeout)
+/* Returns a pending request with the fields of `wanted` and a copy of the message, or NULL on allocation
+ * failure. */
+static struct mqtt_pending_request *open_call(const struct mqtt_pending_request *wanted,
+                                              const struct message *m)
 {
-    struct net_loop *l = call->loop;
-    call->asked = env_mono_ns(l->env); /* the turn may have begun long ago */
-    table_put(&call->account->host->calls[l->index].open, &call->link,
-              slice_make(&call->id, sizeof call->id));
-    net_arm(l, &call->timer, call->asked + timeout, on_timeout, call);
+    bool keeps = wanted->waits || is_repeated_here(wanted);
+    struct mqtt_pending_request *call =
+        malloc(sizeof *call + m->reply.len + m->subject.len + (keeps ? message_size(m) : 0));
+    if (call == NULL)
+        return NULL;
+    uint8_t *at = call->bytes;
+    *call = *wanted;
+    call->reply = bytes_keep(&at, m->reply);
+    call->subject = bytes_keep(&at, m->subject);
+    call->hdr = bytes_keep(&at, keeps ? m->hdr : SLICE_EMPTY);
+    call->data = bytes_keep(&at, keeps ? m->data : SLICE_EMPTY);
+    call->asked = env_mono_ns(call->loop->env); /* The turn may have begun long ago. */
+    if (call->patience > 0 &&
+        !net_arm(call->loop, &call->timer, call->asked + call->patience, on_timer, call)) {
+        free(call);
+        return NULL;
+    }
+    table_put(&table_of(call)->open, &call->link, slice_make(&call->id, sizeof call->id));
+    if (call->handle != NULL)
+        *call->handle = call;
+    return call;
 }
 
-/* Sends the request or lets it wait. Returns false on allocation failure. */
-static bool submit(struct mqtt_pending_request *call, const struct mqtt_request *q, struct message *m)
+/* Sends a new request or lets it wait. Returns false on allocation failure. */
+static bool submit(struct mqtt_pending_request *wanted, const struct mqtt_request *q, struct message *m)
 {
-    if (q->timeout > 0) {
-        open_call(call, publish(call->account, call->loop, m) == 0 ? 0 : q->timeout);
-        return true;
+    int64_t most = atomic_load_explicit(&wanted->account->host->api_timeout, memory_order_relaxed);
+    memcpy(wanted->kind, q->kind, sizeof wanted->kind);
+    wanted->traits = traits_of(q->kind);
+    wanted->handle = q->handle;
+    wanted->patience = q->timeout > 0 || q->handle != NULL     ? q->timeout
+                       : q->patience > 0 && q->patience < most ? q->patience
+                                                               : most;
+    struct mqtt_lane *lane =
+        &wanted->account
+             ->lanes[wanted->loop->index][wanted->traits & WRITES ? MQTT_LANE_WRITES : MQTT_LANE_API];
+    if (q->timeout == 0) {
+        wanted->lane = lane;
+        wanted->weight = wanted->traits & HEAVY ? CONSUMER_WEIGHT : 1 + message_size(m) / BYTES_PER_WEIGHT;
+        wanted->waits = lane->first != NULL || !has_room(wanted);
     }
-    bool changes_consumer = strcmp(q->kind, "CC") == 0 || strcmp(q->kind, "CD") == 0;
-    call->lane =
-        &call->account
-             ->lanes[call->loop->index]
-                    [call->is_message || strcmp(q->kind, "QF") == 0 ? MQTT_LANE_WRITES : MQTT_LANE_API];
-    call->weight = changes_consumer ? CONSUMER_WEIGHT : 1 + message_size(m) / BYTES_PER_WEIGHT;
-    if (call->lane->first == NULL && has_room(call)) {
-        call->lane->open += call->weight;
-        publish(call->account, call->loop, m);
-    } else if (!join_lane(call, m)) {
+    struct mqtt_pending_request *call = open_call(wanted, m);
+    if (call == NULL)
         return false;
+    if (call->waits) {
+        call->prev = lane->last;
+        *(lane->last != NULL ? &lane->last->next : &lane->first) = call;
+        lane->last = call;
+    } else {
+        lane->open += call->weight;
+        attempt(call, m);
     }
-    open_call(call, api_timeout(call));
     return true;
 }
 
@@ -447,171 +621,42 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
                        mqtt_reply_fn *fn, void *ctx)
 {
     struct mqtt_request_table *list = &a->host->calls[l->index];
+    struct mqtt_pending_request *again = q->handle != NULL ? *q->handle : NULL;
     char room[3 * MQTT_NAME + MQTT_TOKEN];
     struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = delivery_text_grow};
     if (list->stopped)
         return false;
     slice subject = addressed(a, q->subject);
-    uint64_t id = ++list->last_id;
+    uint64_t id = again != NULL ? again->id : ++list->last_id;
     struct message m = {.subject = subject,
                         .reply = reply_subject(a->host, q, l->index, id, &on_stack),
                         .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : who_asks(a, &hdr),
                         .data = q->body};
-    struct mqtt_pending_request *call = subject.len == 0 || !codec_out_ok(&hdr) ? NULL : new_call(q, m.reply);
-    if (call != NULL) {
-        call->id = id;
-        call->loop = l;
-        call->account = a;
-        call->answer = fn;
-        call->ctx = ctx;
-    }
-    bool sent = call != NULL && submit(call, q, &m);
-    if (!sent)
-        free(call);
+    bool sent = subject.len > 0 && codec_out_ok(&hdr);
+    if (sent && again == NULL)
+        sent = submit(
+            &(struct mqtt_pending_request){.id = id, .loop = l, .account = a, .answer = fn, .ctx = ctx}, q,
+            &m);
+    else if (sent && !again->waits)
+        attempt(again, &m);
     free(hdr.ptr);
     if (subject.len > 0 && subject.ptr != q->subject.ptr)
         free((void *)(uintptr_t)subject.ptr);
     return sent;
 }
 
-bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx)
+bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx,
+                struct mqtt_pending_request **handle)
 {
     struct mqtt_request_table *list = &a->host->calls[l->index];
-    struct mqtt_pending_request *call = list->stopped ? NULL : calloc(1, sizeof *call + 1);
-    if (call == NULL)
-        return false;
-    call->id = ++list->last_id;
-    call->loop = l;
-    call->account = a;
-    call->answer = fn;
-    call->ctx = ctx;
-    open_call(call, delay);
-    return true;
-}
-
-/* ---- what answers say ---- */
-
-#define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, kind, 0)
-
-static const struct codec_json_field error_fields[] = {
-    ROW(struct mqtt_js_error, code, "code", CODEC_JSON_T_INT),
-    ROW(struct mqtt_js_error, err_code, "err_code", CODEC_JSON_T_INT),
-    ROW(struct mqtt_js_error, description, "description", CODEC_JSON_T_STRING),
-};
-static const struct codec_json_table error_table =
-    CODEC_JSON_TABLE("server.ApiError", struct mqtt_js_error, error_fields);
-
-static const struct codec_json_field message_fields[] = {
-    ROW(struct mqtt_js_message, subject, "subject", CODEC_JSON_T_STRING),
-    ROW(struct mqtt_js_message, seq, "seq", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_message, hdrs, "hdrs", CODEC_JSON_T_BYTES),
-    ROW(struct mqtt_js_message, data, "data", CODEC_JSON_T_BYTES),
-};
-static const struct codec_json_table message_table =
-    CODEC_JSON_TABLE("server.StoredMsg", struct mqtt_js_message, message_fields);
-
-static const struct codec_json_field config_fields[] = {
-    ROW(struct mqtt_js_config, replicas, "num_replicas", CODEC_JSON_T_INT),
-};
-static const struct codec_json_table config_table =
-    CODEC_JSON_TABLE("server.StreamConfig", struct mqtt_js_config, config_fields);
-
-static const struct codec_json_field position_fields[] = {
-    ROW(struct mqtt_js_position, consumer_seq, "consumer_seq", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_position, stream_seq, "stream_seq", CODEC_JSON_T_UINT),
-};
-static const struct codec_json_table position_table =
-    CODEC_JSON_TABLE("server.SequenceInfo", struct mqtt_js_position, position_fields);
-
-static const struct codec_json_field queues_fields[] = {
-    ROW(struct mqtt_js_queues, address, "address", CODEC_JSON_T_STRING),
-};
-static const struct codec_json_table queues_table =
-    CODEC_JSON_TABLE("queues", struct mqtt_js_queues, queues_fields);
-
-static const struct codec_json_field state_fields[] = {
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_state, queues, has_queues, "midge_queues", 0, &queues_table),
-    ROW(struct mqtt_js_state, messages, "messages", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_state, last_seq, "last_seq", CODEC_JSON_T_UINT),
-};
-static const struct codec_json_table state_table =
-    CODEC_JSON_TABLE("server.StreamState", struct mqtt_js_state, state_fields);
-
-static const struct codec_json_field answer_fields[] = {
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, delivered, has_delivered, "delivered", 0,
-                            &position_table),
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, state, has_state, "state", 0, &state_table),
-    ROW(struct mqtt_js_response, num_ack_pending, "num_ack_pending", CODEC_JSON_T_UINT),
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, error, has_error, "error", 0, &error_table),
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, message, has_message, "message", 0, &message_table),
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, config, has_config, "config", 0, &config_table),
-    ROW(struct mqtt_js_response, streams, "streams", CODEC_JSON_T_STRINGS),
-    ROW(struct mqtt_js_response, seq, "seq", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_response, num_pending, "num_pending", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_response, did_create, "did_create", CODEC_JSON_T_BOOL),
-    ROW(struct mqtt_js_response, incomplete, "incomplete", CODEC_JSON_T_BOOL),
-    ROW(struct mqtt_js_response, success, "success", CODEC_JSON_T_BOOL),
-    ROW(struct mqtt_js_response, domain, "domain", CODEC_JSON_T_STRING),
-    CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, ack_floor, has_ack_floor, "ack_floor", 0,
-                            &position_table),
-    ROW(struct mqtt_js_response, ticket, "ticket", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_response, link, "link", CODEC_JSON_T_UINT),
-    ROW(struct mqtt_js_response, positions, "positions", CODEC_JSON_T_INTS),
-};
-static const struct codec_json_table answer_table =
-    CODEC_JSON_TABLE("server.ApiResponse", struct mqtt_js_response, answer_fields);
-
-static bool fail(struct mqtt_js_response *a, const char *why)
-{
-    a->has_error = true;
-    a->error = (struct mqtt_js_error){.description = slice_str(why)};
-    return false;
-}
-
-slice mqtt_last_msg_body(slice subject, struct codec_out *out)
-{
-    struct codec_json_writer w = codec_json_writer_on(out);
-    codec_json_object(&w);
-    codec_json_put_string(&w, "last_by_subj", subject);
-    codec_json_object_end(&w);
-    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
-}
-
-bool mqtt_response_has(struct mqtt_js_response *a, bool there)
-{
-    return !a->has_error && (there || fail(a, "incomplete response from JetStream"));
-}
-
-bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer)
-{
-    return a->host->alone && answer->error.err_code == MQTT_JS_NO_STREAM;
-}
-
-const char *mqtt_error_text(const struct mqtt_js_error *e, char out[MQTT_ERROR_MAX])
-{
-    int n =
-        snprintf(out, MQTT_ERROR_MAX, "%.*s", LOG_SLICE(slice_first(e->description, MQTT_ERROR_MAX - 32)));
-    if (e->err_code != 0)
-        snprintf(out + n, MQTT_ERROR_MAX - (size_t)n, " (%lld)", (long long)e->err_code);
-    return out;
-}
-
-bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
-{
-    *a = (struct mqtt_js_response){.seq = 0};
-    if (r->failed != NULL) {
-        a->memory = strdup(r->failed);
-        return fail(a, a->memory != NULL ? a->memory : "out of memory");
-    }
-    /* A position of two bytes takes eight, and arrays grow by doubling. */
-    size_t room = (slice_starts(r->data, SLICE_LIT("{\"success\"")) ? 16 : 3) * r->data.len + 1024;
-    a->memory = malloc(room);
-    if (a->memory == NULL)
-        return fail(a, "out of memory");
-    struct codec_arena arena = codec_arena_on(a->memory, room);
-    const struct codec_json_options options = {.arena = &arena};
-    struct codec_json_error error;
-    if (!codec_json_read(&answer_table, a, r->data, &options, &error))
-        return fail(a, "reply cannot be read");
-    return !a->has_error;
+    const struct mqtt_pending_request wanted = {.id = ++list->last_id,
+                                                .loop = l,
+                                                .account = a,
+                                                .answer = fn,
+                                                .ctx = ctx,
+                                                .handle = handle,
+                                                .patience = delay,
+                                                .traits = PIPELINED,
+                                                .unheard = true};
+    return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }

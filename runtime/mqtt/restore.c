@@ -1,8 +1,8 @@
-/* Creates the queues again whose entries were removed from $MQTT_msgs while no leader could replace them.
- * They start at the positions in their records.
+/* Creates the queues again whose entries are missing, because $MQTT_msgs was deleted or another program had
+ * it. They start at the positions in their records.
  *
  * A pass reads all records, and opens each one's queue with fence 0. A queue that a session has opened
- * refuses that fence, so a pass disturbs no session, writes no record, and may run on several servers at
+ * refuses that fence, so a pass disturbs no session, and may run on several servers at
  * once. */
 #include "mqtt/session_private.h"
 
@@ -41,8 +41,10 @@ static bool needs_queue(const struct mqtt_lifecycle *lifecycle)
 static bool ask_leader(struct pass *p, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn, void *ctx)
 {
     char subject[MQTT_NAME];
-    const struct mqtt_request q = {
-        .kind = "QR", .subject = mqtt_link_subject(p->account, verb, subject), .body = buf_view(body)};
+    const struct mqtt_request q = {.kind = "QR",
+                                   .patience = MQTT_BRIEFLY,
+                                   .subject = mqtt_link_subject(p->account, verb, subject),
+                                   .body = buf_view(body)};
     bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, ctx);
     buf_free(body);
     return sent;
@@ -60,7 +62,7 @@ static void end_check(struct check *c, bool ok)
 static void on_deleted(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_js_response answer;
-    bool ok = mqtt_parse_response(reply, &answer) || answer.error.err_code == QUEUE_FENCED;
+    bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
     end_check(ctx, ok);
 }
@@ -74,7 +76,7 @@ static void on_record_again(void *ctx, const struct mqtt_reply *reply)
     struct byte_buf body = {0};
     char *id = mqtt_parse_response(reply, &answer) ? mqtt_record_lifecycle(&answer, &lifecycle) : NULL;
     bool ended = id != NULL ? !needs_queue(&lifecycle) || lifecycle.created != c->session
-                            : answer.error.err_code == MQTT_JS_NO_MESSAGE;
+                            : answer.outcome == MQTT_ABSENT;
     free(id);
     free(answer.memory);
     if (!ended) {
@@ -93,13 +95,9 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
     struct check *c = ctx;
     struct pass *p = c->pass;
     struct mqtt_js_response answer;
-    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
-    struct codec_out body = codec_out_on(room, sizeof room);
-    const struct mqtt_request q = {
-        .kind = "ML",
-        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-        .body = mqtt_last_msg_body(mqtt_record_subject(p->account, c->hash, subject), &body)};
-    bool ok = mqtt_parse_response(reply, &answer) || answer.error.err_code == QUEUE_FENCED;
+    char room[MQTT_RECORD_GET];
+    const struct mqtt_request q = mqtt_record_get(p->account, c->hash, room);
+    bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
     if (!answer.did_create)
         end_check(c, ok);
@@ -126,8 +124,7 @@ static bool start_check(struct pass *p, const struct mqtt_session *s)
 
 /* ---- the records ---- */
 
-/* Such positions may be those of a deleted stream. A login corrects them only if it creates the queue itself.
- */
+/* Such positions are those of a deleted stream, unless the session has read on since the pass began. */
 static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
 {
     MQTT_EACH_FILTER(s, f)
@@ -136,6 +133,48 @@ static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
             return true;
     }
     return false;
+}
+
+static void end_rewind(struct mqtt_session *s)
+{
+    struct pass *p = s->waiter.ctx;
+    p->failed |= s->abandoned || (s->bound && !start_check(p, s));
+    mqtt_session_close(s);
+    p->checks--;
+    advance(p);
+}
+
+/* A session that had read on would have a queue. The record loses its positions before the queue is created,
+ * because a login notices that they are void only if it creates the queue itself. */
+static void on_queue_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    (void)ctx;
+    if (answer->outcome != MQTT_ABSENT) {
+        s->abandoned = answer->has_error;
+        return;
+    }
+    MQTT_EACH_FILTER(s, f)
+    {
+        f->positions[0] = f->positions[1] = f->own_from = 0;
+    }
+    mqtt_queue_lose_stream(s);
+    mqtt_session_save(s, true);
+}
+
+/* Returns whether it has taken the session. One that may be connected repairs itself. */
+static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
+{
+    char subject[MQTT_NAME];
+    const struct mqtt_request q = {
+        .kind = "QR", .subject = mqtt_link_subject(p->account, "info", subject), .body = slice_str(s->hash)};
+    if (mqtt_may_be_open_elsewhere(s) || mqtt_session_claim(s, false) != MQTT_CLAIMED)
+        return false;
+    s->seq = seq;
+    s->waiter.ctx = p;
+    p->checks++;
+    mqtt_session_request(s, &q, on_queue_info, NULL);
+    mqtt_session_then(s, end_rewind);
+    return true;
 }
 
 static void consider(struct pass *p, struct mqtt_js_response *answer)
@@ -149,8 +188,11 @@ static void consider(struct pass *p, struct mqtt_js_response *answer)
         p->failed |= wanted || answer->has_error;
         return;
     }
-    if (mqtt_record_read(s, answer->message.data) == NULL && !is_past(s, p->stream_end) && !start_check(p, s))
-        p->failed = true;
+    bool is_read = mqtt_record_read(s, answer->message.data) == NULL;
+    if (is_read && !is_past(s, p->stream_end))
+        p->failed |= !start_check(p, s);
+    else if (is_read && rewind_session(p, s, answer->message.seq))
+        return;
     mqtt_session_finish(s);
 }
 
@@ -165,7 +207,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
         consider(p, &answer);
     } else {
         p->reads_left = 0;
-        p->failed |= answer.error.err_code != MQTT_JS_NO_MESSAGE;
+        p->failed |= answer.outcome != MQTT_ABSENT;
     }
     free(answer.memory);
     advance(p);
@@ -194,7 +236,6 @@ static void on_reported(void *ctx, const struct mqtt_reply *reply)
     end_pass(p);
 }
 
-/* The leader may be keeping all messages until it gets this. */
 static void report(struct pass *p)
 {
     struct byte_buf body = {0};
@@ -231,16 +272,18 @@ static void on_stream_info(void *ctx, const struct mqtt_reply *reply)
 bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,
                          void (*done)(struct mqtt_account *))
 {
-    if (a->link.restoring || a->link.restored == pong->link)
+    const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")};
+    if (a->link.restored == pong->link || atomic_exchange(&a->link.restoring, true))
         return false;
     a->link.restored = pong->incomplete ? 0 : pong->link;
     struct pass *p = pong->incomplete ? malloc(sizeof *p) : NULL;
-    if (p == NULL)
-        return false;
-    *p = (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};
-    const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")};
-    a->link.restoring = mqtt_send_request(a, l, &q, on_stream_info, p);
-    if (!a->link.restoring)
-        free(p);
-    return a->link.restoring;
+    if (p != NULL) {
+        *p =
+            (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};
+        if (mqtt_send_request(a, l, &q, on_stream_info, p))
+            return true;
+    }
+    free(p);
+    a->link.restoring = false;
+    return false;
 }

@@ -1,6 +1,7 @@
 #include "mqtt/retained.h"
 
 #include "mqtt/retained_tree.h"
+#include "mqtt/sync.h"
 #include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <midge/headers.h>
@@ -10,9 +11,12 @@
 #define CACHE_MAX      ((size_t)128 << 20)
 #define CHECK_INTERVAL MQTT_SECOND
 #define LOAD_STALL     (2 * MQTT_SECOND)
+#define LAG_STALL      (MQTT_SECOND / 2) /* after which a consumer that is behind is replaced */
 #define STREAM         "$MQTT_rmsgs"
 
 enum { QOS_MALFORMED = 3 }; /* such a message is never sent, but counted like the stream counts it */
+
+enum { REMOVALS_KEPT = 32768, MARKERS_MAX = 65536, MARKERS_AT_ONCE = 4096 };
 
 struct mqtt_retained {
     struct delivery_service service; /* first; receives the consumer's messages */
@@ -26,11 +30,22 @@ struct mqtt_retained {
     uint64_t deliveries;   /* by the consumer so far */
     uint64_t stored_seq;   /* the highest that was confirmed to a publisher on this server */
     uint64_t lagging_at;   /* 1 + last_seq at the last check, if the stream was ahead then; else 0 */
-    uint64_t reloaded_for; /* the stream's last sequence when a check last caused a reload */
+    uint64_t reloaded_for; /* the stream's last sequence when the last load began */
+    uint64_t checks,
+        checked; /* the tickets of the last check that has begun, and that the index has passed */
+    uint64_t check_from, check_end; /* last_seq when that check began, and the stream's end that it found */
+    enum { CHECK_NONE, CHECK_ASKING, CHECK_FOLLOWING } check;
+    struct mqtt_node *removed[2]; /* the newer and the older removals; NULL: none */
+    size_t removals;              /* that have entered the first */
+    struct byte_buf markers;      /* the sequences of removal markers that this server has to delete */
+    size_t markers_due;           /* bytes at its front */
     int64_t checked_at, progress_at;
     int64_t first_expiry; /* ms of Unix time; 0: no message expires */
     uint32_t generation;  /* counts the loads */
     bool loading, suspect;
+    bool has_unstored; /* a value in the index could not be stored; the next check reloads it */
+    bool creating;     /* the request for the consumer is pending */
+    bool refused;      /* ... or has failed for a lasting reason */
     struct sub *sub;
     char consumer[MQTT_NAME];
 };
@@ -65,6 +80,7 @@ static struct mqtt_message *within_cache(const struct mqtt_retained *r, struct m
         return m;
     small->partial = true;
     small->seq = m->seq;
+    small->time = m->time;
     mqtt_message_drop(m);
     return small;
 }
@@ -74,7 +90,6 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
 {
     if (n->storing > 0) {
         mqtt_message_drop(n->deferred);
-        n->version += seq > n->seq;
         n->deferred = m;
         n->deferred_seq = seq;
         return;
@@ -94,8 +109,7 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
     mqtt_tree_prune(n);
 }
 
-struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload,
-                                        uint32_t *version)
+struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload)
 {
     struct mqtt_message *m = mqtt_message_of_retained(subject, hdr, payload);
     pthread_mutex_lock(&r->lock);
@@ -103,7 +117,6 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     if (n != NULL) {
         set_message(r, n, m);
         n->in_use = true; /* until the consumer delivers it, so that older deliveries are recognized */
-        *version = ++n->version;
         n->storing++;
         r->storing++;
     }
@@ -113,18 +126,10 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     return n;
 }
 
-bool mqtt_retained_has_changed(struct mqtt_retained *r, const struct mqtt_node *n, uint32_t version)
-{
-    pthread_mutex_lock(&r->lock);
-    bool changed = n->version != version;
-    pthread_mutex_unlock(&r->lock);
-    return changed;
-}
-
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq)
 {
     pthread_mutex_lock(&r->lock);
-    r->suspect = r->suspect || seq == 0;
+    r->has_unstored |= seq == 0;
     r->stored_seq = seq > r->stored_seq ? seq : r->stored_seq;
     r->storing--;
     if (seq > n->seq || n->generation != r->generation)
@@ -174,11 +179,12 @@ static void remove_if(struct mqtt_retained *r, bool (*unwanted)(const void *ctx,
     free(found.items);
 }
 
-static void drop_all(struct mqtt_matches *list)
+void mqtt_matches_free(struct mqtt_matches *list)
 {
     for (size_t i = 0; i < list->count; i++)
         mqtt_message_drop(list->items[i]);
     free(list->items);
+    *list = (struct mqtt_matches){.count = 0};
 }
 
 static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
@@ -211,10 +217,10 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
     pthread_mutex_unlock(&r->lock);
     for (size_t i = 0; i < removed.count; i++)
         delete_seq(a, l, removed.items[i]->seq);
-    drop_all(&removed);
+    mqtt_matches_free(&removed);
 }
 
-static bool is_from_here(const struct mqtt_host *h, slice hdr)
+bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr)
 {
     slice origin;
     return codec_headers_get(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, h->node);
@@ -226,7 +232,7 @@ static bool lost_permission(const void *account, const struct mqtt_node *n)
 {
     const struct mqtt_account *a = account;
     slice source;
-    if (!is_from_here(a->host, n->message->hdr) ||
+    if (!mqtt_retained_is_from_here(a->host, n->message->hdr) ||
         !codec_headers_get(n->message->hdr, SLICE_LIT("Nmqtt-RSource"), &source))
         return false;
     const struct user *u = accounts_user(accounts_now(&a->host->clients->accounts), source, false);
@@ -251,7 +257,7 @@ static void remove_forbidden(struct mqtt_account *a, struct net_loop *l)
             mqtt_publish_internal(a, l, codec_out_slice(&to), slice_make(hdr, (size_t)n), SLICE_EMPTY);
         free(to.ptr);
     }
-    drop_all(&removed);
+    mqtt_matches_free(&removed);
 }
 
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l)
@@ -280,10 +286,9 @@ static void end_load(struct mqtt_retained *r)
                 "%zu retained messages were deleted from the stream, for example: failed to load retained "
                 "message for subject \"%.*s\": no message found (10037)",
                 removed.count, LOG_SLICE(removed.items[0]->subject));
-    drop_all(&removed);
+    mqtt_matches_free(&removed);
 }
 
-/* A removal marker has reached the consumers, so the server that wrote it deletes it. */
 struct marker {
     struct net_task task; /* first */
     struct mqtt_account *account;
@@ -297,8 +302,93 @@ static void delete_marker(struct net_task *task, struct net_loop *l)
     free(k);
 }
 
+/* A removal marker is deleted by the server that wrote it, or in another domain by every server. The
+ * consumers of other servers get some seconds to read it. After an allocation failure it stays until the next
+ * load. */
+static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t seq)
+{
+    pthread_mutex_lock(&r->lock);
+    bool waits = !r->account->host->alone && r->markers.len / 8 < MARKERS_MAX && !r->markers.failed;
+    if (waits)
+        buf_u64(&r->markers, seq);
+    pthread_mutex_unlock(&r->lock);
+    struct marker *k = waits ? NULL : malloc(sizeof *k);
+    if (k != NULL) {
+        *k = (struct marker){.task = {.fn = delete_marker}, .account = r->account, .seq = seq};
+        net_post(l, &k->task);
+    }
+}
+
+void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
+{
+    struct mqtt_retained *r = a->retained;
+    pthread_mutex_lock(&r->lock);
+    struct byte_buf all = r->markers;
+    size_t due = r->markers_due / 8 < MARKERS_AT_ONCE ? r->markers_due : (size_t)8 * MARKERS_AT_ONCE;
+    r->markers = (struct byte_buf){0};
+    if (all.len > due)
+        buf_slice(&r->markers, slice_from(buf_view(&all), due));
+    r->markers_due = r->markers.len;
+    pthread_mutex_unlock(&r->lock);
+    for (size_t at = 0; at < due; at += 8)
+        delete_seq(a, l, get_u64(all.ptr + at));
+    buf_free(&all);
+}
+
+static void free_tree(struct mqtt_node *root)
+{
+    if (root != NULL)
+        mqtt_tree_clear(root);
+    free(root);
+}
+
+static void note_node(void *found, struct mqtt_node *n)
+{
+    *(struct mqtt_node **)found = n;
+}
+
+static struct mqtt_node *find_node(struct mqtt_node *root, slice subject)
+{
+    struct mqtt_node *n = NULL;
+    if (root != NULL)
+        mqtt_tree_match(root, subject, note_node, &n);
+    return n;
+}
+
+/* Replaces the removal that is remembered for the subject, and takes the reference to `marker`, which may be
+ * NULL. The lock is held. */
+static void set_removal(struct mqtt_retained *r, slice subject, struct mqtt_message *marker)
+{
+    struct mqtt_node *n;
+    for (size_t i = 0; i < 2; i++) {
+        if ((n = find_node(r->removed[i], subject)) == NULL)
+            continue;
+        mqtt_message_drop(n->message);
+        n->message = NULL;
+        mqtt_tree_prune(n);
+        r->removals -= i == 0;
+    }
+    if (marker == NULL)
+        return;
+    if ((r->removed[0] == NULL || r->removals >= REMOVALS_KEPT) && (n = calloc(1, sizeof *n)) != NULL) {
+        n->children.seed = r->account->host->seed;
+        free_tree(r->removed[1]);
+        r->removed[1] = r->removed[0];
+        r->removed[0] = n;
+        r->removals = 0;
+    }
+    if (r->removed[0] == NULL || (n = mqtt_tree_make(r->removed[0], subject)) == NULL) {
+        mqtt_message_drop(marker);
+        return;
+    }
+    mqtt_message_drop(n->message);
+    n->message = marker;
+    r->removals++;
+}
+
+/* Returns the message, or with leaf connections also the removal marker. Otherwise returns NULL. */
 static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const struct message *m,
-                                   uint64_t seq)
+                                   const struct codec_ack_reply *ack)
 {
     struct mqtt_message *copy = NULL;
     if (memchr(subject.ptr, 0x7f, subject.len) != NULL) { /* no topic has this subject */
@@ -310,8 +400,13 @@ static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const 
     }
     if (copy == NULL && m->data.len > 0)
         copy = mqtt_message_new(subject, SLICE_EMPTY, SLICE_EMPTY, QOS_MALFORMED);
-    if (copy != NULL)
-        copy->seq = seq;
+    if (m->data.len == 0 && a->sync != NULL)
+        copy = mqtt_message_new(subject, m->hdr, SLICE_EMPTY, 0);
+    if (copy == NULL)
+        return NULL;
+    const struct mqtt_stamp stamp = mqtt_stamp_of(m->hdr);
+    copy->seq = ack->stream_seq;
+    copy->time = stamp.domain.len > 0 ? stamp.time : ack->timestamp;
     return copy;
 }
 
@@ -351,26 +446,31 @@ static enum delivery_verdict take(struct delivery_service *s, struct delivery *d
         !slice_starts(message_shown(m), SLICE_LIT(MQTT_RETAINED_PREFIX)))
         return DELIVERY_NO;
     slice subject = slice_from(message_shown(m), sizeof MQTT_RETAINED_PREFIX - 1);
-    struct mqtt_message *copy = decode(r->account, subject, m, ack.stream_seq);
+    struct mqtt_message *copy = decode(r->account, subject, m, &ack);
     pthread_mutex_lock(&r->lock);
     struct mqtt_node *n = slice_eq_str(ack.consumer, r->consumer) ? mqtt_tree_make(r->root, subject) : NULL;
+    bool is_news =
+        n != NULL && n->storing == 0 && ack.stream_seq > n->seq && ack.stream_seq > r->reloaded_for;
     if (n != NULL) {
-        apply(r, n, ack.stream_seq, copy);
+        apply(r, n, ack.stream_seq, m->data.len > 0 ? copy : NULL);
+        set_removal(r, subject, m->data.len > 0 ? NULL : copy);
         note_delivery(r, &ack, d->loop->now);
     }
     pthread_mutex_unlock(&r->lock);
     if (n == NULL)
         mqtt_message_drop(copy);
-    struct marker *k = m->data.len == 0 && is_from_here(r->account->host, m->hdr) ? malloc(sizeof *k) : NULL;
-    if (k != NULL) {
-        *k = (struct marker){.task = {.fn = delete_marker}, .account = r->account, .seq = ack.stream_seq};
-        net_post(net_connection_loop(d->loop), &k->task);
-    }
+    if (is_news)
+        mqtt_sync_announce(r->account->sync, d, subject, m);
+    if (m->data.len == 0 && (mqtt_retained_is_from_here(r->account->host, m->hdr) ||
+                             mqtt_sync_is_foreign(r->account->sync, m->hdr)))
+        plan_deletion(r, net_connection_loop(d->loop), ack.stream_seq);
     return DELIVERY_YES;
 }
 
 struct load {
     struct mqtt_account *account;
+    struct net_loop *loop;
+    uint64_t end;
     uint32_t generation;
     void (*done)(struct mqtt_account *a, const char *error);
 };
@@ -380,6 +480,9 @@ static void end_request(const struct load *load, bool ok, const struct mqtt_js_r
     struct mqtt_retained *r = load->account->retained;
     char error[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     pthread_mutex_lock(&r->lock);
+    r->creating = false;
+    r->refused = !ok && answer->outcome != MQTT_PASSING;
+    r->progress_at = load->loop->now;
     if (!ok) {
         r->loading = false;
         r->suspect = true;
@@ -420,8 +523,9 @@ static bool switch_consumer(struct load *load, struct net_loop *l, const char *t
     snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE." STREAM ".%s", r->consumer);
     snprintf(r->consumer, sizeof r->consumer, STREAM "_%s", token);
     r->sub = sub;
-    r->loading = true;
-    r->suspect = false;
+    r->loading = r->creating = true;
+    r->reloaded_for = load->end;
+    r->suspect = r->has_unstored = false;
     r->progress_at = l->now;
     r->deliveries = r->last_seq = r->stored_seq = r->lagging_at = 0;
     load->generation = ++r->generation;
@@ -432,11 +536,10 @@ static bool switch_consumer(struct load *load, struct net_loop *l, const char *t
     return true;
 }
 
-void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
+void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end,
                         void (*done)(struct mqtt_account *a, const char *error))
 {
-    const struct load wanted = {.account = a, .done = done};
-    const struct mqtt_js_response failure = {.error = {.description = SLICE_LIT("out of memory")}};
+    const struct load wanted = {.account = a, .loop = l, .end = end, .done = done};
     char body[512], token[MQTT_TOKEN + 1];
     mqtt_token(a->host, token);
     snprintf(body, sizeof body,
@@ -445,15 +548,17 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
              "\"replay_policy\":\"instant\",\"deliver_subject\":\"$MQTT.sub.%s\","
              "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
              token, token);
-    const struct mqtt_request q = {
-        .kind = "CC", .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM), .body = slice_str(body)};
+    const struct mqtt_request q = {.kind = "CC",
+                                   .patience = done != NULL ? MQTT_LOGIN_PATIENCE : MQTT_BRIEFLY,
+                                   .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM),
+                                   .body = slice_str(body)};
     struct load *load = malloc(sizeof *load);
     if (load != NULL)
         *load = wanted;
     if (load != NULL && switch_consumer(load, l, token) && mqtt_send_request(a, l, &q, on_consumer, load))
         return;
     free(load);
-    end_request(&wanted, false, &failure);
+    end_request(&wanted, false, &MQTT_NO_MEMORY);
 }
 
 bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now)
@@ -466,15 +571,18 @@ bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now)
 
 /* ---- checking against the stream ---- */
 
-bool mqtt_retained_wants_check(struct mqtt_retained *r, int64_t now)
+/* A single server knows all publishes. It only looks once a second for purges, which consumers do not report.
+ */
+uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now)
 {
     pthread_mutex_lock(&r->lock);
-    bool wanted = (r->count > 0 || r->suspect || !r->account->host->alone) &&
-                  (r->checked_at == 0 || now - r->checked_at >= CHECK_INTERVAL);
-    if (wanted)
+    bool checks = !r->account->host->alone || ((r->count > 0 || r->suspect || r->has_unstored) &&
+                                               (r->checked_at == 0 || now - r->checked_at >= CHECK_INTERVAL));
+    if (checks)
         r->checked_at = now;
+    uint64_t ticket = checks ? r->checks + 1 : 0;
     pthread_mutex_unlock(&r->lock);
-    return wanted;
+    return ticket;
 }
 
 /* The counts are comparable only while the index has seen everything that the stream has. The lock is held.
@@ -486,23 +594,69 @@ static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_response *in
     bool lagging = !level && last > r->last_seq, stuck = lagging && r->lagging_at == r->last_seq + 1;
     bool emptied = info->state.messages == 0 && last >= r->last_seq;
     r->lagging_at = lagging ? r->last_seq + 1 : 0;
-    if (r->suspect || stuck)
+    if (r->suspect || r->has_unstored || (stuck && r->account->host->alone) || last < r->check_from)
         return true;
     return (level || emptied) && r->storing == 0 && r->stored_seq <= last && info->state.messages < r->count;
 }
 
-void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *info)
+/* Without a stream to compare with, the index is the best that there is. */
+static void on_info(void *ctx, const struct mqtt_reply *reply)
 {
-    struct mqtt_retained *r = a->retained;
-    if (mqtt_retained_loading(r, l->now))
-        return;
+    struct mqtt_retained *r = ctx;
+    struct mqtt_js_response info;
+    bool ok = mqtt_parse_response(reply, &info) && mqtt_response_has(&info, info.has_state);
+    int64_t now = env_mono_ns(r->account->host->clients->env);
     pthread_mutex_lock(&r->lock);
-    bool reload = disagrees(r, info);
-    if (reload)
-        r->reloaded_for = info->state.last_seq;
+    r->check = ok ? CHECK_FOLLOWING : CHECK_NONE;
+    r->check_end = info.state.last_seq;
+    if (ok && !r->loading) {
+        r->suspect = disagrees(r, &info);
+        r->refused &= now - r->progress_at < CHECK_INTERVAL;
+        r->progress_at = r->refused ? r->progress_at : now;
+    } else if (!ok && info.outcome != MQTT_PASSING) {
+        r->checked = r->checks;
+    }
     pthread_mutex_unlock(&r->lock);
-    if (reload)
-        mqtt_retained_load(a, l, NULL);
+    free(info.memory);
+}
+
+/* Ends the check if the index has passed it. Returns whether the consumer has to be replaced. The lock is
+ * held. */
+static bool follow_check(struct mqtt_retained *r, int64_t now)
+{
+    bool is_level = r->account->host->alone || r->last_seq >= r->check_end || r->reloaded_for >= r->check_end;
+    if (r->check != CHECK_FOLLOWING || r->creating)
+        return false;
+    if (r->refused || (is_level && !r->loading && !r->suspect)) {
+        r->check = CHECK_NONE;
+        r->checked = r->checks;
+        return false;
+    }
+    r->creating =
+        (r->suspect && !r->loading) || now - r->progress_at >= (r->loading ? LOAD_STALL : LAG_STALL);
+    return r->creating;
+}
+
+bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket)
+{
+    const struct mqtt_request q = {
+        .kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." STREAM), .patience = MQTT_BRIEFLY};
+    struct mqtt_retained *r = a->retained;
+    pthread_mutex_lock(&r->lock);
+    bool reloads = follow_check(r, l->now), passed = r->checked >= ticket,
+         asks = !passed && r->check == CHECK_NONE;
+    uint64_t end = r->check_end;
+    if (asks) {
+        r->check = CHECK_ASKING;
+        r->check_from = r->last_seq;
+        r->checks++;
+    }
+    pthread_mutex_unlock(&r->lock);
+    if (reloads)
+        mqtt_retained_load(a, l, end, NULL);
+    if (asks && !mqtt_send_request(a, l, &q, on_info, r))
+        on_info(r, &(struct mqtt_reply){.failed = "out of memory"});
+    return passed && (ticket > 0 || !mqtt_retained_loading(r, l->now));
 }
 
 /* ---- lookups ---- */
@@ -543,6 +697,28 @@ void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matc
         qsort(out->items, out->count, sizeof(struct mqtt_message *), by_subject);
 }
 
+void mqtt_retained_collect(struct mqtt_retained *r, slice filter, struct mqtt_matches *out)
+{
+    pthread_mutex_lock(&r->lock);
+    struct mqtt_node *roots[] = {r->root, r->removed[0], r->removed[1]};
+    for (size_t i = 0; i < 3 && roots[i] != NULL; i++)
+        mqtt_tree_match(roots[i], filter, add_match, out);
+    out->total = r->count + (size_t)2 * REMOVALS_KEPT;
+    out->last_seq = r->last_seq;
+    pthread_mutex_unlock(&r->lock);
+}
+
+struct mqtt_message *mqtt_retained_find(struct mqtt_retained *r, slice subject)
+{
+    pthread_mutex_lock(&r->lock);
+    const struct mqtt_node *n = find_node(r->root, subject);
+    for (size_t i = 0; i < 2 && n == NULL; i++)
+        n = find_node(r->removed[i], subject);
+    struct mqtt_message *m = n != NULL ? mqtt_message_ref(n->message) : NULL;
+    pthread_mutex_unlock(&r->lock);
+    return m;
+}
+
 /* ---- lifetime ---- */
 
 struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a)
@@ -564,8 +740,10 @@ void mqtt_retained_free(struct mqtt_retained *r)
 {
     if (r == NULL)
         return;
-    mqtt_tree_clear(r->root);
+    free_tree(r->root);
+    free_tree(r->removed[0]);
+    free_tree(r->removed[1]);
+    buf_free(&r->markers);
     pthread_mutex_destroy(&r->lock);
-    free(r->root);
     free(r);
 }

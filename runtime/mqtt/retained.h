@@ -2,8 +2,10 @@
  *
  * The stream $MQTT_rmsgs is the authority. Each server follows it with a consumer, and applies its own
  * clients' publishes ahead of that, so that a SUBSCRIBE sees what was published before it on the same server.
+ * Unless the server is alone, each SUBSCRIBE also waits until the index has reached the stream's present end.
  *
- * Limits: payloads of up to 128 MiB in all are kept. Beyond that a message is `partial`. */
+ * Limits: payloads of up to 128 MiB in all are kept. Beyond that a message is `partial`. With leaf
+ * connections the index remembers at least the last 32,768 removals, as messages without a payload. */
 #ifndef MQTT_RETAINED_H
 #define MQTT_RETAINED_H
 
@@ -19,26 +21,25 @@ struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a);
 /* Frees the index after the loops have ended. NULL is allowed. */
 void mqtt_retained_free(struct mqtt_retained *r);
 
-/* [loop l] Starts a new consumer, whose messages replace the index. `done`, which may be NULL, is called when
- * the consumer exists or has failed; its `error` is NULL on success. */
-void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l,
+/* [loop l] Starts a new consumer, whose messages replace the index. The stream is known to have reached
+ * `end`. `done`, which may be NULL, is called when the consumer exists or has failed; its `error` is NULL on
+ * success. */
+void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end,
                         void (*done)(struct mqtt_account *a, const char *error));
 
 /* Returns whether a load is under way and making progress. A SUBSCRIBE waits for it. */
 bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now);
 
-/* Consumers do not report purges and deletions. Returns true, at most once a second, when the caller should
- * request the stream's info and pass it to mqtt_retained_check, which reloads an index that disagrees. */
-bool mqtt_retained_wants_check(struct mqtt_retained *r, int64_t now);
-void mqtt_retained_check(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *info);
+/* Returns a ticket for the stream's contents of this moment. */
+uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now);
+/* [loop l] Returns whether the index has those contents. Otherwise it works towards that, by requesting the
+ * stream's info or replacing a consumer that is silent, and the caller asks again later. */
+bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket);
 
 /* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
  * replied (`seq` is 0 after an error). Returns NULL on allocation failure. */
-struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload,
-                                        uint32_t *version);
+struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload);
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq);
-/* Between those two calls: returns whether the topic has had another change since the publish. */
-bool mqtt_retained_has_changed(struct mqtt_retained *r, const struct mqtt_node *n, uint32_t version);
 
 struct mqtt_matches {
     struct mqtt_message *
@@ -52,6 +53,17 @@ struct mqtt_matches {
  * (mqtt_parent_of). */
 void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matches *out);
 
+/* Adds the messages and removals that match `filter` itself to *out, unsorted. */
+void mqtt_retained_collect(struct mqtt_retained *r, slice filter, struct mqtt_matches *out);
+/* Drops the messages, and empties the list. */
+void mqtt_matches_free(struct mqtt_matches *list);
+/* Returns a reference to the subject's message or removal, or NULL. */
+struct mqtt_message *mqtt_retained_find(struct mqtt_retained *r, slice subject);
+/* Returns whether a client of this server has published the message with these headers. */
+bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr);
+
+/* [loop l] Deletes from the stream the removal markers that had arrived before the last call. */
+void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l);
 /* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);
 

@@ -20,7 +20,6 @@ struct mqtt_node {
     /* The rest belongs to retained.c. A node stays while it has a message or `in_use` is set. */
     bool in_use;
     uint32_t storing;              /* publishes of this server that JetStream has not confirmed */
-    uint32_t version;              /* counts the changes that were published or delivered */
     uint32_t generation;           /* of the load that last saw it */
     uint64_t seq;                  /* of the newest change that was applied */
     uint64_t deferred_seq;         /* of the newest change that arrived while `storing`; 0: none */

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define OUTBOX_MAX    ((size_t)4 << 20) /* bytes that may wait for the socket before the queue pauses */
-#define OUTBOX_POLL   (MQTT_SECOND / 200)
 #define MERGE_TIMEOUT MQTT_SECOND
 
 enum {
@@ -35,15 +33,6 @@ uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes)
     if (receive_max > 0 && receive_max < window)
         window = receive_max;
     return used < window ? window - (uint32_t)used : 0;
-}
-
-static bool outbox_is_full(struct client *c)
-{
-    struct outbox *o = &c->conn.out;
-    outbox_lock(o);
-    bool full = o->state != OUTBOX_OPEN || o->pending > OUTBOX_MAX || o->pending > o->max_pending / 4;
-    outbox_unlock(o);
-    return full;
 }
 
 static bool must_wait_for_save(const struct mqtt_session *s, const struct mqtt_entry *e)
@@ -117,12 +106,24 @@ static void find_retained(struct mqtt_session *s, struct mqtt_entry *e)
 
 /* ---- loading by sequence ---- */
 
-static struct mqtt_message *loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m)
+struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m)
 {
     if (e->retained)
         return mqtt_message_of_retained(e->message->subject, m->hdrs, m->data);
     return mqtt_message_new(slice_from(m->subject, sizeof "$MQTT.msgs." - 1), m->hdrs, m->data,
                             mqtt_published_qos(m->hdrs));
+}
+
+void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
+{
+    char body[MQTT_NAME];
+    snprintf(body, sizeof body, "{\"seq\":%llu}",
+             (unsigned long long)(e->retained ? e->message->seq : e->source.seq));
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = slice_str(e->retained ? "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"
+                                                                    : "$JS.API.STREAM.MSG.GET.$MQTT_msgs"),
+                                   .body = slice_str(body)};
+    mqtt_session_request(s, &q, fn, NULL);
 }
 
 static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -135,12 +136,12 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     if (e == NULL || e->sent_at != 0 || e->state == MQTT_ENTRY_PARKED || s->closed)
         return;
     if (mqtt_response_has(answer, answer->has_message && answer->message.subject.len > sizeof "$MQTT.msgs")) {
-        struct mqtt_message *m = loaded_message(e, &answer->message);
+        struct mqtt_message *m = mqtt_loaded_message(e, &answer->message);
         if (m != NULL)
             mqtt_entry_set_message(&s->queue, e, m);
         else
             mqtt_fail(s->client, "out of memory");
-    } else if (answer->error.err_code == MQTT_JS_NO_MESSAGE) {
+    } else if (answer->outcome == MQTT_ABSENT) {
         e->is_gone = true;
     } else {
         mqtt_fail(s->client, "unable to load a stored message: %s", mqtt_error_text(&answer->error, why));
@@ -150,7 +151,6 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 /* Works towards having the entry's message. Returns false when that has to wait for a reply. */
 static bool load(struct mqtt_session *s, struct mqtt_entry *e)
 {
-    char body[MQTT_NAME];
     if (e->is_gone) {
         mqtt_entry_give_up(s, e);
         return true;
@@ -161,15 +161,9 @@ static bool load(struct mqtt_session *s, struct mqtt_entry *e)
     }
     if (s->queue.load_is_open)
         return false;
-    snprintf(body, sizeof body, "{\"seq\":%llu}",
-             (unsigned long long)(e->retained ? e->message->seq : e->source.seq));
-    const struct mqtt_request q = {.kind = "ML",
-                                   .subject = slice_str(e->retained ? "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"
-                                                                    : "$JS.API.STREAM.MSG.GET.$MQTT_msgs"),
-                                   .body = slice_str(body)};
     s->queue.loading = e;
     s->queue.load_is_open = true;
-    mqtt_session_request(s, &q, on_loaded, NULL);
+    mqtt_entry_load(s, e, on_loaded);
     return false;
 }
 
@@ -208,25 +202,20 @@ static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct
     outbox_lock(&c->conn.out);
     bool sent = c->conn.out.state != OUTBOX_OPEN || mqtt_put_publish(c, &out, NULL, &s->loop->touched);
     outbox_unlock(&c->conn.out);
+    if (sent)
+        mqtt_pace_sent(s, m);
     free(ids.ptr);
     return sent;
 }
 
-/* Ends an entry that `put` has not sent. */
-static void decline(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
-{
-    bool allowed = client_may_subscribe(s->client, m->subject, group_of(e));
-    mqtt_entry_decline(s, e, allowed ? MQTT_DECLINE_UNFIT : MQTT_DECLINE_DENIED);
-}
-
 void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struct mqtt_message *m)
 {
-    if (outbox_is_full(s->client))
+    if (mqtt_socket_is_full(s))
         return;
     e->sent_at = s->loop->now;
     e->dup = true;
     if (!put(s, e, m, true))
-        decline(s, e, m);
+        mqtt_entry_decline(s, e);
 }
 
 /* A message that was sent is loaded again if it is needed. The record needs the subject of a retained one. */
@@ -257,7 +246,7 @@ static bool send_next(struct mqtt_session *s)
         s->order.progress_at = s->loop->now;
         drop_payload(s, e);
     } else {
-        decline(s, e, e->message);
+        mqtt_entry_decline(s, e);
     }
     return true;
 }
@@ -345,7 +334,7 @@ static bool admit_next(struct mqtt_session *s)
     }
     if (!client_may_receive(s->client, client_delivery(s->client), client_account(s->client),
                             e->message->subject, group_of(e))) {
-        mqtt_entry_decline(s, e, MQTT_DECLINE_DENIED);
+        mqtt_entry_decline(s, e);
         return true;
     }
     e->qos = e->message->qos < e->filter->qos ? e->message->qos : e->filter->qos;
@@ -354,7 +343,7 @@ static bool admit_next(struct mqtt_session *s)
         if (put(s, e, e->message, false))
             mqtt_entry_finish(s, e);
         else
-            decline(s, e, e->message);
+            mqtt_entry_decline(s, e);
         return true;
     }
     uint16_t id = e->qos > 0 && has_room ? mqtt_queue_next_id(q) : 0;
@@ -373,8 +362,8 @@ void mqtt_queue_pump(struct mqtt_session *s)
     struct mqtt_queue *q = &s->queue;
     send_releases(s);
     for (unsigned budget = TURN_BUDGET; !s->closed && has_work(q); budget--) {
-        if (budget == 0 || outbox_is_full(s->client)) {
-            wake_at(s, s->loop->now + (budget == 0 ? 0 : OUTBOX_POLL));
+        if (budget == 0 || mqtt_socket_is_full(s)) {
+            wake_at(s, s->loop->now + (budget < TURN_BUDGET ? 0 : mqtt_backoff(s->loop->now - q->sent_at)));
             break;
         }
         mqtt_order_send(s);
@@ -388,7 +377,7 @@ void mqtt_queue_pump(struct mqtt_session *s)
         wake_at(s, live_due);
     mqtt_order_update(s);
     mqtt_reader_acknowledge(s);
-    mqtt_reader_plan_resend(s);
+    mqtt_plan_resend(s);
     if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);
     mqtt_feeds_pull(s, mqtt_window_room(s, q->publishes.count + q->heap.count));

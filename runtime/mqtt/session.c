@@ -8,8 +8,6 @@
 
 #define REAPER_RETRY MQTT_SECOND
 
-enum { SAVE_RETRIES = 16 };
-
 /* ---- lifetime ---- */
 
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id)
@@ -93,11 +91,11 @@ static void release_claim(struct mqtt_session *s)
 
 void mqtt_session_finish(struct mqtt_session *s)
 {
-    assert(s->awaited == 0 && !s->finished);
+    assert(s->awaited == 0 && s->writer == NULL && !s->finished);
     s->finished = s->closed = true;
     net_disarm(s->loop, &s->timer);
     mqtt_session_unload(s);
-    free(s->batch);
+    mqtt_batch_free(s);
     if (s->claimed)
         release_claim(s);
     if (s->client != NULL)
@@ -200,10 +198,13 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
 {
     const struct request wanted = {.session = s, .fn = fn, .ctx = ctx};
     struct request *r = q->subject.len == 0 ? NULL : malloc(sizeof *r);
+    struct mqtt_request timed = *q;
+    if (timed.patience == 0 && !s->active)
+        timed.patience = MQTT_LOGIN_PATIENCE;
     mqtt_session_hold(s);
     if (r != NULL) {
         *r = wanted;
-        if (mqtt_send_request(s->account, s->loop, q, on_reply, r))
+        if (mqtt_send_request(s->account, s->loop, &timed, on_reply, r))
             return;
     }
     free(r);
@@ -231,39 +232,55 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
     return mqtt_send_request(a, l, &q, fn, ctx);
 }
 
+struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
+                                    char room[MQTT_RECORD_GET])
+{
+    char subject[3 * MQTT_NAME];
+    struct codec_out body = codec_out_on(room, MQTT_RECORD_GET);
+    return (struct mqtt_request){.kind = "ML",
+                                 .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+                                 .body = mqtt_last_msg_body(mqtt_record_subject(a, hash, subject), &body)};
+}
+
 void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx)
 {
-    char subject[3 * MQTT_NAME], room[4 * MQTT_NAME];
-    struct codec_out body = codec_out_on(room, sizeof room);
-    const struct mqtt_request q = {
-        .kind = "ML",
-        .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
-        .body = mqtt_last_msg_body(mqtt_record_subject(s->account, s->hash, subject), &body)};
+    char room[MQTT_RECORD_GET];
+    const struct mqtt_request q = mqtt_record_get(s->account, s->hash, room);
     mqtt_session_request(s, &q, fn, ctx);
 }
 
-static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_error *error, bool required)
+/* The session has the claim, so every write of this server is its own. */
+enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer)
+{
+    struct mqtt_lifecycle now = {.clean = false};
+    free(mqtt_record_lifecycle(answer, &now));
+    if (answer->has_error)
+        return answer->outcome == MQTT_ABSENT ? MQTT_CONFLICT : MQTT_PASSING;
+    return strcmp(now.origin, s->account->host->node) == 0 ? MQTT_DONE : MQTT_CONFLICT;
+}
+
+static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_response *answer, bool required)
 {
     char id[MQTT_FAULT_MAX], why[MQTT_ERROR_MAX];
-    bool conflict =
-        error->err_code == MQTT_JS_WRONG_SEQUENCE || error->err_code == MQTT_JS_SEQUENCE_IN_FLIGHT;
+    bool conflict = answer->outcome == MQTT_CONFLICT;
     if (!required && !conflict)
         return;
     s->abandoned = true;
+    s->store_is_full = answer->outcome == MQTT_FULL;
     if (s->client == NULL || (conflict && !s->bound && s->tries > 0))
         return; /* the reaper or the login starts again */
     mqtt_quoted(id, "", slice_str(s->id));
-    mqtt_error_text(error, why);
+    mqtt_error_text(&answer->error, why);
     if (s->closed)
         client_log(s->client, conflict ? LOG_DBG : LOG_WRN, "unable to persist session %s: %s", id, why);
-    uint8_t reason = conflict ? MQTT_TAKEN_OVER : mqtt_store_is_full(error) ? MQTT_QUOTA : MQTT_BUSY;
+    uint8_t reason = conflict ? MQTT_TAKEN_OVER : s->store_is_full ? MQTT_QUOTA : MQTT_BUSY;
     if (!s->closed && !s->active && mqtt_is_v5(s->client))
         mqtt_send_connack(s->client, false, conflict ? MQTT_BUSY : reason);
     mqtt_fail_for(s->client, reason, "%sunable to persist session %s (seq=%llu): %s",
                   s->active ? "" : "unable to connect: ", id, (unsigned long long)s->seq, why);
 }
 
-static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
+static void end_save(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
 {
     s->saving = false;
     if (mqtt_response_has(answer, answer->seq > 0)) {
@@ -271,18 +288,30 @@ static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_resp
         s->saved = s->saving_changes;
         s->saved_at = s->loop->now;
         s->bound = true;
-        s->save_retries = 0;
         mqtt_session_check_takeover(s);
-    } else if (answer->error.err_code == MQTT_JS_SEQUENCE_IN_FLIGHT && s->bound &&
-               ++s->save_retries < SAVE_RETRIES) {
-        s->save_required =
-            s->save_required || required != NULL; /* the write in flight may be this session's own */
-        s->save_again = true;
     } else {
-        on_save_failed(s, &answer->error, required != NULL);
+        on_save_failed(s, answer, required != NULL);
     }
     if (s->save_again)
         mqtt_session_save(s, false);
+}
+
+static void on_conflicting_record(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
+{
+    struct mqtt_js_response result = MQTT_FAILURE("the session was taken over");
+    result.outcome = MQTT_CONFLICT;
+    if (answer->has_message && hash_bytes(answer->message.data, s->account->host->seed) == s->saving_hash)
+        result = (struct mqtt_js_response){.seq = answer->message.seq};
+    end_save(s, required, answer->has_error && answer->outcome != MQTT_ABSENT ? answer : &result);
+}
+
+/* A repeated save conflicts with its own first attempt if only the reply to that was lost. */
+static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_response *answer)
+{
+    if (answer->outcome == MQTT_CONFLICT && answer->repeated)
+        mqtt_session_load(s, on_conflicting_record, required);
+    else
+        end_save(s, required, answer);
 }
 
 void mqtt_session_save(struct mqtt_session *s, bool required)
@@ -296,15 +325,18 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
     s->saving = true;
     s->save_required = false;
     s->saving_changes = s->changes;
-    if (s->seq != 0)
+    if (s->seq != 0 || !s->account->host->alone)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
                  (unsigned long long)s->seq);
     struct codec_out body = {.grow = delivery_text_grow};
     struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
-    q.unwatched = !s->lifecycle.clean && mqtt_session_expiry(s) == 0 && s->will == NULL;
+    /* The login's save has shown the reapers of other servers that this one has the session. */
+    q.unwatched = (s->active && !s->closed) ||
+                  (!s->lifecycle.clean && mqtt_session_expiry(s) == 0 && !s->lifecycle.has_will);
     if (mqtt_record_write(s, &body)) { /* a request without a subject fails */
         q.subject = mqtt_record_subject(s->account, s->hash, subject);
         q.body = codec_out_slice(&body);
+        s->saving_hash = hash_bytes(q.body, s->account->host->seed);
     }
     mqtt_session_request(s, &q, on_saved, required ? s : NULL);
     free(body.ptr);
@@ -314,10 +346,8 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
 
 static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
-    int64_t code = answer->error.err_code;
     (void)ctx;
-    if (answer->has_error && code != MQTT_JS_NO_MESSAGE && code != MQTT_JS_NO_SEQUENCE &&
-        !mqtt_stream_is_gone(s->account, answer))
+    if (answer->has_error && answer->outcome != MQTT_ABSENT && !mqtt_stream_is_gone(s->account, answer))
         s->abandoned = true;
 }
 
@@ -359,38 +389,38 @@ static void end_close(struct mqtt_session *s)
         mqtt_reaper_watch(reaper, s->hash, REAPER_RETRY);
     else if (s->bound && !s->lifecycle.clean && expiry > 0)
         mqtt_reaper_watch(reaper, s->hash, s->lifecycle.left + expiry - now);
-    if (s->will != NULL && s->active && s->abandoned && s->remote_seq <= s->seq) /* No other server has it. */
-        mqtt_will_publish(s->account, s->loop, s->hash, s->will);
-    else if (s->lifecycle.will_due > now)
-        mqtt_reaper_watch(reaper, s->hash, s->lifecycle.will_due - now);
+    if (s->bound || s->holds_note)
+        mqtt_reaper_keep_will(s);
     mqtt_session_finish(s);
 }
 
-static void delete_record(struct mqtt_session *s)
+/* A will leaves the record only now that its writes have ended. */
+static void end_record(struct mqtt_session *s)
 {
     char body[MQTT_NAME];
-    const struct mqtt_request q = {.kind = "MD",
-                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
-                                   .body = mqtt_delete_body(s->seq, body)};
-    if (!s->abandoned)
+    bool owned = s->bound && !s->abandoned;
+    if (owned && s->lifecycle.clean) {
+        const struct mqtt_request q = {.kind = "MD",
+                                       .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
+                                       .body = mqtt_delete_body(s->seq, body)};
         mqtt_session_request(s, &q, on_removed, NULL);
+    } else if (owned && (s->client != NULL
+                             ? s->changes != s->saved || mqtt_session_expiry(s) > 0 || s->lifecycle.has_will
+                             : s->lifecycle.has_will && s->will == NULL)) {
+        mqtt_session_save(s, true);
+    }
     set_next(s, end_close);
 }
 
 static void begin_close(struct mqtt_session *s)
 {
-    bool owned = s->bound && !s->abandoned;
     mqtt_queue_close(s);
-    if (owned && s->lifecycle.clean) {
+    if (s->bound && !s->abandoned && s->lifecycle.clean)
         mqtt_session_empty(s);
-        set_next(s, delete_record);
-        return;
-    }
-    if (s->lifecycle.left == 0)
+    else if (s->lifecycle.left == 0)
         s->lifecycle.left = env_wall_ns(s->loop->env);
-    if (owned && s->client != NULL && (s->changes != s->saved || mqtt_session_expiry(s) > 0))
-        mqtt_session_save(s, true);
-    set_next(s, end_close);
+    mqtt_writes_await(s);
+    set_next(s, end_record);
 }
 
 void mqtt_session_close(struct mqtt_session *s)

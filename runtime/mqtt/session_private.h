@@ -67,6 +67,7 @@ struct mqtt_feed {
     enum mqtt_feed_state state;
     enum mqtt_feed_kind kind;
     bool shared;
+    uint8_t polls;    /* shared: how often it has found another member deleting the consumer */
     bool was_lost;    /* its consumer is created again, so the cursor may be of another stream */
     bool requested;   /* a request for it is queued or under way */
     bool fresh;       /* a SUBSCRIBE waits for its creation */
@@ -133,6 +134,10 @@ struct mqtt_filter {
     /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
      * they are paused. */
     uint64_t positions[2];
+    /* It has taken over the backlog of removed filters, whose subjects these are, each with a space after it.
+     * Up to `own_from` it delivers only what one of them matches. NULL: it has not. */
+    char *inherited;
+    uint64_t own_from;
     bool refused; /* the login could not subscribe to it, as at max_subscriptions */
     bool paused;  /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
@@ -166,6 +171,10 @@ static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
 
 /* Adds a filter without feeds. Returns NULL on allocation failure. */
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
+/* Leaves the waiting messages of a filter that is about to be removed to the filters that also match them. */
+void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
+/* Returns whether the filter may still have such messages to deliver. */
+bool mqtt_filter_inherits(const struct mqtt_session *s, const struct mqtt_filter *f);
 /* Unsubscribes, deletes the consumers and frees the filter. */
 void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f);
 /* Adds the feeds that the filter's QoS needs and deletes the others. Returns false on allocation failure. */
@@ -232,11 +241,9 @@ struct mqtt_reading {
     uint64_t opened;      /* the session's count of changes at the reply */
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
-    uint64_t passed;   /* the highest position of a filter when the reader last stopped */
-    uint64_t rules;    /* the hash of the user's read rules at the last `open` */
-    unsigned failures; /* in a row */
-    bool outdated;     /* the filters have changed since the request was sent */
-    bool resends;      /* the queue was opened for packets that are overdue */
+    uint64_t passed; /* the highest position of a filter when the reader last stopped */
+    uint64_t rules;  /* the hash of the user's read rules at the last `open` */
+    bool outdated;   /* the filters have changed since the request was sent */
 };
 
 /* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
@@ -264,8 +271,6 @@ void mqtt_reader_acknowledge(struct mqtt_session *s);
 void mqtt_reader_leave(struct mqtt_session *s);
 /* Takes the lowered filters out of the queue of a session whose connection is closing. */
 void mqtt_reader_end_lowered(struct mqtt_session *s);
-/* Has the packets that an MQTT 3.1.1 client does not acknowledge within ack_wait sent again. */
-void mqtt_reader_plan_resend(struct mqtt_session *s);
 /* For part 0 (the filter) or 1 (its parent), these return the sequence up to which all messages have got a
  * packet id, and that up to which all are complete. */
 uint64_t mqtt_filter_position(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part);
@@ -320,6 +325,7 @@ struct mqtt_entry {
     bool parent;   /* its subject is that of the parent of `filter` */
     bool overlaps; /* other filters match it too */
     bool restored; /* the client may have got it over an earlier connection */
+    bool skipped;  /* the client has acknowledged a later one; `sent_at` is not before that */
     bool is_gone;  /* the stream does not have its message any more */
 };
 
@@ -344,6 +350,11 @@ struct mqtt_queue {
     uint64_t must_save;  /* the last change that QoS 2 waits for */
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     uint64_t outdated;   /* the change at which an entry last left that the record still lists */
+    /* These belong to pace.c. */
+    int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
+    uint32_t unchecked;        /* bytes that were sent since the socket was last found to have room */
+    uint32_t largest;          /* of the messages that were sent */
+    uint64_t resending;        /* the sequence of an overdue message that is being loaded, or 0 */
     struct net_timer wake_timer, save_timer, hold_timer, resend_timer;
 };
 
@@ -377,6 +388,8 @@ void mqtt_queue_drop_waiting(struct mqtt_feed *f);
 /* Detaches the entries of a feed that is deleted, and the retained ones of a filter that is removed. */
 void mqtt_queue_forget_feed(struct mqtt_feed *f);
 void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f);
+/* Gives up the messages in flight that came from the reader, because their stream was deleted. */
+void mqtt_queue_lose_stream(struct mqtt_session *s);
 /* The connection has closed: gives messages of shared subscriptions back to their groups. */
 void mqtt_queue_close(struct mqtt_session *s);
 /* Frees all entries without acknowledging them, and stops the queue's timers. */
@@ -388,6 +401,32 @@ void mqtt_entry_set_message(struct mqtt_queue *q, struct mqtt_entry *e, struct m
 void mqtt_entry_free(struct mqtt_session *s, struct mqtt_entry *e);
 /* Returns the next packet id that is not in use; 0: there is none. */
 uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
+
+/* pace.c: client_speech.is_paced. */
+bool mqtt_is_paced(struct client *c, bool wrote);
+
+/* ---- the messages that a session stores: writer.c ---- */
+
+enum mqtt_write_flags {
+    MQTT_WRITE_ORDERED = 1,  /* to $MQTT_msgs, whose leader keeps the order */
+    MQTT_WRITE_REPLACES = 2, /* a retained message, which is written again after an earlier one was */
+    MQTT_WRITE_WILL = 4,     /* no client repeats it, so it also waits for room in a full store */
+    MQTT_WRITE_ACKED = 8,    /* its client repeats it after a failure, so later ones must fail too */
+};
+
+/* `m` is the message that was written. Of a successful response only `seq` is set. */
+typedef void mqtt_written_fn(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer);
+/* Stores a message whose subject has the stream's prefix, and takes the reference. The callbacks of a session
+ * run once each, in the order of the writes, and never before this returns. Returns false, without a
+ * callback, if `m` is NULL, on allocation failure, or after the loop has stopped. */
+bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, mqtt_written_fn *fn,
+                void *ctx);
+/* Returns for how long the session's writes have stood still after a failure, or 0. */
+int64_t mqtt_writes_stall(const struct mqtt_session *s);
+/* Returns whether the session holds so many unconfirmed bytes that its client must wait. */
+bool mqtt_writes_are_many(const struct mqtt_session *s);
+/* Makes the next step wait until all writes have ended. */
+void mqtt_writes_await(struct mqtt_session *s);
 
 /* ---- sessions: session.c ---- */
 
@@ -403,7 +442,8 @@ struct mqtt_lifecycle {
     int64_t created;            /* 0: the record has no lifecycle, like those of the Go server */
     int64_t connected;          /* when a client last connected */
     int64_t left;               /* when that client disconnected; 0: it has not, or its server crashed */
-    int64_t will_due;           /* when the will in the record is to be published; 0: there is none */
+    int64_t will_due;           /* when any server is to publish the will; 0: that is up to `origin` */
+    bool has_will;              /* the record has one; in an open session: it may have one */
     enum mqtt_form form;        /* as it was read */
 };
 
@@ -424,8 +464,7 @@ struct mqtt_session {
     mqtt_step *next;
     mqtt_step *converted; /* the step that follows mqtt_session_convert */
     uint32_t awaited;     /* requests that the next step waits for */
-    unsigned save_retries;
-    unsigned tries; /* that the login has left */
+    unsigned tries;       /* that the login has left */
     bool scheduled, claimed, finished, requested_handover, starting_requests;
     bool present;     /* there was a record */
     bool bound;       /* this server has saved the record, and owns the session */
@@ -438,8 +477,12 @@ struct mqtt_session {
     bool handed_over; /* the other server may have saved the record since it was loaded */
     bool took_over;   /* it may have closed another connection */
     bool has_will;    /* the connection began with a will */
-    bool queued;      /* its filters use the reader, and no consumers */
-    bool queue_left;  /* a conversion has yet to delete its queue */
+    bool arms_will;   /* the record is to hold the will of the open connection */
+    bool holds_note;  /* the reaper has given it its note about the will */
+    bool is_wanted;   /* another connection waits for its end */
+    bool store_is_full; /* that is why it is abandoned */
+    bool queued;        /* its filters use the reader, and no consumers */
+    bool queue_left;    /* a conversion has yet to delete its queue */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* of the record; 0: there is none */
@@ -454,11 +497,15 @@ struct mqtt_session {
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
     struct mqtt_order order;
-    struct mqtt_will *will;                     /* of the record; NULL: none */
+    struct mqtt_will *will;                     /* of a connection that has closed; NULL: none */
+    struct mqtt_writer *writer;                 /* NULL: no write is pending */
+    uint64_t publisher;                         /* for struct queue_order; 0: none is drawn yet */
+    uint32_t numbered, confirmed;               /* its last ordered write, and the last that has ended */
+    uint64_t saving_hash;                       /* of the record that is being saved */
     struct mqtt_feed *requests, **requests_end; /* feeds that wait to send a request */
     uint32_t open_requests;
     struct mqtt_queue queue;
-    struct mqtt_batch *batch; /* the SUBSCRIBE or UNSUBSCRIBE in progress; one block of memory */
+    struct mqtt_batch *batch; /* the SUBSCRIBE or UNSUBSCRIBE packets in progress */
     char id[];                /* the client id */
 };
 
@@ -486,6 +533,17 @@ void mqtt_session_empty(struct mqtt_session *s);
 /* [loop] Requests the first record after this sequence, like mqtt_send_request. */
 bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64_t after, mqtt_reply_fn *fn,
                               void *ctx);
+/* Returns the request for the record with this hash. Its body is in `room`. */
+enum { MQTT_RECORD_GET = 4 * MQTT_NAME };
+struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
+                                    char room[MQTT_RECORD_GET]);
+/* Judges the response to that request for a bound session. Returns MQTT_DONE if no other server has written
+ * or deleted the record, MQTT_CONFLICT if one has, and MQTT_PASSING if the response does not tell. */
+enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer);
+/* subscribe.c: frees s->batch, if there is one. */
+void mqtt_batch_free(struct mqtt_session *s);
+/* Tells an edge server that the session's filters are in use (sync.h). */
+void mqtt_filters_want(struct mqtt_session *s);
 /* Forgets what was loaded from the record. */
 void mqtt_session_unload(struct mqtt_session *s);
 
@@ -536,6 +594,7 @@ enum mqtt_signal {
     MQTT_SIGNAL_REMOTE_TAKEOVER, /* one on another server does */
     MQTT_SIGNAL_REMOTE_SAVE,     /* another server has written the record with this sequence */
     MQTT_SIGNAL_VERIFY, /* another server took this one for dead: check that the record is still there */
+    MQTT_SIGNAL_WANTS,  /* call mqtt_filters_want */
     MQTT_SIGNAL_SHUTDOWN,
 };
 /* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
@@ -546,11 +605,11 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
 void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t seq);
 /* Closes the session if another server has written a newer record. */
 void mqtt_session_check_takeover(struct mqtt_session *s);
+/* Returns whether another server may have a connection of a loaded session, or may be deleting it or
+ * publishing its will. */
+bool mqtt_may_be_open_elsewhere(const struct mqtt_session *s);
 /* Asks the server that wrote the record to close and save the session. The next step waits for that. */
 void mqtt_session_request_handover(struct mqtt_session *s);
-/* Asks the server that may hold the session's delayed will to publish it now. The next step waits for that.
- */
-void mqtt_session_request_will(struct mqtt_session *s);
 /* Writes the subject on which the server `node` replies to liveness probes, and returns it. With `verify`,
  * the probe also sends MQTT_SIGNAL_VERIFY to its sessions. */
 slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME]);

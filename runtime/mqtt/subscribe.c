@@ -1,20 +1,21 @@
-/* SUBSCRIBE and UNSUBSCRIBE. The connection is not read until the packet is answered.
+/* SUBSCRIBE and UNSUBSCRIBE. Packets of one kind that have arrived together form a *batch*, which takes the
+ * steps below once. The connection is not read until the batch is answered.
  *
  * SUBSCRIBE: add the filters, save the record, create the consumers or open the queue, take back what failed,
  * wait for the index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete
  * the consumers, save the record, open the queue, send UNSUBACK. */
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
+#include "mqtt/sync.h"
 
+#include "base/list.h"
 #include <stdlib.h>
 
-#define RECORD_MAX    ((size_t)1 << 20) /* or max_payload, if that is more */
-#define RETAINED_POLL (MQTT_SECOND / 200)
-
-#define READER_POLL (MQTT_SECOND / 10)
+#define RECORD_MAX   ((size_t)1 << 20) /* or max_payload, if that is more */
+#define READER_POLL  (MQTT_SECOND / 10)
+#define HUB_WAIT_MAX (2 * MQTT_SECOND) /* Retained messages that come later are sent as live ones. */
 
 enum {
-    READER_TRIES = 4,
     FILTER_COST =
         400, /* the most bytes that a filter adds to the record, beside three copies of its subject */
     FILTERS_SAVED = 64, /* a clean session with more filters is saved only when its consumers change */
@@ -30,12 +31,24 @@ struct item {
     bool is_new;
 };
 
-struct mqtt_batch {
+struct packet {
+    struct packet *next;
     uint16_t id;
-    bool must_save;
     size_t count;
     struct item items[]; /* their keys follow */
 };
+
+struct mqtt_batch {
+    struct packet *first, *last;
+    enum codec_mqtt_type type;
+    bool must_save;
+    int64_t since;   /* when the present wait began */
+    uint64_t ticket; /* of that wait: sync.h, retained.h */
+};
+
+#define EACH_ITEM(batch, item)                                                  \
+    for (struct packet *each = (batch)->first; each != NULL; each = each->next) \
+        for (struct item * (item) = each->items; (item) < each->items + each->count; (item)++)
 
 /* ---- the packet ---- */
 
@@ -63,11 +76,17 @@ static void read_item(struct client *c, const struct codec_mqtt_filter *f, uint3
     }
 }
 
-/* Copies the filters as subjects and parks the connection. Returns NULL after closing it. */
-static struct mqtt_batch *begin(struct client *c, const struct codec_mqtt_filters *p, bool with_options)
+/* Adds a packet to the batch, with its filters as subjects. Returns NULL after closing the connection. */
+static struct packet *add_packet(struct client *c, const struct codec_mqtt_filters *p,
+                                 enum codec_mqtt_type type)
 {
-    struct mqtt_batch *b =
-        calloc(1, sizeof *b + p->count * sizeof b->items[0] + MQTT_SUBJECT_ROOM(p->filters.len));
+    struct mqtt_session *s = mqtt_of(c)->session;
+    if (s->batch == NULL && (s->batch = malloc(sizeof *s->batch)) != NULL)
+        *s->batch = (struct mqtt_batch){.type = type, .since = s->loop->now};
+    struct packet *b =
+        s->batch == NULL
+            ? NULL
+            : calloc(1, sizeof *b + p->count * sizeof b->items[0] + MQTT_SUBJECT_ROOM(p->filters.len));
     struct codec_mqtt_property q;
     struct codec_mqtt_filter f;
     if (b == NULL) {
@@ -77,14 +96,24 @@ static struct mqtt_batch *begin(struct client *c, const struct codec_mqtt_filter
     uint32_t id = mqtt_property_find(p->properties, CODEC_MQTT_SUBSCRIPTION_ID, &q) ? q.number : 0;
     uint8_t *text = (uint8_t *)&b->items[p->count];
     b->id = p->packet_id;
-    for (slice rest = p->filters; b->count < p->count && codec_mqtt_filter_next(&rest, with_options, &f);)
+    for (slice rest = p->filters;
+         b->count < p->count && codec_mqtt_filter_next(&rest, type == CODEC_MQTT_SUBSCRIBE, &f);)
         read_item(c, &f, id, &text, &b->items[b->count++]);
-    mqtt_of(c)->session->batch = b;
-    net_conn_park(&c->conn);
+    QUEUE_APPEND(s->batch, b, next);
     return b;
 }
 
-static void send_codes(struct client *c, const struct mqtt_batch *b, enum codec_mqtt_type type)
+void mqtt_batch_free(struct mqtt_session *s)
+{
+    for (struct packet *p = s->batch != NULL ? s->batch->first : NULL, *next; p != NULL; p = next) {
+        next = p->next;
+        free(p);
+    }
+    free(s->batch);
+    s->batch = NULL;
+}
+
+static void send_codes(struct client *c, const struct packet *b, enum codec_mqtt_type type)
 {
     size_t room = b->count + CODEC_MQTT_HEAD_MAX + 3;
     uint8_t *codes = malloc(b->count + room);
@@ -106,8 +135,7 @@ static void send_codes(struct client *c, const struct mqtt_batch *b, enum codec_
 /* Sends what is queued before the next packet is read, so that retained messages follow their SUBACK. */
 static void end(struct mqtt_session *s)
 {
-    free(s->batch);
-    s->batch = NULL;
+    mqtt_batch_free(s);
     if (!s->closed)
         mqtt_queue_pump(s);
     if (!s->closed)
@@ -122,16 +150,20 @@ static bool is_intact(struct mqtt_session *s)
     return !s->abandoned;
 }
 
+static int64_t waited(const struct mqtt_session *s)
+{
+    return s->loop->now - s->batch->since;
+}
+
 /* Returns whether the session's queue has its present filters. Otherwise `again` runs later, or the
  * connection is closed: a client then subscribes again, while most take a refusal as final. */
 static bool queue_is_current(struct mqtt_session *s, mqtt_step *again)
 {
     if (s->reader == NULL || s->reader->state == MQTT_FEED_READY)
         return true;
-    if (s->reading.failures >= READER_TRIES) {
+    if (waited(s) >= s->account->host->api_timeout) {
         mqtt_fail_for(s->client, MQTT_BUSY, "unable to store the filters of the session");
     } else if (s->reader->timer.slot != 0 || s->reader->state == MQTT_FEED_FAILED) {
-        s->reading.failures += s->reader->state == MQTT_FEED_FAILED;
         mqtt_session_after(s, READER_POLL, again);
     } else {
         mqtt_feed_sync(s->reader);
@@ -155,15 +187,8 @@ static void start_feed(struct mqtt_feed *f)
     mqtt_feed_listen(f);
 }
 
-static void answer_subscribe(struct mqtt_session *s)
+static void answer_packet(struct mqtt_session *s, const struct packet *b)
 {
-    struct mqtt_batch *b = s->batch;
-    if (!queue_is_current(s, answer_subscribe))
-        return;
-    if (mqtt_retained_loading(s->account->retained, s->loop->now)) {
-        mqtt_session_after(s, RETAINED_POLL, answer_subscribe);
-        return;
-    }
     send_codes(s->client, b, CODEC_MQTT_SUBACK);
     start_feed(s->pubrel);
     for (size_t i = 0; i < b->count && !s->closed; i++) {
@@ -176,7 +201,50 @@ static void answer_subscribe(struct mqtt_session *s)
         start_feed(f->feeds[0]);
         start_feed(f->feeds[1]);
     }
-    end(s);
+    if (b->next != NULL && !s->closed)
+        mqtt_queue_pump(s);
+}
+
+static void answer_subscribe(struct mqtt_session *s)
+{
+    if (mqtt_retained_is_current(s->account, s->loop, s->batch->ticket)) {
+        mqtt_of(s->client)->awaits_retained = false;
+        for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
+            answer_packet(s, p);
+        end(s);
+    } else if (waited(s) < s->account->host->api_timeout ||
+               mqtt_retained_loading(s->account->retained, s->loop->now)) {
+        mqtt_session_after(s, mqtt_backoff(waited(s)), answer_subscribe);
+    } else {
+        mqtt_fail_for(s->client, MQTT_BUSY, "unable to read the retained messages");
+    }
+}
+
+static void await_hub(struct mqtt_session *s)
+{
+    if (waited(s) < HUB_WAIT_MAX && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
+        mqtt_session_after(s, mqtt_backoff(waited(s)), await_hub);
+        return;
+    }
+    s->batch->ticket = mqtt_retained_ticket(s->account->retained, s->loop->now);
+    answer_subscribe(s);
+}
+
+/* The filters are in force by now, so a value that the index lacks afterwards arrives through them. */
+static void find_retained(struct mqtt_session *s)
+{
+    struct mqtt_batch *b = s->batch;
+    if (!queue_is_current(s, find_retained))
+        return;
+    b->since = s->loop->now;
+    mqtt_of(s->client)->awaits_retained = true;
+    EACH_ITEM(b, item)
+    {
+        const struct mqtt_filter *f = filter_of(s, item);
+        uint64_t ticket = f != NULL ? mqtt_sync_want(s->account->sync, s->loop, f->subject) : 0;
+        b->ticket = ticket > b->ticket ? ticket : b->ticket;
+    }
+    await_hub(s);
 }
 
 static void save_if_needed(struct mqtt_session *s, mqtt_step *next)
@@ -190,7 +258,7 @@ static void save_if_needed(struct mqtt_session *s, mqtt_step *next)
 static void save_failures(struct mqtt_session *s)
 {
     if (is_intact(s))
-        save_if_needed(s, answer_subscribe);
+        save_if_needed(s, find_retained);
 }
 
 static bool has_failed(const struct mqtt_feed *f)
@@ -205,8 +273,8 @@ static void check_consumers(struct mqtt_session *s)
     struct mqtt_batch *b = s->batch;
     if (!queue_is_current(s, check_consumers))
         return;
-    for (size_t i = 0; i < b->count; i++) {
-        struct item *item = &b->items[i];
+    EACH_ITEM(b, item)
+    {
         struct mqtt_filter *f = filter_of(s, item);
         if (f != NULL && (has_failed(f->feeds[0]) || has_failed(f->feeds[1]) ||
                           !mqtt_listen(s->client, item->key, mqtt_filter_is_stored(f), f->options))) {
@@ -231,27 +299,18 @@ static void check_consumers(struct mqtt_session *s)
     mqtt_session_then(s, save_failures);
 }
 
-static void on_retained_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
-{
-    (void)ctx;
-    if (mqtt_response_has(answer, answer->has_state))
-        mqtt_retained_check(s->account, s->loop, answer);
-}
-
 static void create_consumers(struct mqtt_session *s)
 {
-    const struct mqtt_request info = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_rmsgs")};
     if (s->pubrel != NULL)
         mqtt_feed_sync(s->pubrel);
-    for (size_t i = 0; i < s->batch->count; i++) {
-        const struct mqtt_filter *f = filter_of(s, &s->batch->items[i]);
+    EACH_ITEM(s->batch, item)
+    {
+        const struct mqtt_filter *f = filter_of(s, item);
         for (size_t k = 0; f != NULL && k < 2; k++) {
             if (f->feeds[k] != NULL)
                 mqtt_feed_sync(f->feeds[k]);
         }
     }
-    if (mqtt_retained_wants_check(s->account->retained, s->loop->now))
-        mqtt_session_request(s, &info, on_retained_info, NULL);
     mqtt_session_then(s, check_consumers);
 }
 
@@ -265,7 +324,8 @@ static void save_filters(struct mqtt_session *s)
 static bool has_room(struct mqtt_session *s, const struct item *item, bool is_new)
 {
     uint32_t max_filters = mqtt_settings_now(s->account->host).max_filters;
-    size_t max_payload = (size_t)client_settings(s->client->host)->info.max_payload;
+    int64_t configured = client_settings(s->client->host)->max_payload;
+    size_t max_payload = configured > 0 ? (size_t)configured : 0;
     size_t least = s->account->host->alone ? 8 * RECORD_MAX : RECORD_MAX;
     size_t max_bytes = (max_payload > least ? max_payload : least) / 3 * 2;
     if ((!is_new || s->filters.count < max_filters) &&
@@ -329,10 +389,9 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
-    struct mqtt_batch *b = begin(c, p, true);
+    struct packet *b = add_packet(c, p, CODEC_MQTT_SUBSCRIBE);
     for (size_t i = 0; b != NULL && i < b->count && !s->closed; i++)
         b->items[i].code = add_filter(s, &b->items[i]);
-    mqtt_session_then(s, save_filters);
 }
 
 /* ---- UNSUBSCRIBE ---- */
@@ -341,10 +400,12 @@ static void answer_unsubscribe(struct mqtt_session *s)
 {
     if (!queue_is_current(s, answer_unsubscribe))
         return;
-    if (mqtt_is_v5(s->client))
-        send_codes(s->client, s->batch, CODEC_MQTT_UNSUBACK);
-    else
-        mqtt_send_id(s->client, CODEC_MQTT_UNSUBACK, s->batch->id, MQTT_OK);
+    for (const struct packet *p = s->batch->first; p != NULL; p = p->next) {
+        if (mqtt_is_v5(s->client))
+            send_codes(s->client, p, CODEC_MQTT_UNSUBACK);
+        else
+            mqtt_send_id(s->client, CODEC_MQTT_UNSUBACK, p->id, MQTT_OK);
+    }
     end(s);
 }
 
@@ -357,15 +418,36 @@ static void save_removals(struct mqtt_session *s)
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
-    struct mqtt_batch *b = begin(c, p, false);
+    struct packet *b = add_packet(c, p, CODEC_MQTT_UNSUBSCRIBE);
     for (size_t i = 0; b != NULL && i < b->count; i++) {
         struct item *item = &b->items[i];
         struct mqtt_filter *f = table_get(&s->filters, item->key);
         item->code = f != NULL ? MQTT_OK : item->key.len > 0 ? MQTT_NO_SUBSCRIPTION : MQTT_BAD_FILTER;
         if (f == NULL)
             continue;
-        b->must_save = b->must_save || !s->lifecycle.clean || s->filters.count <= FILTERS_SAVED;
+        s->batch->must_save |= !s->lifecycle.clean || s->filters.count <= FILTERS_SAVED;
+        mqtt_filter_bequeath(s, f);
+        if (s->closed)
+            return;
         mqtt_filter_remove(s, f);
     }
-    mqtt_session_then(s, save_removals);
+}
+
+/* ---- the batch ---- */
+
+bool mqtt_batch_admits(const struct client *c, uint8_t first)
+{
+    const struct mqtt_session *s = mqtt_of(c)->session;
+    enum codec_mqtt_type type = (enum codec_mqtt_type)(first >> 4);
+    return s == NULL || s->batch == NULL || type == s->batch->type || type == CODEC_MQTT_PUBACK ||
+           type == CODEC_MQTT_PUBCOMP;
+}
+
+void mqtt_batch_start(struct client *c)
+{
+    struct mqtt_session *s = mqtt_of(c)->session;
+    if (s == NULL || s->batch == NULL)
+        return;
+    net_conn_park(&c->conn);
+    mqtt_session_then(s, s->batch->type == CODEC_MQTT_SUBSCRIBE ? save_filters : save_removals);
 }

@@ -11,7 +11,6 @@
 
 #define HANDOVER_TIMEOUT MQTT_SECOND
 #define PREFIX           "$MQTT.JSA."
-#define WILL_REQUEST     "PR.will."
 
 /* ---- signals to an open session ---- */
 
@@ -26,6 +25,7 @@ static void evict(struct mqtt_session *s, bool remote)
 {
     struct client *c = s->client;
     char id[MQTT_FAULT_MAX];
+    s->is_wanted = true;
     if (c != NULL && !s->closed && !s->abandoned)
         mqtt_hurry(c);
     if (c == NULL || s->closed)
@@ -72,8 +72,11 @@ static void run_signal(struct net_task *task, struct net_loop *l)
         mqtt_session_check_takeover(s);
         break;
     case MQTT_SIGNAL_VERIFY:
-        if (s->active && !s->closed && (s->lifecycle.clean || mqtt_session_expiry(s) > 0))
+        if (s->active && !s->closed && (s->lifecycle.clean || mqtt_session_expiry(s) > 0 || s->arms_will))
             mqtt_session_save(s, true);
+        break;
+    case MQTT_SIGNAL_WANTS:
+        mqtt_filters_want(s);
         break;
     case MQTT_SIGNAL_SHUTDOWN:
         if (s->client != NULL && !s->closed)
@@ -122,7 +125,7 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t s
     pthread_mutex_unlock(&a->lock);
 }
 
-/* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.will.<hash>, .PR.alive and .PR.verify ----
+/* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.alive and .PR.verify ----
  */
 
 static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -144,37 +147,6 @@ void mqtt_session_request_handover(struct mqtt_session *s)
                                    .body = slice_str(s->account->token),
                                    .timeout = HANDOVER_TIMEOUT};
     mqtt_session_request(s, &q, on_handover, NULL);
-}
-
-static void on_will(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
-{
-    char why[MQTT_ERROR_MAX];
-    (void)ctx;
-    if (answer->has_error)
-        client_log(s->client, LOG_DBG, "Ending the previous session without its will: %s",
-                   mqtt_error_text(&answer->error, why));
-}
-
-/* The request has the form of a probe, so that midge 0.2.0 answers it at once. Its own timeout keeps it
- * out of the window of JetStream requests, which the reaper needs in order to answer. */
-void mqtt_session_request_will(struct mqtt_session *s)
-{
-    struct mqtt_host *h = s->account->host;
-    char subject[MQTT_NAME];
-    bool is_ours = h->alone || strcmp(s->lifecycle.origin, h->node) == 0;
-    if (s->lifecycle.created == 0 || s->lifecycle.clean ||
-        (s->will == NULL && is_ours && mqtt_reaper_wills(s->account->reaper) == 0))
-        return;
-    s->took_over = true;
-    if (s->will != NULL) /* The record has it, so mqtt_will_settle publishes it. */
-        return;
-    snprintf(subject, sizeof subject, PREFIX "%s." WILL_REQUEST "%s", is_ours ? h->node : s->lifecycle.origin,
-             s->hash);
-    const struct mqtt_request q = {.kind = "HR",
-                                   .subject = slice_str(subject),
-                                   .body = slice_str(s->account->token),
-                                   .timeout = is_ours ? atomic_load(&h->api_timeout) : HANDOVER_TIMEOUT};
-    mqtt_session_request(s, &q, on_will, NULL);
 }
 
 slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
@@ -222,9 +194,6 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
     memcpy(r->subject, m->reply.ptr, m->reply.len);
     if (slice_eq_str(request, "PR.verify"))
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
-    if (slice_starts(request, SLICE_LIT(WILL_REQUEST)) && is_our_token(a, m->data) &&
-        mqtt_reaper_end_delay(a->reaper, slice_from(request, sizeof WILL_REQUEST - 1), &r->waiter))
-        return true;
     if (!handover || !is_our_token(a, m->data) ||
         !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter)) {
         r->was_not_open = handover;

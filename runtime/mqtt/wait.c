@@ -5,7 +5,7 @@
  * before SUBACK, but programs that subscribe on one connection and publish on another rely on the order. A
  * publisher on the same server therefore waits for that: for a second at most, and for a fifth of its time at
  * most. */
-#include "mqtt/mqtt_private.h"
+#include "mqtt/session_private.h"
 
 #include <stdlib.h>
 
@@ -55,7 +55,7 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 {
     struct mqtt *m = mqtt_of(c);
     int64_t now = c->conn.loop->now;
-    if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_wait(m->account, c->conn.loop))
+    if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_are_many(m->session))
         return net_conn_pause(&c->conn,
                               now + 10 * WAIT_POLL); /* no acknowledgement holds this publisher back */
     if (p->qos == 0 || !m->greeted || now < m->may_wait_at)
@@ -89,10 +89,19 @@ static void on_waited(void *ctx, const struct mqtt_reply *reply)
     net_conn_unhold(&c->conn);
 }
 
+/* Returns for how long stored messages have waited for a retry, or 0 if they do not or QoS 0 has waited
+ * enough. */
+static int64_t retry_wait(const struct mqtt *m)
+{
+    int64_t stall = m->session != NULL ? mqtt_writes_stall(m->session) : 0;
+    return stall < MQTT_BRIEFLY ? stall : 0;
+}
+
 /* After a failure the message goes out all the same: QoS 0 does not depend on the store. */
 static void on_flushed(void *ctx, const struct mqtt_reply *reply)
 {
-    mqtt_of(ctx)->stored_at = 0;
+    if (retry_wait(mqtt_of(ctx)) == 0)
+        mqtt_of(ctx)->stored_at = 0;
     on_waited(ctx, reply);
 }
 
@@ -120,11 +129,13 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
     if (p->qos > 0 || m->hurried || (!recent && m->acks == NULL) || !mqtt_uses_queues(m->account) ||
         (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
         return false;
-    const struct mqtt_request flush = {.kind = "QF",
-                                       .subject = mqtt_link_subject(m->account, "flush", subject)};
+    const struct mqtt_request flush = {
+        .kind = "QF", .patience = MQTT_BRIEFLY, .subject = mqtt_link_subject(m->account, "flush", subject)};
     /* A released QoS 2 message is loaded before it is stored, so a flush would come too early. */
-    m->flushing = is_releasing(m) ? mqtt_pause(m->account, l, WAIT_POLL, on_waited, c)
-                                  : recent && mqtt_send_request(m->account, l, &flush, on_flushed, c);
+    m->flushing =
+        is_releasing(m) || retry_wait(m) > 0
+            ? mqtt_pause(m->account, l, mqtt_backoff(retry_wait(m)) + WAIT_POLL / 2, on_waited, c, NULL)
+            : recent && mqtt_send_request(m->account, l, &flush, on_flushed, c);
     if (!m->flushing)
         return false;
     net_conn_hold(&c->conn);

@@ -1,11 +1,15 @@
-/* Wills. One with a delay waits in reaper.c, or in the record if its server leaves a cluster. */
+/* Wills. A login puts the will into the session's record, where it stays until it is published or withdrawn.
+ *
+ * Only a session that owns the record publishes its will: that of the closing connection, of a clean start,
+ * or of the reaper after a delay or a crash. It removes the will from the record after the writes have ended.
+ * A crash in between repeats the will. */
 #include "codec/bytes.h"
-#include "mqtt/reaper.h"
 #include "mqtt/session_private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-enum { STORED_WILL_MAX = 1 << 17 };
+enum { STORED_WILL_MAX = 1 << 18, RECORD_BYTES = 1024 /* beside the will and the filters */ };
 
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p)
 {
@@ -61,17 +65,24 @@ void mqtt_free_will(struct client *c)
     mqtt_of(c)->will = NULL;
 }
 
-/* Returns false on allocation failure. */
-static bool map_will(struct client *c)
+static const struct user *configured_user(const struct client_host *h, const struct mqtt_will *w)
+{
+    return accounts_user(accounts_now(&h->accounts), slice_str(w->user), false);
+}
+
+/* Gives the will its user, and with `maps` the account's mapping. Returns false on allocation failure. */
+static bool bind_will(struct client *c, bool maps)
 {
     struct mqtt_will mapped = *mqtt_of(c)->will;
-    mapped.subject = client_map_subject(c, mapped.subject);
-    struct mqtt_will *w = mapped.subject.len == 0 ? NULL : mqtt_will_copy(&mapped, SLICE_EMPTY);
+    if (maps)
+        mapped.subject = client_map_subject(c, mapped.subject);
+    struct mqtt_will *w = mapped.subject.len == 0 ? NULL : mqtt_will_copy(&mapped, mqtt_publisher_of(c).user);
     mqtt_free_will(c);
     if (w == NULL)
         return mapped.subject.len == 0;
-    free(w->user); /* It is set when the connection closes. */
-    w->user = NULL;
+    /* The hidden user of clients without credentials has another name in each process. */
+    w->configured = configured_user(c->host, w) != NULL &&
+                    !accounts_is_hidden_user(accounts_now(&c->host->accounts), slice_str(w->user));
     mqtt_of(c)->will = w;
     return true;
 }
@@ -82,7 +93,7 @@ bool mqtt_will_admit(struct client *c)
     if (mqtt_of(c)->will == NULL)
         return true;
     bool overdrawn = h->charge_wills && rate_gate_is_overdrawn(c->principal.rate, c->conn.loop->now);
-    if (!overdrawn && (!h->map_wills || map_will(c)))
+    if (!overdrawn && bind_will(c, h->map_wills))
         return true;
     mqtt_free_will(c);
     mqtt_send_connack(c, false, MQTT_UNAVAILABLE);
@@ -93,10 +104,14 @@ bool mqtt_will_admit(struct client *c)
 
 static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
 {
-    char msg_id[MQTT_TOKEN + 1] = "";
+    char msg_id[MQTT_NAME] = "";
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
-    if (!s->account->host->alone) /* a reply can be lost, and the retry must store no second copy */
-        mqtt_token(s->account->host, msg_id);
+    /* A clean start publishes the last connection's will under its own time. A single server's
+     * connection stores its will as the Go server does. */
+    if (s->client == NULL || !s->account->host->alone)
+        snprintf(msg_id, sizeof msg_id, "will-%s-%lld%s", s->session->hash,
+                 (long long)s->session->lifecycle.connected,
+                 s->session->client != NULL && !s->session->active ? "-last" : "");
     mqtt_properties_read(w->properties, env_wall_ns(s->account->host->clients->env) / 1000000, &lines,
                          &reply);
     const struct mqtt_publication p = {.subject = w->subject,
@@ -115,41 +130,47 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
     free(reply.ptr);
 }
 
-static const struct user *configured_user(const struct mqtt_account *a, const struct mqtt_will *w)
+static void drop_will(struct mqtt_session *s)
 {
-    return accounts_user(accounts_now(&a->host->clients->accounts), slice_str(w->user), false);
-}
-
-void mqtt_will_publish(struct mqtt_account *a, struct net_loop *l, const char *session,
-                       const struct mqtt_will *w)
-{
-    struct origin from = {.from = FROM_CLIENT};
-    const struct mqtt_publisher publisher = {
-        .account = a, .loop = l, .from = &from, .user = slice_str(w->user), .session = session};
-    const struct user *u = w->configured ? configured_user(a, w) : NULL;
-    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject)))
-        publish_as(&publisher, w);
-}
-
-/* Whoever may write records could otherwise reach the server's own subjects through one. */
-static bool is_storable(const struct mqtt_will *w)
-{
-    return w->subject.ptr[0] != '$' && w->subject.len + w->payload.len + w->properties.len <= STORED_WILL_MAX;
-}
-
-bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w)
-{
-    return is_storable(w) && mqtt_settings_now(h).replicas > 1;
+    mqtt_will_free(s->will);
+    s->will = NULL;
 }
 
 void mqtt_will_settle(struct mqtt_session *s)
 {
-    if (s->will == NULL || s->lifecycle.will_due != 0)
+    const struct mqtt_will *w = s->will;
+    if (w == NULL || s->lifecycle.will_due != 0)
         return;
-    if (is_storable(s->will))
-        mqtt_will_publish(s->account, s->loop, s->hash, s->will);
-    mqtt_will_free(s->will);
-    s->will = NULL;
+    struct origin from = {.from = FROM_CLIENT};
+    const struct mqtt_publisher publisher = {.account = s->account,
+                                             .loop = s->loop,
+                                             .from = &from,
+                                             .user = slice_str(w->user),
+                                             .session = s,
+                                             .is_named = true};
+    const struct user *u = w->configured ? configured_user(s->account->host->clients, w) : NULL;
+    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject)))
+        publish_as(&publisher, w);
+    drop_will(s);
+}
+
+/* A user who may write records must not reach the server's own subjects through one. Those begin with "$" and
+ * a capital letter. A mosquitto bridge has its will below "$SYS/broker". */
+bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w)
+{
+    slice to = w->subject;
+    size_t size = to.len + w->payload.len + w->properties.len;
+    if (to.ptr[0] == '$' && (to.len < 2 || to.ptr[1] < 'a') && !slice_starts(to, SLICE_LIT("$SYS.broker.")))
+        return false;
+    /* Between servers the filters may take two thirds of max_payload, and base64 makes the will longer. */
+    return h == NULL ||
+           (size <= STORED_WILL_MAX &&
+            (h->alone || 5 * size + RECORD_BYTES <= (size_t)client_settings(h->clients)->max_payload));
+}
+
+bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w)
+{
+    return mqtt_will_is_storable(h, w) && mqtt_settings_now(h).replicas > 1;
 }
 
 static bool may_use_targets(struct client *c, const struct mqtt_will *w)
@@ -164,6 +185,14 @@ static bool may_use_targets(struct client *c, const struct mqtt_will *w)
     free(lines.ptr);
     free(reply.ptr);
     return allowed;
+}
+
+bool mqtt_will_arms(struct client *c)
+{
+    const struct mqtt_will *w = mqtt_of(c)->will;
+    return w != NULL && mqtt_will_is_storable(mqtt_of(c)->host, w) &&
+           w->payload.len <= client_max_payload(c) && client_could_publish(c, w->subject) &&
+           may_use_targets(c, w);
 }
 
 /* A user that was removed or revoked publishes nothing more. */
@@ -182,16 +211,16 @@ static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_
     return mqtt_admit(c, &m) && may_use_targets(c, w);
 }
 
+/* Another server that has taken the record has the client, or has published the will. Without an answer the
+ * reaper goes on trying. */
 static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
-    struct mqtt_will *w = ctx;
-    struct mqtt_lifecycle now = s->lifecycle;
-    free(mqtt_record_lifecycle(answer, &now));
-    if (answer->has_error && answer->error.err_code != MQTT_JS_NO_MESSAGE && mqtt_reaper_keep_will(s, w))
-        return;
-    if (now.connected == s->lifecycle.connected)
-        mqtt_will_publish(s->account, s->loop, s->hash, w);
-    mqtt_will_free(w);
+    enum mqtt_outcome ownership = mqtt_session_ownership(s, answer);
+    (void)ctx;
+    if (ownership == MQTT_DONE || (answer->outcome == MQTT_ABSENT && !s->lifecycle.has_will))
+        mqtt_will_settle(s);
+    else
+        s->abandoned = true;
 }
 
 void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why)
@@ -204,22 +233,17 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
         rate_gate_charge(c->principal.rate, (uint32_t)(w->payload.len + w->properties.len),
                          c->conn.loop->now);
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
-    bool outlasts = !s->abandoned && mqtt_will_can_outlast(m->host, w);
+    bool outlasts = s->arms_will && mqtt_will_can_outlast(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))
         w->delay = 0;
-    bool waits = w->delay > 0 || (!m->host->alone && (why != CLOSE_SHUTDOWN || s->abandoned));
-    w->user = waits ? strndup((const char *)slice_ptr(publisher.user), publisher.user.len) : NULL;
-    if (w->user == NULL) {
+    if (w->delay == 0 && (m->host->alone || (why == CLOSE_SHUTDOWN && !s->abandoned))) {
         publish_as(&publisher, w);
         return;
     }
-    w->configured = configured_user(m->account, w) != NULL;
+    s->will = w;
     m->will = NULL;
-    if (w->delay > 0 && why == CLOSE_SHUTDOWN) {
-        s->will = w;
+    if (w->delay > 0)
         s->lifecycle.will_due = env_wall_ns(s->loop->env) + w->delay * MQTT_SECOND;
-        s->changes++;
-    } else if (w->delay == 0 || !mqtt_reaper_keep_will(s, w)) {
-        mqtt_session_load(s, on_record, w);
-    }
+    else
+        mqtt_session_load(s, on_record, NULL);
 }

@@ -5,6 +5,7 @@
 #include "jetstream/node/view.h"
 #include "server/process/processors.h"
 #include "base/size.h"
+#include "server/wiring/mqtt.h"
 #include "server/wiring/tier.h"
 
 #include <midge/subject.h>
@@ -195,6 +196,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .server = client_settings(h)->info.server_name,
         .version = SLICE_LIT(OPTIONS_VERSION),
         .domain = js->domain,
+        .mqtt_edge = mqtt_is_edge(o),
         .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
         .confirm_change = js->confirm_change,
         .lenient = !js->strict,

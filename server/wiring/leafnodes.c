@@ -5,6 +5,7 @@
 #include "jetstream/node/node.h"
 #include "server/wiring/cluster.h"
 #include "server/config/options_compression.h"
+#include "server/wiring/mqtt.h"
 #include "server/wiring/peer_terms.h"
 
 #include <stdio.h>
@@ -173,6 +174,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     };
     lo.params.max_payload = o->max_payload;
     take_open_accounts(o, &lo);
+    lo.mqtt_edge = mqtt_is_edge(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.joins = js == NULL ? NULL : joins;

@@ -52,6 +52,14 @@ static bool default_domain(const void *ctx, slice account, slice *domain)
     return false;
 }
 
+bool mqtt_is_edge(const struct options *o)
+{
+    return o->mqtt.l.port != 0 && o->jetstream.enabled && o->jetstream.domain.len > 0 &&
+           (o->mqtt.js_domain.len == 0 || slice_eq(o->mqtt.js_domain, o->jetstream.domain)) &&
+           o->default_domains.count == 0 && o->leafnodes.remote_count > 0 && o->leafnodes.port == 0 &&
+           o->cluster.port == 0 && o->gateway.name.len == 0;
+}
+
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
@@ -62,10 +70,13 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .reject_qos2_publish = m->reject_qos2_publish,
         .downgrade_qos2_subscribe = m->downgrade_qos2_subscribe,
         .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * SECOND,
-        .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 5 * SECOND,
+        .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 30 * SECOND,
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
         .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
         .alone = alone,
+        .is_edge = mqtt_is_edge(o),
+        .hubs = o->leafnodes.remote_count,
+        .is_hub = o->leafnodes.port != 0,
         .replicas = m->stream_replicas > 0 ? m->stream_replicas
                     : alone                ? 1
                                            : REPLICAS_MAX,
@@ -143,6 +154,7 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
             LOG_SLICE(l->host), net_addr_port(&bound));
     if (o->mqtt.by_flag && o->jetstream.enabled && s->alone)
         mqtt_host_prepare(s->host);
+    mqtt_host_start(s->host);
     return net_addr_port(&bound);
 }
 

@@ -90,7 +90,8 @@ target_link_libraries(test_mqtt_cases PRIVATE midge-sim-alloc)
 midge_test(test_mqtt_sim test_mqtt_sim.c)
 target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
                     -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own
-                    -Wl,--wrap=mqtt_parse_response)
+                    -Wl,--wrap=mqtt_parse_response -Wl,--wrap=mqtt_socket_is_full -Wl,--wrap=mqtt_is_paced
+                    -Wl,--wrap=mqtt_retained_is_current -Wl,--wrap=mqtt_pace_acked -Wl,--wrap=queue_order_read)
 
 # The planted bugs of store-crash, whose other tests are in tests/unit/test_store_crash.c.
 midge_warnings_for(test_store_crash_bugs.c)

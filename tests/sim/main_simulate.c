@@ -6,6 +6,7 @@
 #include "sim/guard/guard_sim.h"
 #include "sim/keys_sim.h"
 #include "sim/liveness_sim.h"
+#include "sim/mqtt_fleet_sim.h"
 #include "sim/mqtt_sim.h"
 #include "sim/operator_sim.h"
 #include "sim/pipeline_sim.h"
@@ -31,7 +32,7 @@ static const struct {
     {"resize", resize_sim},     {"share", share_sim_run},
     {"tier", tier_sim},         {"planned", planned_sim},
     {"guard", guard_sim},       {"guarded-work", guarded_work_sim},
-    {"snapshot", snapshot_sim},
+    {"snapshot", snapshot_sim}, {"mqtt-fleet", mqtt_fleet_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

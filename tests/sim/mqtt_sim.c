@@ -1,8 +1,8 @@
 #include "sim/mqtt_sim.h"
 
 #include "sim/events.h"
+#include "sim/mqtt_refuser.h"
 #include "sim/sim_bytes.h"
-#include "sim/sim_frame.h"
 
 #include <midge/mqtt.h>
 #include <stdarg.h>
@@ -50,7 +50,7 @@ struct simulation {
     struct sim_server *servers[SERVERS];
     struct event_site site;
     char configs[SERVERS][1024];
-    struct sim_client *refuser; /* gets the requests that a mapping diverts; or NULL */
+    struct mqtt_refuser refuser;
     uint64_t seed;
     bool leaves;   /* the other servers are leaf nodes of the first, and use its JetStream */
     bool converts; /* each start of a server chooses the form of its sessions again */
@@ -249,7 +249,7 @@ static void on_publish(struct simulation *g, struct peer *p, const struct codec_
 {
     char text[16];
     struct open m = {.id = e->packet_id, .connection = p->connection, .failures = g->failures};
-    if (slice_starts(e->topic, SLICE_LIT("_A/"))) /* The filter +/+ matches the replies to evict_entries. */
+    if (slice_starts(e->topic, SLICE_LIT("_A/"))) /* The filter +/+ matches the replies to purge_entries. */
         return;
     while (m.topic + 1 < TOPICS && !slice_eq_str(e->topic, topics[m.topic].name))
         m.topic++;
@@ -349,43 +349,10 @@ static void read_all(struct simulation *g, struct peer *p)
 
 /* ---- the history ---- */
 
-/* Replies to each diverted request with an error that says nothing about the stream's contents. */
-static void refuse(struct simulation *g)
-{
-    static const struct {
-        unsigned code;
-        const char *text;
-    } errors[] = {{10002, "resource limits exceeded for account"},
-                  {10008, "JetStream system temporarily unavailable"},
-                  {10023, "insufficient resources"},
-                  {10057, "input/output error"},
-                  {10077, "maximum bytes exceeded"},
-                  {10077, "input/output error"},
-                  {10167, "too many requests"}};
-    const char *start = sim_client_text(g->refuser), *text = start;
-    char body[128];
-    struct sim_frame f;
-    unsigned pings = 0;
-    while (sim_frame_next(&text, &f, &pings)) {
-        uint64_t i = rng_below(sched_rng(g->sched, RNG_FAULTS), sizeof errors / sizeof errors[0]);
-        int len =
-            snprintf(body, sizeof body, "{\"error\":{\"code\":503,\"err_code\":%u,\"description\":\"%s\"}}",
-                     errors[i].code, errors[i].text);
-        note(g, NULL, "refuses with", errors[i].code, 0);
-        if (f.reply[0] != '\0')
-            sim_client_send(g->refuser, "PUB %s %d\r\n%s\r\n", f.reply, len, body);
-        sum.refusals++;
-    }
-    sim_client_consume(g->refuser, (size_t)(text - start));
-    if (pings > 0)
-        sim_client_send(g->refuser, "PONG\r\n");
-}
-
 static void run(struct simulation *g, int64_t ns)
 {
     sim_server_run(g->servers[0], ns);
-    if (g->refuser != NULL)
-        refuse(g);
+    sum.refusals += mqtt_refuser_serve(&g->refuser);
     for (unsigned i = 0; i < PEERS; i++)
         read_all(g, &g->peers[i]);
     publish_next(g);
@@ -474,9 +441,8 @@ static void recover(struct simulation *g)
     g->failures++;
 }
 
-/* Removes the entries of the queues as a limit would, but none of their messages. The leader replaces entries
- * once a second, so after the second purge they are missing for a while. */
-static void evict_entries(struct simulation *g)
+/* Gives the stream a limit, and tries to purge the entries of the queues. */
+static void purge_entries(struct simulation *g)
 {
     char config[200];
     struct sim_client *c = sim_client_new(g->servers[0], true);
@@ -487,7 +453,7 @@ static void evict_entries(struct simulation *g)
     sim_client_send(c, "SUB _A.* 1\r\n");
     if (sim_client_ask(c, "$JS.API.STREAM.UPDATE.$MQTT_msgs", config, "\"max_msgs\":1000000", 60, SECOND) < 0)
         violate(NULL, "the limit cannot be set: %s", sim_client_text(c));
-    note(g, NULL, "evicts entries", 0, 0);
+    note(g, NULL, "purges entries", 0, 0);
     for (unsigned i = 0; i < 2; i++) {
         sim_client_send(c,
                         "PUB $JS.API.STREAM.PURGE.$MQTT_msgs _A.1 26\r\n{\"filter\":\"$MQTT.queue.*\"}\r\n");
@@ -520,28 +486,13 @@ static void fill_disks(struct simulation *g)
     endure(g);
 }
 
-/* A mapping diverts half of one kind of the server's requests from JetStream to a client that refuses them.
- */
 static void refuse_requests(struct simulation *g, unsigned server)
 {
-    static const char *const kinds[] = {
-        "$MQTT.qos2.in",   "$MQTT.msgs", "$MQTT.sess", "$JS.API.STREAM.MSG.GET", "$JS.API.STREAM.MSG.DELETE",
-        "$JS.API.CONSUMER"};
-    const char *kind = kinds[rng_below(sched_rng(g->sched, RNG_FAULTS), sizeof kinds / sizeof kinds[0])];
-    char config[2 * sizeof g->configs[0]];
-    note(g, NULL, kind, server + 1, 0);
-    snprintf(config, sizeof config, "%smappings { \"%s.>\": [{destination: \"$REFUSE.>\", weight: 50}] }\n",
-             g->configs[server], kind);
-    g->refuser = sim_client_new(g->servers[server], true);
-    sim_client_send(g->refuser, "SUB $REFUSE.> 1\r\n");
-    sim_client_sync(g->refuser);
-    bool reloaded = sim_server_reload(g->servers[server], config);
+    g->refuser = (struct mqtt_refuser){
+        .server = g->servers[server], .config = g->configs[server], .drops = g->server_count > 1};
+    note(g, NULL, mqtt_refuser_start(&g->refuser), server + 1, 0);
     endure(g);
-    if (!reloaded || !sim_server_reload(g->servers[server], g->configs[server]))
-        violate(NULL, "the reload of a mapping was refused");
-    run(g, 100 * MS);
-    sim_client_close(g->refuser);
-    g->refuser = NULL;
+    mqtt_refuser_stop(&g->refuser);
 }
 
 static void inject_fault(struct simulation *g)
@@ -549,7 +500,7 @@ static void inject_fault(struct simulation *g)
     struct rng *faults = sched_rng(g->sched, RNG_FAULTS);
     unsigned server = (unsigned)rng_below(faults, g->server_count);
     if (g->seed % 13 < 4 && !g->converts)
-        evict_entries(g);
+        purge_entries(g);
     if (rng_chance(faults, 0.2))
         fill_disks(g);
     else if (rng_chance(faults, 0.3))

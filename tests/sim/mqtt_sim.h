@@ -4,8 +4,8 @@
  * A publisher sends numbered messages to five topics and retransmits as MQTT prescribes. Persistent
  * subscribers of both versions, with small windows, acknowledge late, drop their connections, take their own
  * sessions over and move between servers, which are stopped, killed and cut off. Disks fill up, and JetStream
- * requests are refused. The subscribers add and remove filters, and in two seeds of seven the servers convert
- * the sessions between queues and consumers. Each subscriber checks every packet:
+ * requests are refused or dropped. The subscribers add and remove filters, and in two seeds of seven the
+ * servers convert the sessions between queues and consumers. Each subscriber checks every packet:
  *
  * - QoS 2 arrives exactly once and in order. QoS 1 arrives in order without gaps.
  * - A message that is sent again has DUP and its first packet id, for QoS 1 unless a server has failed

@@ -1,11 +1,14 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_edge.h"
 #include "delivery/targets.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
 
+#include <midge/subject.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static bool is_mqtt_delivery(const struct message *m)
@@ -103,11 +106,43 @@ static bool skip_delivery(struct delivery *d, struct origin *from, struct accoun
     return true;
 }
 
+/* A message that MQTT has requested by STREAM.MSG.GET grows by a third in base64. Returns the size of the
+ * parts in which the peer gets such a reply, or 0 if it gets the message whole. */
+static size_t part_size(const struct leaf *f, const struct message *m)
+{
+    int32_t peer = f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
+    bool splits = peer > 1 && m->data.len > (size_t)peer && m->hdr.len == 0 && f->link.header_allowance > 0 &&
+                  codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.ML.*"), m->subject);
+    return splits ? (size_t)peer / 2 : 0;
+}
+
+static bool send_parts(struct delivery *d, struct origin *from, struct account *a,
+                       const struct delivery_frame *to, const struct message *m, size_t size)
+{
+    bool sent = true;
+    for (slice rest = m->data; sent && rest.len > 0; rest = slice_from(rest, size)) {
+        char hdr[64];
+        struct message_sizes sizes;
+        snprintf(hdr, sizeof hdr, MQTT_PART_HEAD "%08zx%08zx\r\n\r\n", m->data.len - rest.len, m->data.len);
+        struct message part = {.subject = m->subject, .hdr = slice_str(hdr), .data = slice_first(rest, size)};
+        message_sizes(&part, &sizes);
+        sent = send_frame(d, from, a, to, &part);
+        body_drop(part.body);
+    }
+    return sent;
+}
+
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    bool allowed = may_get(d, a, to, m);
-    if (is_mqtt_delivery(m) && !(allowed && fits(leaf_of(link_of_peer(to->peer)), m)))
+    const struct leaf *f = leaf_of(link_of_peer(to->peer));
+    struct message unwrapped;
+    if (leaf_mqtt_stops(f, from, m))
+        return false;
+    bool allowed = may_get(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
+    if (allowed && part_size(f, m) > 0)
+        return send_parts(d, from, a, to, m, part_size(f, m));
+    if (is_mqtt_delivery(m) && !(allowed && fits(f, m)))
         return skip_delivery(d, from, a, to, m);
     return allowed && send_frame(d, from, a, to, m);
 }
@@ -198,7 +233,8 @@ static bool is_within_limit(const struct leaf *f, uint32_t size)
 /* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
 static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
 {
-    if (is_within_limit(f, (uint32_t)message_size(m)) && leaf_may_send(f, m))
+    struct message unwrapped;
+    if (is_within_limit(f, (uint32_t)message_size(m)) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
         return true;
     if (!is_mqtt_delivery(m) || f->link.conn.closing)
         return false;
@@ -219,11 +255,12 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     struct traced t;
     if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
         return;
-    if (!admit(f, &m.message, &room)) {
+    if (!admit(f, &m.message, &room) || leaf_mqtt_take(f, d, &from, &m.message)) {
         frame_read_free(&m, &from);
         return;
     }
     leaf_note_received(f, &m.message);
+    leaf_mqtt_note(f, &m.message);
     slice via = frame_via(&from);
     from.requeued = via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);

@@ -364,8 +364,8 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
         (f->link.peer.spoke || !is_api(a, subject, queue, local) ||
          leaf_rules_peer_refuses(leaf_rules_of(f), subject, queue)))
         now = 0;
-    if (queue.len == 0 && now > 1)
-        now = 1;
+    if (queue.len == 0 && now > 0)
+        now = !leaf_mqtt_hides(f, subject);
     if (queue.len == 0 && leaf_choice_applies(f, subject)) {
         /* This comes first, so that the hub sends no message without choosing a server for it. */
         const struct adverts_key choice = {0, subject, slice_str(f->choice_group), SLICE_EMPTY};
@@ -489,6 +489,11 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
         catalog_update(a, subject, queue, after);
     tell(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
     pthread_mutex_unlock(&a->lock);
+}
+
+void leaf_advertise(struct leaf *f, slice subject)
+{
+    tell_present(f, NULL, subject, SLICE_EMPTY, 0, 1);
 }
 
 static void tell_cataloged(void *ctx, const struct adverts_key *key, uint64_t value)

@@ -97,6 +97,7 @@ struct leaf_options {
     size_t open_account_count;
     /* Also prevents extension: this server has no JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
+    bool mqtt_edge; /* delivery/mqtt_edge.h */
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);

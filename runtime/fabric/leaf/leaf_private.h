@@ -14,6 +14,7 @@
  *     leaf_choice.c       which server of a leaf cluster serves imported queue groups
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
+ *     leaf_mqtt.c         the MQTT messages that an edge receives
  *     leaf_rules.c        decides which messages and interest may cross
  *     leaf_grants.c       the reply subjects that crossing messages have opened
  *     leaf_guard.c        authorizes each message by the rules and the grants
@@ -70,6 +71,7 @@ struct leaf {
     char offered_compression[20]; /* the compression mode in the hub's first INFO */
     bool info_on_connect;         /* the hub replies to CONNECT with an INFO */
     int32_t peer_max_payload;     /* 0: unknown, and taken to be this server's */
+    atomic_bool serves_mqtt;      /* a server beyond it keeps its MQTT sessions in this domain */
     bool peer_is_midge;           /* its INFO says so in `go` */
     bool headers;                 /* the peer supports headers */
     bool isolated;                /* it receives no interest of other leaf nodes */
@@ -315,6 +317,18 @@ void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, 
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
+/* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */
+bool leaf_mqtt_hides(const struct leaf *f, slice subject);
+/* Ends that if the peer's message shows that a server there uses this domain's MQTT streams. */
+void leaf_mqtt_note(struct leaf *f, const struct message *m);
+/* [any, online] Returns whether the message is one of MQTT's that must not travel further. */
+bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const struct message *m);
+/* [any] Returns the message as the permissions are to judge it: `m`, or a copy in `room`. */
+const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room);
+/* Gives a message below MQTT_SYNC to this server's MQTT alone. Returns false for any other message. */
+bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m);
+/* Advertises plain interest of this server to the peer. */
+void leaf_advertise(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
 /* Lets this server's hub get the replies to an authorized request of its own. */

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/container_of.h"
 
+#include "delivery/mqtt_edge.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -289,8 +290,10 @@ static bool allows_mqtt_api(const struct codec_permission *p)
 
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer)
 {
-    if (!is_mqtt(subject) || (from_peer ? permissions_publish(r->user, NULL, subject)
-                                        : permissions_receive(r->user, subject, SLICE_EMPTY)))
+    /* Requests for retained messages concern only the two ends of this connection. */
+    if (!is_mqtt(subject) || codec_subject_matches(SLICE_LIT(MQTT_SYNC "*.*"), subject) ||
+        (from_peer ? permissions_publish(r->user, NULL, subject)
+                   : permissions_receive(r->user, subject, SLICE_EMPTY)))
         return false;
     /* The subscribe list counts because this server may be the one that uses the other's JetStream. */
     return !allows_mqtt_api(&r->rights.publish) && !allows_mqtt_api(&r->rights.subscribe);

@@ -6,6 +6,10 @@
 #include "jetstream/config/fields.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/js_time.h"
+#include "jetstream/config/stream_store.h"
+#include "jetstream/mqtt_queues/wire.h"
+
+#include <midge/subject.h>
 
 enum { SUBJECTS_LIMIT = 100000 }; /* that one info lists */
 
@@ -285,6 +289,17 @@ static const struct codec_json_field purge_rows[] = {
 static const struct codec_json_table purge_table =
     CODEC_JSON_TABLE("server.JSApiStreamPurgeRequest", struct purge_body, purge_rows);
 
+/* Narrows a filter that matches entries of MQTT's queues to the messages of topics that it matches. */
+static slice spare_entries(slice filter)
+{
+    const slice all = SLICE_LIT(QUEUES_TOPICS ">"), flat = SLICE_LIT(QUEUES_TOPICS "*");
+    if (filter.len == 0 || codec_subject_subset(all, filter))
+        return all;
+    if (!codec_subject_collide(filter, SLICE_LIT(QUEUES_ENTRIES "*")))
+        return filter;
+    return codec_subject_subset(flat, filter) ? flat : SLICE_LIT("$MQTT.nothing");
+}
+
 void start_stream_purge(struct js_call *call)
 {
     static const struct purge_body everything = {.seq = 0};
@@ -316,6 +331,8 @@ void start_stream_purge(struct js_call *call)
         return;
     }
     task->purge = (struct js_purge_request){b->filter, b->seq, b->keep};
+    if (stream_has_queues(&s->config))
+        task->purge.filter = spare_entries(b->filter);
     call_run(call);
 }
 

@@ -4,11 +4,17 @@
 
 #include <midge/subject.h>
 
+bool stream_has_queues(const struct stream_config *c)
+{
+    return slice_eq_str(c->name, "$MQTT_msgs") && c->subjects.count > 0;
+}
+
 struct store_limits stream_limits(const struct stream_config *c)
 {
-    return (struct store_limits){.max_msgs = c->max_msgs,
-                                 .max_bytes = c->max_bytes,
-                                 .max_age_ns = c->max_age,
+    bool exempt = stream_has_queues(c);
+    return (struct store_limits){.max_msgs = exempt ? -1 : c->max_msgs,
+                                 .max_bytes = exempt ? -1 : c->max_bytes,
+                                 .max_age_ns = exempt ? 0 : c->max_age,
                                  .max_per_subject = c->max_msgs_per_subject,
                                  .discard = c->discard,
                                  .discard_new_per_subject = c->discard_new_per_subject,

@@ -1,5 +1,7 @@
 /* One pass over the wanted ranges with one peer. */
 #include "jetstream/group_log/repair_private.h"
+
+#include "jetstream/config/stream_store.h"
 #include "jetstream/stream/bulk_removal.h"
 
 #include "base/memory_budget.h"
@@ -77,7 +79,7 @@ static bool has_expired(const struct repair *r, const struct entry_message *m, i
     if (ttl == STORE_TTL_NEVER)
         return false;
     return (ttl > 0 && msg_expires(m->ts, ttl) <= wall) ||
-           (c->max_age > 0 && time_after(m->ts, c->max_age) <= wall);
+           (stream_limits(c).max_age_ns > 0 && time_after(m->ts, c->max_age) <= wall);
 }
 
 /* Takes one entry of a reply. false: the pass has ended, because the entry is malformed or cannot be stored.

@@ -11,8 +11,7 @@
 enum {
     LISTED_OFFLINE = 64,  /* messages that a ring lists without a reader */
     LISTED_UNSENT = 1024, /* and with one, beside those that were sent */
-    SENT_MAX = 1 << 17,   /* after the oldest one that is not acknowledged */
-    RECORD_OVERHEAD = 34,
+    SEARCHED_MAX = 64,    /* filters by which the store can skip messages unread */
 };
 
 /* ---- the ring ---- */
@@ -35,8 +34,8 @@ static struct queue_item item_of(const struct store_msg *m, bool shared)
 {
     return (struct queue_item){.seq = m->seq,
                                .expires = expiry_of(m->hdr),
-                               .size =
-                                   (m->subject.len + m->hdr.len + m->data.len + RECORD_OVERHEAD) & INT32_MAX,
+                               .size = (m->subject.len + m->hdr.len + m->data.len + QUEUES_RECORD_OVERHEAD) &
+                                       INT32_MAX,
                                .shared = shared};
 }
 
@@ -71,8 +70,15 @@ static void free_ring(struct queue *q)
 static void append(const struct queues *t, struct queue *q, struct queue_item item)
 {
     uint32_t most = q->reader.link != NULL ? q->reader.sent + LISTED_UNSENT : LISTED_OFFLINE;
-    if (queue_messages(q) == 0)
+    uint32_t expiry = item.expires != 0 ? item.expires : UINT32_MAX;
+    if (queue_messages(q) == 0) {
         q->reader.progress_at = q->reader.heard_at = t->now;
+        q->last_expiry = q->early_expiry = 0;
+    }
+    if (expiry >= q->last_expiry)
+        q->last_expiry = expiry;
+    else if (item.seq > q->newest_sent && (q->early_expiry == 0 || expiry < q->early_expiry))
+        q->early_expiry = expiry;
     q->newest = item.seq;
     if (q->rest == 0 && q->listed < most && list(q, item))
         return;
@@ -156,21 +162,54 @@ struct batch {
     uint64_t next; /* where to go on */
 };
 
+/* Appends a filter that covers the filters from `f` up to `end`: their common tokens, and ">". */
+static void put_cover(const struct queue_filter *f, const struct queue_filter *end, struct byte_buf *out)
+{
+    slice common = f->subject;
+    while (++f < end) {
+        while (!slice_starts(f->subject, common))
+            common.len--;
+    }
+    while (common.ptr[common.len - 1] != '.')
+        common.len--;
+    buf_slice(out, common);
+    buf_u8(out, '>');
+}
+
+/* Fills `out` with filters that cover those of the queue, and returns their number. Too many are covered in
+ * runs of neighbours, by filters in `text`. Returns 0, which selects everything, on allocation failure. */
+static size_t cover_filters(const struct queue *q, slice out[SEARCHED_MAX], struct byte_buf *text)
+{
+    enum { RUNS = SEARCHED_MAX / 4 };
+    size_t count = q->filter_count, ends[RUNS + 1] = {0};
+    for (size_t i = 0; count <= SEARCHED_MAX && i < count; i++)
+        out[i] = q->filters[i].subject;
+    if (count <= SEARCHED_MAX)
+        return count;
+    for (size_t i = 0; i < RUNS; i++) {
+        put_cover(q->filters + i * count / RUNS, q->filters + (i + 1) * count / RUNS, text);
+        ends[i + 1] = text->len;
+    }
+    for (size_t i = 0; i < RUNS; i++)
+        out[i] = slice_from(slice_first(buf_view(text), ends[i + 1]), ends[i]);
+    return text->failed ? 0 : RUNS;
+}
+
 /* Reads some messages of from..last. With a queue, the store skips most of those that do not match it. */
 static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_t from, uint64_t last,
                                 struct batch *b)
 {
-    slice subjects[QUEUE_FEW_FILTERS];
-    struct store_filter filter = {.subjects = subjects};
-    for (; q != NULL && q->filter_count <= QUEUE_FEW_FILTERS && filter.count < q->filter_count;
-         filter.count++)
-        subjects[filter.count] = q->filters[filter.count].subject;
+    slice subjects[SEARCHED_MAX];
+    struct byte_buf text = {0};
     b->count = 0;
     b->next = from;
     if (t->budget <= 0)
         return STORE_MORE;
+    const struct store_filter filter = {.subjects = subjects,
+                                        .count = q != NULL ? cover_filters(q, subjects, &text) : 0};
     enum store_rc rc =
         store_batch(stream_store(t->stream), filter, from, b->messages, QUEUES_BATCH, &b->count, &b->next);
+    buf_free(&text);
     t->budget -= (int64_t)(q == NULL ? b->count + 1 : QUEUES_BATCH);
     while (b->count > 0 && b->messages[b->count - 1].seq > last)
         b->count--;
@@ -226,8 +265,8 @@ enum store_rc queues_index(struct queues *t)
 {
     struct batch b;
     uint64_t visible = stream_visible(t->stream);
-    bool shared = stream_consumer_count(t->stream) > 0 ||
-                  stream_config(t->stream)->retention == RETENTION_LIMITS || t->term.census == QUEUES_KEEPING;
+    bool shared =
+        stream_consumer_count(t->stream) > 0 || stream_config(t->stream)->retention == RETENTION_LIMITS;
     enum store_rc rc = STORE_OK;
     if (t->term.count + t->term.groups == 0 && t->term.indexed >= t->term.orphans_through)
         t->term.indexed = visible;
@@ -251,6 +290,25 @@ void queue_recount(struct queues *t, struct queue *q)
     queue_wake(t, q);
 }
 
+void queue_drop_expired(struct queues *t, struct queue *q)
+{
+    assert(q->listed > 0 && q->reader.sent == 0);
+    q->count_from = queue_item_at(q, 0)->seq;
+    free_ring(q);
+    q->rest = q->rest_bytes = q->early_expiry = 0;
+    queue_wake(t, q);
+}
+
+/* An expired message leaves the stream at once, since no position can skip it. */
+static void count_message(struct queues *t, struct queue *q, const struct store_msg *m)
+{
+    const struct queue_item item = item_of(m, true);
+    if (queue_item_has_expired(t, q, &item))
+        buf_u64(&t->term.obsolete, item.seq);
+    else
+        append(t, q, item);
+}
+
 enum store_rc queue_count(struct queues *t, struct queue *q)
 {
     struct batch b;
@@ -259,7 +317,7 @@ enum store_rc queue_count(struct queues *t, struct queue *q)
         rc = read_batch(t, q, q->count_from, t->term.indexed, &b);
         for (size_t i = 0; i < b.count; i++) {
             if (queue_delivers(t, q, b.messages[i].seq, b.messages[i].subject))
-                append(t, q, item_of(&b.messages[i], true));
+                count_message(t, q, &b.messages[i]);
         }
         q->count_from = b.next > t->term.indexed ? 0 : b.next;
     }
@@ -315,7 +373,7 @@ void queue_probe(struct queues *t, const struct queue *q)
 static bool may_send(const struct queues *t, const struct queue_reader *r)
 {
     return r->answered && r->link->congested_until <= t->now && r->used.messages < r->credit.messages &&
-           r->used.bytes < r->credit.bytes && r->sent < SENT_MAX;
+           r->used.bytes < r->credit.bytes;
 }
 
 /* A message that has left the stream is delivered without contents, so that an ack moves the floor past it.

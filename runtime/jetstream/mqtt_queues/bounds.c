@@ -2,14 +2,20 @@
  * drops its oldest messages, because that only moves its position. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include "jetstream/stream/backpressure.h"
 #include <midge/quote.h>
 #include <stdio.h>
 
 #define LOG_INTERVAL (60 * QUEUES_TICK)
 #define GROUP_GRACE  (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
 #define USAGE_DELAY  (5 * QUEUES_TICK) /* until other servers have reported what they freed */
+#define DISK_DELAY   (2 * QUEUES_TICK) /* until the store has deleted its empty files */
 #define ROUND_PAUSE  (2 * QUEUES_MS)
 #define VAIN_PAUSE   (100 * QUEUES_MS)
+
+enum { SENT_MAX = 1 << 22 }; /* messages that a ring lists after one that is not acknowledged */
+
+enum { DISK_COPIES = 3 }; /* of a new message: in the Raft log, the journal and the store */
 
 /* Parts of the storage limit. */
 enum {
@@ -37,8 +43,11 @@ bool queue_log_drops(struct queues *t, struct queue *q)
         return false;
     codec_quote(&quoted, q->label);
     snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s",
-             q->group != NULL ? "a shared subscription to" : "session", (int)quoted.len, id,
-             (unsigned long long)(q->dropped - q->logged), (unsigned long long)q->dropped, q->drop_reason);
+             q->group == NULL               ? "session"
+             : q->group->consumer[0] == '$' ? "a shared subscription to"
+                                            : "a session's consumer of",
+             (int)quoted.len, id, (unsigned long long)(q->dropped - q->logged),
+             (unsigned long long)q->dropped, q->drop_reason);
     t->sink.warn(t->sink.ctx, line);
     q->logged = q->dropped;
     q->log_at = t->now + LOG_INTERVAL;
@@ -59,12 +68,24 @@ static const char *exceeded(const struct queues *t, const struct queue *q)
         return "max_queued_messages is reached";
     if (l->bytes > 0 && queue_bytes(q) - q->reader.sent_bytes > l->bytes)
         return "max_queued_bytes is reached";
+    if (q->reader.sent > SENT_MAX)
+        return "the client has skipped an acknowledgement";
     return q->excess > 0 ? "the store is nearly full" : NULL;
+}
+
+static bool has_passed(const struct queues *t, uint32_t expiry)
+{
+    return expiry != 0 && expiry <= stream_wall(t->stream, t->now) / QUEUES_TICK &&
+           stream_may_expire(t->stream);
+}
+
+bool queue_item_has_expired(const struct queues *t, const struct queue *q, const struct queue_item *item)
+{
+    return item->seq > q->newest_sent && has_passed(t, item->expires);
 }
 
 enum store_rc queue_trim(struct queues *t, struct queue *q)
 {
-    int64_t seconds = stream_wall(t->stream, t->now) / QUEUES_TICK;
     if (q->group != NULL && !is_offline(t, q))
         return STORE_OK;
     for (; t->budget > 0; t->budget--) {
@@ -74,11 +95,14 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         if (rc != STORE_OK || q->listed == 0)
             return rc;
         const struct queue_item *item = queue_item_at(q, 0);
-        bool expired = item->expires != 0 && item->expires <= seconds && item->seq > q->newest_sent &&
-                       stream_may_expire(t->stream);
+        bool expired = queue_item_has_expired(t, q, item);
         const char *reason = expired ? NULL : exceeded(t, q);
         if (!expired && reason == NULL)
             return STORE_OK;
+        if (!expired && q->excess == 0 && q->reader.sent == 0 && has_passed(t, q->early_expiry)) {
+            queue_drop_expired(t, q);
+            return STORE_MORE;
+        }
         if (reason != NULL && q->reader.sent > 0) {
             q->reader.in_doubt++;
             q->reader.last_in_doubt = item->seq;
@@ -103,10 +127,17 @@ static uint64_t stream_bytes(const struct queues *t)
     return st.bytes;
 }
 
+/* A disk gets space back only in whole files. */
+static uint64_t negligible(struct queues_room room)
+{
+    enum { DISK_GAIN_MIN = 1 << 20 };
+    return room.is_disk && room.limit / NEGLIGIBLE < DISK_GAIN_MIN ? DISK_GAIN_MIN : room.limit / NEGLIGIBLE;
+}
+
 bool queues_admit(const struct queues *t)
 {
     const struct queues_room room = t->sink.room(t->sink.ctx);
-    return room.free >= room.limit / RESERVE || stream_bytes(t) <= room.limit / NEGLIGIBLE;
+    return room.free >= room.limit / RESERVE || stream_bytes(t) <= negligible(room);
 }
 
 /* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
@@ -172,7 +203,7 @@ void queues_relieve(struct queues *t)
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
-        config->retention != RETENTION_INTEREST || t->term.census == QUEUES_KEEPING)
+        config->retention != RETENTION_INTEREST)
         return;
     if (r->dropping) {
         r->next_at = t->now + ROUND_PAUSE;
@@ -188,12 +219,28 @@ void queues_relieve(struct queues *t)
     if (room.limit == 0 || bytes <= r->allowance || t->term.count + t->term.groups == 0)
         return;
     uint64_t held = all_above(t, 0);
-    if (held <= room.limit / NEGLIGIBLE) {
+    if (held <= negligible(room)) {
         r->next_at = t->now + VAIN_PAUSE;
         return;
     }
-    if (config->num_replicas > 1 && t->now >= r->measure_at)
-        r->measure_at = t->now + USAGE_DELAY;
+    if ((config->num_replicas > 1 || room.is_disk) && t->now >= r->measure_at)
+        r->measure_at = t->now + (room.is_disk ? DISK_DELAY : USAGE_DELAY);
     r->next_at = t->now + ROUND_PAUSE;
     start_round(t, bytes - r->allowance + r->allowance / NEGLIGIBLE, 1 + held / bytes);
+}
+
+bool queues_make_room(struct queues *t, uint64_t bytes)
+{
+    const struct queues_room room = t->sink.room(t->sink.ctx);
+    if (room.limit == 0)
+        return false;
+    uint64_t needed = (bytes + stream_bytes_in_flight(t->stream)) * (room.is_disk ? DISK_COPIES : 1);
+    if (room.free >= room.limit / RESERVE + needed ||
+        stream_config(t->stream)->retention != RETENTION_INTEREST)
+        return false;
+    /* With more room than this, queues_relieve does nothing. */
+    bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t);
+    bool is_counted = t->term.indexed >= stream_last_proposed(t->stream);
+    return !is_counted || t->term.relief.dropping || t->now < t->term.relief.measure_at ||
+           (relieves && all_above(t, 0) > negligible(room));
 }

@@ -32,6 +32,14 @@ static void encode(const struct queue *q, struct byte_buf *b)
     }
 }
 
+static void set_entry_size(struct queues *t, struct queue *q, size_t body)
+{
+    enum { WITHOUT_HEADERS = QUEUES_RECORD_OVERHEAD - 4 };
+    t->term.entry_bytes -= q->entry_size;
+    q->entry_size = body == 0 ? 0 : (uint32_t)body + SUBJECT + WITHOUT_HEADERS;
+    t->term.entry_bytes += q->entry_size;
+}
+
 void queue_write(struct queues *t, struct queue *q)
 {
     uint8_t subject[SUBJECT];
@@ -41,6 +49,7 @@ void queue_write(struct queues *t, struct queue *q)
     queue_settle_positions(t, q);
     if (!q->deleted)
         encode(q, &b);
+    set_entry_size(t, q, b.len);
     t->has_entries = true;
     q->dirty = false;
     q->writing++;
@@ -53,6 +62,7 @@ void queue_write(struct queues *t, struct queue *q)
 void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
 {
     bool is_last = q->deleted && q->writing == 0;
+    t->term.entries++;
     if (q->entry != 0)
         buf_u64(&t->term.obsolete, q->entry);
     if (is_last)
@@ -96,6 +106,7 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
         q->dropped = q->logged = spec.dropped;
         t->term.dropped += spec.dropped;
     }
+    set_entry_size(t, q, data.len);
     q->written = seq;
     queue_entry_stored(t, q, seq);
 }
@@ -124,24 +135,6 @@ enum store_rc queues_load(struct queues *t)
     return t->state == QUEUES_LOADING ? STORE_MORE : STORE_NO_MEMORY;
 }
 
-/* A stream that was in use and has no entry at all may have been purged, or served by a Go server. */
-void queues_take_census(struct queues *t)
-{
-    if (stream_last_proposed(t->stream) == 0)
-        return;
-    if (stream_evicts_own(t->stream))
-        t->term.census = QUEUES_KEEPING;
-    else if (t->term.count == 0)
-        t->term.census = QUEUES_INCOMPLETE;
-}
-
-void queues_stop_keeping(struct queues *t, enum queues_census census)
-{
-    if (t->term.census == QUEUES_KEEPING)
-        stream_check_interest(t->stream);
-    t->term.census = census;
-}
-
 static void replace_missing_entries(struct queues *t)
 {
     struct store_subject_state found;
@@ -151,27 +144,33 @@ static void replace_missing_entries(struct queues *t)
     {
         if (!q->deleted && q->writing == 0 &&
             store_subject_state(stream_store(t->stream), subject_of(q, subject), &found) == STORE_NOT_FOUND) {
+            t->term.entries -= q->entry != 0;
             q->entry = 0;
             queue_write(t, q);
         }
     }
 }
 
-/* The next leader of a stream without limits trusts the entries, so there they are replaced at once. */
+/* Only damage, or a purge that an earlier release has proposed, removes entries in bulk. */
 void queues_audit(struct queues *t)
 {
-    struct store_state st;
-    bool is_due = t->term.must_audit && t->now >= t->term.audit_at;
-    if (t->term.must_find_entries && (is_due || !stream_evicts_own(t->stream)))
+    const slice topics = SLICE_LIT(QUEUES_TOPICS ">");
+    struct store_msg m;
+    if (t->term.must_find_entries)
         replace_missing_entries(t);
-    if (!is_due)
+    if (!t->term.must_audit || t->now < t->term.audit_at)
         return;
-    t->term.must_audit = t->term.must_find_entries;
+    enum store_rc rc =
+        store_next(stream_store(t->stream), (struct store_filter){.subjects = &topics, .count = 1},
+                   t->term.oldest, &m, NULL);
+    if (rc != STORE_OK && rc != STORE_EOF)
+        return;
+    uint64_t first = rc == STORE_OK ? m.seq : UINT64_MAX;
+    t->term.must_audit = false;
     t->term.audit_at = t->now + QUEUES_TICK;
-    store_state(stream_store(t->stream), &st);
     EACH_QUEUE(t, q)
     {
-        while (q->listed > 0 && queue_item_at(q, 0)->seq < st.first)
+        while (q->listed > 0 && queue_item_at(q, 0)->seq < first)
             queue_pop(t, q);
         if (q->rest > 0 && q->count_from == 0) {
             q->count_from = q->rest_from;

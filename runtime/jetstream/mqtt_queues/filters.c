@@ -97,16 +97,25 @@ void queue_remove_filters(struct queues *t, struct queue *q)
 }
 
 /* Returns whether a filter that the queue lacks starts at the position of the spec. A record may have
- * position 0 until its first save after the SUBSCRIBE. That is the right start if a limit has removed the
- * entry, since the limit has then removed all older messages too. */
-static bool takes_position(const struct queues *t, const struct queue *q, const struct queue_filter_spec *f)
+ * position 0 until its first save after the SUBSCRIBE. */
+static bool takes_position(const struct queue *q, const struct queue_filter_spec *f)
 {
-    return f->has_position ||
-           (f->resumes && q->deleted && (f->position > 0 || t->term.census == QUEUES_KEEPING));
+    return f->has_position || (f->resumes && q->deleted && f->position > 0);
+}
+
+/* Returns the lowest position among the queue's filters that overlap this one. */
+static uint64_t inherited_position(const struct queue *q, const struct queue_filter *heir)
+{
+    uint64_t position = heir->position;
+    for (const struct queue_filter *f = q->filters; f < q->filters + q->filter_count; f++) {
+        if (f->position < position && !f->paused && codec_subject_collide(f->subject, heir->subject))
+            position = f->position;
+    }
+    return position;
 }
 
 /* A filter that the queue has already keeps its position. Returns false on allocation failure. */
-static bool replace_filters(struct queues *t, struct queue *q, const struct queue_spec *spec)
+static bool replace_filters(struct queues *t, struct queue *q, const struct queue_spec *spec, bool removes)
 {
     struct queue_filter *all = malloc(spec->filter_count * (sizeof *all + PREFIX) + spec->filters.len +
                                       spec->label.len + spec->rules.len + 1);
@@ -119,11 +128,15 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     uint64_t end = stream_last_proposed(t->stream);
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
-        uint64_t start = takes_position(t, q, &f) && f.position < end ? f.position : end;
+        uint64_t start = takes_position(q, &f) && f.position < end ? f.position : end;
         slice subject = bytes_keep(&text, SLICE_LIT(QUEUES_TOPICS));
         subject.len += bytes_keep(&text, f.subject).len;
         all[count++] = (struct queue_filter){q,        subject,  old != NULL ? old->position : start,
                                              f.parent, f.paused, f.restricted};
+        if (f.inherits && removes)
+            all[count - 1].position = inherited_position(q, &all[count - 1]);
+        if (old == NULL)
+            t->sink.wants(t->sink.ctx, subject);
     }
     qsort(all, count, sizeof *all, compare_filters);
     queue_remove_filters(t, q);
@@ -147,7 +160,7 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         kept += old != NULL;
-        other_messages |= old != NULL ? old->paused != f.paused : takes_position(t, q, &f);
+        other_messages |= old != NULL ? old->paused != f.paused : takes_position(q, &f);
         other_rules |= old != NULL && old->restricted != f.restricted;
     }
     other_messages |= other_rules || kept != q->filter_count;
@@ -157,7 +170,7 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     queue_settle_positions(t, q);
     if (other_messages)
         queue_forget(t, q);
-    if ((changed || other_messages) && !replace_filters(t, q, spec))
+    if ((changed || other_messages) && !replace_filters(t, q, spec, kept != q->filter_count))
         t->state = QUEUES_STALE;
     t->term.count += q->deleted;
     q->deleted = false;
@@ -176,4 +189,14 @@ void queue_unpause(struct queues *t, struct queue *q)
     q->has_paused = false;
     queue_forget(t, q);
     queue_recount(t, q);
+}
+
+bool queues_report_filters(const struct queues *t)
+{
+    EACH_QUEUE(t, q)
+    {
+        for (size_t i = 0; i < q->filter_count; i++)
+            t->sink.wants(t->sink.ctx, q->filters[i].subject);
+    }
+    return t->state == QUEUES_SERVING;
 }

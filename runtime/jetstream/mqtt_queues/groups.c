@@ -1,4 +1,5 @@
-/* Bounds for the groups of shared subscriptions, whose messages a consumer holds.
+/* Bounds for the messages that a consumer holds: that of a shared subscription's group, or that of a filter
+ * of a session without a queue, which counts as a group of one.
  *
  * Each such consumer has a queue in memory, without an entry or a reader. While the consumer delivers, that
  * queue has no filter and costs nothing. When the consumer stands still, the queue counts the undelivered
@@ -6,6 +7,14 @@
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "store/format/hash.h"
+
+/* A session names its consumers by its hash, "_" and a token of 22 characters. */
+static bool is_bounded(slice consumer)
+{
+    return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) ||
+           (consumer.len == QUEUE_NAME + 23 && consumer.ptr[QUEUE_NAME] == '_' &&
+            queue_name_is_valid(slice_first(consumer, QUEUE_NAME)));
+}
 
 /* No session has such a name. */
 static slice name_for(slice consumer, char out[QUEUE_NAME])
@@ -39,12 +48,11 @@ static void add_group(struct queues *t, slice name, const struct holder_consumer
 
 void queues_find_groups(struct queues *t)
 {
-    const slice prefix = SLICE_LIT(QUEUES_GROUPS);
     struct holder_consumer c;
     char room[QUEUE_NAME];
-    for (size_t i = 0; stream_consumer_from(t->stream, prefix, i, &c) && slice_starts(c.name, prefix); i++) {
+    for (size_t i = 0; stream_consumer_from(t->stream, SLICE_EMPTY, i, &c); i++) {
         slice name = name_for(c.name, room);
-        if (queue_find(t, name) == NULL)
+        if (is_bounded(c.name) && queue_find(t, name) == NULL)
             add_group(t, name, &c);
     }
 }
@@ -91,7 +99,7 @@ void queue_follow_group(struct queues *t, struct queue *q)
 bool queues_group_dropped(const struct queues *t, slice consumer, uint64_t seq)
 {
     char room[QUEUE_NAME];
-    if (!slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)))
+    if (t->term.dropped == 0 || !is_bounded(consumer))
         return false;
     const struct queue *q = queue_find(t, name_for(consumer, room));
     return q != NULL && q->group != NULL && slice_eq(consumer_of(q), consumer) && seq > q->group->delivered &&

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #define FLUSH_TIMEOUT (200 * QUEUES_MS) /* for which other queues' work may delay the reply to a flush */
+#define REOPEN_DELAY  (3 * QUEUES_TICK) /* until connected sessions have found a new leader */
 #define WARN_INTERVAL (60 * QUEUES_TICK)
 
 enum { TURN_BUDGET = 4096, LOG_LINES_PER_TICK = 10 };
@@ -65,7 +66,7 @@ static void end_term(struct queues *t)
         free(q->group);
     }
     t->kept_blindly |= t->term.queues.count > 0; /* Their last releases are lost. */
-    t->kept_blindly |= t->term.census == QUEUES_KEEPING;
+    table_free_items(&t->term.publishers);
     table_free_items(&t->term.queues);
     table_free_items(&t->term.links);
     filter_index_free(t->term.filters);
@@ -73,7 +74,10 @@ static void end_term(struct queues *t)
     queues_free_replies(&t->term.flushes);
     buf_free(&t->term.obsolete);
     buf_free(&t->term.released);
-    t->term = (struct queues_term){.queues = {.seed = t->seed}, .links = {.seed = t->seed}};
+    if (t->state == QUEUES_STALE && t->term.oldest != 0) /* The disk may refuse the removals. */
+        t->evicts_from = t->now + QUEUES_TICK;
+    t->term = (struct queues_term){
+        .queues = {.seed = t->seed}, .links = {.seed = t->seed}, .publishers = {.seed = t->seed}};
     t->state = QUEUES_IDLE;
     t->has_entries = t->must_look = true;
 }
@@ -109,7 +113,7 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
     struct queues *t = of_holder(h);
     struct store_msg m = {.seq = seq, .subject = subject};
     bool failed = false;
-    if (is_entry(subject) || t->term.census == QUEUES_KEEPING)
+    if (is_entry(subject))
         return true;
     if (t->state != QUEUES_SERVING) {
         t->kept_blindly |= t->has_entries;
@@ -127,11 +131,8 @@ static bool overrules(struct stream_holder *h, slice consumer, uint64_t seq)
 static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
-    if (!is_entry(subject)) {
-        if (t->term.census == QUEUES_KEEPING && t->term.keep_until == 0)
-            t->term.keep_until = t->now + QUEUES_RESTORE_TIMEOUT;
+    if (!is_entry(subject))
         return;
-    }
     t->has_entries = true;
     if (t->state != QUEUES_SERVING)
         return;
@@ -147,10 +148,14 @@ static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
 static void on_removed(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
+    if (seq == 0 || seq == t->term.evicting)
+        t->term.evicting = 0;
     if (seq != 0 && !is_entry(subject))
         return;
     struct queue *q = seq == 0 ? NULL : queue_of_entry(t, subject);
     t->must_look = true;
+    t->term.entries -=
+        seq != 0 && t->term.entries > 0 && (t->state == QUEUES_SERVING || seq <= t->term.loaded);
     t->term.must_audit |= seq == 0;
     t->term.must_find_entries |= seq == 0;
     if (q != NULL && q->entry == seq) {
@@ -182,8 +187,6 @@ static void look_for_entries(struct queues *t)
     if (!t->must_look || !stream_ready(t->stream) ||
         store_filtered_state(stream_store(t->stream), SLICE_LIT(QUEUES_ENTRIES "*"), 0, &found) != STORE_OK)
         return;
-    if (found.msgs == 0 && stream_evicts_own(t->stream)) /* The census decides. */
-        return;
     if (found.msgs == 0)
         repeat_retention(t);
     t->has_entries = found.msgs > 0;
@@ -206,6 +209,7 @@ static void write_state(struct stream_holder *h, struct codec_json_writer *w)
     codec_json_key(w, SLICE_LIT("midge_queues"));
     codec_json_object(w);
     codec_json_put_string(w, "address", slice_str(t->address));
+    codec_json_put_uint(w, "store", t->store);
     if (t->state == QUEUES_SERVING) {
         codec_json_put_uint(w, "count", t->term.count);
         codec_json_put_uint(w, "dropped", t->term.dropped);
@@ -247,9 +251,7 @@ static void tick(struct queues *t)
     }
     queues_expire_links(t);
     queues_find_groups(t);
-    /* The messages may all come from Go servers, which restore nothing. */
-    if (t->term.census == QUEUES_KEEPING && t->term.keep_until != 0 && t->now >= t->term.keep_until)
-        queues_stop_keeping(t, QUEUES_INCOMPLETE);
+    queues_forget_publishers(t);
     if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
         t->term.warn_at = t->now + WARN_INTERVAL;
     } else if (t->now >= t->term.warn_at) {
@@ -262,24 +264,12 @@ static void tick(struct queues *t)
 
 /* ---- the turn ---- */
 
-/* An entry that was removed is replaced at once. Under limits, in a stream that has mostly entries, that is
- * left to the tick, because they could evict each other without end. */
-static void replace_entry(struct queues *t, struct queue *q)
-{
-    struct store_state st;
-    if (q->entry != 0 || !q->dirty || q->writing > 0)
-        return;
-    store_state(stream_store(t->stream), &st);
-    if (st.msgs >= 2 * t->term.count || !stream_evicts_own(t->stream))
-        queue_write(t, q);
-}
-
 static enum store_rc serve_queue(struct queues *t, struct queue *q)
 {
     if (q->group != NULL)
         queue_follow_group(t, q);
-    else
-        replace_entry(t, q);
+    else if (q->entry == 0 && q->dirty && q->writing == 0) /* Its entry was deleted. */
+        queue_write(t, q);
     enum store_rc rc = queue_count(t, q);
     if (rc == STORE_OK)
         rc = queue_send(t, q);
@@ -326,9 +316,12 @@ static int64_t earlier_if(bool wanted, int64_t at, int64_t due)
 static int64_t next_turn(const struct queues *t)
 {
     const struct queues_term *term = &t->term;
-    bool ticks = term->queues.count + term->links.count + stream_consumer_count(t->stream) > 0 ||
-                 term->census == QUEUES_KEEPING;
+    bool ticks =
+        term->queues.count + term->links.count + term->publishers.count + stream_consumer_count(t->stream) >
+            0 ||
+        stream_config(t->stream)->max_age > 0;
     int64_t due = earlier_if(ticks, term->tick_at, STORE_TIME_NONE);
+    due = earlier_if(term->evict_at != 0, term->evict_at, due);
     due = earlier_if(term->released.len > 0, term->release_at, due);
     due = earlier_if(term->congested.first != NULL, term->retry_at, due);
     due = earlier_if(term->relief.next_at > t->now, term->relief.next_at, due);
@@ -347,6 +340,8 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
         }
     }
     queues_send_replies(t, &term->replies, visible, t->now);
+    enum store_rc evicting = queues_evict(t);
+    t->budget = TURN_BUDGET;
     queues_audit(t);
     if (t->now >= term->tick_at)
         tick(t);
@@ -362,7 +357,8 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
     queues_remove_obsolete(t);
     if (t->state != QUEUES_SERVING)
         return t->now + QUEUES_TICK;
-    return indexing == STORE_MORE || serving == STORE_MORE ? STREAM_NOW : next_turn(t);
+    return evicting == STORE_MORE || indexing == STORE_MORE || serving == STORE_MORE ? STREAM_NOW
+                                                                                     : next_turn(t);
 }
 
 /* A follower sees entries go all the time, so it searches for the remaining ones only now and then. */
@@ -373,6 +369,13 @@ static int64_t follow(struct queues *t)
         t->term.tick_at = t->now + 10 * QUEUES_TICK;
     }
     return t->must_look ? t->term.tick_at : STORE_TIME_NONE;
+}
+
+/* The stream may have been deleted or served by a Go server, or release 0.3.0 may have applied its limits. */
+static bool may_lack_entries(const struct queues *t)
+{
+    const struct stream_config *c = stream_config(t->stream);
+    return t->term.count == 0 || c->max_age > 0 || c->max_msgs > 0 || c->max_bytes > 0;
 }
 
 int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, int64_t now)
@@ -394,7 +397,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         t->state = QUEUES_SERVING;
         t->term.tick_at = now + QUEUES_TICK;
         t->term.warn_at = now + WARN_INTERVAL;
-        queues_take_census(t);
+        t->term.incomplete = may_lack_entries(t);
+        t->term.relief.next_at = t->term.count > 0 ? now + REOPEN_DELAY : 0;
         repeat_retention(t);
     }
     return t->state == QUEUES_SERVING ? serve(t, limits) : now + QUEUES_TICK;
@@ -402,7 +406,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
 
 /* ---- lifetime ---- */
 
-struct queues *queues_new(struct stream *s, slice domain, uint64_t seed, const struct queues_sink *sink)
+struct queues *queues_new(struct stream *s, slice domain, uint32_t store, uint64_t seed,
+                          const struct queues_sink *sink)
 {
     struct queues *t = malloc(sizeof *t);
     if (t == NULL)
@@ -410,6 +415,8 @@ struct queues *queues_new(struct stream *s, slice domain, uint64_t seed, const s
     *t = (struct queues){.holder = {needs, overrules, on_stored, on_removed, on_interrupted, write_state},
                          .stream = s,
                          .sink = *sink,
+                         .domain = domain,
+                         .store = store,
                          .seed = seed,
                          .last_id = hash_bytes(SLICE_LIT("tickets"), seed) >> 16,
                          .address = QUEUES_ADDRESS};

@@ -23,6 +23,7 @@ struct queue_limits {
 /* The storage limit that is nearest, and the bytes that one replica may still add. Limit 0: there is none. */
 struct queues_room {
     uint64_t limit, free;
+    bool is_disk; /* the disk is the limit, and gets the space of removed messages back only later */
 };
 
 /* All functions are required. */
@@ -34,14 +35,17 @@ struct queues_sink {
     struct queues_room (*room)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
+    /* Reports a new filter of a queue, with QUEUES_TOPICS. */
+    void (*wants)(void *ctx, slice subject);
     /* Counts one message that a queue has dropped. */
     void (*dropped)(void *ctx);
     void (*warn)(void *ctx, const char *line);
 };
 
-/* Becomes the holder of a stream that is not open yet. `seed` is random. Returns NULL on allocation
- * failure. */
-struct queues *queues_new(struct stream *, slice domain, uint64_t seed, const struct queues_sink *);
+/* Becomes the holder of a stream that is not open yet. `domain` is borrowed, `store` is that of struct
+ * queue_order, and `seed` is random. Returns NULL on allocation failure. */
+struct queues *queues_new(struct stream *, slice domain, uint32_t store, uint64_t seed,
+                          const struct queues_sink *);
 /* Frees the engine before its stream. Waiting requests get no reply. */
 void queues_free(struct queues *);
 
@@ -50,6 +54,11 @@ const char *queues_address(const struct queues *);
 /* Serves a request on the leader. Returns false while the entries are being read; the caller then offers it
  * again after a turn. A turn must follow in any case. */
 bool queues_request(struct queues *, const struct stream_message *, int64_t now);
+/* Gives a message to stream_publish, unless it is out of its publisher's order, is a repeat, or has to wait
+ * for room. Returns like queues_request. */
+bool queues_publish(struct queues *, const struct stream_publish *, int64_t now);
+/* Calls the sink's `wants` for every filter. Returns false if the entries have not been read. */
+bool queues_report_filters(const struct queues *);
 /* Takes a bounded step. Call it after each turn of a stream that is ready. Returns when the next turn is due:
  * STREAM_NOW, a time, or STORE_TIME_NONE. */
 int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t now);

@@ -3,7 +3,8 @@
  *   queues.c    lifetime, the turn, retention     requests.c  requests, links and replies
  *   entries.c   writing and reading entries       backlog.c   finding, sending and releasing messages
  *   filters.c   filters and positions             bounds.c    limits, expiry and a store that is nearly full
- *   groups.c    shared subscriptions
+ *   groups.c    consumers that stand still        limits.c    the limits of the stream
+ *   publishers.c  the order of writes
  *
  * Invariants:
  *
@@ -25,12 +26,11 @@
 #define QUEUES_TICK (1000 * QUEUES_MS)
 /* A reader or group that makes no progress for so long counts as offline. */
 #define QUEUES_STUCK_AFTER (30 * QUEUES_TICK)
-/* For so long a leader that gets messages waits for a server to restore the next queue. */
-#define QUEUES_RESTORE_TIMEOUT (60 * QUEUES_TICK)
 
 enum {
-    QUEUES_BATCH = 64,     /* messages of one read from the store */
-    QUEUE_FEW_FILTERS = 8, /* up to this many are tried one by one */
+    QUEUES_BATCH = 64,           /* messages of one read from the store */
+    QUEUES_RECORD_OVERHEAD = 34, /* bytes of a stored message beside its subject and contents */
+    QUEUE_FEW_FILTERS = 8,       /* up to this many are tried one by one */
 };
 
 struct queue_filter {
@@ -70,7 +70,7 @@ struct queue_reader {
     uint64_t in_doubt, last_in_doubt;
 };
 
-/* The consumer of a shared subscription. */
+/* The consumer of a shared subscription, or of a session without a queue. */
 struct queue_group {
     uint64_t delivered, dropped_through; /* sequences of the stream */
     int64_t moved_at;                    /* when `delivered` last changed */
@@ -93,14 +93,17 @@ struct queue {
     uint64_t listed_bytes, rest, rest_bytes, rest_from;
     uint64_t count_from; /* the queue counts by itself from here, until it is level with `indexed`; or 0 */
     uint64_t newest, newest_sent;
+    /* The latest expiry of its messages, and the earliest of those that expire before an older message. */
+    uint32_t last_expiry, early_expiry;
     struct queue_reader reader;
 
-    uint64_t entry;   /* the sequence of its stored entry; 0: none */
-    uint64_t written; /* the sequence that its latest write has or will get */
-    uint32_t writing; /* writes that the stream has not stored yet */
-    bool dirty;       /* the entry is out of date */
-    bool deleted;     /* it remains only until its writes are stored */
-    bool ready;       /* it is in the list `ready` or `congested` */
+    uint64_t entry;      /* the sequence of its stored entry; 0: none */
+    uint64_t written;    /* the sequence that its latest write has or will get */
+    uint32_t writing;    /* writes that the stream has not stored yet */
+    uint32_t entry_size; /* in the store */
+    bool dirty;          /* the entry is out of date */
+    bool deleted;        /* it remains only until its writes are stored */
+    bool ready;          /* it is in the list `ready` or `congested` */
     bool has_paused;
 
     uint64_t excess; /* bytes that it must give up because the store is nearly full */
@@ -129,16 +132,9 @@ enum queues_state {
     QUEUES_STALE, /* The next turn discards the memory. */
 };
 
-/* Whether the entries that a new leader has found are all that there should be. */
-enum queues_census {
-    QUEUES_COMPLETE,
-    QUEUES_INCOMPLETE, /* The replies to pings ask for queues to be restored from the session records. */
-    QUEUES_KEEPING,    /* They do, and retention keeps all messages for those queues. */
-};
-
 /* What the leader derives from the stream. */
 struct queues_term {
-    struct table queues, links;
+    struct table queues, links, publishers;
     struct filter_index *filters;
     size_t count, groups;               /* the queues of sessions and of groups that are not deleted */
     uint64_t dropped;                   /* by those */
@@ -148,14 +144,17 @@ struct queues_term {
     struct queue_list ready, congested; /* that have work, and that wait for their link */
     struct queue *watched;              /* that the tick visits */
     struct queue_replies replies, flushes;
-    struct byte_buf obsolete; /* sequences of entries to remove */
+    struct byte_buf obsolete; /* sequences of entries and expired messages to remove */
     struct byte_buf released; /* sequences of shared messages that retention has yet to check */
     struct queue_limits limits;
-    int64_t tick_at, release_at, retry_at, audit_at, warn_at;
-    bool must_audit;        /* there was a bulk removal */
+    int64_t tick_at, release_at, retry_at, audit_at, warn_at, forget_at;
+    uint64_t entries, entry_bytes; /* the entries in the stream; the sum of the queues' `entry_size` */
+    uint64_t oldest;               /* no message of a topic has a lower sequence */
+    uint64_t evicting; /* the last message that the stream's limits have taken, until it has left; or 0 */
+    int64_t evict_at;  /* when max_age takes the next message; 0: never */
+    bool must_audit;   /* there was a bulk removal */
     bool must_find_entries; /* ... which may have taken entries */
-    enum queues_census census;
-    int64_t keep_until; /* when QUEUES_KEEPING ends at the latest; 0: no message has come yet */
+    bool incomplete;        /* The replies to pings ask for queues to be restored from the session records. */
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
         int64_t measure_at, next_at;
@@ -172,8 +171,10 @@ struct queues {
     enum queues_state state;
     bool has_entries, must_look; /* the stream may have entries; that is to be checked */
     bool kept_blindly;           /* retention has asked about a message while the entries were not read */
+    slice domain;
+    uint32_t store;
     uint64_t seed, last_id;
-    int64_t now;
+    int64_t now, evicts_from;
     int64_t budget; /* what is left of this turn, in messages */
     struct queues_term term;
     char address[sizeof QUEUES_ADDRESS + QUEUE_NAME];
@@ -236,10 +237,6 @@ void queue_write(struct queues *, struct queue *);
 void queue_entry_stored(struct queues *, struct queue *, uint64_t seq);
 /* Reads some entries. Returns STORE_OK after the last, STORE_MORE, STORE_AGAIN or the store's error. */
 enum store_rc queues_load(struct queues *);
-/* Decides, after the last entry was read, whether some may be missing. */
-void queues_take_census(struct queues *);
-/* Sets the census, and has retention check the messages that were kept for missing queues. */
-void queues_stop_keeping(struct queues *, enum queues_census);
 void queues_remove_obsolete(struct queues *);
 /* After a bulk removal, writes the missing entries again and corrects the counts. */
 void queues_audit(struct queues *);
@@ -261,11 +258,15 @@ void queue_pop(struct queues *, struct queue *);
 void queue_forget(struct queues *, struct queue *);
 /* Starts to count the messages of a queue that has forgotten them. */
 void queue_recount(struct queues *, struct queue *);
+/* Starts to count the queue's messages again, without those that have expired. */
+void queue_drop_expired(struct queues *, struct queue *);
 /* Hands the shared messages that queues have released to retention. */
 void queues_release(struct queues *);
 
 /* ---- bounds.c ---- */
 
+/* Returns whether the message has expired before it was sent. */
+bool queue_item_has_expired(const struct queues *, const struct queue *, const struct queue_item *);
 /* Drops the oldest messages while they are expired or exceed a limit. Returns like queues_load. */
 enum store_rc queue_trim(struct queues *, struct queue *);
 void queue_note_drop(struct queues *, struct queue *);
@@ -273,6 +274,20 @@ void queue_note_drop(struct queues *, struct queue *);
 bool queue_log_drops(struct queues *, struct queue *);
 /* Shortens the largest offline queues while the store is nearly full. */
 void queues_relieve(struct queues *);
+/* Returns whether the store lacks the room for so many bytes, and offline queues are about to give way. */
+bool queues_make_room(struct queues *, uint64_t bytes);
+
+/* ---- limits.c ---- */
+
+/* Removes the oldest messages that exceed the stream's limits. Returns like queues_load. */
+enum store_rc queues_evict(struct queues *);
+/* Returns the limit of a stream with discard new that a message of this size would exceed, or STORE_OK. */
+enum store_rc queues_check_limits(const struct queues *, uint64_t size);
+
+/* ---- publishers.c ---- */
+
+/* Forgets the publishers that have been silent for long, if that is due. */
+void queues_forget_publishers(struct queues *);
 
 /* ---- groups.c ---- */
 
@@ -285,6 +300,9 @@ bool queues_group_dropped(const struct queues *, slice consumer, uint64_t seq);
 
 /* ---- requests.c ---- */
 
+void queues_refuse(struct queues *, slice to, unsigned code, const char *why);
+/* Sends the PubAck of a repeated write, after all that has been submitted is durable. */
+void queues_confirm_repeat(struct queues *, slice to);
 /* Sends the replies of the list that wait for no sequence after `through`, and came until `until`. */
 void queues_send_replies(struct queues *, struct queue_replies *, uint64_t through, int64_t until);
 void queues_free_replies(struct queue_replies *);

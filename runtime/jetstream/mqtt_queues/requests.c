@@ -6,7 +6,7 @@
 
 #define LINK_TIMEOUT (20 * QUEUES_TICK)
 
-enum { LINKS_MAX = 65536, REPLIES_MAX = 65536, BAD_REQUEST = 10003, UNAVAILABLE = 10008 };
+enum { LINKS_MAX = 65536, REPLIES_MAX = 65536, BAD_REQUEST = 10003 };
 
 /* ---- replies ---- */
 
@@ -63,7 +63,7 @@ static void reply_later(struct queues *t, struct queue_replies *list, const stru
     struct queue_reply *r =
         may ? malloc(sizeof *r + reply->name.len + reply->to.len + reply->data.len) : NULL;
     if (r == NULL) {
-        refuse(t, reply->to, UNAVAILABLE, "the queue cannot be stored now", 0);
+        refuse(t, reply->to, QUEUE_UNAVAILABLE, "the queue cannot be stored now", 0);
         return;
     }
     uint8_t *at = r->bytes;
@@ -75,6 +75,24 @@ static void reply_later(struct queues *t, struct queue_replies *list, const stru
     r->data = bytes_keep(&at, reply->data);
     QUEUE_APPEND(list, r, next);
     list->count++;
+}
+
+void queues_refuse(struct queues *t, slice to, unsigned code, const char *why)
+{
+    refuse(t, to, code, why, 0);
+}
+
+/* After an allocation failure the publisher repeats the write once more. */
+void queues_confirm_repeat(struct queues *t, slice to)
+{
+    struct byte_buf b = {0};
+    buf_slice(&b, SLICE_LIT("{\"stream\":\"" QUEUES_STREAM "\",\"domain\":\""));
+    buf_slice(&b, t->domain);
+    put_number(&b, "\",\"duplicate\":true,\"seq\":", stream_last_proposed(t->stream));
+    buf_u8(&b, '}');
+    if (!b.failed)
+        reply_later(t, &t->term.replies, &(struct queue_reply){.to = to, .data = buf_view(&b)});
+    buf_free(&b);
 }
 
 void queues_send_replies(struct queues *t, struct queue_replies *list, uint64_t through, int64_t until)
@@ -183,7 +201,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
     const struct queue_reply reply = {
         .ticket = q->reader.ticket, .name = spec->name, .to = to, .data = buf_view(&b)};
     if (b.failed)
-        refuse(t, to, UNAVAILABLE, "out of memory", 0);
+        refuse(t, to, QUEUE_UNAVAILABLE, "out of memory", 0);
     else if (q->written <= stream_visible(t->stream))
         send_reply(t, &reply);
     else
@@ -196,7 +214,7 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
     struct queue_link *link = spec->inbox.len > 0 ? hear_from(t, spec->inbox) : NULL;
     struct queue *q = link != NULL || spec->inbox.len == 0 ? queue_slot(t, spec->name) : NULL;
     if (q == NULL) {
-        refuse(t, to, UNAVAILABLE, "out of memory", 0);
+        refuse(t, to, QUEUE_UNAVAILABLE, "out of memory", 0);
         return;
     }
     if (creates)
@@ -215,7 +233,7 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
     if (t->state == QUEUES_SERVING)
         answer_open(t, q, spec, to, creates);
     else
-        refuse(t, to, UNAVAILABLE, "the queue cannot be stored now", 0);
+        refuse(t, to, QUEUE_UNAVAILABLE, "the queue cannot be stored now", 0);
 }
 
 static void on_open(struct queues *t, const struct stream_message *m)
@@ -227,8 +245,6 @@ static void on_open(struct queues *t, const struct stream_message *m)
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
-    if (spec.fence == 0) /* A server is restoring queues, so the timeout starts again. */
-        t->term.keep_until = 0;
     if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
     else if (creates && !spec.may_create)
@@ -278,6 +294,15 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     }
 }
 
+static void on_sweep(struct queues *t, const struct stream_message *m)
+{
+    const struct queue *q = queue_find(t, slice_first(m->data, QUEUE_NAME));
+    if (q != NULL && q->reader.link != NULL)
+        refuse(t, m->reply, QUEUE_FENCED, "the session is connected", q->fence);
+    else
+        on_delete(t, m);
+}
+
 static void on_info(struct queues *t, const struct stream_message *m)
 {
     const struct queue *q = queue_find(t, m->data);
@@ -301,7 +326,8 @@ static void on_ping(struct queues *t, const struct stream_message *m)
         return;
     }
     put_number(&b, "{\"link\":", l->id);
-    if (t->term.census != QUEUES_COMPLETE)
+    put_number(&b, ",\"store\":", t->store);
+    if (t->term.incomplete)
         put_number(&b, ",\"incomplete\":true,\"seq\":", stream_last_proposed(t->stream));
     reply_now(t, m->reply, &b);
 }
@@ -316,7 +342,7 @@ static void on_whole(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
         return;
     }
-    queues_stop_keeping(t, QUEUES_COMPLETE);
+    t->term.incomplete = false;
     send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
@@ -332,7 +358,7 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
         const char *name;
         void (*serve)(struct queues *, const struct stream_message *);
     } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete}, {"flush", on_flush},
-                 {"ping", on_ping}, {"info", on_info}, {"whole", on_whole}};
+                 {"ping", on_ping}, {"info", on_info}, {"whole", on_whole},   {"sweep", on_sweep}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

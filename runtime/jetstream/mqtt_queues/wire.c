@@ -5,7 +5,14 @@
 #include <midge/subject.h>
 
 enum { VERSION_PLAIN = 1, VERSION_RULES = 2 };
-enum { FLAG_PARENT = 1, FLAG_PAUSED = 2, FLAG_POSITION = 4, FLAG_RESUMES = 8, FLAG_RESTRICTED = 16 };
+enum {
+    FLAG_PARENT = 1,
+    FLAG_PAUSED = 2,
+    FLAG_POSITION = 4,
+    FLAG_RESUMES = 8,
+    FLAG_RESTRICTED = 16,
+    FLAG_INHERITS = 32
+};
 
 static void put_text(struct byte_buf *b, slice text)
 {
@@ -59,7 +66,7 @@ void queue_filter_write(struct byte_buf *b, const struct queue_filter_spec *f)
 {
     buf_u8(b, (uint8_t)((f->parent ? FLAG_PARENT : 0) | (f->paused ? FLAG_PAUSED : 0) |
                         (f->has_position ? FLAG_POSITION : 0) | (f->resumes ? FLAG_RESUMES : 0) |
-                        (f->restricted ? FLAG_RESTRICTED : 0)));
+                        (f->restricted ? FLAG_RESTRICTED : 0) | (f->inherits ? FLAG_INHERITS : 0)));
     buf_uv(b, f->has_position || f->resumes ? f->position : 0);
     put_text(b, f->subject);
 }
@@ -74,6 +81,7 @@ bool queue_filter_next(struct byte_reader *r, struct queue_filter_spec *f)
     f->has_position = flags & FLAG_POSITION;
     f->resumes = flags & FLAG_RESUMES;
     f->restricted = flags & FLAG_RESTRICTED;
+    f->inherits = flags & FLAG_INHERITS;
     f->position = take_uv(r);
     f->subject = take_text(r);
     return !r->bad;
@@ -128,4 +136,31 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
     a->credit.bytes = take_uv(&r);
     a->leaves = take_u8(&r) != 0;
     return !r.bad;
+}
+
+/* Each letter from "a" to "p" holds four bits. */
+slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEXT])
+{
+    const uint64_t words[] = {o->publisher, (uint64_t)o->store << 32 | o->number,
+                              (o->is_first ? 1u : 0u) | (o->was_refused ? 2u : 0u)};
+    for (unsigned i = 0; i < QUEUE_ORDER_TEXT; i++)
+        out[i] = (uint8_t)('a' + (words[i / 16] >> 4 * (i % 16) & 15));
+    return slice_make(out, QUEUE_ORDER_TEXT);
+}
+
+bool queue_order_read(slice reply, struct queue_order *o)
+{
+    enum { KIND = sizeof ".MS." - 1, TAIL = KIND + QUEUE_ORDER_TEXT + 23 /* the last token and its dot */ };
+    uint64_t words[3] = {0};
+    if (reply.len < TAIL || !slice_starts(slice_from(reply, reply.len - TAIL), SLICE_LIT(".MS.")))
+        return false;
+    const uint8_t *text = reply.ptr + reply.len - TAIL + KIND;
+    for (unsigned i = 0; i < QUEUE_ORDER_TEXT; i++) {
+        if (text[i] < 'a' || text[i] > 'p')
+            return false;
+        words[i / 16] |= (uint64_t)(text[i] - 'a') << 4 * (i % 16);
+    }
+    *o = (struct queue_order){(uint32_t)(words[1] >> 32), words[0], (uint32_t)words[1], words[2] & 1,
+                              words[2] & 2};
+    return true;
 }

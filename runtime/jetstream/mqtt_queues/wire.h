@@ -8,15 +8,18 @@
  *                              delivered.stream_seq, the newest message that this leader has sent
  *   ack     struct queue_ack   none
  *   delete  name [uv fence]    success
+ *   sweep   name, uv fence     as delete, but a queue with a connected session stays
  *   info    name               num_pending, bytes, dropped
- *   ping    inbox              link; incomplete and seq, the stream's end, if queues may be missing
+ *   ping    inbox              link, store; incomplete and seq, the stream's end, if queues may be missing
  *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)
  *   flush   nothing            success, after the messages that were published before it have been sent
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
  * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
  * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery.
- * A message without a reply subject says that its sender no longer leads. */
+ * A message without a reply subject says that its sender no longer leads.
+ *
+ * The reply subject of a write to the stream may carry a struct queue_order, in its last token but one. */
 #ifndef JETSTREAM_QUEUES_WIRE_H
 #define JETSTREAM_QUEUES_WIRE_H
 
@@ -34,8 +37,10 @@ enum {
     QUEUE_NAME = 8,          /* letters and digits of a name: the hash of the client id */
     QUEUE_LABEL_MAX = 200,   /* bytes of the client id that the log shows */
     QUEUE_INBOX_MAX = 64,
-    QUEUE_MISSING = 10014, /* error: there is no such queue */
-    QUEUE_FENCED = 10071,  /* error: the queue has seen a higher fence, which is `seq` of the reply */
+    QUEUE_ORDER_TEXT = 33,
+    QUEUE_UNAVAILABLE = 10008, /* error: the request may succeed later */
+    QUEUE_MISSING = 10014,     /* error: there is no such queue */
+    QUEUE_FENCED = 10071,      /* error: the queue has seen a higher fence, which is `seq` of the reply */
 };
 
 /* How much a session accepts under one ticket, counted from its first delivery. Bytes are those of headers
@@ -51,6 +56,7 @@ struct queue_filter_spec {
     bool has_position; /* otherwise a filter that the queue lacks starts at the stream's end */
     bool resumes;      /* the position counts only if the whole queue was lost */
     bool restricted;   /* it holds only the messages that the queue's rules admit */
+    bool inherits;     /* if filters are removed, it moves back to the positions of those that overlap it */
     uint64_t position;
 };
 
@@ -76,6 +82,21 @@ struct queue_ack {
     struct queue_credit credit;
     bool leaves;
 };
+
+/* The place of a write among those of its publisher: publishers.c. */
+struct queue_order {
+    uint32_t store;     /* names the stream whose reply counts: `store` in its info and in replies to pings */
+    uint64_t publisher; /* random */
+    uint32_t number;    /* counts the publisher's messages, and wraps around */
+    bool is_first;      /* all earlier ones have been confirmed */
+    bool was_refused;   /* an earlier attempt got an error */
+};
+#define QUEUE_OUT_OF_ORDER "an earlier message of the publisher is missing"
+
+/* Writes the token for a reply subject, and returns it. */
+slice queue_order_write(const struct queue_order *, uint8_t out[QUEUE_ORDER_TEXT]);
+/* Returns false if the reply subject has no such token. */
+bool queue_order_read(slice reply, struct queue_order *);
 
 /* A spec is written by one call of the first function, and one of the second for each filter. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);

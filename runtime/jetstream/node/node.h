@@ -57,6 +57,7 @@ struct js_node_options {
     struct tier_service *tier; /* the node creates it, and the caller gives it a bucket */
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
+    bool mqtt_edge;                                 /* delivery/mqtt_edge.h */
     struct js_batch_limits batches;
     int64_t max_payload;
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */

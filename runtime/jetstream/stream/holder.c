@@ -12,11 +12,6 @@ bool stream_leads(const struct stream *s)
     return s->leads;
 }
 
-bool stream_evicts_own(const struct stream *s)
-{
-    return s->leads && (s->config.max_age > 0 || s->config.max_msgs > 0 || s->config.max_bytes > 0);
-}
-
 void stream_check_interest_from(struct stream *s, uint64_t seq)
 {
     if (s->config.retention != RETENTION_LIMITS)

@@ -36,16 +36,13 @@ bool stream_consumer_from(const struct stream *, slice name, size_t skip, struct
 
 /* Returns whether the engine acts as the leader, or as the only replica. */
 bool stream_leads(const struct stream *);
-/* Returns whether this server leads the stream, and the stream has limits that can remove the holder's own
- * messages. */
-bool stream_evicts_own(const struct stream *);
 /* Starts to remove the messages from this sequence on that are no longer needed. */
 void stream_check_interest_from(struct stream *, uint64_t seq);
 /* Returns whether retention still has removals to carry out or to propose. */
 bool stream_is_releasing(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
-/* Removes such a message, or proposes that. Returns false if that failed. */
+/* Removes a message, or proposes that. Returns false if that failed. */
 bool stream_remove_own(struct stream *, uint64_t seq);
 
 #endif

@@ -131,7 +131,7 @@ struct store_hooks stream_store_hooks(struct stream *s)
 
 struct store_limits stream_store_limits(const struct stream_config *c)
 {
-    return (struct store_limits){.max_age_ns = c->max_age,
+    return (struct store_limits){.max_age_ns = stream_limits(c).max_age_ns,
                                  .discard = c->discard,
                                  .allow_ttl = c->allow_msg_ttl,
                                  .marker_ttl_ns = c->subject_delete_marker_ttl};

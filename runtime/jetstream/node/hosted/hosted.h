@@ -37,6 +37,8 @@ bool hosted_queues_open(struct hosted_stream *);
 bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
 /* Serves a request. Returns false if it must be offered again after a turn. */
 bool hosted_queues_take(struct hosted_stream *, const struct stream_message *, int64_t now);
+/* Does what stream_publish does, with the rules of MQTT's streams. */
+bool hosted_mqtt_publish(struct hosted_stream *, const struct stream_publish *, int64_t now);
 void hosted_queues_turn(struct hosted_stream *, int64_t now);
 /* Returns false if the stream must refuse messages, because the rest of the store is kept for logins. */
 bool hosted_queues_admit(const struct hosted_stream *);

@@ -1,5 +1,8 @@
 /* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt_queues/queues.h), and
- * a check of the domain of staged QoS 2 messages. */
+ * checks of the domain of session records and staged QoS 2 messages. */
+#include "delivery/mqtt_edge.h"
+#include "jetstream/config/stream_store.h"
+#include "jetstream/stream/holder.h"
 #include "jetstream/raft_groups/manager.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/mqtt_queues/queues.h"
@@ -7,13 +10,21 @@
 #include "store/format/hash.h"
 
 #include <midge/headers.h>
+#include <midge/subject.h>
 
 #define START_POLL (100 * NS_PER_MS)
+/* A larger disk counts as this large, so that the queues give way only in its last 64 MiB. */
+#define DISK_LIMIT_MAX (UINT64_C(640) << 20)
 
 struct hosted_queues {
     struct queues *engine;
     struct sub *requests; /* NULL on a follower */
     struct net_timer timer;
+    uint64_t disk_size; /* 0: not known */
+    /* On an edge server: the filters for which the hub is to send messages. */
+    struct table wants;
+    int64_t renew_at;
+    size_t consumers; /* at the last renewal */
 };
 
 static void reply(void *ctx, slice to, slice data)
@@ -34,6 +45,23 @@ static bool deliver(void *ctx, slice inbox, const struct stream_message *m)
     return js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
 }
 
+static struct queues_room nearer(struct queues_room a, struct queues_room b)
+{
+    return a.limit > 0 && (b.limit == 0 || a.free < b.free) ? a : b;
+}
+
+static struct queues_room room_on_disk(const struct hosted_stream *h)
+{
+    const struct js_node *n = h->shard->node;
+    uint64_t *size = &h->queues->disk_size, unused;
+    if (!storage_is_scarce(n->writer.storage) ||
+        (*size == 0 && disk_space(n->options.env->disk, n->dir, &unused, size) < 0))
+        return (struct queues_room){.limit = 0};
+    uint64_t limit = *size < DISK_LIMIT_MAX ? *size : DISK_LIMIT_MAX,
+             left = storage_check_space(n->writer.storage);
+    return (struct queues_room){limit, left < limit ? left : limit, true};
+}
+
 static struct queues_room room(void *ctx)
 {
     const struct hosted_stream *h = ctx;
@@ -42,12 +70,17 @@ static struct queues_room room(void *ctx)
     bool memory = c->storage == STORE_MEMORY;
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
-    struct queues_room server = {limit > 0 ? (uint64_t)limit : 0,
-                                 limit > used ? (uint64_t)(limit - used) : 0},
-                       account;
+    struct queues_room server = {limit > 0 ? (uint64_t)limit : 0, limit > used ? (uint64_t)(limit - used) : 0,
+                                 false},
+                       account = {.limit = 0};
     account.free =
         account_usage_room(&h->js_account->usage, usage_tier(c->num_replicas), c->storage, &account.limit);
-    return account.limit > 0 && (server.limit == 0 || account.free < server.free) ? account : server;
+    const struct queues_room quota = nearer(account, server), disk = memory ? quota : room_on_disk(h);
+    /* The queues go by the free share of a limit. */
+    return disk.limit > 0 &&
+                   (double)disk.free * (double)quota.limit <= (double)quota.free * (double)disk.limit
+               ? disk
+               : quota;
 }
 
 /* A server without JetStream counts too, since it may serve MQTT clients. */
@@ -85,19 +118,58 @@ static void warn(void *ctx, const char *line)
     log_wrn(h->shard->node->options.log, "MQTT account \"%.*s\": %s", LOG_SLICE(h->account->name), line);
 }
 
+/* ---- the interest of an edge server ---- */
+
+/* The next renewal repairs an allocation failure. */
+static void want(void *ctx, slice subject)
+{
+    struct hosted_stream *h = ctx;
+    struct mqtt_want *w = h->shard->node->options.mqtt_edge
+                              ? mqtt_want(&h->queues->wants, h->account, &h->shard->loop->reader, subject)
+                              : NULL;
+    if (w != NULL)
+        w->used_at = h->queues->renew_at;
+}
+
+static void renew_wants(struct hosted_stream *h, int64_t now)
+{
+    const slice all = SLICE_LIT(QUEUES_TOPICS ">");
+    struct hosted_queues *q = h->queues;
+    struct holder_consumer c;
+    if (now < q->renew_at && q->consumers == stream_consumer_count(h->engine))
+        return;
+    q->renew_at = now + NS_PER_SECOND;
+    for (q->consumers = 0; stream_consumer_from(h->engine, SLICE_EMPTY, q->consumers, &c); q->consumers++)
+        want(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
+    if (!queues_report_filters(q->engine) || stream_config(h->engine)->retention != RETENTION_INTEREST)
+        want(h, all);
+    mqtt_wants_expire(&q->wants, h->account, &h->shard->loop->reader, q->renew_at);
+}
+
+/* ---- the stream's calls ---- */
+
+/* Returns a number that the replicas of this stream share, and streams that get the same messages do not. */
+static uint32_t store_of(const struct hosted_stream *h)
+{
+    const struct js_node *n = h->shard->node;
+    uint64_t server = n->cluster == NULL ? hash_bytes(n->options.server, 0) : 0;
+    return (uint32_t)hash_bytes(h->account->name, hash_bytes(n->options.domain, server)) | 1;
+}
+
 bool hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {h, reply, deliver, room, is_supported, count_drop, warn};
+    const struct queues_sink sink = {h, reply, deliver, room, is_supported, want, count_drop, warn};
     uint64_t seed;
-    if (strcmp(h->name, QUEUES_STREAM) != 0 || stream_config(h->engine)->subjects.count == 0)
+    if (!stream_has_queues(stream_config(h->engine)))
         return true;
     env_random(h->shard->loop->env, &seed, sizeof seed);
     struct hosted_queues *q = calloc(1, sizeof *q);
-    if (q == NULL ||
-        (q->engine = queues_new(h->engine, h->shard->node->options.domain, seed, &sink)) == NULL) {
+    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, store_of(h), seed,
+                                             &sink)) == NULL) {
         free(q);
         return false;
     }
+    q->wants.seed = seed;
     h->queues = q;
     return true;
 }
@@ -108,6 +180,7 @@ void hosted_queues_close(struct hosted_stream *h)
         return;
     js_unsubscribe(&h->box, h->account, &h->queues->requests, 1);
     net_disarm(h->shard->loop, &h->queues->timer);
+    mqtt_wants_expire(&h->queues->wants, h->account, &h->shard->loop->reader, INT64_MAX);
     queues_free(h->queues->engine);
     free(h->queues);
     h->queues = NULL;
@@ -131,6 +204,25 @@ bool hosted_queues_take(struct hosted_stream *h, const struct stream_message *m,
     return h->queues == NULL || !hosted_stream_leads(h) || queues_request(h->queues->engine, m, now);
 }
 
+/* A stream that was created without a domain also matches the records of the domains beyond its leaf links.
+ */
+static bool is_foreign_record(const struct hosted_stream *h, slice subject)
+{
+    const struct codec_json_strings *own = &stream_config(h->engine)->subjects;
+    slice rest = slice_from(subject, sizeof "$MQTT.sess." - 1), domain;
+    return strcmp(h->name, "$MQTT_sess") == 0 && own->count == 1 &&
+           slice_eq_str(own->items[0], "$MQTT.sess.>") && codec_subject_token(&rest, &domain) &&
+           rest.len > 0 && !slice_eq_str(domain, "$share") &&
+           !slice_eq(domain, h->shard->node->options.domain);
+}
+
+bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p, int64_t now)
+{
+    if (h->queues != NULL && hosted_stream_leads(h))
+        return queues_publish(h->queues->engine, p, now);
+    return is_foreign_record(h, p->message.subject) || stream_publish(h->engine, p, now);
+}
+
 static void on_timer(void *ctx)
 {
     hosted_stream_wake(ctx);
@@ -147,6 +239,10 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
     bool waits = h->prepared_consumers.count > 0 || h->awaits_table;
     int64_t due =
         waits ? now + START_POLL : queues_turn(h->queues->engine, hosted_stream_leads(h), limits, now);
+    if (n->options.mqtt_edge) {
+        renew_wants(h, now);
+        due = due == STORE_TIME_NONE ? h->queues->renew_at : due;
+    }
     if (due == STREAM_NOW)
         hosted_stream_wake(h);
     else if (h->queues->timer.slot == 0 || due != h->queues->timer.at)

@@ -253,8 +253,9 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
         const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&h->box.mail, 0) : NULL;
         if (next != NULL)
             stream_prefetch_id(h->engine, next->hdr);
-        if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now)
-                              : !stream_publish(h->engine, &p, now))
+        if (l->traced != NULL   ? !js_trace_publish(h, &p, l->traced, now)
+            : h->name[0] == '$' ? !hosted_mqtt_publish(h, &p, now)
+                                : !stream_publish(h->engine, &p, now))
             return false;
     }
     queue_turn(h);

@@ -1,0 +1,75 @@
+#include "delivery/mqtt_edge.h"
+
+#include <stdlib.h>
+
+static enum delivery_verdict ignore(struct delivery_service *s, struct delivery *d, struct origin *from,
+                                    struct message *m)
+{
+    (void)s;
+    (void)d;
+    (void)from;
+    (void)m;
+    return DELIVERY_NO;
+}
+
+static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice subject)
+{
+    static const struct delivery_service service = {.take = ignore};
+    struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&service);
+    if (sub == NULL)
+        return NULL;
+    delivery_set_kind(sub, DELIVERY_SERVICE);
+    if (sublist_insert(a->sublist, r, sub) == 0)
+        return sub;
+    sub_free(sub);
+    return NULL;
+}
+
+static void end_want(struct mqtt_want *w, struct account *a, struct epoch_reader *r)
+{
+    for (size_t i = 0; i < 2; i++) {
+        if (w->subs[i] != NULL)
+            sublist_remove(a->sublist, r, w->subs[i]);
+    }
+    free(w);
+}
+
+/* The subject of the stream itself is not advertised, so a want for all topics has two halves. */
+struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject)
+{
+    struct mqtt_want *w = table_get(wants, subject);
+    if (w != NULL || (w = calloc(1, sizeof *w + subject.len)) == NULL)
+        return w;
+    slice deep = slice_eq_str(subject, "$MQTT.msgs.>")    ? SLICE_LIT("$MQTT.msgs.*.>")
+                 : slice_eq_str(subject, "$MQTT.rmsgs.>") ? SLICE_LIT("$MQTT.rmsgs.*.>")
+                                                          : SLICE_EMPTY;
+    w->subs[0] = subscribe(a, r, deep.len > 0 ? slice_first(deep, subject.len) : subject);
+    if (w->subs[0] == NULL || (deep.len > 0 && (w->subs[1] = subscribe(a, r, deep)) == NULL)) {
+        end_want(w, a, r);
+        return NULL;
+    }
+    memcpy(w->subject, subject.ptr, subject.len);
+    table_put(wants, &w->item, slice_make(w->subject, subject.len));
+    return w;
+}
+
+struct expiry {
+    struct account *account;
+    struct epoch_reader *reader;
+    int64_t before;
+};
+
+static bool keep_used(void *ctx, struct table_link *link)
+{
+    const struct expiry *e = ctx;
+    struct mqtt_want *w = CONTAINER_OF(link, struct mqtt_want, item.link);
+    if (w->used_at >= e->before)
+        return true;
+    end_want(w, e->account, e->reader);
+    return false;
+}
+
+void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before)
+{
+    table_sweep(wants, keep_used, &(struct expiry){a, r, before});
+}

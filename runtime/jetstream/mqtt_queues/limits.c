@@ -1,0 +1,80 @@
+/* The stream's max_msgs, max_bytes and max_age. Its store has no limits (config/stream_store.h), because they
+ * would remove the queues' entries. The leader applies them here to the messages of topics alone. */
+#include "jetstream/mqtt_queues/queues_private.h"
+
+#define AUDIT_DELAY (10 * QUEUES_TICK)
+
+/* Returns the totals of the stream without its entries. Obsolete entries count with the average size. */
+static struct store_state topic_totals(const struct queues *t)
+{
+    const struct queues_term *term = &t->term;
+    struct store_state st;
+    store_state(stream_store(t->stream), &st);
+    uint64_t bytes = term->entry_bytes;
+    if (term->entries > term->count && term->count > 0)
+        bytes += bytes / term->count * (term->entries - term->count);
+    st.msgs -= term->entries < st.msgs ? term->entries : st.msgs;
+    st.bytes -= bytes < st.bytes ? bytes : st.bytes;
+    return st;
+}
+
+static enum store_rc exceeded(const struct stream_config *c, uint64_t msgs, uint64_t bytes)
+{
+    return c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs      ? STORE_MAX_MSGS
+           : c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes ? STORE_MAX_BYTES
+                                                                : STORE_OK;
+}
+
+enum store_rc queues_check_limits(const struct queues *t, uint64_t size)
+{
+    const struct stream_config *c = stream_config(t->stream);
+    if (c->discard != STORE_DISCARD_NEW)
+        return exceeded(c, 1, size);
+    const struct store_state st = topic_totals(t);
+    return exceeded(c, st.msgs + 1, st.bytes + size);
+}
+
+static void evict(struct queues *t, uint64_t seq)
+{
+    t->term.evicting = seq;
+    if (!t->term.must_audit) /* An audit reads all backlogs, and a stream at its limit evicts all the time. */
+        t->term.audit_at = t->now + AUDIT_DELAY;
+    t->term.must_audit = true;
+    if (!stream_remove_own(t->stream, seq))
+        t->state = QUEUES_STALE;
+}
+
+/* With replicas, the totals are right again only after the last removal has come back through the log. */
+enum store_rc queues_evict(struct queues *t)
+{
+    const struct stream_config *c = stream_config(t->stream);
+    const slice topics = SLICE_LIT(QUEUES_TOPICS ">");
+    struct store_msg m = {.seq = 0};
+    t->term.evict_at = t->now < t->evicts_from ? t->evicts_from : 0;
+    if ((c->max_msgs <= 0 && c->max_bytes <= 0 && c->max_age <= 0) || t->term.evicting != 0 ||
+        t->term.evict_at != 0 || c->sealed)
+        return STORE_OK;
+    struct store_state st = topic_totals(t);
+    int64_t wall = stream_wall(t->stream, t->now);
+    for (; t->budget > 0 && t->state == QUEUES_SERVING; t->budget--) {
+        bool is_over = c->discard == STORE_DISCARD_OLD && exceeded(c, st.msgs, st.bytes) != STORE_OK;
+        if (st.msgs == 0 || (!is_over && (c->max_age <= 0 || !stream_may_expire(t->stream))))
+            return STORE_OK;
+        enum store_rc rc =
+            store_next(stream_store(t->stream), (struct store_filter){.subjects = &topics, .count = 1},
+                       m.seq < t->term.oldest ? t->term.oldest : m.seq + 1, &m, NULL);
+        if (rc != STORE_OK)
+            return rc == STORE_EOF ? STORE_OK : rc;
+        t->term.oldest = m.seq;
+        if (!is_over && m.ts > wall - c->max_age) {
+            if (m.ts < wall - c->max_age + QUEUES_TICK) /* The tick comes before a later time. */
+                t->term.evict_at = t->now + (m.ts - (wall - c->max_age));
+            return STORE_OK;
+        }
+        uint64_t size = m.subject.len + m.hdr.len + m.data.len + QUEUES_RECORD_OVERHEAD;
+        st.msgs--;
+        st.bytes -= size < st.bytes ? size : st.bytes;
+        evict(t, m.seq);
+    }
+    return STORE_MORE;
+}

@@ -1,0 +1,40 @@
+/* sync.h: keeps the retained messages of two JetStream domains equal across their leaf connection.
+ *
+ * While the link is up, a retained write reaches the other domain's stream by interest. Each end *pulls* what
+ * it may have missed: when the link returns, when such a write has not reached its index, and every five
+ * minutes. Of two values or removals, the one with the later stamp wins (message.h). An edge server
+ * (delivery/mqtt_edge.h) takes only the topics of its clients' filters, and pulls those of a new filter
+ * before its SUBACK. It takes all while a hub does not answer pulls.
+ *
+ * Owner thread: the first loop, unless a function is marked. `y` may be NULL: the server has no leaf
+ * connections. */
+#ifndef MQTT_SYNC_H
+#define MQTT_SYNC_H
+
+#include "mqtt/mqtt_private.h"
+
+/* [any, under the host's lock] Sets a->sync if the account needs it. Returns false on allocation failure. */
+bool mqtt_sync_new(struct mqtt_account *a);
+/* [any, once] Starts the work after the account's streams are ready. */
+void mqtt_sync_start(struct mqtt_sync *y);
+void mqtt_sync_stop(struct mqtt_sync *y);
+/* Frees the state after the loops have ended. */
+void mqtt_sync_free(struct mqtt_sync *y);
+
+/* [loop l] Notes that a filter is in use, and returns a ticket for the next function. */
+uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter);
+/* [any] Returns whether the hub's values for the filters up to this ticket are stored, or cannot be had now.
+ */
+bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
+/* Returns whether removal markers must stay in the stream, because a link is down. */
+bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
+
+/* [any] Appends the header line that stamps a new retained message. */
+void mqtt_sync_stamp(const struct mqtt_sync *y, slice subject, struct codec_out *hdr);
+/* [any] Returns whether the headers have the stamp of another domain. */
+bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
+/* [within the delivery of `stored`] Sends a value that a pull has brought to this server's MQTT subscribers,
+ * which have missed it too, and has the peers notified. Does nothing for other values. */
+void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored);
+
+#endif

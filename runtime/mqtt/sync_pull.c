@@ -1,0 +1,277 @@
+/* Pulls a peer's retained messages, and stores those that are newer: sync_private.h. */
+#include "mqtt/sync_private.h"
+
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ROUND_INTERVAL (300 * MQTT_SECOND)
+#define PULL_TIMEOUT   (20 * MQTT_SECOND) /* without a message of the answer */
+#define RETRY_PAUSE    (5 * MQTT_SECOND)
+#define COPY_SETTLED   (5 * MQTT_SECOND) /* after which the hub has stored a value that it has passed on */
+
+enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1 };
+
+/* ---- storing ---- */
+
+struct import {
+    struct sync_peer *peer;
+    struct mqtt_message *message; /* with the stream's prefix */
+    bool follows_marker;          /* which may have left the stream */
+};
+
+static void on_stored(void *ctx, const struct mqtt_reply *r);
+
+/* The write replaces only the message that the index has shown. */
+static bool write_import(struct import *i, uint64_t replaced)
+{
+    const struct mqtt_message *m = i->message;
+    struct byte_buf hdr = {0};
+    char head[2 * MQTT_NAME];
+    snprintf(head, sizeof head, MQTT_SYNCED_HEAD "Nats-Expected-Last-Subject-Sequence:%llu\r\n",
+             (unsigned long long)replaced);
+    buf_slice(&hdr, slice_str(head));
+    sync_put_lines(m->hdr, (struct mqtt_stamp){mqtt_stamp_of(m->hdr).domain, m->time}, &hdr);
+    const struct mqtt_request q = {
+        .kind = "MS", .subject = m->subject, .hdr = buf_view(&hdr), .body = m->payload};
+    bool sent =
+        !hdr.failed && mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, on_stored, i);
+    buf_free(&hdr);
+    return sent;
+}
+
+/* After a conflict the topic has a value that was published meanwhile. No retry would end a refusal. */
+static void end_import(struct import *i, enum mqtt_outcome outcome)
+{
+    struct sync_peer *p = i->peer;
+    p->pull.failed |= outcome == MQTT_PASSING || outcome == MQTT_FULL;
+    if (--p->pull.writes == 0 && !p->sync->stopped)
+        sync_kick(p->sync);
+    mqtt_message_drop(i->message);
+    free(i);
+}
+
+static void on_stored(void *ctx, const struct mqtt_reply *r)
+{
+    struct import *i = ctx;
+    struct mqtt_js_response answer;
+    char why[MQTT_ERROR_MAX];
+    if (!mqtt_parse_response(r, &answer) && answer.outcome != MQTT_CONFLICT)
+        log_limited_key(i->peer->sync->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt sync"),
+                        "Unable to store a retained message of another domain: %s",
+                        mqtt_error_text(&answer.error, why));
+    free(answer.memory);
+    bool again = answer.outcome == MQTT_CONFLICT && i->follows_marker;
+    i->follows_marker = false;
+    if (!again || !write_import(i, 0))
+        end_import(i, again ? MQTT_PASSING : answer.outcome);
+}
+
+static bool is_removal(const struct mqtt_message *m)
+{
+    return m == NULL || (m->payload.len == 0 && !m->partial);
+}
+
+/* Stores `m` with this time in place of `old`, which may be NULL. Takes the reference to `m`. */
+static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, const struct mqtt_message *old)
+{
+    struct import *i = m == NULL || p->pull.writes >= SYNC_PAGE ? NULL : malloc(sizeof *i);
+    if (i == NULL) {
+        mqtt_message_drop(m);
+        p->pull.failed = true;
+        return;
+    }
+    *i = (struct import){p, m, old != NULL && is_removal(old)};
+    m->time = time;
+    p->pull.writes++;
+    if (!write_import(i, old != NULL ? old->seq : 0))
+        end_import(i, MQTT_PASSING);
+}
+
+/* The write will pass the account's mappings, as the live one would have. */
+void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
+{
+    struct mqtt_account *a = p->sync->account;
+    const struct mqtt_stamp stamp = mqtt_stamp_of(m->hdr);
+    struct message mapped = {.subject = m->subject};
+    if (p->pull.state != PULL_ASKED || stamp.domain.len == 0 || !codec_subject_is_literal(m->subject))
+        return;
+    p->pull.heard_at = p->sync->loop->now;
+    delivery_map(delivery_on(a->host->clients->delivery, p->sync->loop), a->account, &mapped);
+    if (!slice_starts(mapped.subject, SLICE_LIT(MQTT_RETAINED_PREFIX)))
+        return;
+    struct mqtt_message *old = mqtt_retained_find(a->retained, slice_from(mapped.subject, PREFIX));
+    bool differs = is_removal(m) ? !is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
+    if (old != NULL)
+        old->seen = p->pull.id;
+    if (differs && (old == NULL || stamp.time > old->time))
+        import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), stamp.time, old);
+    mqtt_message_drop(old);
+}
+
+/* An edge server's copy of a value that its only hub does not list was removed there. The marker is older
+ * than the value, which can therefore come back. Removes a page of such copies. */
+static void remove_unlisted(struct sync_peer *p)
+{
+    const struct mqtt_sync *y = p->sync;
+    struct mqtt_matches *own = &p->pull.own;
+    while (own->count > 0 && p->pull.writes < SYNC_PAGE) {
+        struct mqtt_message *m = own->items[--own->count];
+        struct byte_buf b = {0};
+        if (m->seen != p->pull.id && !m->replaced && !is_removal(m) && mqtt_sync_is_foreign(y, m->hdr) &&
+            m->time < env_wall_ns(y->loop->env) - COPY_SETTLED) {
+            buf_slice(&b, SLICE_LIT(MQTT_RETAINED_PREFIX));
+            buf_slice(&b, m->subject);
+            size_t subject = b.len;
+            buf_slice(&b, SLICE_LIT("NATS/1.0\r\nNmqtt-RFlags:-1\r\n"));
+            sync_put_lines(SLICE_EMPTY, mqtt_stamp_of(m->hdr), &b);
+            import(p,
+                   b.failed ? NULL
+                            : mqtt_message_new(slice_first(buf_view(&b), subject),
+                                               slice_from(buf_view(&b), subject), SLICE_EMPTY, 0),
+                   m->time - 1, m);
+            m->seen = p->pull.id;
+        }
+        buf_free(&b);
+        mqtt_message_drop(m);
+    }
+}
+
+/* ---- asking ---- */
+
+static uint64_t last_serial(struct mqtt_sync *y)
+{
+    pthread_mutex_lock(&y->lock);
+    uint64_t serial = y->serial;
+    pthread_mutex_unlock(&y->lock);
+    return serial;
+}
+
+static void put_filter(struct byte_buf *body, slice filter)
+{
+    buf_uv(body, filter.len);
+    buf_slice(body, filter);
+}
+
+/* Appends the next wants after one serial and up to another. Returns the last serial that it has covered. */
+static uint64_t put_wants(struct sync_peer *p, uint64_t after, uint64_t last, struct byte_buf *body)
+{
+    struct mqtt_sync *y = p->sync;
+    const struct mqtt_want *chosen[SYNC_FILTERS] = {NULL}, *w;
+    size_t room = (size_t)client_settings(y->account->host->clients)->max_payload / 16;
+    uint64_t first = last + 1;
+    pthread_mutex_lock(&y->lock);
+    for (w = NULL; (w = table_item_after(&y->wants, (const struct table_item *)w)) != NULL;)
+        first = w->serial > after && w->serial < first ? w->serial : first;
+    while ((w = table_item_after(&y->wants, (const struct table_item *)w)) != NULL) {
+        if (w->serial - first < SYNC_FILTERS)
+            chosen[w->serial - first] = w;
+    }
+    pthread_mutex_unlock(&y->lock); /* Only this loop frees wants. */
+    uint64_t n = 0;
+    for (; n < SYNC_FILTERS && first + n <= last && (n == 0 || body->len < room); n++) {
+        if (chosen[n] == NULL)
+            continue;
+        put_filter(body, slice_from(chosen[n]->item.key, PREFIX));
+        if (p->pull.own.count <= p->pull.own.total)
+            mqtt_retained_collect(y->account->retained, slice_from(chosen[n]->item.key, PREFIX),
+                                  &p->pull.own);
+    }
+    return first + n - 1;
+}
+
+/* New wants go first, because a SUBSCRIBE waits for them. */
+static void ask(struct sync_peer *p)
+{
+    struct mqtt_sync *y = p->sync;
+    struct byte_buf body = {0};
+    uint64_t last = last_serial(y);
+    p->pull.is_first = p->known < last && (p->answers || !p->round.is_open);
+    p->pull.state = PULL_ASKED;
+    p->pull.id = ++y->last_id;
+    p->pull.heard_at = y->loop->now;
+    p->pull.losses = y->losses;
+    p->pull.failed = false;
+    buf_uv(&body, p->pull.id);
+    buf_slice(&body, slice_str(y->domain));
+    buf_uv(&body, p->epoch);
+    buf_uv(&body, p->pull.is_first ? 0 : p->since);
+    if (!y->is_edge)
+        put_filter(&body, SLICE_LIT(">"));
+    p->pull.through =
+        p->pull.is_first ? put_wants(p, p->known, last, &body) : put_wants(p, p->round.done, p->known, &body);
+    sync_send(p, "pull", &body);
+}
+
+void sync_on_page(struct sync_peer *p, slice body)
+{
+    struct byte_reader r = byte_reader_of(body);
+    if (p->pull.state != PULL_ASKED || take_uv(&r) != p->pull.id)
+        return;
+    p->pull.flags = take_u8(&r);
+    uint64_t epoch = take_uv(&r), seq = take_uv(&r);
+    p->pull.failed |= r.bad || p->pull.losses != p->sync->losses;
+    p->pull.state = PULL_STORING;
+    if (!p->pull.is_first && p->round.done == 0) {
+        p->round.epoch = epoch;
+        p->round.seq = seq;
+    }
+}
+
+static void end_pull(struct sync_peer *p)
+{
+    struct mqtt_sync *y = p->sync;
+    p->pull.state = PULL_NONE;
+    p->retry_at = p->pull.failed ? y->loop->now + RETRY_PAUSE : 0;
+    mqtt_matches_free(&p->pull.own);
+    if (p->pull.failed)
+        return;
+    *(p->pull.is_first ? &p->known : &p->round.done) = p->pull.through;
+    if (!p->pull.is_first && p->round.done >= p->known) {
+        p->round.is_open = false;
+        p->answers = true;
+        p->epoch = p->round.epoch;
+        p->since = p->round.seq;
+    }
+}
+
+static void end_page(struct sync_peer *p)
+{
+    struct byte_buf body = {0};
+    if (!p->pull.failed && (p->pull.flags & SYNC_MORE)) {
+        p->pull.state = PULL_ASKED;
+        p->pull.heard_at = p->sync->loop->now;
+        buf_uv(&body, p->pull.id);
+        sync_send(p, "more", &body);
+        return;
+    }
+    if (!p->pull.failed && (p->pull.flags & SYNC_WHOLE) && p->sync->has_one_hub)
+        remove_unlisted(p);
+    if (p->pull.writes == 0)
+        end_pull(p);
+}
+
+bool sync_pull_advance(struct sync_peer *p)
+{
+    struct mqtt_sync *y = p->sync;
+    int64_t now = y->loop->now;
+    if (p->pull.writes == 0 && p->pull.state == PULL_STORING)
+        end_page(p);
+    if (p->pull.state == PULL_ASKED && now - p->pull.heard_at >= PULL_TIMEOUT) {
+        p->pull.failed = true;
+        end_pull(p);
+    }
+    if (!p->round.is_open && now >= p->round.next_at) {
+        p->round.is_open = true;
+        p->round.done = 0;
+        p->round.next_at = now + ROUND_INTERVAL;
+    }
+    if (p->pull.state == PULL_NONE && p->pull.writes == 0 && now >= p->retry_at &&
+        (p->round.is_open || p->known < last_serial(y))) {
+        p->pull.state = PULL_PREPARING;
+        p->pull.ticket = mqtt_retained_ticket(y->account->retained, now);
+    }
+    if (p->pull.state == PULL_PREPARING && mqtt_retained_is_current(y->account, y->loop, p->pull.ticket))
+        ask(p);
+    return p->pull.state == PULL_PREPARING;
+}
