@@ -4,6 +4,7 @@
 #include "sim/sim_disk.h"
 #include "unit.h"
 
+#include <midge/mqtt.h>
 #include <stdarg.h>
 
 #define SECOND    INT64_C(1000000000)
@@ -352,7 +353,413 @@ static void deliveries_go_on_at_once_after_a_step_down(void)
     end();
 }
 
+/* ---- queues ---- */
+
+#define SUBSCRIBE_T SLICE_LIT("\x82\6\0\1\0\1t\1")
+#define SUBACK      SLICE_LIT("\x90\3\0\1\1")
+#define PUBACK      SLICE_LIT("\x40\2\0\1")
+#define MESSAGES    "$JS.API.STREAM.INFO.$MQTT_msgs"
+
+/* Publishes so many times this byte with QoS 1 or 2, and waits for the first acknowledgement. */
+static void publish(struct sim_client *c, struct codec_mqtt_publish p, char byte, size_t size)
+{
+    uint8_t *bytes = malloc(2 * size + 64);
+    p.payload = slice_make(memset(bytes, byte, size), size);
+    p.size = (uint32_t)size;
+    p.packet_id = 1;
+    p.payload_complete = true;
+    const struct codec_mqtt_event e = {
+        .type = CODEC_MQTT_PUBLISH, .version = p.properties.len > 0 ? 5 : 4, .publish = p};
+    CU_ASSERT_TRUE(exchange(c, slice_make(bytes + size, codec_mqtt_encode(&e, bytes + size, size + 64)),
+                            p.qos == 1 ? PUBACK : PUBREC));
+    free(bytes);
+}
+
+#define TO(name, ...) ((struct codec_mqtt_publish){.topic = SLICE_LIT(name), .qos = __VA_ARGS__})
+
+/* Acknowledges short messages until none comes for a second. Returns whether these are their last bytes. */
+static bool receives(struct sim_client *c, const char *wanted)
+{
+    char got[64] = "";
+    for (size_t n = 0; n + 1 < sizeof got;) {
+        sim_server_run(servers[0], SECOND);
+        slice in = sim_client_received(c);
+        if (in.len == 0)
+            break;
+        if (in.ptr[0] >> 4 == 3)
+            got[n++] = (char)in.ptr[1 + in.ptr[1]];
+        if ((in.ptr[0] & 0xf6) == 0x32)
+            sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, 0, in.ptr[5 + in.ptr[3]]}, 4));
+        sim_client_consume(c, 2u + in.ptr[1]);
+    }
+    if (strcmp(got, wanted) != 0)
+        printf("got \"%s\" instead of \"%s\"\n", got, wanted);
+    return strcmp(got, wanted) == 0;
+}
+
+static void subscribe_and_leave(unsigned server, char id, slice subscribe)
+{
+    struct sim_client *c = log_in(server, id, false);
+    NEED(exchange(c, subscribe, SUBACK));
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+}
+
+static void crash(void)
+{
+    sim_server_end(servers[count - 1], SIM_END_KILL);
+    sim_server_again(servers[count - 1], config);
+}
+
+static void a_wider_filter_inherits_only_the_backlog_of_the_old_one(void)
+{
+    add_server("max_ack_pending: 1", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(0, 'o', SLICE_LIT("\x82\6\0\1\0\1u\1"));
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "1x2x3"; *byte != '\0'; byte++)
+        publish(c, *byte == 'x' ? TO("u", 1) : TO("t", 1), *byte, 1);
+    sim_client_put(log_in(0, 's', true), SLICE_LIT("\x82\6\0\1\0\1+\1\xa2\5\0\2\0\1t"));
+    sim_server_run(servers[0], SECOND);
+    publish(c, TO("u", 1), '4', 1);
+    crash();
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "1234"));
+    end();
+}
+
+static void filters_that_arrive_together_share_a_save(void)
+{
+    uint8_t packets[26][8];
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    for (uint8_t i = 0; i < 26; i++)
+        memcpy(packets[i], (const uint8_t[]){0x82, 6, 0, 1, 0, 1, (uint8_t)('a' + i), 1}, 8);
+    sim_client_put(c, slice_make(packets, sizeof packets));
+    for (int i = 0; i < 26; i++)
+        NEED(exchange(c, SLICE_EMPTY, SUBACK));
+    CU_ASSERT_TRUE(
+        api_says("$JS.API.STREAM.MSG.GET.$MQTT_sess", "{\"seq\":6,\"next_by_subj\":\">\"}", "10037"));
+    end();
+}
+
+static void limits_and_purges_spare_the_entries_of_a_replicated_stream(void)
+{
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs",
+                  "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+                  "\"num_replicas\":3,\"max_msgs\":3,\"max_age\":20000000000}",
+                  "\"max_msgs\":3"));
+    struct sim_client *c = log_in(1, 'p', false);
+    publish(c, TO("t", 1), '0', 1);
+    sim_server_run(servers[0], 22 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":1,"));
+    for (const char *byte = "12345"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1), *byte, 1);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":4,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.PURGE.$MQTT_msgs", "{\"keep\":2}", "\"purged\":1"));
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"first_seq\":1,"));
+    CU_ASSERT_TRUE(receives(log_in(2, 's', true), "45"));
+    end();
+}
+
+static void offline_sessions_collect_again_after_their_stream_was_deleted(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    struct sim_client *publisher = log_in(0, 'p', false);
+    for (int i = 0; i < 5; i++)
+        publish(publisher, TO("t", 1), 'x', 1);
+    sim_client_close(c);
+    NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+    publish(log_in(0, 'p', true), TO("t", 1), '1', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "1"));
+    end();
+}
+
+static void sessions_and_queues_without_a_record_expire_without_a_login(void)
+{
+    add_server("session_expiry: \"20s\"", JETSTREAM);
+    subscribe_and_leave(0, 'o', SUBSCRIBE_T);
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_sess", "", "\"purged\":1"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    crash();
+    sim_server_run(servers[0], 30 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":0,"));
+    end();
+}
+
+static void a_session_with_consumers_keeps_to_the_limit(void)
+{
+    add_server("session_form: consumers, max_queued_messages: 2", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "1234"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1), *byte, 1);
+    sim_server_run(servers[0], 8 * SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "34"));
+    end();
+}
+
+static void an_expired_message_displaces_no_other(void)
+{
+    add_server("max_queued_messages: 2", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false), *v5 = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(v5, SLICE_LIT("\x10\x0e\0\4MQTT\5\2\0\0\0\0\1v"));
+    NEED(receives(v5, ""));
+    publish(c, TO("t", 1), '1', 1);
+    publish(v5, TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\1")), 'x', 1);
+    sim_server_run(servers[0], 3 * SECOND);
+    publish(c, TO("t", 1), '2', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+    end();
+}
+
+static void an_offline_queue_gives_way_when_the_disk_is_smaller_than_the_limit(void)
+{
+    add_server("", JETSTREAM);
+    sim_disk_limit(sim_server_disk(servers[0]), 40 << 20, 0);
+    crash();
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 100 && !sim_client_is_closed(c); i++)
+        publish(c, TO("t", 1), 'x', 450000);
+    log_in(0, 'n', false);
+    CU_ASSERT_TRUE(has_logged("the store is nearly full"));
+    end();
+}
+
+static void a_burst_waits_until_offline_queues_have_made_room(void)
+{
+    enum { BURST = 300 };
+    static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    for (int i = 0; i < BURST; i++)
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    sim_server_run(servers[0], SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, 4 * BURST);
+    end();
+}
+
+static void a_member_that_joins_while_the_last_one_leaves_misses_nothing(void)
+{
+    const slice join = SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1"),
+                leave = SLICE_LIT("\xa2\x0e\0\1\0\x0a$share/g/t");
+    add_server("", JETSTREAM "mappings { \"$JS.API.CONSUMER.DELETE.$MQTT_msgs.*\": lost }");
+    struct sim_client *last = log_in(0, 'a', false), *next = log_in(0, 'b', false),
+                      *c = log_in(0, 'p', false);
+    NEED(exchange(last, join, SUBACK));
+    sim_client_put(last, leave);
+    sim_server_run(servers[0], SECOND);
+    sim_client_put(next, join);
+    sim_server_run(servers[0], SECOND);
+    *strstr(config, "mappings") = '#';
+    NEED(sim_server_reload(servers[0], config) && exchange(next, SLICE_EMPTY, SUBACK));
+    sim_client_close(next);
+    publish(c, TO("t", 1), '1', 1);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 'b', true), "1"));
+    end();
+}
+
+/* ---- QoS 2 ---- */
+
+static void a_packet_id_with_other_contents_is_a_new_message(void)
+{
+    struct sim_client *subscriber = open_with_subscriber();
+    publish(log_in(0, 'p', false), TO("t", 2), '1', 1);
+    struct sim_client *c = log_in(0, 'p', true);
+    publish(c, TO("t", 2), '2', 1);
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && receives(subscriber, "2"));
+    end();
+}
+
+static void a_new_stream_for_staging_repeats_no_message_id(void)
+{
+    sim_client_close(open_with_subscriber());
+    for (int i = 0; i < 2; i++) {
+        struct sim_client *c = log_in(0, 'p', i > 0);
+        publish(c, TO("t", 2), (char)('1' + i), 1);
+        NEED(exchange(c, PUBREL, PUBCOMP) && api_says("$JS.API.STREAM.DELETE.$MQTT_qos2in", "", "true"));
+        crash();
+    }
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+    end();
+}
+
+#define LINK "leafnodes { remotes: [{url: \"nats://site:p@10.0.0.1:7422\"}] }\n"
+
+static void a_leaf_node_loads_messages_of_nearly_max_payload(void)
+{
+    enum { SIZE = 1000000 };
+    grow_to(3);
+    add_server("js_domain: hub", LINK);
+    sim_server_run(servers[0], 5 * SECOND);
+    NEED(exchange(log_in(3, 's', false), SUBSCRIBE_T, SUBACK));
+    publish(log_in(3, 'p', false), TO("t", 2), 'x', SIZE);
+    CU_ASSERT_TRUE(exchange(log_in(3, 'p', true), PUBREL, PUBCOMP));
+    sim_server_run(servers[0], SECOND);
+    struct sim_client *c = log_in(3, 's', true);
+    sim_server_run(servers[0], 3 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, SIZE + 9);
+    end();
+}
+
+/* ---- edge servers ---- */
+
+#define EDGE      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
+#define HUB       "leafnodes { listen: \"10.0.0.1:7422\" }\n"
+#define PLAIN_HUB "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
+
+static void an_edge_server_gets_only_what_it_has_asked_for(void)
+{
+    add_server("", PLAIN_HUB);
+    add_server("", EDGE);
+    struct sim_client *c = log_in(0, 's', false);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    subscribe_and_leave(1, 'g', SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/j\1"));
+    crash();
+    sim_server_run(servers[0], 5 * SECOND);
+    publish(c, TO("u", 1, .retain = true), 'u', 1);
+    publish(c, TO("t", 1), 't', 1);
+    publish(c, TO("j", 1), 'j', 1);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_msgs", "", "\"last_seq\":3,"));
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"last_seq\":0,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_sess", "", "\"messages\":1,"));
+    CU_ASSERT_TRUE(receives(log_in(1, 's', true), "t") && receives(log_in(1, 'g', true), "j"));
+    struct sim_client *late = log_in(1, 'l', false);
+    CU_ASSERT_TRUE(exchange(late, SLICE_LIT("\x82\6\0\1\0\1u\0"), SLICE_LIT("\x90\3\0\1\0\x31\4\0\1uu")) &&
+                   receives(late, ""));
+    publish(c, TO("u", 1, .retain = true), 0, 0);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":0,"));
+    end();
+}
+
+static void a_hub_can_keep_its_sessions_on_an_edge_server(void)
+{
+    add_server("js_domain: site", HUB);
+    add_server("", EDGE);
+    sim_server_run(servers[0], 3 * SECOND);
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("t", 2, .retain = true), 'x', 1);
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP));
+    end();
+}
+
+/* Both sides have retained their values before they meet, and the edge more than a page of them. */
+static void pulled_retained_messages_keep_to_the_permissions_of_the_link(void)
+{
+    const slice all = SLICE_LIT("\x82\6\0\1\0\1+\1");
+    add_server("", PLAIN_HUB
+               "no_auth_user: a\nauthorization { users: [{user: a, password: p}, {user: site, password: p\n"
+               "permissions: {subscribe: d, publish: [u, \"n.*\"]}}] }");
+    add_server("", EDGE);
+    struct sim_client *c = log_in(1, 'p', false);
+    publish(c, TO("u", 1, .retain = true), 'u', 1);
+    publish(c, TO("v", 1, .retain = true), 'v', 1);
+    for (unsigned i = 0; i < 600; i++)
+        sim_client_put(c, slice_make((const uint8_t[]){0x31, 7, 0, 4, 'n', '/', (uint8_t)('a' + i / 26),
+                                                       (uint8_t)('a' + i % 26), 1},
+                                     9));
+    sim_server_run(servers[0], SECOND);
+    sim_server_end(servers[1], SIM_END_STOP);
+    c = log_in(0, 'p', false);
+    publish(c, TO("d", 1, .retain = true), 'd', 1);
+    publish(c, TO("e", 1, .retain = true), 'e', 1);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "de"));
+    sim_server_again(servers[1], config);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(receives(c, "u") && api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":603,"));
+    c = log_in(1, 's', false);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "duv"));
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_rmsgs", "{\"filter\":\"$MQTT.rmsgs.d\"}", "\"purged\":1"));
+    crash();
+    sim_server_run(servers[0], 5 * SECOND);
+    c = log_in(1, 'n', false);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "uv"));
+    end();
+}
+
+/* ---- wills ---- */
+
+/* Opens a session of MQTT 5 whose will on "t" is its id. */
+static struct sim_client *log_in_with_will(char id, uint8_t delay)
+{
+    uint8_t connect[] = "\x10\x1f\0\4MQTT\5\x0c\0\0\5\x11\0\1\0\0\0\1?\5\x18\0\0\0?\0\1t\0\1?";
+    struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+    connect[20] = connect[32] = (uint8_t)id;
+    connect[26] = delay;
+    NEED(exchange(c, slice_make(connect, sizeof connect - 1), SLICE_LIT("\x20\x0b\0\0")));
+    return c;
+}
+
+static void a_crash_keeps_the_delay_of_a_will_and_revives_none(void)
+{
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    sim_client_put(log_in_with_will('x', 0), SLICE_LIT("\xe0\0"));
+    sim_client_close(log_in_with_will('1', 0));
+    sim_client_close(log_in_with_will('3', 30));
+    log_in_with_will('4', 50);
+    log_in_with_will('2', 0);
+    for (int i = 0; i < 2; i++) {
+        crash();
+        sim_server_run(servers[0], 8 * SECOND);
+    }
+    struct sim_client *c = log_in(0, 's', true);
+    CU_ASSERT_TRUE(receives(c, "12"));
+    sim_server_run(servers[0], 34 * SECOND);
+    CU_ASSERT_TRUE(receives(c, "34"));
+    end();
+}
+
+static void a_full_disk_neither_loses_nor_invents_a_will(void)
+{
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *leaving = log_in_with_will('x', 0), *dying = log_in_with_will('1', 0),
+                      *late = log_in_with_will('2', 20);
+    struct sim_disk *disk = sim_server_disk(servers[0]);
+    sim_disk_limit(disk, sim_disk_used(disk), 0);
+    sim_server_run(servers[0], 2 * SECOND);
+    sim_client_put(leaving, SLICE_LIT("\xe0\0"));
+    sim_client_close(dying);
+    sim_client_close(late);
+    sim_server_run(servers[0], 10 * SECOND);
+    sim_disk_limit(disk, 0, 0);
+    sim_server_run(servers[0], 20 * SECOND);
+    crash();
+    sim_server_run(servers[0], 30 * SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_wider_filter_inherits_only_the_backlog_of_the_old_one),
+    UNIT_TEST(filters_that_arrive_together_share_a_save),
+    UNIT_TEST(limits_and_purges_spare_the_entries_of_a_replicated_stream),
+    UNIT_TEST(offline_sessions_collect_again_after_their_stream_was_deleted),
+    UNIT_TEST(sessions_and_queues_without_a_record_expire_without_a_login),
+    UNIT_TEST(a_session_with_consumers_keeps_to_the_limit),
+    UNIT_TEST(an_expired_message_displaces_no_other),
+    UNIT_TEST(an_offline_queue_gives_way_when_the_disk_is_smaller_than_the_limit),
+    UNIT_TEST(a_burst_waits_until_offline_queues_have_made_room),
+    UNIT_TEST(a_member_that_joins_while_the_last_one_leaves_misses_nothing),
+    UNIT_TEST(a_packet_id_with_other_contents_is_a_new_message),
+    UNIT_TEST(a_new_stream_for_staging_repeats_no_message_id),
+    UNIT_TEST(a_leaf_node_loads_messages_of_nearly_max_payload),
+    UNIT_TEST(an_edge_server_gets_only_what_it_has_asked_for),
+    UNIT_TEST(a_hub_can_keep_its_sessions_on_an_edge_server),
+    UNIT_TEST(pulled_retained_messages_keep_to_the_permissions_of_the_link),
+    UNIT_TEST(a_crash_keeps_the_delay_of_a_will_and_revives_none),
+    UNIT_TEST(a_full_disk_neither_loses_nor_invents_a_will),
     UNIT_TEST(deliveries_go_on_at_once_after_a_step_down),
     UNIT_TEST(the_last_of_many_retained_values_stays),
     UNIT_TEST(expired_retained_messages_leave_the_stream_unread),
