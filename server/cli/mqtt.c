@@ -21,12 +21,10 @@ struct stored {
     slice subject, json;
 };
 
-/* Moves `m` to the next message that matches the filter. Returns false at the end. */
-static bool next_in(const char *stream, slice filter, struct stored *m)
+/* Sets `m` to the message that a request of STREAM.MSG.GET finds. Returns false if there is none. */
+static bool get_stored(const char *stream, slice request, struct stored *m)
 {
-    slice reply = api_try(cli_format("STREAM.MSG.GET.%s", stream),
-                          json_set(cli_format("{\"seq\":%lld}", (long long)api_sum(m->seq, 1)),
-                                   "next_by_subj", json_of_text(filter)));
+    slice reply = api_try(cli_format("STREAM.MSG.GET.%s", stream), request);
     if (api_error(reply) == API_NO_MESSAGE || api_error(reply) == API_STREAM_NOT_FOUND)
         return false;
     m->seq = json_get_int(api_check(reply, SLICE_LIT("MQTT sessions")), "message.seq");
@@ -36,10 +34,52 @@ static bool next_in(const char *stream, slice filter, struct stored *m)
     return true;
 }
 
+/* Moves `m` to the next message of SESSIONS that matches the filter. Returns false at the end. */
 static bool next_stored(slice filter, struct stored *m)
 {
-    return next_in(SESSIONS, filter, m);
+    return get_stored(SESSIONS,
+                      json_set(cli_format("{\"seq\":%lld}", (long long)api_sum(m->seq, 1)), "next_by_subj",
+                               json_of_text(filter)),
+                      m);
 }
+
+static bool last_stored(const char *stream, slice filter, struct stored *m)
+{
+    return get_stored(stream, json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(filter)), m);
+}
+
+/* A walk over the subjects of a stream. A walk by sequence would meet each record again after it is
+ * rewritten. */
+struct subjects {
+    const char *stream, *filter;
+    struct json_walk page;
+    int64_t offset, total;
+};
+
+/* Moves w->page.key to the next subject. Returns false at the end. */
+static bool next_subject(struct subjects *w)
+{
+    if (w->offset == 0 || !json_next(&w->page)) {
+        if (w->offset > 0 && w->offset >= w->total)
+            return false;
+        slice info = api_try(
+            cli_format("STREAM.INFO.%s", w->stream),
+            cli_format("{\"subjects_filter\":\"%s\",\"offset\":%lld}", w->filter, (long long)w->offset));
+        if (api_error(info) == API_STREAM_NOT_FOUND)
+            return false;
+        w->total = json_get_int(api_check(info, SLICE_LIT("MQTT sessions")), "total");
+        w->page = json_walk_of(json_get(info, "state.subjects"));
+        if (!json_next(&w->page))
+            return false;
+    }
+    w->offset++;
+    return true;
+}
+
+#define ALL_QUEUES                                            \
+    {                                                         \
+        .stream = QUEUES_STREAM, .filter = QUEUES_ENTRIES "*" \
+    }
 
 /* Removes the last token and its dot from the subject, and returns the token. */
 static slice take_last_token(slice *subject)
@@ -141,29 +181,36 @@ static int64_t queued_for(const struct stored *session)
     return queued;
 }
 
-/* Returns whether a record names the queue. The subject of a record may have a domain. */
+/* Finds the record of the client id with this hash. Its subject may have a domain; the server's own goes
+ * first. */
+static bool find_record(slice hash, struct stored *session)
+{
+    slice own = connection_info()->domain;
+    return (own.len > 0 &&
+            last_stored(SESSIONS, cli_format("$MQTT.sess.%.*s.%.*s", CLI_S(own), CLI_S(hash)), session)) ||
+           last_stored(SESSIONS, cli_format("$MQTT.sess.%.*s", CLI_S(hash)), session) ||
+           last_stored(SESSIONS, cli_format("$MQTT.sess.*.%.*s", CLI_S(hash)), session);
+}
+
+/* Returns whether a record names the queue. */
 static bool has_record(slice name)
 {
-    for (int domains = 0; domains < 2; domains++) {
-        slice filter = cli_format("$MQTT.sess.%s%.*s", domains > 0 ? "*." : "", CLI_S(name));
-        for (struct stored session = {0}; next_stored(filter, &session);) {
-            if (json_get(session.json, "queue").len > 0 || json_get(session.json, "queue_left").len > 0)
-                return true;
-        }
-    }
-    return false;
+    struct stored session;
+    return find_record(name, &session) &&
+           (json_get(session.json, "queue").len > 0 || json_get(session.json, "queue_left").len > 0);
 }
 
 /* Moves `entry` to the next queue that no record names, and gives it the JSON of a record. `known` has the
  * names of queues that need no check, with a space after each. Returns false at the end. */
-static bool next_orphan(slice known, struct stored *entry)
+static bool next_orphan(struct subjects *queues, slice known, struct stored *entry)
 {
     struct queue_spec spec;
     struct queue_filter_spec f;
-    while (next_in(QUEUES_STREAM, SLICE_LIT(QUEUES_ENTRIES "*"), entry)) {
-        if (!queue_spec_read(entry->json, &spec) ||
-            memmem(slice_ptr(known), known.len, spec.name.ptr, spec.name.len) != NULL ||
-            has_record(spec.name))
+    while (next_subject(queues)) {
+        slice name = slice_from(queues->page.key, sizeof QUEUES_ENTRIES - 1);
+        if (!queue_name_is_valid(name) ||
+            memmem(slice_ptr(known), known.len, slice_ptr(name), name.len) != NULL || has_record(name) ||
+            !last_stored(QUEUES_STREAM, queues->page.key, entry) || !queue_spec_read(entry->json, &spec))
             continue;
         struct codec_out out = cli_buffer();
         struct codec_json_writer w = codec_json_writer_on(&out);
@@ -218,13 +265,16 @@ static void run_ls(void)
     struct codec_json_writer all = codec_json_writer_on(&out);
     slice address = SLICE_EMPTY;
     codec_json_array(&all);
-    for (struct stored session = {0}; next_stored(SLICE_LIT(">"), &session);) {
+    struct stored session;
+    for (struct subjects w = {.stream = SESSIONS, .filter = ">"}; next_subject(&w);) {
+        if (!last_stored(SESSIONS, w.page.key, &session))
+            continue;
         list_session(&address, &session, form_of(session.json), &t, &all);
         codec_out_put(&queues, json_get_text(session.json, "queue"));
         codec_out_byte(&queues, ' ');
     }
-    for (struct stored entry = {0}; next_orphan(codec_out_slice(&queues), &entry);)
-        list_session(&address, &entry, "orphan", &t, &all);
+    for (struct subjects w = ALL_QUEUES; next_orphan(&w, codec_out_slice(&queues), &session);)
+        list_session(&address, &session, "orphan", &t, &all);
     codec_json_array_end(&all);
     if (flag_on("json"))
         json_print(codec_out_slice(&out));
@@ -316,15 +366,45 @@ static void leave_group(const struct stored *membership)
 /* An orphaned queue has sequence 0. */
 static struct stored find_session(slice id)
 {
-    for (struct stored session = {0}; id.len > 0 && next_stored(SLICE_LIT(">"), &session);) {
-        if (slice_eq(json_get_text(session.json, "id"), id))
-            return session;
-    }
-    for (struct stored entry = {0}; next_orphan(SLICE_EMPTY, &entry);) {
+    char hash[QUEUE_NAME];
+    struct stored session, entry;
+    hash_name8(id, hash);
+    if (find_record(slice_make(hash, sizeof hash), &session) &&
+        slice_eq(json_get_text(session.json, "id"), id))
+        return session;
+    for (struct subjects w = ALL_QUEUES; next_orphan(&w, SLICE_EMPTY, &entry);) {
         if (slice_eq(json_get_text(entry.json, "id"), id))
             return (struct stored){.json = entry.json};
     }
     cli_fail(CLI_NOT_FOUND, "there is no MQTT session %.*s", CLI_S(id));
+}
+
+/* Only a server can publish a will. This marks the session as over, with a reply subject that shows the write
+ * to the servers (mqtt/takeover.c), and waits until one of them has ended it. */
+static void end_with_will(struct stored *session)
+{
+    enum { POLLS = 100 };
+    int64_t connected = json_get_int(session->json, "connected");
+    if (!last_stored(SESSIONS, session->subject, session)) /* A closing connection may have saved it since. */
+        return;
+    if (json_get_int(session->json, "connected") != connected)
+        cli_fail(CLI_FAILED, "the client %s has connected again", operand(0));
+    slice prefix = session->subject, hash = take_last_token(&prefix), one = SLICE_LIT("1");
+    slice record = json_set(json_set(session->json, "clean", SLICE_LIT("true")), "left", one);
+    if (json_get(record, "will").len > 0)
+        record = json_set(record, "will.due", one);
+    struct stored now;
+    connection_publish(
+        connection_subject(cli_str(session->subject), false),
+        cli_format("$MQTT.JSA.commands.SP.%.*s.0", CLI_S(hash)),
+        cli_format("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%lld\r\n\r\n", (long long)session->seq),
+        record);
+    for (int i = 0; last_stored(SESSIONS, session->subject, &now); i++) {
+        if (i == POLLS)
+            cli_fail(CLI_FAILED, "no server has published the will of %s and ended its session yet",
+                     operand(0));
+        connection_sleep(CLI_SECOND / 10);
+    }
 }
 
 /* The record goes last, so an interrupted command can be run again. */
@@ -335,7 +415,7 @@ static void run_rm(void)
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED,
                  "the Go server keeps sessions in its memory, so only their clients can end them");
-    const struct stored session = find_session(id);
+    struct stored session = find_session(id);
     slice record = session.json, address = SLICE_EMPTY;
     output_confirm("end the MQTT session %s, with its queued messages", operand(0));
     need_disconnected(id, record);
@@ -346,7 +426,9 @@ static void run_rm(void)
     ask_queue(&address, record, "queue", "delete");
     ask_queue(&address, record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
-    if (session.seq != 0)
+    if (json_get(record, "will").len > 0)
+        end_with_will(&session);
+    else if (session.seq != 0)
         delete_stored(&session);
     output_line("Session %s was ended", operand(0));
 }

@@ -1066,6 +1066,20 @@ def subscribed_device(port, present=0):
     return s
 
 
+def test_mqtt_rm_publishes_a_waiting_will(p):
+    if p.program == GO:
+        return
+    port = p.port()
+    p.serve(f"jetstream {{ store_dir: js }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
+    with subscribed_device(port, 0) as monitor, socket.create_connection(("127.0.0.1", port), timeout=60) as device:
+        device.sendall(b"\x10\x22\0\4MQTT\5\4\0\0\5\x11\0\1\0\0\0\2d2\5\x18\0\1\0\0\0\3a/b\0\1w\xe0\1\4")
+        while device.recv(64):
+            pass
+        p.run("mqtt", "rm", "d2", "-f")
+        assert monitor.recv(64) == b"\x30\6\0\3a/bw"
+    assert [s["id"] for s in p.json("mqtt", "ls")] == ["d1"]
+
+
 def test_mqtt_session_outlasts_its_domain(p):
     if p.program == GO:  # The Go server refuses logins after such a change.
         return
