@@ -238,6 +238,8 @@ static enum consumer_verdict on_deliver(void *ctx, const struct consumer_message
         return CONSUMER_NO_INTEREST;
     g->full |= g->held_bytes > CONSUMER_GROUP_HELD;
     if (g->full || hold(g, HELD_MESSAGE, g->decided + 1, m) == NULL) {
+        if (!g->full) /* After an allocation failure, no commit may follow that would resume the consumer. */
+            g->sink.wake(g->sink.ctx);
         g->full = true;
         return CONSUMER_BACKPRESSURE;
     }
