@@ -174,6 +174,9 @@ static const struct exemption exemptions[] = {
     /* A restored copy reads its last job again. The queue then keeps that job for the worker that was deleted. */
     {"job-waits-for-a-deleted-worker", ALLOWED, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
      {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
+    /* A new filter goes on at the old one's start, unless a probe has shown that the origin ends before that. */
+    {"start-beyond-a-new-origin", ALLOWED, "^G state: /message", "\\[subject has more]",
+     {"^stream G .*opt_start_seq", "event S recreate(.|\n)*update G .*'sources'"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
