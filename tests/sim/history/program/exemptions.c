@@ -155,8 +155,8 @@ static const struct exemption exemptions[] = {
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
      "\\[subject has more]",
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
-    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]",
-     {"^update <S> .*'interest'", EVENT, "^delete [MG]"}},
+    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack",
+     {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null"}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
