@@ -5,7 +5,7 @@
 # NAME is a load of nats-load, or after one of these words of js-load, cluster-load, mqtt-load, fabric-load,
 # identity-load or growth.py (all without a name), or bench_NAME of build/release/bench. With a baseline, an earlier midge plays, too: git worktree and build.sh
 # make one. Under the loads of MQTT that is mosquitto, where it is installed.
-# Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS (midge's default), MIDGE and NATS_SERVER (the two programs);
+# Environment: ROUNDS (5), SECONDS_EACH (2), LOOPS (midge's default), MIDGE and NATS_SERVER (the two programs);
 # MESSAGES (200000) and STREAMS (1000) that JetStream reads and starts with.
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
 # `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
@@ -14,7 +14,7 @@
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-rounds=${ROUNDS:-3} seconds=${SECONDS_EACH:-2}
+rounds=${ROUNDS:-5} seconds=${SECONDS_EACH:-2}
 midge=${MIDGE:-build/release/midge} go=${NATS_SERVER:-build/peer/nats-server}
 out=build/bench load=build/release/bench/nats-load baseline='' third=baseline
 
@@ -34,7 +34,7 @@ if [ "${1:-}" = --baseline ]; then
 fi
 if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
     [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
-    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys}-load
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     export MIDGE=$midge BASELINE=$baseline
@@ -174,7 +174,7 @@ awk -F'\t' -v rounds="$rounds" -v seconds="$seconds" -v baseline="$baseline" -v 
         if (load ~ /^growth-/) return metric == "growth" ? "<= 1.5=" : "<= 1x"
         if (load ~ /^(nkey|accounts)-/) return identity_target(load, metric)
         if (load ~ /^r3-/) return cluster_target(load, metric)
-        if (load ~ /^route-/) return fabric_target(load, metric)
+        if (load ~ /^(route|gateway|leaf)-/) return fabric_target(load, metric)
         if (load ~ /-(durable|lazy|memory)$/) return js_target(load, metric)
         if (load ~ /-qos[01]-/) return metric == "rate" ? ">= 2x" : ""
         if (metric == "kib_per_client") return "<= 3="

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """bench_speed.py [LOAD...]: the loads on midge, the Go server, Redis, mosquitto and the machine's limit, in one run.
 
-`./build.sh bench speed` builds the load generators and calls this. The servers take turns in each round, and the
-median of the rounds counts. Redis plays the durable loads and mosquitto those of MQTT, if they are installed.
-Environment: ROUNDS (3), SECONDS_EACH (2), LOOPS, MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the
-first tables of docs/performance.md, and writes them to build/bench/speed.md.
+`./build.sh bench speed` builds the load generators and calls this. The name `aims` stands for the loads that have an
+aim, and those of libnats. The servers take turns in each round, and the median of the rounds counts. Redis plays the
+durable loads and mosquitto those of MQTT, if they are installed. Environment: ROUNDS (5), SECONDS_EACH (2), LOOPS,
+MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the first tables of docs/performance.md, and writes them
+to build/bench/speed.md.
 """
 import collections
 import os
@@ -24,8 +25,28 @@ class Row(NamedTuple):
     load: str
     go_load: str = ""  # what the Go server plays, if that differs
     metric: str = "rate"
+    aim: str = ""  # a multiple of the Go server's rate, unless it says otherwise
 
 
+CPU = "cpu_s_per_million"
+TLS_AIM = "3, or 0.8 of the limit"  # in messages for each processor second
+TRAFFIC = [
+    Row("TLS, 300 publishers to one of 4 subscribers", "nats-load", "typical-4", aim=TLS_AIM),
+    Row("The same to one of 300", "nats-load", "typical-300", aim=TLS_AIM),
+    Row("The same to a queue group of 30", "nats-load", "typical-queue"),
+    Row("The same to all of 300", "nats-load", "typical-fanout"),
+    Row("libnats: publish and receive", "libnats-load", "libnats-messages"),
+    Row("libnats: publish, fetch and ack, only midge fsyncs", "libnats-load", "libnats-jobs"),
+    Row("Bursts with a header", "nats-load", "headers", aim="7"),
+    Row("The same with permissions and a mapping", "nats-load", "headers-guarded"),
+    Row("The same across a route", "fabric-load", "route-headers"),
+    Row("The same across a gateway", "fabric-load", "gateway-headers"),
+    Row("The same to a leaf node", "fabric-load", "leaf-headers"),
+    Row("3 replicas, 8 of 128 KiB in flight, only midge fsyncs", "cluster-load", "r3-128k-durable", "r3-128k-lazy",
+        aim="2"),
+    Row("3 replicas, one worker, only midge fsyncs, for 4 ms", "cluster-load", "r3-worker", aim="1"),
+]
+SLOW_DISK = {"r3-worker": ["tests/bench/delay_syncs.py", "4", os.devnull]}  # what runs the generator of these loads
 RATES = [
     Row("Publish 16 B, no subscriber", "nats-load", "publish-16"),
     Row("Fan-out to 1", "nats-load", "fanout-1"),
@@ -40,15 +61,15 @@ RATES = [
     Row("TLS handshakes with P-384, for each processor second", "nats-load", "tls-handshakes-p384"),
     Row("Memory stream, 512 in flight", "js-load", "publish-512-memory"),
     Row("File stream, 1 in flight, neither fsyncs", "js-load", "one-128-lazy"),
-    Row("File stream, 1 in flight, both fsync", "js-load", "one-128-durable"),
+    Row("File stream, 1 in flight, both fsync", "js-load", "one-128-durable", aim="1.3; 1.1 of Redis"),
     Row("File stream, 1 in flight, only midge fsyncs", "js-load", "one-128-durable", "one-128-lazy"),
     Row("File stream, 512 in flight, only midge fsyncs", "js-load", "publish-512-durable", "publish-512-lazy"),
-    Row("Pull in batches of 100", "js-load", "pull-100-lazy"),
-    Row("Push with acks", "js-load", "push-lazy"),
-    Row("Direct get, 64 in flight, 100,000 keys", "js-load", "kv-get-lazy"),
-    Row("3 replicas, 512 in flight, only midge fsyncs", "cluster-load", "r3-512-durable", "r3-512-lazy"),
-    Row("3 replicas, 1 in flight, only midge fsyncs", "cluster-load", "r3-one-durable", "r3-one-lazy"),
-    Row("Across a route, 16 B", "fabric-load", "route-16"),
+    Row("Pull in batches of 100", "js-load", "pull-100-lazy", aim="4.5"),
+    Row("Push with acks", "js-load", "push-lazy", aim="4.5"),
+    Row("Direct get, 64 in flight, 100,000 keys", "js-load", "kv-get-lazy", aim="4.5"),
+    Row("3 replicas, 512 in flight, only midge fsyncs", "cluster-load", "r3-512-durable", "r3-512-lazy", aim="3"),
+    Row("3 replicas, 1 in flight, only midge fsyncs", "cluster-load", "r3-one-durable", "r3-one-lazy", aim="1.1"),
+    Row("Across a route, 16 B", "fabric-load", "route-16", aim="7"),
     Row("Across a route, 1 KiB", "fabric-load", "route-1k"),
     Row("MQTT, QoS 0 to 16 subscribers", "mqtt-load", "fanout-qos0-16"),
     Row("MQTT, QoS 1 from 8 publishers", "mqtt-load", "publish-qos1-8"),
@@ -59,9 +80,14 @@ COSTS = [
     Row("KiB for each idle MQTT client", "mqtt-load", "idle-clients", metric="kib_per_client"),
     Row("MiB with a million subscriptions", "nats-load", "subscriptions-1m", metric="rss_mib"),
     Row("Processor µs of 3 servers for a replicated message", "cluster-load", "r3-512-durable", "r3-512-lazy",
-        "cpu_s_per_million"),
+        CPU),
     Row("Processor ms a second for 100 idle replicated streams", "cluster-load", "r3-idle", metric="cpu_ms_per_s"),
     Row("ms that a publisher waits when the leader is killed", "cluster-load", "r3-death", metric="ms_without_answer"),
+]
+WRITES = [
+    Row(f"{size}, {where}", "cluster-load", f"{load}-durable", f"{load}-lazy", metric, "at most 1.1")
+    for size, load in (("128 B", "r3-512"), ("128 KiB", "r3-128k"))
+    for where, metric in (("to files", "file_bytes"), ("without those deleted in the page cache", "disk_bytes"))
 ]
 LATENCIES = [
     Row("Request and reply, 4,000 a second", "nats-load", "latency-request"),
@@ -76,8 +102,8 @@ Results = dict[tuple[str, str, str], list[float]]  # by server, load and metric
 
 
 def output(generator: str, *arguments: str) -> list[str]:
-    return subprocess.run([BENCH / generator, *arguments], check=True, stdout=subprocess.PIPE,
-                          text=True).stdout.splitlines()
+    command = [*SLOW_DISK.get(arguments[-1], []), str(BENCH / generator), *arguments]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()
 
 
 def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
@@ -94,6 +120,8 @@ def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
                   row.go_load or row.load)]
         runs += [(name, path, "limit-load", row.load) for name, path in yardsticks.items()
                  if path and row.load in limited]
+        if row.load.startswith("typical-"):
+            runs += [("limit", "bare", row.generator, row.load)]
         if mosquitto and row.generator == "mqtt-load":
             runs += [("other", mosquitto, row.generator, row.load)]
         runs += [(name, midge, row.generator, row.load) for name in LOOP_COUNTS if row.load in SCALING]
@@ -119,10 +147,43 @@ def shown(value: float) -> str:
     return f"{float(f'{value:.3g}'):,.{int(value < 10)}f}" if value else ""
 
 
+def samples(results: Results, server: str, row: Row, metric: str) -> list[float]:
+    return results.get((server, row.go_load or row.load if server == "go" else row.load, metric), [0.0])
+
+
+def ranges(results: Results, rows: list[Row]) -> list[str]:
+    """Returns the lines of the tables that show each median with its range: rates, processor times and bytes."""
+    def cell(server: str, row: Row, metric: str) -> str:
+        values = samples(results, server, row, metric)
+        middle, least, most = (shown(v) if v >= 1 else f"{v:.2g}"
+                               for v in (statistics.median(values), min(values), max(values)))
+        return f"{middle} ({least} to {most})" if any(values) else ""
+
+    def ratio(server: str, row: Row, metric: str) -> str:
+        own, other = (statistics.median(samples(results, name, row, metric)) for name in ("midge", server))
+        return f"{other / own if metric == CPU else own / other:.2f}" if own and other else ""
+
+    names = {"go": "Go", "other": "Redis or mosquitto", "limit": "Limit", "baseline": "Baseline"}
+    lines = []
+    for title, group, metric in (("Messages a second", TRAFFIC + RATES, "rate"),
+                                 ("Processor µs for a message", TRAFFIC + RATES, CPU),
+                                 ("Bytes that 3 replicas write for a message", WRITES, "")):
+        chosen = [(row, metric or row.metric) for row in group if row in rows]
+        others = [server for server in names if any(cell(server, *entry) for entry in chosen)]
+        heads = "".join(f" {names[server]} | {'over midge' if metric == CPU else 'midge over it'} |"
+                        for server in others)
+        lines += [f"| {title} | midge |{heads} Aim |", "| --- |" + " ---: |" * (2 * len(others) + 2)]
+        for row, key in chosen:
+            cells = [show(server, row, key) for server in others for show in (cell, ratio)]
+            aim = row.aim if (row.aim == TLS_AIM) == (key == CPU) else ""
+            lines.append(f"| {' | '.join([row.title, cell('midge', row, key), *cells, aim])} |")
+        lines.append("")
+    return lines
+
+
 def tables(results: Results, rows: list[Row]) -> str:
     def median(server: str, row: Row, metric: str) -> float:
-        load = row.go_load or row.load if server == "go" else row.load
-        return statistics.median(results.get((server, load, metric), [0.0]))
+        return statistics.median(samples(results, server, row, metric))
 
     baseline = bool(os.environ.get("BASELINE"))
     lines = ["| Load | midge | Go | midge / Go | Redis or mosquitto | Limit | Share of the limit |"
@@ -148,15 +209,21 @@ def tables(results: Results, rows: list[Row]) -> str:
     lines += ["", "| Cost | midge | Go | mosquitto |" + " baseline |" * baseline, "| --- |" + " ---: |" * len(servers)]
     for row in (row for row in COSTS if row in rows):
         lines.append(f"| {row.title} | {' | '.join(shown(median(server, row, row.metric)) for server in servers)} |")
-    return "\n".join(lines) + "\n"
+    every = "\n".join(ranges(results, rows) + lines).split("\n\n")
+    return "\n\n".join(table for table in every if table.count("\n") > 1) + "\n"
 
 
 def main(names: list[str]) -> None:
-    known = [row.load for row in RATES + LATENCIES + COSTS]
+    rows = TRAFFIC + RATES + WRITES + LATENCIES + COSTS
+    known = ["aims"] + [row.load for row in rows]
     if not set(names) <= set(known):
         sys.exit(f"bench: the loads of 'speed' are {' '.join(dict.fromkeys(known))}")
-    rows = [row for row in RATES + LATENCIES + COSTS if not names or row.load in names]
-    text = tables(measure(rows, int(os.environ.get("ROUNDS", "3"))), rows)
+    rows = [row for row in rows if not names or row.load in names
+            or ("aims" in names and (row.aim or row.generator == "libnats-load"))]
+    rounds = int(os.environ.get("ROUNDS", "5"))
+    text = (f"Medians of {rounds} rounds of {os.environ.get('SECONDS_EACH', '2')} s. "
+            f"The load average before the run was {os.getloadavg()[0]:.1f}.\n\n")
+    text += tables(measure(rows, rounds), rows)
     pathlib.Path("build/bench").mkdir(exist_ok=True)
     pathlib.Path("build/bench/speed.md").write_text(text)
     print(text, end="")

@@ -23,13 +23,9 @@ static void check(bool ok, const char *what)
 /* Connects two sockets over loopback. */
 static void tcp_pair(int *client, int *server)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    int listener = socket(AF_INET, SOCK_STREAM, 0), one = 1;
-    check(bind(listener, (struct sockaddr *)&at, len) == 0 && listen(listener, 1) == 0 &&
-              getsockname(listener, (struct sockaddr *)&at, &len) == 0,
-          "listen");
-    *client = link_socket(&(struct net){.port = ntohs(at.sin_port)});
+    uint16_t port;
+    int listener = listen_on_loopback(&port), one = 1;
+    *client = link_socket(&(struct net){.port = port});
     *server = accept(listener, NULL, NULL);
     check(setsockopt(*server, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) == 0, "accept");
     close(listener);

@@ -14,6 +14,7 @@ enum {
     STREAMS = 100, /* of the idle cluster */
     DEATHS = 5,    /* of leaders; the median counts */
     PAYLOAD = 128,
+    LARGE = 128 << 10,
     RETRY_MS = 20,
 };
 
@@ -64,13 +65,13 @@ static const char *ask_until_good(struct trio *t, int server, struct reader *r, 
 }
 
 /* Returns which server leads it. */
-static int make_stream(struct trio *t, int server, struct reader *r, unsigned number)
+static int make_stream(struct trio *t, int server, struct reader *r, unsigned number, const char *retention)
 {
     char subject[64], body[160];
     snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%u", number);
     snprintf(body, sizeof body,
-             "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"],\"num_replicas\":3,\"duplicate_window\":0}", number,
-             number);
+             "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"],\"num_replicas\":3,\"retention\":\"%s\"}", number,
+             number, retention);
     ask_until_good(t, server, r, subject, body);
     snprintf(subject, sizeof subject, "$JS.API.STREAM.INFO.S%u", number);
     for (double end = now_seconds() + PATIENCE_S; now_seconds() < end; rest(&t->nets[server], 0.1)) {
@@ -83,24 +84,48 @@ static int make_stream(struct trio *t, int server, struct reader *r, unsigned nu
 
 /* ---- publishing ---- */
 
-static void fill(struct link *link)
+/* The payloads are JSON records with random numbers, which compress about as well as real documents. */
+static void fill(struct link *link, unsigned size)
 {
     struct bytes block = {0};
-    char frame[PAYLOAD + 64];
-    int n = snprintf(frame, sizeof frame, "PUB s.0 _ACK %d\r\n%0*d\r\n", PAYLOAD, PAYLOAD, 0);
-    while (block.len < 65536)
-        bytes_add(&block, frame, (size_t)n);
-    link->out_frame = (size_t)n;
+    char text[96];
+    for (uint64_t random = 1; block.len < 65536;) {
+        size_t start = block.len;
+        snprintf(text, sizeof text, "PUB s.0 _ACK %u\r\n", size);
+        bytes_add_str(&block, text);
+        size_t end = block.len + size;
+        while (block.len < end) {
+            random = random * UINT64_C(6364136223846793005) + 1;
+            snprintf(text, sizeof text, "{\"id\":\"%016llx\",\"amount\":%u,\"state\":\"open\"},",
+                     (unsigned long long)random, (unsigned)(random >> 44));
+            bytes_add_str(&block, text);
+        }
+        block.len = end;
+        bytes_add_str(&block, "\r\n");
+        link->out_frame = block.len - start;
+    }
     link->block = block.ptr;
     link->block_len = block.len;
 }
 
-static void play_publish(struct trio *t, unsigned window)
+static double io_of(const struct trio *t, const char *counter)
 {
-    struct reader *r = reader_new(&t->nets[0], "_ACK");
-    make_stream(t, 0, r, 0);
-    rest(&t->nets[0], 1);
-    fill(r->link);
+    uint64_t sum = 0;
+    for (int i = 0; i < SERVERS; i++)
+        sum += io_counter(&t->servers[i], counter);
+    return (double)sum;
+}
+
+/* The publisher is connected to the leader, so that every round has the same hops. */
+static void publish(struct trio *t, unsigned window, unsigned size)
+{
+    struct reader *r = reader_new(&t->nets[0], NULL);
+    struct net *net = &t->nets[make_stream(t, 0, r, 0, "limits")];
+    reader_free(r);
+    r = reader_new(net, "_ACK");
+    rest(net, 0.3);
+    fill(r->link, size);
+    double written = io_of(t, "write_bytes"), cancelled = io_of(t, "cancelled_write_bytes");
     r->on_frame = reader_check_ack;
     uint64_t before = r->count, sent = 0;
     double started = now_seconds(), cpu = cpu_of(t);
@@ -112,15 +137,72 @@ static void play_publish(struct trio *t, unsigned window)
             r->link->allowed = sent * r->link->out_frame;
             link_pump(r->link);
         }
-        net_turn(&t->nets[0], 100);
+        net_turn(net, 100);
         if (now_seconds() - started > t->seconds + PATIENCE_S)
             fail("%s: %llu of %llu were acknowledged", t->name, (unsigned long long)(r->count - before),
                  (unsigned long long)sent);
     }
-    report(t->name, "rate", (double)sent / (now_seconds() - started));
-    report(t->name, "cpu_s_per_million", (cpu_of(t) - cpu) / ((double)sent / 1e6));
+    report_rate(t->name, sent, now_seconds() - started, cpu_of(t) - cpu);
+    written = io_of(t, "write_bytes") - written;
+    cancelled = io_of(t, "cancelled_write_bytes") - cancelled; /* deleted before they left the page cache */
+    report(t->name, "file_bytes", written / (double)sent);
+    report(t->name, "disk_bytes", (written - cancelled) / (double)sent);
     report_memory(t);
     reader_free(r);
+}
+
+static void play_publish(struct trio *t, unsigned window)
+{
+    publish(t, window, PAYLOAD);
+}
+
+static void play_large(struct trio *t, unsigned window)
+{
+    publish(t, window, LARGE);
+}
+
+/* ---- one worker ---- */
+
+#define FETCH "PUB $JS.API.CONSUMER.MSG.NEXT.S0.c _JOB 1\r\n1\r\n"
+
+static void ack_and_fetch(struct reader *r, const struct frame *f)
+{
+    char text[320];
+    if (f->reply[0] == '\0')
+        fail("no job: %s", f->data);
+    snprintf(text, sizeof text, "PUB %s 0\r\n\r\n" FETCH, f->reply);
+    bytes_add_str(r->user, text);
+}
+
+/* The worker fetches one job at a time, and acks it without a reply. A publisher keeps `backlog` jobs ahead.
+ */
+static void play_worker(struct trio *t, unsigned backlog)
+{
+    struct net *net = &t->nets[0];
+    struct reader *publisher = reader_new(net, "_ACK");
+    struct bytes out = {0};
+    make_stream(t, 0, publisher, 0, "workqueue");
+    ask_until_good(
+        t, 0, publisher, "$JS.API.CONSUMER.CREATE.S0.c",
+        "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
+    struct reader *worker = reader_new(net, "_JOB");
+    rest(net, 0.3);
+    fill(publisher->link, PAYLOAD);
+    publisher->on_frame = reader_check_ack;
+    worker->on_frame = ack_and_fetch;
+    worker->user = &out;
+    bytes_add_str(&out, FETCH);
+    double started = now_seconds(), cpu = cpu_of(t);
+    while (now_seconds() - started < t->seconds) {
+        publisher->link->allowed = (worker->count + backlog) * publisher->link->out_frame;
+        link_pump(publisher->link);
+        link_say(net, worker->link, &out);
+        net_turn(net, 100);
+    }
+    report_rate(t->name, worker->count, now_seconds() - started, cpu_of(t) - cpu);
+    bytes_free(&out);
+    reader_free(worker);
+    reader_free(publisher);
 }
 
 /* ---- nothing to do ---- */
@@ -129,7 +211,7 @@ static void play_idle(struct trio *t, unsigned streams)
 {
     struct reader *r = reader_new(&t->nets[0], "_ACK");
     for (unsigned i = 0; i < streams; i++)
-        make_stream(t, 0, r, i);
+        make_stream(t, 0, r, i, "limits");
     rest(&t->nets[0], 3);
     double started = now_seconds(), cpu = cpu_of(t);
     rest(&t->nets[0], t->seconds < 10 ? 10 : t->seconds);
@@ -152,7 +234,7 @@ static double one_death(struct trio *t, unsigned number)
     char text[96];
     uint64_t stored = 0;
     struct reader *r = reader_new(&t->nets[0], "_ACK");
-    int leader = make_stream(t, 0, r, number), other = (leader + 1) % SERVERS;
+    int leader = make_stream(t, 0, r, number, "limits"), other = (leader + 1) % SERVERS;
     reader_free(r);
     r = reader_new(&t->nets[other], "_ACK");
     r->on_frame = count_ack;
@@ -197,6 +279,9 @@ static const struct {
     {{"r3-512-lazy", "... with `sync_interval` left alone"}, play_publish, 512, "\"2m\""},
     {{"r3-one-durable", "128 bytes, one at a time"}, play_publish, 1, "always"},
     {{"r3-one-lazy", "... with `sync_interval` left alone"}, play_publish, 1, "\"2m\""},
+    {{"r3-128k-durable", "128 KiB, 8 in flight"}, play_large, 8, "always"},
+    {{"r3-128k-lazy", "... with `sync_interval` left alone"}, play_large, 8, "\"2m\""},
+    {{"r3-worker", "one worker fetches single jobs from a work queue"}, play_worker, 100, "\"2m\""},
     {{"r3-idle", "100 streams that nobody uses"}, play_idle, STREAMS, "\"2m\""},
     {{"r3-death", "the server that leads a stream is killed"}, play_death, DEATHS, "\"2m\""},
 };

@@ -1,6 +1,6 @@
-/* fabric_load.c: loads for two servers that a route joins: what is published on one is wanted on the other.
- * Same command line and output as nats-load. CPU time and memory are those of both servers, unless a metric
- * says otherwise. */
+/* fabric_load.c: loads for two servers that a route, a gateway or a leaf connection joins. What is published
+ * on one is wanted on the other. Same command line and output as nats-load. CPU time and memory are those of
+ * both servers, unless a metric says otherwise. */
 #include "load_line.h"
 #include "nats_load.h"
 
@@ -52,21 +52,14 @@ static void fill(struct link *link, const char *frame, size_t len)
     link->block_len = block.len;
 }
 
-static void play_forward(struct pair *p, unsigned size)
+static void forward(struct pair *p, const char *frame)
 {
     struct link *from = link_open(&p->here), *to = link_open(&p->there);
-    char head[64];
-    struct bytes frame = {0};
-    snprintf(head, sizeof head, "PUB foo %u\r\n", size);
-    bytes_add_str(&frame, head);
-    for (unsigned i = 0; i < size; i++)
-        bytes_add_byte(&frame, 'x');
-    bytes_add_str(&frame, "\r\n");
     link_tell(&p->there, to, "SUB foo 1\r\n", 11);
     to->received = 0;
-    await_interest(p, from, to, bytes_str(&frame));
-    to->in_frame = (size_t)snprintf(NULL, 0, "MSG foo 1 %u\r\n\r\n", size) + size;
-    fill(from, bytes_str(&frame), frame.len);
+    await_interest(p, from, to, frame);
+    to->in_frame = strlen(frame) + strlen(" 1");
+    fill(from, frame, strlen(frame));
     from->sent = from->allowed = 0;
     double started = now_seconds(), cpu = cpu_of(p);
     while (now_seconds() - started < p->seconds) {
@@ -86,12 +79,25 @@ static void play_forward(struct pair *p, unsigned size)
             fail("%s: %llu of %llu messages arrived", p->name, (unsigned long long)link_received(to),
                  (unsigned long long)wanted);
     }
-    report(p->name, "rate", (double)wanted / (now_seconds() - started));
-    report(p->name, "cpu_s_per_million", (cpu_of(p) - cpu) / ((double)wanted / 1e6));
+    report_rate(p->name, wanted, now_seconds() - started, cpu_of(p) - cpu);
     free((void *)(uintptr_t)from->block);
-    bytes_free(&frame);
     link_close(from);
     link_close(to);
+}
+
+static void play_forward(struct pair *p, unsigned size)
+{
+    char *frame;
+    if (asprintf(&frame, "PUB foo %u\r\n%0*d\r\n", size, (int)size, 0) < 0)
+        fail("out of memory");
+    forward(p, frame);
+    free(frame);
+}
+
+static void play_headers(struct pair *p, unsigned unused)
+{
+    (void)unused;
+    forward(p, "HPUB foo " SMALL_WITH_HEADER);
 }
 
 /* ---- requests ---- */
@@ -177,6 +183,9 @@ static const struct {
 } all[] = {
     {{"route-16", "messages of 16 bytes from one server to the other"}, play_forward, 16},
     {{"route-1k", "... of 1 KiB"}, play_forward, 1024},
+    {{"route-headers", "... of 16 bytes with a header"}, play_headers, 0},
+    {{"gateway-headers", "the same to another cluster"}, play_headers, 0},
+    {{"leaf-headers", "the same to a leaf node"}, play_headers, 0},
     {{"route-request", "request and answer, one at a time"}, play_request, 0},
     {{"route-interest-1m", "a million subscriptions on the other server"}, play_interest, 1000000},
 };
@@ -184,21 +193,29 @@ enum { LOADS = sizeof all / sizeof all[0] };
 
 /* ---- command line ---- */
 
+/* A load's name begins with its kind of link. In the configurations, the far server dials $URL. */
+static const struct topology {
+    const char *kind, *near, *far;
+} topologies[] = {
+    {"route", "cluster { name: c, listen: $ADDRESS }",
+     "cluster { name: c, listen: \"127.0.0.1:-1\", routes: [ $URL ] }"},
+    {"gateway", "gateway { name: a, listen: $ADDRESS }",
+     "gateway { name: b, listen: \"127.0.0.1:-1\", gateways: [ { name: a, url: $URL } ] }"},
+    {"leaf", "leafnodes { listen: $ADDRESS }", "leafnodes { remotes: [ { url: $URL } ] }"},
+};
+
 static void play(size_t at, const char *server, unsigned loops, double seconds)
 {
     struct pair p = {.name = all[at].title.name, .seconds = seconds};
     char config[256];
     int holder = -1;
-    uint16_t route = port_reserve(&holder);
-    snprintf(config, sizeof config,
-             "max_pending: 1GB\nno_sys_acc: true\ncluster { name: c, host: \"127.0.0.1\", port: %u }\n",
-             route);
+    uint16_t port = port_reserve(&holder);
+    const struct topology *t = topologies;
+    while (!slice_starts(slice_str(p.name), slice_str(t->kind)))
+        t++;
+    snprintf(config, sizeof config, "max_pending: 1GB\nADDRESS: \"127.0.0.1:%u\"\n%s\n", port, t->near);
     subject_start_with(&p.near, server, loops, config);
-    snprintf(
-        config, sizeof config,
-        "max_pending: 1GB\nno_sys_acc: true\ncluster { name: c, host: \"127.0.0.1\", port: -1, routes: [ "
-        "\"nats://127.0.0.1:%u\" ] }\n",
-        route);
+    snprintf(config, sizeof config, "max_pending: 1GB\nURL: \"nats://127.0.0.1:%u\"\n%s\n", port, t->far);
     subject_start_with(&p.far, server, loops, config);
     net_open(&p.here, p.near.port, NULL);
     net_open(&p.there, p.far.port, NULL);

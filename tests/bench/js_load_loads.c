@@ -22,8 +22,7 @@ static struct clocked start_clock(const struct js_run *run)
 static void stop_clock(const struct js_run *run, struct clocked c, uint64_t messages)
 {
     double seconds = now_seconds() - c.started, cpu = cpu_seconds(&run->run.subject) - c.cpu;
-    report(run->run.name, "rate", (double)messages / seconds);
-    report(run->run.name, "cpu_s_per_million", cpu / ((double)messages / 1e6));
+    report_rate(run->run.name, messages, seconds, cpu);
     report(run->run.name, "rss_mib", (double)rss_bytes(&run->run.subject) / 1048576);
 }
 
@@ -192,21 +191,31 @@ static void on_work(struct reader *r, const struct frame *f)
     bytes_add_str(&w->out, text);
 }
 
-static void play_pull(struct js_run *run, unsigned batch, unsigned workers)
+static void open_worker(struct js_run *run, struct worker *w, const char *inbox,
+                        void (*on_frame)(struct reader *, const struct frame *))
 {
-    struct worker w[16] = {{.got = 0}};
-    char text[160];
-    struct reader *r = open_filled(run, workers > 1 ? ",\"retention\":\"workqueue\"" : "");
+    static const char no_api_replies[] = "UNSUB 1\r\n";
+    w->r = reader_new(&run->run.net, inbox);
+    link_tell(&run->run.net, w->r->link, no_api_replies, strlen(no_api_replies));
+    w->r->user = w;
+    w->r->on_frame = on_frame;
+}
+
+/* Deletes the consumer if there is time left to read the stream once more. Returns whether there is. */
+static bool starts_over(struct js_run *run, struct reader *r, struct clocked clock)
+{
+    if (now_seconds() - clock.started >= run->run.seconds)
+        return false;
+    js_ask(&run->run.net, r, "$JS.API.CONSUMER.DELETE.S.c", "");
+    return true;
+}
+
+static void pull_all(struct js_run *run, struct worker *w, unsigned workers, unsigned batch)
+{
+    char text[64];
     uint64_t total = 0;
-    make_consumer(run, r, "S",
-                  "\"durable_name\":\"c\",\"ack_policy\":\"explicit\",\"max_ack_pending\":20000");
-    for (unsigned i = 0; i < workers; i++) {
-        snprintf(text, sizeof text, "_W.%u", i);
-        w[i].r = reader_new(&run->run.net, text);
-        w[i].r->user = &w[i];
-        w[i].r->on_frame = on_work;
-    }
-    struct clocked clock = start_clock(run);
+    for (unsigned i = 0; i < workers; i++)
+        w[i].got = w[i].asked = w[i].out.len = 0;
     while (total < run->messages) {
         for (unsigned i = 0; i < workers; i++) {
             if (w[i].got == w[i].asked) {
@@ -225,6 +234,26 @@ static void play_pull(struct js_run *run, unsigned batch, unsigned workers)
         for (unsigned i = 0; i < workers; i++)
             total += w[i].got;
     }
+}
+
+/* Several workers share a work queue, which can be read only once. */
+static void play_pull(struct js_run *run, unsigned batch, unsigned workers)
+{
+    struct worker w[16] = {{.got = 0}};
+    struct reader *r = open_filled(run, workers > 1 ? ",\"retention\":\"workqueue\"" : "");
+    uint64_t total = 0;
+    for (unsigned i = 0; i < workers; i++) {
+        char inbox[16];
+        snprintf(inbox, sizeof inbox, "_W.%u", i);
+        open_worker(run, &w[i], inbox, on_work);
+    }
+    struct clocked clock = start_clock(run);
+    do {
+        make_consumer(run, r, "S",
+                      "\"durable_name\":\"c\",\"ack_policy\":\"explicit\",\"max_ack_pending\":20000");
+        pull_all(run, w, workers, batch);
+        total += run->messages;
+    } while (workers == 1 && starts_over(run, r, clock));
     stop_clock(run, clock, total);
     for (unsigned i = 0; i < workers; i++) {
         bytes_free(&w[i].out);
@@ -262,17 +291,20 @@ static void play_push(struct js_run *run, unsigned ordered, unsigned unused)
     struct worker w = {.got = 0};
     struct reader *r = open_filled(run, "");
     (void)unused;
-    w.r = reader_new(&run->run.net, "_W");
-    w.r->user = &w;
-    w.r->on_frame = ordered ? on_flow : on_work;
+    open_worker(run, &w, "_W", ordered ? on_flow : on_work);
     struct clocked clock = start_clock(run);
-    make_consumer(run, r, "S",
-                  ordered ? "\"deliver_subject\":\"_W\",\"ack_policy\":\"none\",\"flow_control\":true,"
+    uint64_t total = 0;
+    do {
+        make_consumer(run, r, "S",
+                      ordered
+                          ? "\"deliver_subject\":\"_W\",\"ack_policy\":\"none\",\"flow_control\":true,"
                             "\"idle_heartbeat\":5000000000,\"mem_storage\":true,\"num_replicas\":1"
                           : "\"durable_name\":\"c\",\"deliver_subject\":\"_W\",\"ack_policy\":\"explicit\","
                             "\"max_ack_pending\":20000");
-    receive(run, &w, run->messages);
-    stop_clock(run, clock, run->messages);
+        total += run->messages;
+        receive(run, &w, total);
+    } while (starts_over(run, r, clock));
+    stop_clock(run, clock, total);
     bytes_free(&w.out);
     reader_free(w.r);
     reader_free(r);
@@ -343,9 +375,7 @@ static void play_watch(struct js_run *run, unsigned unused, unsigned unused_too)
     (void)unused;
     (void)unused_too;
     publish(run, r, 2 * KEYS, 0, WINDOW);
-    w.r = reader_new(&run->run.net, "_W");
-    w.r->user = &w;
-    w.r->on_frame = on_flow;
+    open_worker(run, &w, "_W", on_flow);
     struct clocked clock = start_clock(run);
     make_consumer(
         run, r, "KV_b",

@@ -13,6 +13,7 @@ enum {
     LINKS_MAX = 1001,
     BLOCK = 128 << 10,
     SMALL = 30,     /* a PUB of 16 bytes */
+    HEADED = 74,    /* the same with a header */
     PUBLISH = 151,  /* of 128 bytes, with a reply subject */
     PUB_ACK = 48,   /* the MSG of its acknowledgement */
     DELIVERY = 190, /* of 128 bytes by a consumer, and */
@@ -28,6 +29,8 @@ static const struct yardstick {
 } all[] = {
     {{"publish-16", "read and discard"}, {BARE_RELAY, 1, SMALL, 0}, 1 << 16, 1},
     {{"fanout-1", "relay to 1"}, {BARE_RELAY, 2, SMALL, SMALL}, 1 << 16, 1},
+    {{"headers", "relay to 1"}, {BARE_RELAY, 2, HEADED, HEADED}, 1 << 16, 1},
+    {{"route-16", "relay to 1, through one server"}, {BARE_RELAY, 2, SMALL, SMALL}, 1 << 16, 1},
     {{"fanout-8", "relay to 8"}, {BARE_RELAY, 9, SMALL, SMALL}, 1 << 16, 8},
     {{"pairs-8", "relay to 1"}, {BARE_RELAY, 2, SMALL + 4, SMALL + 4}, 1 << 16, 1},
     {{"queue-2x8", "relay to 1"}, {BARE_RELAY, 2, SMALL, SMALL}, 1 << 16, 1},
@@ -37,6 +40,7 @@ static const struct yardstick {
     {{"latency-request", "relay a request and its reply"}, {BARE_SWAP, 2, SMALL + 6, SMALL + 6}, PACED, 1},
     {{"publish-512-memory", "reply"}, {BARE_REPLY, 1, PUBLISH, PUB_ACK}, 512, 1},
     {{"pull-100-lazy", "reply with a batch"}, {BARE_REPLY, 1, 100 * ACK, 100 * DELIVERY}, 1, 100},
+    {{"push-lazy", "reply to each ack with a message"}, {BARE_REPLY, 1, ACK, DELIVERY}, 20000, 1},
     {{"kv-get-lazy", "reply with a value"}, {BARE_REPLY, 1, 54, 290}, 64, 1},
     {{"one-128-lazy", "append"}, {BARE_APPEND, 1, PUBLISH, PUB_ACK}, 1, 1},
     {{"one-128-durable", "append and sync"}, {BARE_SYNC, 1, PUBLISH, PUB_ACK}, 1, 1},
@@ -44,6 +48,7 @@ static const struct yardstick {
     {{"latency-publish-durable", "append and sync"}, {BARE_SYNC, 1, PUBLISH, PUB_ACK}, PACED, 1},
     {{"r3-one-durable", "append and sync on a quorum"}, {BARE_QUORUM, 1, PUBLISH, PUB_ACK}, 1, 1},
     {{"r3-512-durable", "append and sync on a quorum"}, {BARE_QUORUM, 1, PUBLISH, PUB_ACK}, 512, 1},
+    {{"r3-128k-durable", "append and sync on a quorum"}, {BARE_QUORUM, 1, 128 << 10, PUB_ACK}, 8, 1},
 };
 
 /* Drives `links[0]`. A request is complete when every link after the first has its bytes, or the only one. */

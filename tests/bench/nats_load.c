@@ -3,6 +3,7 @@
 
 #include <getopt.h>
 #include <signal.h>
+#include <sys/wait.h>
 
 static int usage(void)
 {
@@ -19,14 +20,22 @@ static void play(const struct load *load, const char *server, unsigned loops, do
     struct run run = {.name = load->name, .seconds = seconds};
     char ca[512];
     snprintf(ca, sizeof ca, "%s/ca.pem", certs);
-    if (load->config != NULL)
+    const bool bare = strcmp(server, "bare") == 0;
+    if (bare && !slice_starts(slice_str(load->name), SLICE_LIT("typical-")))
+        fail("the bare relay plays only the typical loads; limit-load has the others");
+    if (bare)
+        relay_start(&run.subject, certs, load->a, (enum typical_spread)load->b);
+    else if (load->config != NULL)
         subject_start_with(&run.subject, server, loops, load->config);
     else
         subject_start(&run.subject, server, loops, certs, load->tls);
     net_open(&run.net, run.subject.port, load->tls ? ca : NULL);
     load->play(&run, load->a, load->b);
     net_close(&run.net);
-    subject_stop(&run.subject);
+    if (bare)
+        waitpid(run.subject.process.pid, NULL, 0);
+    else
+        subject_stop(&run.subject);
 }
 
 int main(int argc, char **argv)

@@ -56,6 +56,9 @@ struct link *link_open(struct net *net);
 /* TCP alone, nothing is read; the descriptor is not in the loop. */
 int link_socket(struct net *net);
 
+/* Returns a socket that listens on a free port. */
+int listen_on_loopback(uint16_t *port);
+
 /* Makes a link of a connected socket, without a handshake. */
 struct link *link_settings(struct net *net, int fd);
 
@@ -106,6 +109,8 @@ void subject_stop(struct subject *s); /* and removes its folder */
 double cpu_seconds(const struct subject *s); /* user and system time so far */
 uint64_t rss_bytes(const struct subject *s);
 uint64_t peak_bytes(const struct subject *s); /* the most that it ever had */
+/* A counter of /proc/PID/io, such as "write_bytes"; 0 if the kernel keeps none. */
+uint64_t io_counter(const struct subject *s, const char *name);
 
 double now_seconds(void); /* monotonic */
 
@@ -113,9 +118,22 @@ double now_seconds(void); /* monotonic */
 double percentile(double *samples, size_t n, double q);
 
 void report(const char *load, const char *metric, double value);
+/* Reports messages a second, and the processor time for each. */
+void report_rate(const char *load, uint64_t messages, double seconds, double cpu);
 _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* ---- nats_load_relay.c: what plays the typical loads with `--server bare` ---- */
+
+enum { TYPICAL_PUBLISHERS = 300 };
+enum typical_spread { BY_SUBJECT, BY_QUEUE, TO_ALL };
+
+/* Starts the relay in a child process, which ends when a publisher disconnects. */
+void relay_start(struct subject *s, const char *certs, unsigned subscribers, enum typical_spread spread);
+
 /* ---- nats_load_loads.c: what is measured ---- */
+
+/* The end of an HPUB or HMSG with one header and 16 bytes, from its sizes on. */
+#define SMALL_WITH_HEADER "40 56\r\nNATS/1.0\r\nTrace-Id: 0123456789abcdef\r\n\r\n0123456789abcdef\r\n"
 
 struct run {
     const char *name;

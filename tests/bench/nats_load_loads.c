@@ -86,8 +86,7 @@ static void stop_clock(const struct run *run, struct clocked c, uint64_t message
 {
     double seconds = now_seconds() - c.started, cpu = cpu_seconds(&run->subject) - c.cpu;
     double own = own_cpu_seconds() - c.own_cpu;
-    report(run->name, "rate", (double)messages / seconds);
-    report(run->name, "cpu_s_per_million", cpu / ((double)messages / 1e6));
+    report_rate(run->name, messages, seconds, cpu);
     report(run->name, "generator_cpu_s_per_million", own / ((double)messages / 1e6));
     report(run->name, "rss_mib", (double)rss_bytes(&run->subject) / 1048576);
 }
@@ -284,6 +283,22 @@ static void play_large_fanout(struct run *run, unsigned subscribers, unsigned si
     d.publishers[0]->block_len = d.publishers[0]->out_frame = (size_t)len;
     deliver(run, &d, subscribers);
 }
+
+/* One publisher sends bursts with a header to one subscriber. With GUARDED, its subject is mapped. */
+static void play_headers(struct run *run, unsigned mapped, unsigned unused)
+{
+    struct delivery d = {.publisher_count = 1, .subscriber_count = 1, .arrived = slowest};
+    (void)unused;
+    d.subscribers[0] = open_subscriber(run, "SUB foo 1\r\n", strlen("HMSG foo 1 " SMALL_WITH_HEADER));
+    d.publishers[0] =
+        open_publisher(run, mapped ? "HPUB old " SMALL_WITH_HEADER : "HPUB foo " SMALL_WITH_HEADER, 1);
+    deliver(run, &d, 1);
+}
+
+#define GUARDED                                                                                            \
+    "no_auth_user: u\naccounts { A { mappings { old: foo }, users: [ { user: u, password: u, permissions " \
+    "{\n"                                                                                                  \
+    "publish { allow: [ foo, \"orders.>\" ], deny: orders.secret }, subscribe: [ foo ] } } ] } }\n"
 
 /* pairs: n times one publisher and one subscriber with a subject of their own */
 static void play_pairs(struct run *run, unsigned pairs, unsigned unused)
@@ -663,8 +678,7 @@ static void play_churn(struct run *run, unsigned churners, unsigned unused)
 
 /* ---- typical traffic: many connections, headers, 1 KiB, and one write for each message ---- */
 
-enum { TYPICAL_PUBLISHERS = 300, TYPICAL_SUBJECTS = 32, TYPICAL_BODY = 1024 };
-enum typical_spread { BY_SUBJECT, BY_QUEUE, TO_ALL };
+enum { TYPICAL_SUBJECTS = 32, TYPICAL_BODY = 1024 };
 #define TYPICAL_HEADERS "NATS/1.0\r\nContent-Type: application/json\r\nTrace-Id: " PAYLOAD PAYLOAD "\r\n\r\n"
 
 /* Opens a publisher that cycles through subjects of its own, all below "site.SITE". */
@@ -742,6 +756,8 @@ const struct load loads[] = {
     {"typical-300", "the same to one of 300 subscribers", true, play_typical, 300, BY_SUBJECT, NULL},
     {"typical-queue", "the same to a queue group of 30", true, play_typical, 30, BY_QUEUE, NULL},
     {"typical-fanout", "the same to all of 300 subscribers", true, play_typical, 300, TO_ALL, NULL},
+    {"headers", "bursts of 16 B with a header, to 1 subscriber", false, play_headers, false, 0, NULL},
+    {"headers-guarded", "the same with permissions and a mapping", false, play_headers, true, 0, GUARDED},
     {"publish-16", "publish only, 1 connection, 16 B", false, play_publish, 1, 0, NULL},
     {"publish-16x4", "publish only, 4 connections, 16 B", false, play_publish, 4, 0, NULL},
     {"fanout-1", "1 publisher, 1 subscriber", false, play_fanout, 1, 0, NULL},

@@ -141,18 +141,24 @@ void subject_stop(struct subject *s)
 
 double cpu_seconds(const struct subject *s)
 {
-    char path[64];
-    struct bytes stat = {0};
-    unsigned long user, system;
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)s->process.pid);
-    file_read(path, &stat);
-    /* The second field is the name in parentheses, which may hold anything. */
-    const char *after = strrchr(bytes_str(&stat), ')');
-    if (after == NULL ||
-        sscanf(after + 1, " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &system) != 2)
+    clockid_t clock;
+    struct timespec used;
+    if (clock_getcpuclockid(s->process.pid, &clock) != 0 || clock_gettime(clock, &used) != 0)
         fail("the server is gone");
-    bytes_free(&stat);
-    return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
+    return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
+}
+
+uint64_t io_counter(const struct subject *s, const char *name)
+{
+    char path[64], key[64];
+    struct bytes io = {0};
+    snprintf(path, sizeof path, "/proc/%d/io", (int)s->process.pid);
+    snprintf(key, sizeof key, "\n%s:", name);
+    file_read(path, &io);
+    const char *line = strstr(bytes_str(&io), key);
+    uint64_t value = line == NULL ? 0 : strtoull(line + strlen(key), NULL, 10);
+    bytes_free(&io);
+    return value;
 }
 
 uint64_t rss_bytes(const struct subject *s)
@@ -201,4 +207,10 @@ void report(const char *load, const char *metric, double value)
 {
     printf("%s %s %.6g\n", load, metric, value);
     fflush(stdout);
+}
+
+void report_rate(const char *load, uint64_t messages, double seconds, double cpu)
+{
+    report(load, "rate", (double)messages / seconds);
+    report(load, "cpu_s_per_million", cpu / ((double)messages / 1e6));
 }

@@ -45,6 +45,18 @@ int link_socket(struct net *net)
     return fd;
 }
 
+int listen_on_loopback(uint16_t *port)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof at;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (struct sockaddr *)&at, len) != 0 || listen(fd, 1) != 0 ||
+        getsockname(fd, (struct sockaddr *)&at, &len) != 0)
+        fail("listen: %s", strerror(errno));
+    *port = ntohs(at.sin_port);
+    return fd;
+}
+
 /* Blocking read of what is there; 0 at the end of the stream. */
 static size_t read_blocking(struct link *link, uint8_t *to, size_t cap)
 {
@@ -109,6 +121,7 @@ static void start_tls(struct net *net, struct link *link)
         if (SSL_CTX_set1_groups_list(net->tls, net->group) != 1)
             fail("TLS: OpenSSL has no group %s", net->group);
         SSL_CTX_set_verify(net->tls, SSL_VERIFY_PEER, NULL);
+        SSL_CTX_set_read_ahead(net->tls, 1);
     }
     link->ssl = SSL_new(net->tls);
     SSL_set_fd(link->ssl, link->fd);
