@@ -88,7 +88,9 @@ static const struct {
     void (*batch)(struct application *);
 } all[] = {
     {{"libnats-messages", "publish 100 messages, and receive them"}, subscribe, publish_and_receive},
-    {{"libnats-jobs", "publish 100 jobs to a work queue, fetch and ack them"}, create_queue, publish_fetch_and_ack},
+    {{"libnats-jobs", "publish 100 jobs to a work queue, fetch and ack them"},
+     create_queue,
+     publish_fetch_and_ack},
 };
 
 static void play(size_t at, const char *program, unsigned loops, double seconds)

@@ -5,6 +5,8 @@
 #include "sim/sim_server.h"
 #include "unit.h"
 
+#define SECOND INT64_C(1000000000)
+
 enum { BURST = 300 };
 
 static struct sim_server *server;
@@ -221,7 +223,54 @@ static void acks_reach_their_consumer_as_runs(void)
     sim_server_free(server);
 }
 
+/* ---- between servers ---- */
+
+enum link_type { ROUTE, GATEWAY, LEAF, LINK_TYPES };
+
+/* Starts two servers, with more lines for the block of each. Returns a client of the second, whose
+ * subscriptions have reached the first. */
+static struct sim_client *remote_subscriber(enum link_type type, const char *near, const char *far,
+                                            const char *lines)
+{
+    static const char *const blocks[LINK_TYPES][2] = {
+        {"cluster { name: c, listen: \"10.0.0.1:6222\"",
+         "cluster { name: c, listen: \"10.0.0.2:6222\", routes: [\"nats://10.0.0.1:6222\"]"},
+        {"gateway { name: a, listen: \"10.0.0.1:6222\"",
+         "gateway { name: b, listen: \"10.0.0.2:6222\", gateways: [{name: a, url: "
+         "\"nats://10.0.0.1:6222\"}]"},
+        {"leafnodes { listen: \"10.0.0.1:6222\"", "leafnodes { remotes: [{url: \"nats://10.0.0.1:6222\"}]"}};
+    char config[400];
+    snprintf(config, sizeof config, "%s\n%s }", blocks[type][0], near);
+    start(config);
+    snprintf(config, sizeof config, "host: \"10.0.0.2\"\n%s\n%s }", blocks[type][1], far);
+    struct sim_client *c = sim_client_new(sim_server_beside(server, 2, config), true);
+    sim_client_send(c, "%s", lines);
+    sim_server_run(server, 5 * SECOND);
+    sim_client_sync(c);
+    return c;
+}
+
+static void cross_the_link(void)
+{
+    sim_client_sync(publisher);
+    sim_server_run(server, SECOND);
+}
+
+static void a_payload_never_crosses_a_link_without_its_line(void)
+{
+    for (enum link_type type = 0; type < LINK_TYPES; type++) {
+        struct sim_client *c = remote_subscriber(type, "", "", "SUB a.* 1\r\n");
+        burst("a.x\ry");
+        burst("a.x in\rbox");
+        burst("a.x");
+        cross_the_link();
+        CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST);
+        sim_server_free(server);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_payload_never_crosses_a_link_without_its_line),
     UNIT_TEST(each_subscriber_and_one_member_get_each_message),
     UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),
     UNIT_TEST(each_request_without_a_receiver_gets_its_status),

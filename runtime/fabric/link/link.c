@@ -593,7 +593,9 @@ static size_t on_bytes(struct net_conn *conn, slice all)
 
 /* ---- messages to the peer ---- */
 
-static void write_frame(struct link *l, struct touched *t, const struct codec_fabric_event *e, size_t line,
+/* Returns false, with nothing written, on allocation failure or if the line cannot be encoded. The peer would
+ * read a payload without its line as protocol. */
+static bool write_frame(struct link *l, struct touched *t, const struct codec_fabric_event *e, size_t line,
                         struct message *m)
 {
     struct outbox *o = &l->conn.out;
@@ -602,9 +604,11 @@ static void write_frame(struct link *l, struct touched *t, const struct codec_fa
     uint8_t *at = outbox_room(o, line + (shared != NULL ? 0 : size + 2));
     if (at == NULL) {
         outbox_touch(o, t);
-        return;
+        return false;
     }
     size_t n = codec_fabric_encode(l->kind->dialect, e, at, line);
+    if (n == 0)
+        return false;
     if (shared == NULL) {
         if (m->hdr.len > 0)
             memcpy(at + n, m->hdr.ptr, m->hdr.len);
@@ -619,20 +623,26 @@ static void write_frame(struct link *l, struct touched *t, const struct codec_fa
         outbox_put_body(o, shared, m->hdr.len > 0 ? m->hdr.ptr : m->data.ptr, size + 2, t);
     o->msgs++;
     o->bytes += size;
+    return true;
 }
 
 size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m)
 {
     struct outbox *o = &l->conn.out;
     outbox_lock(o);
-    bool open = o->state == OUTBOX_OPEN;
-    if (open) {
-        write_frame(l, &d->loop->touched, e, codec_fabric_msg_room(&e->msg), m);
+    bool sent =
+        o->state == OUTBOX_OPEN && write_frame(l, &d->loop->touched, e, codec_fabric_msg_room(&e->msg), m);
+    bool invalid = !sent && o->state == OUTBOX_OPEN;
+    size_t waits = sent ? o->pending : 0;
+    outbox_unlock(o);
+    if (sent) {
         add(&d->peer_out_msgs, 1);
         add(&d->peer_out_bytes, message_size(m));
+    } else if (invalid) {
+        log_limited(
+            l->params->log, LOG_WRN,
+            "A message was not sent to another server: its subject, reply or account has white space");
     }
-    size_t waits = open ? o->pending : 0;
-    outbox_unlock(o);
     return waits;
 }
 

@@ -230,7 +230,7 @@ void link_authenticated(struct link *l);
 /* Reports that the system account reaches another server over this link (client_host.peer_joined). */
 void link_report_joined(const struct link *l);
 /* [any loop] Queues the frame `e` with the payload of `m`. Returns the number of bytes now pending, or 0
- * if the outbox is no longer open. */
+ * if the outbox is no longer open or the frame cannot be encoded. */
 size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
 
 /* Selects the list that collects the outboxes written while peers are notified of a change. A loop uses
