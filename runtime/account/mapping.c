@@ -209,14 +209,29 @@ static enum mapping_result take_one(const struct mapping *m, slice subject, uint
     return MAPPING_LOST;
 }
 
-enum mapping_result account_mappings_apply(const struct account_mappings *all, slice subject, uint64_t random,
-                                           struct codec_out *out)
+static const struct mapping *mapping_for(const struct account_mappings *all, slice subject)
 {
     for (size_t i = 0; i < all->count; i++) {
         if (codec_subject_matches(all->list[i].source, subject))
-            return take_one(&all->list[i], subject, random, out);
+            return &all->list[i];
     }
-    return MAPPING_NONE;
+    return NULL;
+}
+
+enum mapping_result account_mappings_apply(const struct account_mappings *all, slice subject, uint64_t random,
+                                           struct codec_out *out)
+{
+    const struct mapping *m = mapping_for(all, subject);
+    return m == NULL ? MAPPING_NONE : take_one(m, subject, random, out);
+}
+
+enum mapping_kind account_mappings_kind(const struct account_mappings *all, slice subject)
+{
+    const struct mapping *m = mapping_for(all, subject);
+    if (m == NULL)
+        return MAPPING_KEEPS;
+    return m->count > 0 && m->to[0].up_to >= 100 && !transform_is_random(m->to[0].transform) ? MAPPING_FIXED
+                                                                                             : MAPPING_RANDOM;
 }
 
 bool account_mappings_all(const struct account_mappings *m, slice subject,

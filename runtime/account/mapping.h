@@ -51,6 +51,13 @@ enum mapping_result {
 enum mapping_result account_mappings_apply(const struct account_mappings *m, slice subject, uint64_t random,
                                            struct codec_out *out);
 
+enum mapping_kind {
+    MAPPING_KEEPS,  /* no source matches */
+    MAPPING_FIXED,  /* every message on the subject gets the same new one */
+    MAPPING_RANDOM, /* weights or {{random()}} decide for each message */
+};
+enum mapping_kind account_mappings_kind(const struct account_mappings *m, slice subject);
+
 /* Returns whether `fn` is true for every destination that the subject may get, or for the subject itself
  * where it may stay as it is. `m` may be NULL. A destination above 4 KiB gives false. */
 bool account_mappings_all(const struct account_mappings *m, slice subject,

@@ -1,6 +1,7 @@
 #include "client/client_principal.h"
 #include "client/client_private.h"
 #include "base/memory_budget.h"
+#include "delivery/run.h"
 
 #include <midge/info.h>
 #include <stdlib.h>
@@ -8,8 +9,6 @@
 #define SINK_MIN           8192     /* payloads from here on are read straight into a body */
 #define STALL_BUDGET       10000000 /* ns that one read may be held back in all */
 #define REST_READ          32768    /* bytes of a read after which a client may rest */
-#define RUN_AFTER          2        /* single messages of a read after which a run is tried */
-#define RUN_WORTHWHILE     4        /* messages; after a shorter run, the next try waits four times as long */
 #define SNIPPET            32       /* bytes of the stream shown in an error */
 #define STALL_WORTH_A_LINE 5000000  /* ns */
 
@@ -319,15 +318,14 @@ size_t client_bytes(struct net_conn *conn, slice all)
     if (!is_leftover(conn, all))
         begin_read(c);
     struct delivery *d = client_delivery(c);
-    size_t singles = 0, run_at = RUN_AFTER;
+    struct run_tries tries = RUN_TRIES_INIT;
     delivery_begin_read(d);
     while (may_go_on(c)) {
         struct codec_client_event ev;
         if (delivery_yields(d, &c->conn, in) || (c->principal.rate != NULL && !is_within_rate(c, in)))
             break;
-        if (singles >= run_at && in.len > 0) {
-            run_at = client_publish_run(c, &in) >= RUN_WORTHWHILE ? 0 : 4 * run_at + RUN_AFTER;
-            singles = 0;
+        if (run_is_due(&tries) && in.len > 0) {
+            run_tried(&tries, client_publish_run(c, &in));
             if (c->origin.stall > ORIGIN_PACING_NS)
                 stall(c);
             continue;
@@ -338,9 +336,9 @@ size_t client_bytes(struct net_conn *conn, slice all)
                 on_error(c, &ev, is_leftover(conn, all) ? 0 : conn->spill_len);
             break;
         }
-        if (ev.kind == CODEC_CLIENT_PUB) { /* most are */
+        if (ev.kind == CODEC_CLIENT_PUB || ev.kind == CODEC_CLIENT_HPUB) { /* most are */
             on_pub(c, &ev, &in);
-            singles++;
+            tries.singles++;
         } else {
             if ((ev.kind == CODEC_CLIENT_SUB || ev.kind == CODEC_CLIENT_UNSUB) && in.ptr >= prefetched)
                 prefetched = client_prefetch_subs(c, in);

@@ -1,5 +1,6 @@
 #include "client/client_private.h"
 #include "client/client_principal.h"
+#include "account/mapping.h"
 #include "codec/bytes.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
@@ -314,12 +315,11 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
 
 /* ---- runs ---- */
 
-/* A weighted mapping and a rate limit each decide for one message at a time. */
+/* A rate limit decides for one message at a time. */
 static bool allows_runs(struct client *c)
 {
-    const struct share *share = account_share(c->principal.account);
     return !c->verbose && c->principal.rate == NULL && !client_tracing(c) && !checks_targets(c) &&
-           (share == NULL || share->mappings == NULL) && codec_client_at_verb(&c->parser);
+           codec_client_at_verb(&c->parser);
 }
 
 /* A permission to respond counts each message, so it is not enough. */
@@ -330,34 +330,58 @@ static inline bool is_allowed_in_run(struct client *c, slice subject)
             permissions_publish(c->principal.perms, &c->principal.publish_cache, subject));
 }
 
-/* Parses the next event, and returns whether it is a whole PUB that needs no check but of its subject. */
-static inline bool next_is_plain(const struct client *c, struct codec_client *parser, slice *in,
-                                 struct codec_client_event *ev)
+static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
 {
-    const struct codec_client_pub *pub = &ev->pub;
-    return codec_client_next(parser, in, ev) == CODEC_EVENT && ev->kind == CODEC_CLIENT_PUB &&
-           pub->payload_complete && client_pub_line_is_plain(c, pub) &&
-           !(pub->has_reply && permissions_reserved_reply(pub->reply));
+    const slice hdr = slice_first(pub->payload, pub->hdr_size);
+    return delivery_run_allows_headers(c->principal.account, hdr) &&
+           (c->principal.perms == NULL || !targets_is_dead_letter(hdr));
 }
 
-/* Parses the messages of a run with a copy of the parser, and returns their number. */
-static size_t gather_run(struct client *c, slice in, struct codec_client_event events[RUN_MESSAGES_MAX])
+/* Parses the next event, and returns whether it is a whole message that needs no check but of its subject. */
+static inline __attribute__((always_inline)) bool
+next_is_plain(const struct client *c, struct codec_client *parser, slice *in, struct codec_client_event *ev)
+{
+    const struct codec_client_pub *pub = &ev->pub;
+    return codec_client_next(parser, in, ev) == CODEC_EVENT &&
+           (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
+           client_pub_line_is_plain(c, pub) && !(pub->has_reply && permissions_reserved_reply(pub->reply)) &&
+           (pub->hdr_size == 0 || has_plain_headers(c, pub));
+}
+
+static enum mapping_kind mapping_of(const struct share *share, slice subject)
+{
+    return share == NULL || share->mappings == NULL ? MAPPING_KEEPS
+                                                    : account_mappings_kind(share->mappings, subject);
+}
+
+/* Parses the messages of a run with a copy of the parser, and returns their number. If a mapping applies,
+ * they all have one subject, and `mapped` is set to its result. */
+static size_t gather_run(struct client *c, slice in, struct codec_client_event events[RUN_MESSAGES_MAX],
+                         slice *mapped)
 {
     struct delivery *d = client_delivery(c);
     struct account *a = c->principal.account;
+    const struct share *share = account_share(a);
     struct codec_client parser = c->parser;
-    if (!next_is_plain(c, &parser, &in, &events[0]) || !is_allowed_in_run(c, events[0].pub.subject))
+    if (!next_is_plain(c, &parser, &in, &events[0]))
         return 0;
     const slice first = events[0].pub.subject;
-    const enum run_scope scope = delivery_run_begin(d, &c->origin, a, first);
+    const enum mapping_kind mapping = mapping_of(share, first);
+    if (mapping == MAPPING_FIXED)
+        *mapped = delivery_map_subject(d, share, first);
+    const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
+    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, routed))
+        return 0;
+    const enum run_scope scope = delivery_run_begin(d, &c->origin, a, routed);
     if (scope == RUN_IMPOSSIBLE)
         return 0;
+    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
     size_t n = 1;
     for (; n < RUN_MESSAGES_MAX && next_is_plain(c, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;
         if (!bytes_equal(subject, first) &&
-            !(scope == RUN_MANY_SUBJECTS && delivery_run_admits(d, &c->origin, a, subject) &&
-              is_allowed_in_run(c, subject)))
+            !(may_vary && delivery_run_admits(d, &c->origin, a, subject) && is_allowed_in_run(c, subject) &&
+              mapping_of(share, subject) == MAPPING_KEEPS))
             break;
     }
     return n;
@@ -370,16 +394,22 @@ size_t client_publish_run(struct client *c, slice *in)
     /* A run must fit well between the fill level at which an outbox stalls publishers and its limit. */
     size_t bytes = 0, room = client_settings(c->host)->max_pending / 16;
     room = room < RUN_BYTES_MAX ? room : RUN_BYTES_MAX;
-    size_t n = allows_runs(c) ? gather_run(c, slice_first(*in, in->len < room ? in->len : room), events) : 0;
+    slice mapped = SLICE_EMPTY;
+    size_t n = allows_runs(c)
+                   ? gather_run(c, slice_first(*in, in->len < room ? in->len : room), events, &mapped)
+                   : 0;
     if (n == 0)
         return 0;
     /* A copy directly after the parser would make the processor wait for the parser's stores. */
     for (size_t i = 0; i < n; i++) {
         const struct codec_client_pub *pub = &events[i].pub;
-        items[i] = (struct run_item){pub->subject, pub->reply, pub->payload, pub->size_text};
+        items[i] = (struct run_item){pub->subject,   pub->reply,    pub->payload,
+                                     pub->size_text, pub->hdr_text, pub->hdr_size};
         bytes += pub->payload.len;
     }
-    size_t used = (size_t)(items[n - 1].data.ptr - in->ptr) + items[n - 1].data.len + CRLF_SIZE;
+    for (size_t i = 0; mapped.len > 0 && i < n; i++)
+        items[i].subject = mapped;
+    size_t used = (size_t)(items[n - 1].payload.ptr - in->ptr) + items[n - 1].payload.len + CRLF_SIZE;
     codec_client_messages_taken(&c->parser, used);
     *in = slice_from(*in, used);
     count(c, n, bytes);

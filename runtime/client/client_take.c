@@ -168,9 +168,9 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;
     begin_count(o, sub);
-    message_frame_run(run, sub_sid(sub), o, &d->loop->touched);
+    message_frame_run(run, sub_sid(sub), to->headers, o, &d->loop->touched);
     size_t taken = (size_t)(o->msgs - msgs);
-    bytes = o->bytes - bytes;
+    bytes = to->headers ? o->bytes - bytes : message_run_size((struct message_run){run.items, taken});
     o->last = d->loop->now;
     end_count(to, sub, taken);
     for (size_t i = 0; i < taken; i++)

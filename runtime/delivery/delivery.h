@@ -178,6 +178,10 @@ struct delivery_ops {
     /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
+    /* [any loop] Remote kinds, optional: queues the first messages of a client's run for plain interest, and
+     * returns their number. After 0, the first message is given to `send`. */
+    size_t (*send_run)(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                       struct message_run run);
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
      * to a member of the queue group. If not, another member is chosen. */
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);

@@ -2,8 +2,10 @@
 
 #include "codec/bytes.h"
 #include "codec/sink.h"
+#include "delivery/run.h"
 
 #define SHARE_MIN 16384 /* payloads from here on are shared between outboxes, smaller ones copied */
+_Static_assert(RUN_BYTES_MAX <= SHARE_MIN, "no message of a run gets a body");
 
 static inline uint8_t *put(uint8_t *p, slice s)
 {
@@ -120,51 +122,66 @@ static inline uint8_t *put_short(uint8_t *p, slice s)
     return p + s.len;
 }
 
-/* The frame of a small message without headers, which most are. */
-static inline __attribute__((always_inline)) void frame_plain(const struct message *m, slice sid,
+/* Writes the frame of a small message whose payload is in one piece, as most are. */
+static inline __attribute__((always_inline)) void frame_small(const struct run_item *m, slice sid, bool hmsg,
                                                               struct outbox *to, struct touched *t)
 {
     static const uint8_t verb[] = {'M', 'S', 'G', ' '};
-    const slice shown = message_shown(m);
-    size_t room =
-        sizeof "MSG    \r\n\r\n" + shown.len + sid.len + m->reply.len + m->size_text.len + m->data.len;
+    size_t room = sizeof "HMSG     \r\n\r\n" + m->subject.len + sid.len + m->reply.len +
+                  (hmsg ? m->hdr_text.len : 0) + m->size_text.len + m->payload.len;
     uint8_t *at = outbox_room(to, room), *p = at;
     if (at == NULL) {
         outbox_touch(to, t); /* as above */
         return;
     }
+    if (hmsg)
+        *p++ = 'H';
     memcpy(p, verb, sizeof verb);
-    p = put(p + sizeof verb, shown);
+    p = put(p + sizeof verb, m->subject);
     *p++ = ' ';
     p = put_short(p, sid);
     *p++ = ' ';
-    if (m->reply.len > 0 || m->blank_reply) {
+    if (m->reply.len > 0) {
         p = put(p, m->reply);
+        *p++ = ' ';
+    }
+    if (hmsg) {
+        p = put_short(p, m->hdr_text);
         *p++ = ' ';
     }
     p = put_short(p, m->size_text);
     *p++ = '\r';
     *p++ = '\n';
-    p = put(p, m->data);
+    p = put(p, m->payload);
     *p++ = '\r';
     *p++ = '\n';
     outbox_put(to, (size_t)(p - at), t);
     to->msgs++;
-    to->bytes += m->data.len;
+    to->bytes += m->payload.len;
 }
 
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t)
 {
-    if (m->hdr.len == 0 && m->body == NULL && m->data.len < SHARE_MIN && !hmsg)
-        frame_plain(m, sid, to, t);
-    else
+    if (m->hdr.len > 0 || m->body != NULL || m->data.len >= SHARE_MIN || hmsg || m->blank_reply) {
         frame(m, sid, hmsg, to, t);
+        return;
+    }
+    const struct run_item item = {
+        .subject = message_shown(m), .reply = m->reply, .payload = m->data, .size_text = m->size_text};
+    frame_small(&item, sid, false, to, t);
 }
 
-void message_frame_run(struct message_run run, slice sid, struct outbox *to, struct touched *t)
+void message_frame_run(struct message_run run, slice sid, bool headers, struct outbox *to, struct touched *t)
 {
     for (size_t i = 0; i < run.count && to->state == OUTBOX_OPEN; i++) {
-        const struct message m = message_of_run(run, i);
-        frame_plain(&m, sid, to, t);
+        const struct run_item item = run.items[i]; /* The compiler knows that no frame overwrites a copy. */
+        if (item.hdr_size == 0) {
+            frame_small(&item, sid, false, to, t);
+        } else if (headers) {
+            frame_small(&item, sid, true, to, t);
+        } else {
+            struct message m = message_of_run(run, i);
+            frame(&m, sid, false, to, t);
+        }
     }
 }

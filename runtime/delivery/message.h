@@ -62,10 +62,13 @@ struct body *message_share(struct message *m);
  * itself. */
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t);
 
-/* Small messages without headers that have the same receivers (run.h). */
+/* Small messages that have the same receivers (run.h). */
 struct message_run {
     const struct run_item {
-        slice subject, reply, data, size_text;
+        slice subject, reply;
+        slice payload; /* headers and data */
+        slice size_text, hdr_text;
+        size_t hdr_size;
     } * items;
     size_t count;
 };
@@ -73,11 +76,24 @@ struct message_run {
 static inline struct message message_of_run(struct message_run run, size_t index)
 {
     const struct run_item *i = &run.items[index];
-    return (struct message){
-        .subject = i->subject, .reply = i->reply, .data = i->data, .size_text = i->size_text};
+    return (struct message){.subject = i->subject,
+                            .reply = i->reply,
+                            .hdr = slice_make(i->payload.ptr, i->hdr_size),
+                            .data = slice_make(i->payload.ptr + i->hdr_size, i->payload.len - i->hdr_size),
+                            .hdr_text = i->hdr_text,
+                            .size_text = i->size_text};
 }
 
-/* Does what message_frame does for each message of the run. */
-void message_frame_run(struct message_run, slice sid, struct outbox *to, struct touched *t);
+/* Returns the size of all payloads. */
+static inline size_t message_run_size(struct message_run run)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < run.count; i++)
+        size += run.items[i].payload.len;
+    return size;
+}
+
+/* Does what message_frame does for each message of the run. `headers` says whether the client takes those. */
+void message_frame_run(struct message_run, slice sid, bool headers, struct outbox *to, struct touched *t);
 
 #endif

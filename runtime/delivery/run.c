@@ -1,6 +1,10 @@
 #include "delivery/run.h"
 
+#include "account/share.h"
 #include "delivery/internal_sub.h"
+#include "delivery/mqtt_copy.h"
+#include "delivery/msg_trace_request.h"
+#include "delivery/peers.h"
 
 #include <assert.h>
 #include <string.h>
@@ -11,8 +15,20 @@ struct receivers {
     const void *slots[2 * RUN_RECEIVERS_MAX];
 };
 
+bool delivery_run_allows_headers(struct account *a, slice hdr)
+{
+    const struct share *share = account_share(a);
+    return !mqtt_copy_is_announced(hdr) &&
+           !msg_trace_may_be_requested(hdr, share != NULL && share->trace_dest.len > 0);
+}
+
 static bool takes_runs(const struct sub *sub)
 {
+    if (delivery_kind(sub) >= DELIVERY_ROUTE) {
+        /* A proxy shares its connection with another target. */
+        const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
+        return !sub_has_queue(sub) && peer->behind == NULL && !peer->answers;
+    }
     if (delivery_kind(sub) == DELIVERY_MAILBOX) {
         const struct internal_sub *box = (const struct internal_sub *)sub->target;
         return box->wants == NULL && box->choose == NULL;
@@ -68,9 +84,13 @@ enum run_scope delivery_run_begin(struct delivery *d, const struct origin *from,
     struct sublist_result *r = &d->levels[d->depth].result;
     if (goes_alone(d, from, subject))
         return RUN_IMPOSSIBLE;
-    if (sublist_match_pattern_only(a->sublist, subject, d->scratch, r))
-        return all_take_runs(r) ? RUN_MANY_SUBJECTS : RUN_IMPOSSIBLE;
-    return all_take_runs(delivery_match(d, a, subject)) ? RUN_ONE_SUBJECT : RUN_IMPOSSIBLE;
+    bool by_patterns = sublist_match_pattern_only(a->sublist, subject, d->scratch, r);
+    if (!by_patterns)
+        delivery_match(d, a, subject);
+    /* A gateway may have to be notified that there is no interest. */
+    if (!all_take_runs(r) || (from->from == FROM_GATEWAY && r->plain_count == 0))
+        return RUN_IMPOSSIBLE;
+    return by_patterns ? RUN_MANY_SUBJECTS : RUN_ONE_SUBJECT;
 }
 
 bool delivery_run_admits(const struct delivery *d, const struct origin *from, const struct account *a,
@@ -79,8 +99,25 @@ bool delivery_run_admits(const struct delivery *d, const struct origin *from, co
     return sublist_matches_alike(a->sublist, subject, d->scratch) && !goes_alone(d, from, subject);
 }
 
+/* For a client's message, peers_may does not depend on the subject. */
+static size_t forward(struct delivery *d, struct origin *from, struct delivery_peer *to,
+                      struct message_run run)
+{
+    const struct delivery_ops *ops = d->ops[to->kind];
+    if (!peers_may(from, to, run.items[0].subject))
+        return 0;
+    size_t sent =
+        from->from == FROM_CLIENT && ops->send_run != NULL ? ops->send_run(d, from, d->account, to, run) : 0;
+    if (sent > 0)
+        return sent;
+    struct message m = message_of_run(run, 0);
+    return delivery_send(d, from, d->account, to, &m);
+}
+
 static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
 {
+    if (delivery_kind(sub) >= DELIVERY_ROUTE)
+        return forward(d, from, (struct delivery_peer *)sub->target, run);
     if (delivery_kind(sub) != DELIVERY_SERVICE)
         return d->ops[delivery_kind(sub)]->take_run(d, from, sub, run);
     struct delivery_service *service = (struct delivery_service *)sub->target;
@@ -121,11 +158,12 @@ uint64_t delivery_run_publish(struct delivery *d, struct origin *from, struct ac
     const struct sublist_result *r = &d->levels[d->depth].result;
     struct account *before = d->account;
     uint64_t reached = 0;
+    assert(from->group_count == 0 && from->cluster.len == 0);
     d->account = a;
     d->offers += run.count * delivery_cost(r);
     for (uint32_t i = 0; i < r->plain_count; i++)
         reached |= offer_in_turn(d, from, &r->plain[i], 1, run);
-    for (uint32_t i = 0; i < r->group_count; i++)
+    for (uint32_t i = 0; i < r->group_count && from->from == FROM_CLIENT; i++)
         reached |= offer_in_turn(d, from, r->groups[i].members, r->groups[i].count, run);
     d->account = before;
     return reached;

@@ -1,10 +1,11 @@
-/* run.h: delivery of a *run*, which is a series of small messages of one client, without headers and with the
+/* run.h: delivery of a *run*, which is a series of small messages from one client, route or gateway with the
  * same receivers. They have one subject, or subjects that differ only where the subscriptions have wildcards,
  * as acks do. The receivers are matched once, and each one's outbox or mailbox is locked and counted once.
  *
  * Every receiver sees the order of publication. A run is therefore possible only if all receivers are
- * clients, streams or mailboxes of this server, and none has two matching subscriptions. The members of a
- * queue group get equal, consecutive parts of a run, beginning with a random member.
+ * clients, streams, mailboxes or other servers, and none has two matching subscriptions. The members of a
+ * queue group must be on this server. They get equal, consecutive parts of a client's run, beginning with a
+ * random member. The frames of another server's run name no queue group and no origin cluster.
  *
  * All calls run on the publisher's loop, which must be online. Nothing is allocated or kept. */
 #ifndef DELIVERY_RUN_H
@@ -17,6 +18,28 @@ enum {
     RUN_BYTES_MAX = 16384, /* of the publisher's input */
     RUN_RECEIVERS_MAX = 1024
 };
+
+/* Decides when the reader of a connection tries a run. It starts each read with RUN_TRIES_INIT. */
+struct run_tries {
+    size_t singles; /* messages since the last try; the reader counts them */
+    size_t due_at;
+};
+enum { RUN_AFTER = 2, RUN_WORTHWHILE = 4 }; /* messages */
+#define RUN_TRIES_INIT ((struct run_tries){.due_at = RUN_AFTER})
+
+static inline bool run_is_due(const struct run_tries *t)
+{
+    return t->singles >= t->due_at;
+}
+
+/* After a short run, the next try waits four times as long. */
+static inline void run_tried(struct run_tries *t, size_t length)
+{
+    *t = (struct run_tries){.due_at = length >= RUN_WORTHWHILE ? 0 : 4 * t->due_at + RUN_AFTER};
+}
+
+/* Returns false if the headers may request a trace, or announce a stored copy for MQTT. */
+bool delivery_run_allows_headers(struct account *, slice hdr);
 
 enum run_scope { RUN_IMPOSSIBLE, RUN_ONE_SUBJECT, RUN_MANY_SUBJECTS };
 

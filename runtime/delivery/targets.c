@@ -212,12 +212,17 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
     return true;
 }
 
+bool targets_is_dead_letter(slice hdr)
+{
+    return header_of(hdr, DEAD_LETTER "Subject").len > 0;
+}
+
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr)
 {
     char redrive[SUBJECT_MAX];
-    slice subject = header_of(hdr, DEAD_LETTER "Subject");
-    if (subject.len == 0)
+    if (!targets_is_dead_letter(hdr))
         return true;
+    slice subject = header_of(hdr, DEAD_LETTER "Subject");
     slice stream = header_of(hdr, DEAD_LETTER "Stream"), consumer = header_of(hdr, DEAD_LETTER "Consumer");
     snprintf(redrive, sizeof redrive, "$JS.API.CONSUMER.REDRIVE.%.*s.%.*s", (int)stream.len,
              (const char *)slice_ptr(stream), (int)consumer.len, (const char *)slice_ptr(consumer));

@@ -26,5 +26,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m);
 /* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the
  * publisher may both publish to its subject and request that redrive. */
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
+/* Returns whether the headers make that claim. */
+bool targets_is_dead_letter(slice hdr);
 
 #endif

@@ -52,6 +52,8 @@ bool transform_matches(const struct transform *t, slice subject);
 /* Append what it makes of a subject that matches. `random` is any uniform number; {{random()}} takes its
  * value from it. Slicing may make a subject longer: see codec_out_ok. */
 void transform_apply(const struct transform *t, slice subject, uint64_t random, struct codec_out *out);
+/* Returns whether the result depends on `random`. */
+bool transform_is_random(const struct transform *t);
 
 /* [TRANSFORM_IMPORT] Append the pattern of those source subjects that become a subject of `pattern`, which
  * must be a subset of transform_pattern(destination). false when there are none. */

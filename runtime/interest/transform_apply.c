@@ -163,6 +163,15 @@ bool transform_matches(const struct transform *t, slice subject)
     return codec_subject_is_literal(subject) && codec_subject_matches(t->source, subject);
 }
 
+bool transform_is_random(const struct transform *t)
+{
+    for (size_t i = 0; i < t->step_count; i++) {
+        if (t->steps[i].function == TRANSFORM_RANDOM)
+            return true;
+    }
+    return false;
+}
+
 void transform_apply(const struct transform *t, slice subject, uint64_t random, struct codec_out *out)
 {
     if (t->identity) {

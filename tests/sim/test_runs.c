@@ -9,7 +9,7 @@
 
 enum { BURST = 300 };
 
-static struct sim_server *server;
+static struct sim_server *server, *far_server;
 static struct sim_client *publisher;
 static size_t in_runs;
 
@@ -118,13 +118,19 @@ static void no_message_of_a_burst_passes_a_guard(void)
 
 static void a_weighted_mapping_decides_for_each_message(void)
 {
-    start("mappings { a: [{destination: b, weight: 50%}, {destination: c, weight: 50%}] }");
-    struct sim_client *c = subscriber("SUB b 1\r\n");
-    burst("a");
-    sim_client_sync(publisher);
-    unsigned count = sim_client_count(c, "MSG ");
-    CU_ASSERT(count > BURST / 3 && count < 2 * BURST / 3);
-    sim_server_free(server);
+    static const char *const configs[] = {
+        "mappings { a: [{destination: b.0, weight: 50%}, {destination: c, weight: 50%}] }",
+        "mappings { a: [{destination: b.0, weight: 50%}] }", "mappings { a: \"b.{{random(2)}}\" }"};
+    for (size_t i = 0; i < sizeof configs / sizeof configs[0]; i++) {
+        start(configs[i]);
+        struct sim_client *c = subscriber("SUB b.0 1\r\n");
+        burst("a");
+        sim_client_sync(publisher);
+        unsigned count = sim_client_count(c, "MSG ");
+        CU_ASSERT(count > BURST / 3 && count < 2 * BURST / 3);
+        CU_ASSERT_EQUAL(in_runs, 0);
+        sim_server_free(server);
+    }
 }
 
 /* Publishes a burst to a new stream, and checks that each message is acknowledged with its own sequence. */
@@ -223,6 +229,76 @@ static void acks_reach_their_consumer_as_runs(void)
     sim_server_free(server);
 }
 
+static void mappings_apply_to_each_subject_of_a_run(void)
+{
+    start("mappings { \"a.20.x\": \"a.new.x\", m: \"a.new.x\", n: \"a.no\" }\nno_auth_user: u\n"
+          "authorization { users: [{user: u, password: p, permissions: {publish: {deny: [m, \"a.no\"]}}}] }");
+    struct sim_client *c = subscriber("SUB a.> 1\r\n");
+    burst("m");
+    varied_burst();
+    burst("n");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), BURST);
+    CU_ASSERT(in_runs > BURST);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG a.new.x "), BURST + BURST / 50);
+    sim_server_free(server);
+}
+
+/* ---- headers ---- */
+
+/* Every third message has no header, and every 50th has the `rare` one. */
+static void burst_with_headers(const char *subject_and_reply, const char *rare)
+{
+    for (unsigned n = 1; n <= BURST; n++) {
+        const char *header = n % 50 == 0 ? rare : "K: v";
+        if (n % 3 == 0 && n % 50 != 0)
+            sim_client_send(publisher, "PUB %s 3\r\n%03u\r\n", subject_and_reply, n);
+        else
+            sim_client_send(publisher, "HPUB %s %zu %zu\r\nNATS/1.0\r\n%s\r\n\r\n%03u\r\n", subject_and_reply,
+                            strlen(header) + 14, strlen(header) + 17, header, n);
+    }
+}
+
+/* Checks every byte of such a burst. `line` is what stands between the verb and the sizes. */
+static void expect_burst(struct sim_client *c, const char *line, bool headers)
+{
+    char frame[96];
+    for (unsigned n = 1; n <= BURST; n++) {
+        if (headers && (n % 3 != 0 || n % 50 == 0))
+            snprintf(frame, sizeof frame, "HMSG %s 18 21\r\nNATS/1.0\r\nK: v\r\n\r\n%03u\r\n", line, n);
+        else
+            snprintf(frame, sizeof frame, "MSG %s 3\r\n%03u\r\n", line, n);
+        CU_ASSERT_STRING_EQUAL(sim_client_expect(c, frame), "");
+    }
+}
+
+static void headers_reach_the_clients_that_take_them(void)
+{
+    start("");
+    struct sim_client *with = subscriber("SUB a 1\r\n"), *without = sim_client_new(server, false);
+    sim_client_send(without, "CONNECT {\"verbose\":false}\r\nSUB a 1\r\n");
+    sim_client_sync(without);
+    burst_with_headers("a inbox", "K: v");
+    expect_burst(with, "a 1 inbox", true);
+    expect_burst(without, "a 1 inbox", false);
+    CU_ASSERT(in_runs > BURST / 2);
+    sim_server_free(server);
+}
+
+static void headers_keep_their_effect_in_a_burst(void)
+{
+    start("jetstream { store_dir: \"/store\" }\nno_auth_user: u\n"
+          "authorization { users: [{user: u, password: p, permissions: {publish: {deny: b}}}] }");
+    burst_with_headers("a", "Midge-Dead-Letter-Subject: b");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), BURST / 50);
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    request("STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"a\"]}", "did_create");
+    burst_with_headers("a inbox", "Nats-Msg-Id: 1");
+    sim_server_run(server, SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "duplicate"), BURST / 50 - 1);
+    CU_ASSERT(in_runs > BURST);
+    sim_server_free(server);
+}
+
 /* ---- between servers ---- */
 
 enum link_type { ROUTE, GATEWAY, LEAF, LINK_TYPES };
@@ -243,7 +319,8 @@ static struct sim_client *remote_subscriber(enum link_type type, const char *nea
     snprintf(config, sizeof config, "%s\n%s }", blocks[type][0], near);
     start(config);
     snprintf(config, sizeof config, "host: \"10.0.0.2\"\n%s\n%s }", blocks[type][1], far);
-    struct sim_client *c = sim_client_new(sim_server_beside(server, 2, config), true);
+    far_server = sim_server_beside(server, 2, config);
+    struct sim_client *c = sim_client_new(far_server, true);
     sim_client_send(c, "%s", lines);
     sim_server_run(server, 5 * SECOND);
     sim_client_sync(c);
@@ -269,7 +346,76 @@ static void a_payload_never_crosses_a_link_without_its_line(void)
     }
 }
 
+static void runs_cross_each_kind_of_link(void)
+{
+    for (enum link_type type = 0; type < LINK_TYPES; type++) {
+        struct sim_client *c = remote_subscriber(type, "", "", "SUB a 1\r\n");
+        burst_with_headers("a", "K: v");
+        burst_with_headers("a inbox", "K: v");
+        expect_burst(c, "a 1", true);
+        expect_burst(c, "a 1 inbox", true);
+        CU_ASSERT(in_runs > (type == LEAF ? BURST : 2 * BURST)); /* A leaf node receives single messages. */
+        sim_client_send(publisher, "SUB traces 1\r\n");
+        cross_the_link();
+        burst_with_headers("a", "Nats-Trace-Dest: traces");
+        sim_server_run(server, SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(publisher, "MSG traces "), 2 * BURST / 50);
+        sim_server_free(server);
+    }
+}
+
+static void a_group_on_two_servers_gets_each_message_once(void)
+{
+    for (enum link_type type = 0; type < LINK_TYPES; type++) {
+        struct sim_client *far = remote_subscriber(type, "", "", "SUB a q 1\r\n");
+        struct sim_client *plain = sim_client_new(far_server, true), *near = subscriber("SUB a q 1\r\n");
+        sim_client_send(plain, "SUB a 1\r\n");
+        cross_the_link();
+        burst("a");
+        cross_the_link();
+        CU_ASSERT_EQUAL(sim_client_count(plain, "MSG "), BURST);
+        CU_ASSERT_EQUAL(sim_client_count(near, "MSG ") + sim_client_count(far, "MSG "), BURST);
+        sim_server_free(server);
+    }
+}
+
+static void the_permissions_of_a_route_hold_for_each_subject(void)
+{
+    for (int far = 0; far < 2; far++) {
+        struct sim_client *c =
+            remote_subscriber(ROUTE, far ? "" : "permissions { export { deny: \"a.20.x\" } }",
+                              far ? "permissions { import { deny: \"a.20.x\" } }" : "", "SUB a.> 1\r\n");
+        varied_burst();
+        cross_the_link();
+        CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST - BURST / 50);
+        sim_server_free(server);
+    }
+}
+
+static void a_run_from_a_route_stays_in_its_account(void)
+{
+    start("cluster { name: c, listen: \"10.0.0.1:6222\", pool_size: -1 }\nno_auth_user: u\n"
+          "accounts { A { users: [{user: u, password: p}] }, B {} }");
+    struct sim_client *c = subscriber("SUB a 1\r\n"), *peer = sim_peer_new(server, 6222);
+    sim_client_send(peer,
+                    "CONNECT {\"name\":\"P\",\"cluster\":\"c\"}\r\n"
+                    "INFO {\"server_id\":\"P\",\"server_name\":\"P\",\"cluster\":\"c\",\"proto\":1}\r\n");
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(peer, "RMSG %s a 3\r\n%03u\r\n", n % 50 == 0 ? "B" : "A", n);
+    sim_client_sync(peer);
+    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST - BURST / 50);
+    sim_server_free(server);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(mappings_apply_to_each_subject_of_a_run),
+    UNIT_TEST(headers_reach_the_clients_that_take_them),
+    UNIT_TEST(headers_keep_their_effect_in_a_burst),
+    UNIT_TEST(runs_cross_each_kind_of_link),
+    UNIT_TEST(a_group_on_two_servers_gets_each_message_once),
+    UNIT_TEST(the_permissions_of_a_route_hold_for_each_subject),
+    UNIT_TEST(a_run_from_a_route_stays_in_its_account),
     UNIT_TEST(a_payload_never_crosses_a_link_without_its_line),
     UNIT_TEST(each_subscriber_and_one_member_get_each_message),
     UNIT_TEST(a_client_with_two_subscriptions_sees_the_order_of_publication),

@@ -81,6 +81,7 @@ static const struct link_kind kind = {.name = "Gateway",
                                       .prefetch_interest = gateway_prefetch_interest,
                                       .on_account = gateway_on_account,
                                       .on_message = gateway_on_message,
+                                      .account_of_run = gateway_account_of_run,
                                       .on_pong = on_pong,
                                       .end = end,
                                       .free = destroy};

@@ -49,12 +49,16 @@ static void make_mapped_reply(const struct gateways *gs, struct message *m, stru
         m->mapped_reply = codec_out_slice(made);
 }
 
+static bool has_other_jetstream(struct gateway *g)
+{
+    return atomic_load_explicit(&g->foreign, memory_order_relaxed) ||
+           atomic_load_explicit(&g->disjoint, memory_order_relaxed);
+}
+
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
                     slice via, struct message *whole)
 {
-    if ((atomic_load_explicit(&g->foreign, memory_order_relaxed) ||
-         atomic_load_explicit(&g->disjoint, memory_order_relaxed)) &&
-        gateway_is_for_own_jetstream(g, whole))
+    if (has_other_jetstream(g) && gateway_is_for_own_jetstream(g, whole))
         return false;
     message_share(whole); /* once for all peers */
     struct message copy = *whole, *m = &copy;
@@ -99,7 +103,23 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, via, m);
 }
 
-const struct delivery_ops gateway_delivery_ops = {.send = send_message};
+/* A request is left to send_to, because its reply may need a prefix. */
+static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                       struct message_run run)
+{
+    struct gateway *g = gateway_of(link_of_peer(to));
+    size_t count = 0, pending;
+    (void)from;
+    if (!g->headers || has_other_jetstream(g))
+        return 0;
+    while (count < run.count && run.items[count].reply.len == 0)
+        count++;
+    return count == 0
+               ? 0
+               : link_send_run(&g->link, d, a, a->name, (struct message_run){run.items, count}, &pending);
+}
+
+const struct delivery_ops gateway_delivery_ops = {.send = send_message, .send_run = send_run};
 
 /* ---- answers that come home ---- */
 
@@ -137,6 +157,12 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
 }
 
 /* ---- from the peer ---- */
+
+struct account *gateway_account_of_run(struct link *l, slice account)
+{
+    struct gateway *g = gateway_of(l);
+    return g->registered && !gateway_outbound(g) ? accounts_lookup(l->params->accounts, account) : NULL;
+}
 
 void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {

@@ -3,6 +3,7 @@
 #include "client/host.h"
 #include "account/auth.h"
 #include "base/container_of.h"
+#include "delivery/run.h"
 #include "fabric/link/s2_layer_private.h"
 #include "fabric/link/peer_auth.h"
 #include "websocket/upgrade.h"
@@ -311,13 +312,13 @@ static void add(_Atomic uint64_t *n, uint64_t more)
     atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more, memory_order_relaxed);
 }
 
-static void count(struct link *l, uint32_t size)
+void link_count_in(struct link *l, size_t messages, size_t bytes)
 {
-    add(&l->in_msgs, 1);
-    add(&l->in_bytes, size);
+    add(&l->in_msgs, messages);
+    add(&l->in_bytes, bytes);
     struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
-    add(&d->peer_in_msgs, 1);
-    add(&d->peer_in_bytes, size);
+    add(&d->peer_in_msgs, messages);
+    add(&d->peer_in_bytes, bytes);
 }
 
 static slice moved(slice s, const uint8_t *from, const uint8_t *to)
@@ -380,23 +381,16 @@ static void end_pending(struct link *l, slice payload)
         memcpy(p->body->bytes + p->msg.size, "\r\n", 2);
         payload = slice_make(p->body->bytes, p->msg.size);
     }
-    count(l, p->msg.size);
+    link_count_in(l, 1, p->msg.size);
     l->kind->on_message(l, &p->msg, payload, p->body);
     drop_pending(l);
 }
 
 /* ---- lines ---- */
 
-static bool is_too_large(const struct link *l, const struct codec_fabric_msg *m)
-{
-    int32_t most = l->params->max_payload;
-    uint32_t added = m->hdr_size < l->header_allowance ? m->hdr_size : l->header_allowance;
-    return (most > 0 && m->size - added > (uint32_t)most) || m->size > l->max_payload;
-}
-
 static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
-    if (is_too_large(l, m)) {
+    if (link_is_too_large(l, m)) {
         link_refuse(l, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
         return;
     }
@@ -404,7 +398,7 @@ static void on_message(struct link *l, const struct codec_fabric_msg *m, slice *
         begin_pending(l, m, in);
         return;
     }
-    count(l, m->size);
+    link_count_in(l, 1, m->size);
     l->kind->on_message(l, m, m->payload, NULL);
 }
 
@@ -547,7 +541,7 @@ static __attribute__((noinline)) bool admits_next(struct link *l, slice in)
         return true;
     if (e.kind == CODEC_FABRIC_PAYLOAD)
         return l->kind->admits(l, &l->pending->msg);
-    return e.kind != CODEC_FABRIC_MSG || !e.msg.payload_complete || is_too_large(l, &e.msg) ||
+    return e.kind != CODEC_FABRIC_MSG || !e.msg.payload_complete || link_is_too_large(l, &e.msg) ||
            l->kind->admits(l, &e.msg);
 }
 
@@ -564,6 +558,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
     }
     const uint8_t *prefetched = in.ptr;
     struct delivery *d = delivery_on(l->params->delivery, conn->loop);
+    struct run_tries tries = RUN_TRIES_INIT;
     delivery_begin_read(d);
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
         struct codec_fabric_event e;
@@ -571,6 +566,10 @@ static size_t on_bytes(struct net_conn *conn, slice all)
             break;
         if (codec_fabric_at_verb(&l->parser) && !may_speak(l, in))
             break;
+        if (run_is_due(&tries) && in.len > 0) {
+            run_tried(&tries, link_receive_run(l, d, &in));
+            continue;
+        }
         const uint8_t *line = in.ptr;
         bool begins = codec_fabric_at_verb(&l->parser);
         enum codec_rc rc = codec_fabric_next(&l->parser, &in, &e);
@@ -585,6 +584,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         if (is_interest(&e) && in.ptr >= prefetched)
             prefetched = read_ahead(l, in);
         on_event(l, &e, &in);
+        tries.singles += e.kind == CODEC_FABRIC_MSG;
         if (l->input_is_compressed && !conn->closing)
             return give_to_pack(l, in) ? all.len : 0;
     }
@@ -644,6 +644,37 @@ size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_e
             "A message was not sent to another server: its subject, reply or account has white space");
     }
     return waits;
+}
+
+size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slice name,
+                     struct message_run run, size_t *pending)
+{
+    struct outbox *o = &l->conn.out;
+    struct account_peer_cell *cell = link_account_cell(l, d, a);
+    struct codec_fabric_event e = {.kind = CODEC_FABRIC_MSG, .msg = {.account = name}};
+    struct message m = {0};
+    size_t sent = 0, bytes = 0;
+    outbox_lock(o);
+    for (; sent < run.count && o->state == OUTBOX_OPEN; sent++) {
+        const struct run_item *item = &run.items[sent];
+        e.verb = item->hdr_size > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG;
+        e.msg.subject = item->subject;
+        e.msg.reply = item->reply;
+        e.msg.has_reply = item->reply.len > 0;
+        e.msg.size = (uint32_t)item->payload.len;
+        e.msg.hdr_size = (uint32_t)item->hdr_size;
+        m.data = item->payload; /* It is too small to get a shared body. */
+        if (!write_frame(l, &d->loop->touched, &e, codec_fabric_msg_room(&e.msg), &m))
+            break;
+        bytes += item->payload.len;
+    }
+    *pending = o->pending;
+    outbox_unlock(o);
+    add(&d->peer_out_msgs, sent);
+    add(&d->peer_out_bytes, bytes);
+    account_add(&cell->out_msgs, sent);
+    account_add(&cell->out_bytes, bytes);
+    return sent;
 }
 
 /* ---- the transport ---- */

@@ -106,6 +106,9 @@ struct link_kind {
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
+    /* Routes and gateways: returns the account of a run whose frames name `account`, or NULL if each message
+     * must pass on_message. */
+    struct account *(*account_of_run)(struct link *l, slice account);
     void (*on_pong)(struct link *l); /* or NULL */
     /* Called after a received -ERR has been logged. If NULL, the link closes. */
     void (*on_err)(struct link *l, slice text);
@@ -232,6 +235,34 @@ void link_report_joined(const struct link *l);
 /* [any loop] Queues the frame `e` with the payload of `m`. Returns the number of bytes now pending, or 0
  * if the outbox is no longer open or the frame cannot be encoded. */
 size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
+
+/* ---- runs (delivery/run.h) on routes and gateways ---- */
+
+/* [any loop] Queues and counts the first messages of a run in account `a`, which the frames call `name`.
+ * Returns their number, and in `pending` the bytes that now wait. */
+size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slice name,
+                     struct message_run run, size_t *pending);
+/* Publishes the next messages of `in` as one run, as far as they share their receivers and need no check of
+ * their own. Advances `in` past them, and returns their number. */
+size_t link_receive_run(struct link *l, struct delivery *d, slice *in);
+/* Counts received messages for the link and the server. */
+void link_count_in(struct link *l, size_t messages, size_t bytes);
+
+static inline struct account_peer_cell *link_account_cell(const struct link *l, const struct delivery *d,
+                                                          struct account *a)
+{
+    return &a->cells[d->slot].peers[l->peer.kind == DELIVERY_ROUTE ? ACCOUNT_ROUTES : ACCOUNT_GATEWAYS];
+}
+
+/* Returns whether a received message is above a payload limit. */
+static inline bool link_is_too_large(const struct link *l, const struct codec_fabric_msg *m)
+{
+    int32_t most = l->params->max_payload;
+    uint32_t added = m->hdr_size < l->header_allowance ? m->hdr_size : l->header_allowance;
+    return (most > 0 && m->size - added > (uint32_t)most) || m->size > l->max_payload;
+}
+
+/* ---- notifying peers ---- */
 
 /* Selects the list that collects the outboxes written while peers are notified of a change. A loop uses
  * its own list, which it flushes at the end of its turn. Another thread, such as that of a reload, uses

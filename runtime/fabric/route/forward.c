@@ -32,10 +32,10 @@ static struct route *beside(struct route *r, const struct account *after)
 #define AHEAD_TO   ((size_t)16 << 20)
 #define AHEAD_SIZE 256 /* smaller messages cost more than their bytes */
 
-static void pace(struct origin *from, size_t waits, const struct message *m)
+static void pace(struct origin *from, size_t waits, size_t size)
 {
-    if (from->from == FROM_CLIENT && from->stall == 0 && message_size(m) >= AHEAD_SIZE &&
-        waits >= AHEAD_FROM && waits < AHEAD_TO)
+    if (from->from == FROM_CLIENT && from->stall == 0 && size >= AHEAD_SIZE && waits >= AHEAD_FROM &&
+        waits < AHEAD_TO)
         from->stall = ORIGIN_PACING_NS;
 }
 
@@ -88,7 +88,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct frame_texts texts;
     size_t waits = frame_fill(&e, &texts, to, mark, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
-    pace(from, waits, m);
+    pace(from, waits, message_size(m));
     if (waits > 0)
         frame_count_out(d, a, ACCOUNT_ROUTES, m);
     return waits > 0;
@@ -160,14 +160,41 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return is_exported(d, d->account, route_of(link_of_peer(to)), subject);
 }
 
-const struct delivery_ops route_delivery_ops = {.send = send_message, .accepts = accepts};
+/* With permissions, each message is checked by send_frame. */
+static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                       struct message_run run)
+{
+    struct route *r = route_of(link_of_peer(to));
+    const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
+    size_t waits;
+    if (!r->headers || from->after != NULL || route_permissions_of(fabric_of(r))->export != NULL ||
+        (peer != NULL && peer->import.len > 0))
+        return 0;
+    size_t sent = link_send_run(&r->link, d, a, r->account[0] != '\0' ? SLICE_EMPTY : a->name, run, &waits);
+    pace(from, waits, run.items[0].payload.len);
+    return sent;
+}
+
+const struct delivery_ops route_delivery_ops = {
+    .send = send_message, .send_run = send_run, .accepts = accepts};
+
+static struct account *account_of(struct route *r, slice named)
+{
+    return accounts_find(accounts_now(r->link.params->accounts),
+                         r->account[0] != '\0' ? slice_str(r->account) : named);
+}
+
+struct account *route_account_of_run(struct link *l, slice account)
+{
+    struct route *r = route_of(l);
+    return route_permissions_of(fabric_of(r))->import == NULL ? account_of(r, account) : NULL;
+}
 
 void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
     struct route *r = route_of(l);
-    slice name = r->account[0] != '\0' ? slice_str(r->account) : in->account;
-    struct account *a = accounts_find(accounts_now(l->params->accounts), name);
+    struct account *a = account_of(r, in->account);
     struct origin from = {.from = FROM_ROUTE, .self = &l->peer, .cluster = in->origin};
     struct frame_message f;
     struct traced t;

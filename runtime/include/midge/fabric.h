@@ -167,6 +167,12 @@ static inline size_t codec_fabric_payload_left(const struct codec_fabric *p)
 /* The caller took n bytes of the payload, from the front of *in or past the parser; at most payload_left. */
 CODEC_API void codec_fabric_payload_taken(struct codec_fabric *p, size_t n);
 
+/* The caller has consumed n bytes of whole messages with a copy of this parser, which is at a verb. */
+static inline void codec_fabric_messages_taken(struct codec_fabric *p, size_t n)
+{
+    p->line.offset += n;
+}
+
 /* True when the next byte is the first of a verb. (An acceptor waits for CONNECT and looks at that byte.) */
 static inline bool codec_fabric_at_verb(const struct codec_fabric *p)
 {

@@ -99,12 +99,14 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     return DELIVERY_YES;
 }
 
-/* A publisher can be stalled only between runs, so a run must not fill the queue beyond its half. */
+/* A publisher can be stalled only between runs, so a run must not fill the queue beyond its half. MQTT's
+ * streams decide by a message's headers whether they accept it. */
 static bool takes_runs(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     const struct js_node_options *o = &h->shard->node->options;
-    return accepts(h, SLICE_EMPTY) && h->waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
+    return h->name[0] != '$' && accepts(h, SLICE_EMPTY) &&
+           h->waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
            h->waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
            pressure_on(h, h->waiting_bytes) < MEMORY_SHORT;
 }
@@ -115,7 +117,7 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingress);
     size_t size = 0;
     for (size_t i = 0; i < run.count; i++)
-        size += run.items[i].subject.len + run.items[i].reply.len + run.items[i].data.len;
+        size += run.items[i].subject.len + run.items[i].reply.len + run.items[i].payload.len;
     count(h, run.count, size);
     for (size_t i = internal_sub_ops.take_run(d, from, h->enqueue_sub, run); i < run.count; i++) {
         const struct message m = message_of_run(run, i);

@@ -1,0 +1,59 @@
+/* Runs of messages (delivery/run.h) that arrive on a route or gateway. */
+#include "fabric/link/link.h"
+
+#include "account/permissions.h"
+#include "codec/bytes.h"
+#include "delivery/mapped_reply.h"
+#include "delivery/run.h"
+
+/* Parses the next event, and returns whether it is a whole message for plain subscriptions that is published
+ * as it came. A reserved reply may have a gateway's prefix or a consumer's subject, or may be timed. */
+static bool next_is_plain(const struct link *l, struct codec_fabric *parser, slice *in, struct codec_fabric_event *e)
+{
+    const struct codec_fabric_msg *m = &e->msg;
+    return codec_fabric_next(parser, in, e) == CODEC_EVENT && e->kind == CODEC_FABRIC_MSG &&
+           m->payload_complete && m->queue_count == 0 && m->origin.len == 0 && !link_is_too_large(l, m) &&
+           !is_mapped_reply(m->subject) && !(m->has_reply && permissions_reserved_reply(m->reply));
+}
+
+static void count(struct link *l, struct delivery *d, struct account *a, struct message_run run)
+{
+    struct account_peer_cell *cell = link_account_cell(l, d, a);
+    size_t bytes = message_run_size(run);
+    link_count_in(l, run.count, bytes);
+    account_add(&cell->in_msgs, run.count);
+    account_add(&cell->in_bytes, bytes);
+}
+
+size_t link_receive_run(struct link *l, struct delivery *d, slice *in)
+{
+    struct run_item items[RUN_MESSAGES_MAX];
+    struct codec_fabric parser = l->parser;
+    struct codec_fabric_event e;
+    const struct codec_fabric_msg *m = &e.msg;
+    slice rest = slice_first(*in, in->len < RUN_BYTES_MAX ? in->len : RUN_BYTES_MAX);
+    if (l->kind->account_of_run == NULL || log_enabled(l->params->log, LOG_TRC) ||
+        !codec_fabric_at_verb(&parser) || !next_is_plain(l, &parser, &rest, &e))
+        return 0;
+    const slice account = m->account, subject = m->subject;
+    struct account *a = l->kind->account_of_run(l, account);
+    struct origin from = {.from = l->peer.kind == DELIVERY_ROUTE ? FROM_ROUTE : FROM_GATEWAY, .self = &l->peer};
+    const enum run_scope scope = a == NULL ? RUN_IMPOSSIBLE : delivery_run_begin(d, &from, a, subject);
+    const uint8_t *end = in->ptr;
+    size_t n = 0;
+    bool joins = scope != RUN_IMPOSSIBLE;
+    while (joins && (m->hdr_size == 0 || delivery_run_allows_headers(a, slice_first(m->payload, m->hdr_size)))) {
+        items[n++] = (struct run_item){m->subject, m->reply, m->payload, m->size_text, m->hdr_text, m->hdr_size};
+        end = rest.ptr;
+        joins = n < RUN_MESSAGES_MAX && next_is_plain(l, &parser, &rest, &e) && bytes_equal(m->account, account) &&
+                (bytes_equal(m->subject, subject) ||
+                 (scope == RUN_MANY_SUBJECTS && delivery_run_admits(d, &from, a, m->subject)));
+    }
+    if (n == 0)
+        return 0;
+    codec_fabric_messages_taken(&l->parser, (size_t)(end - in->ptr));
+    *in = slice_from(*in, (size_t)(end - in->ptr));
+    count(l, d, a, (struct message_run){items, n});
+    (void)delivery_run_publish(d, &from, a, (struct message_run){items, n}); /* A peer gets no 503. */
+    return n;
+}
