@@ -16,6 +16,7 @@
 #define READ_LEAST  ((size_t)NET_READ_SIZE / 16 * 15)
 #define READ_MOST   (4 * READ_LEAST)
 #define READ_SOON   INT64_C(100000) /* ns */
+#define TLS_RECORD  16384           /* bytes of plain text, at most */
 #define IOV_BATCH   64
 #define FLUSH_MAX   (4u << 20) /* bytes written to one connection before others get their turn */
 #define READ_ROUNDS 16         /* of a connection whose readiness the pipe does not tell alone */
@@ -109,6 +110,7 @@ void net_conn_start(struct net_conn *c)
     c->out.idle = may_be_direct(c) && c->wq.head == NULL;
     outbox_unlock(&c->out);
     update_want(c);
+    net_conn_look_again(c); /* TLS may have read ahead before net_conn_move. */
 }
 
 /* ---- reading ---- */
@@ -323,7 +325,7 @@ static void on_readable(void *ctx)
     }
     /* Decrypted bytes inside OpenSSL raise no readiness: read until it has none, but not for ever. */
     for (int round = 0; round < READ_ROUNDS; round++) {
-        if (!read_once(c) || c->closing || c->parked > 0)
+        if (!read_once(c) || c->closing || c->parked > 0 || (c->layer == NULL && !holds_more(c)))
             break;
     }
     if (!c->closing && c->parked == 0 && holds_more(c))
@@ -480,11 +482,28 @@ bool net_conn_idle_out(const struct net_conn *c)
     return c->wq.head == NULL && c->out.head == NULL;
 }
 
+/* Joins small chunks, since each would cost a record and a system call. After -EAGAIN, OpenSSL needs the same
+ * bytes again, which more may follow. That holds because the queue only grows at its end. */
+static ssize_t write_record(struct net_conn *c)
+{
+    const struct chunk *k = c->wq.head;
+    size_t at = c->wq.at, len = 0;
+    if (k->next == NULL || k->len - at >= TLS_RECORD)
+        return net_tls_write(c->tls, k->ptr + at, k->len - at);
+    uint8_t record[TLS_RECORD];
+    for (; k != NULL && len < sizeof record; k = k->next, at = 0) {
+        size_t n = k->len - at < sizeof record - len ? k->len - at : sizeof record - len;
+        memcpy(record + len, k->ptr + at, n);
+        len += n;
+    }
+    return net_tls_write(c->tls, record, len);
+}
+
 /* `full`: the pipe took less than it was given, and will take nothing now. */
 static ssize_t write_some(struct net_conn *c, bool *full)
 {
     if (c->tls != NULL)
-        return net_tls_write(c->tls, c->wq.head->ptr + c->wq.at, c->wq.head->len - c->wq.at);
+        return write_record(c);
     struct iovec iov[IOV_BATCH];
     int count = write_queue_iov(&c->wq, iov, IOV_BATCH);
     size_t given = 0;

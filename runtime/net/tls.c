@@ -225,6 +225,9 @@ enum net_tls_step net_tls_handshake(struct net_tls *t, char *err, size_t err_siz
         return NET_TLS_FAILED;
     }
     t->ready = step == NET_TLS_DONE;
+    /* Otherwise OpenSSL reads a record's header and its body with a system call each. */
+    if (t->ready && t->conn != NULL)
+        SSL_set_read_ahead(t->ssl, 1);
     return step;
 }
 
@@ -271,20 +274,27 @@ static ssize_t outcome(struct net_tls *t, int rc)
     }
 }
 
+/* ERR_clear_error visits every slot of the queue, even of an empty one. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+    errno = 0;
+}
+
 ssize_t net_tls_read(struct net_tls *t, void *buf, size_t len)
 {
     size_t n = 0;
-    ERR_clear_error();
-    errno = 0;
+    clear_errors();
     int rc = SSL_read_ex(t->ssl, buf, len, &n);
+    t->starved = rc != 1 && SSL_want_read(t->ssl);
     return rc == 1 ? (ssize_t)n : outcome(t, rc);
 }
 
 ssize_t net_tls_write(struct net_tls *t, const void *buf, size_t len)
 {
     size_t n = 0;
-    ERR_clear_error();
-    errno = 0;
+    clear_errors();
     int rc = SSL_write_ex(t->ssl, buf, len, &n);
     if (rc == 1)
         return (ssize_t)n;
@@ -294,7 +304,8 @@ ssize_t net_tls_write(struct net_tls *t, const void *buf, size_t len)
 
 bool net_tls_pending(const struct net_tls *t)
 {
-    return SSL_has_pending(t->ssl) == 1 || t->first_at < t->first_len ||
+    /* SSL_has_pending also counts an incomplete record. */
+    return (!t->starved && SSL_has_pending(t->ssl) == 1) || t->first_at < t->first_len ||
            (t->outer != NULL && net_tls_pending(t->outer));
 }
 

@@ -42,6 +42,7 @@ struct net_tls {
     uint8_t *first;        /* bytes read before TLS began, served first */
     size_t first_at, first_len;
     bool ready;
+    bool starved;   /* the last read needed more bytes from below */
     bool throttled; /* it is over the rate limit, so its handshake fails */
     struct net_timer again;
     char *server;            /* whom we have called; NULL: we are the server */

@@ -1,14 +1,9 @@
 /* A client gets in, and resumes its TLS session, only while its whole certificate chain is valid. All
  * listeners make their contexts by the function that is tested here. */
 #include "net/tls_private.h"
-#include "unit.h"
+#include "tls_rig.h"
 
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
-#include <stdlib.h>
-#include <unistd.h>
-
-enum { START = 1700000000, EARLY_END = START + 100, LATE_END = START + 1000 };
+enum { EARLY_END = START + 100, LATE_END = START + 1000 };
 enum outcome { REFUSED, FULL, RESUMED };
 
 static int64_t now;
@@ -17,40 +12,6 @@ static int64_t wall_ns(struct env *env)
 {
     (void)env;
     return now * INT64_C(1000000000);
-}
-
-static X509 *new_certificate(const char *name, EVP_PKEY *key, X509 *issuer, time_t end)
-{
-    X509 *cert = X509_new();
-    X509_set_version(cert, X509_VERSION_3);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC, (const unsigned char *)name,
-                               -1, -1, 0);
-    X509_set_issuer_name(cert, X509_get_subject_name(issuer != NULL ? issuer : cert));
-    ASN1_TIME_set(X509_getm_notBefore(cert), START);
-    ASN1_TIME_set(X509_getm_notAfter(cert), end);
-    X509_set_pubkey(cert, key);
-    X509_EXTENSION *e =
-        X509V3_EXT_conf_nid(NULL, NULL, NID_basic_constraints, issuer == NULL ? "CA:TRUE" : "CA:FALSE");
-    X509_add_ext(cert, e, -1);
-    X509_EXTENSION_free(e);
-    return cert;
-}
-
-/* The server shows the certificate of the authority that it trusts. */
-static struct net_tls_context *new_server(X509 *authority, EVP_PKEY *key)
-{
-    char path[] = "/tmp/midge-ticket-XXXXXX", err[NET_TLS_ERROR_MAX];
-    FILE *f = fdopen(mkstemp(path), "w");
-    CU_ASSERT_PTR_NOT_NULL_FATAL(f);
-    PEM_write_X509(f, authority);
-    PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL);
-    fclose(f);
-    const struct net_tls_pair pair = {path, path};
-    const struct net_tls_config config = {.pairs = &pair, .pair_count = 1, .ca_file = path, .verify = true};
-    struct net_tls_context *ctx = net_tls_context_new(&config, err, sizeof err);
-    unlink(path);
-    CU_ASSERT_PTR_NOT_NULL_FATAL(ctx);
-    return ctx;
 }
 
 /* Offers *session, and replaces it with the newest one if the server lets the client in. */
@@ -95,7 +56,7 @@ static void play(int version, time_t authority_end, time_t client_end, int64_t i
     X509 *cert = new_certificate("client", key, authority, client_end);
     X509_sign(authority, authority_key, EVP_sha256());
     X509_sign(cert, authority_key, EVP_sha256());
-    struct net_tls_context *server = new_server(authority, authority_key);
+    struct net_tls_context *server = new_server(authority, authority_key, true);
     SSL_CTX *client = SSL_CTX_new(TLS_client_method());
     SSL_SESSION *session = NULL;
     SSL_CTX_set_max_proto_version(client, version);
@@ -177,7 +138,7 @@ static void signatures_decide_the_chain_and_not_names(void)
     for (int i = 0; i < 4; i++)
         keys[i] = EVP_EC_gen("P-256");
     X509 *authority = certificate_of(&root, keys);
-    struct net_tls_context *server = new_server(authority, keys[0]);
+    struct net_tls_context *server = new_server(authority, keys[0], true);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         SSL_CTX *client = SSL_CTX_new(TLS_client_method());
         SSL_SESSION *session = NULL;
