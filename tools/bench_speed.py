@@ -45,6 +45,8 @@ TRAFFIC = [
     Row("3 replicas, 8 of 128 KiB in flight, only midge fsyncs", "cluster-load", "r3-128k-durable", "r3-128k-lazy",
         aim="2"),
     Row("3 replicas, one worker, only midge fsyncs, for 4 ms", "cluster-load", "r3-worker", aim="1"),
+    Row("4 connections publish 16 B, no subscriber", "nats-load", "publish-16x4"),
+    Row("Push without acks", "js-load", "ordered-lazy"),
 ]
 SLOW_DISK = {"r3-worker": ["tests/bench/delay_syncs.py", "4", os.devnull]}  # what runs the generator of these loads
 RATES = [
