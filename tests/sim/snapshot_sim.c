@@ -72,7 +72,6 @@ static void restart_all(struct run *r, bool restores)
 static bool is_settled(struct cluster_rig *rig, bool *asks)
 {
     bool ok = true;
-    *asks = false;
     for (unsigned i = 0; i < SERVERS; i++) {
         ok &= strstr(rig_monitor(rig, i, "HEALTHZ"), "\"status\":\"ok\"") != NULL;
         *asks |= strstr(rig->reply, "empty-volume=") != NULL;
@@ -97,7 +96,7 @@ static bool await_settled(struct run *r, bool *asks)
 static const char *play(struct run *r)
 {
     struct cluster_rig *rig = &r->rig;
-    bool asks;
+    bool asks = false;
     if (!fill(r))
         return "the stream cannot be filled";
     change_and_take_snapshots(r);

@@ -2,6 +2,7 @@
  * acknowledged after that must be kept and delivered. */
 #include "sim/json_edit.h"
 #include "sim/operator_rig.h"
+#include "sim/rig_consumers.h"
 #include "sim/snapshot_sim.h"
 #include "sim/volume_snapshot.h"
 #include "unit.h"
@@ -240,11 +241,12 @@ static void a_delete_after_the_rollback_keeps_the_newer_copy(void)
     close_cluster();
 }
 
-static void the_new_history_wins_under_an_earlier_clock(void)
+static void check_earlier_clock(uint64_t seed)
 {
-    open_cluster(1, "");
+    open_cluster(seed, "");
     roll_back(); /* Nothing is lost yet, but the terms come from the clock afterwards. */
     start(0, 2);
+    CU_ASSERT(operator_await_health(&op, 0) && operator_await_health(&op, 1));
     publish("common", 2);
     take_older_snapshots();
     for (unsigned i = 0; i < 6; i++)
@@ -260,12 +262,39 @@ static void the_new_history_wins_under_an_earlier_clock(void)
     close_cluster();
 }
 
+static void the_new_history_wins_under_an_earlier_clock(void)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++)
+        check_earlier_clock(seed);
+}
+
+/* The remaining server starts last, on a snapshot whose logs do not show that their ends are committed. */
+static void a_scale_down_keeps_the_last_ack(void)
+{
+    open_cluster(1, "");
+    add_consumer(0, 0);
+    publish("common", 6);
+    CU_ASSERT(rig_lead(rig, 0) && rig_consume(rig, "c0", 4));
+    take_older_snapshots();
+    CU_ASSERT(rig_expect(rig, 0, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                         "\"state\""));
+    rig_run(rig, 5 * RIG_SECOND);
+    volume_snapshot_take(rig->servers[1]);
+    roll_back();
+    start(1, 2);
+    CU_ASSERT(operator_await_health(&op, 1));
+    start(0, 0);
+    CU_ASSERT(rig_await_copy(rig, 0, 6) && rig_has_acked(rig, "c0", 4));
+    close_cluster();
+}
+
 static void snapshots_around_a_move_lose_nothing(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_scale_down_keeps_the_last_ack),
     UNIT_TEST(limits_follow_the_assignment),
     UNIT_TEST(a_delete_after_the_rollback_keeps_the_newer_copy),
     UNIT_TEST(the_new_history_wins_under_an_earlier_clock),

@@ -102,8 +102,10 @@ void regroup_drop(struct group_builder *d, const struct peer_set *ids)
         if (!peer_set_has(&d->desired, ids->ids[i]))
             peer_set_add(&d->removed, ids->ids[i]);
     }
-    if (known && d->members.count == 0)
+    if (known && d->members.count == 0) { /* The stream begins again. */
         d->members = d->peers;
+        d->group.holder = SLICE_EMPTY;
+    }
 }
 
 bool peer_set_equal(const struct peer_set *a, const struct peer_set *b)
@@ -128,6 +130,7 @@ void regroup_tidy(struct group_builder *d)
         return;
     d->peers = d->members = d->desired; /* nobody is left to let them in */
     d->group.scale_up = false;
+    d->group.holder = SLICE_EMPTY;
 }
 
 /* ---- questions ---- */

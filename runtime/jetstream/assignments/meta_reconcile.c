@@ -195,7 +195,7 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
         note_legacy(s, old, &d);
         if (!d.group.has_desired && d.peers.count == 1) /* one alone needs no group, and the next is new */
             regroup_name(&d, 'S', 1, &s->lead->placement_view);
-        if (!d.group.has_desired && a.config.storage == STORE_FILE)
+        if ((!d.group.has_desired || d.members.count > 1) && a.config.storage == STORE_FILE)
             d.group.holder = d.peers.count == 1 ? d.peers.ids[0] : SLICE_LIT("*");
         a.group = *regroup_done(&d);
         ok = lead_propose_stream(s->lead, META_UPDATE_STREAM, &a, f);

@@ -83,7 +83,7 @@ bool js_holder_is_away(const struct js_clustered *c, slice account, const struct
 
 bool js_holder_awaits_copy(const struct js_clustered *c, const struct stream_assignment *s, bool is_new)
 {
-    bool has_moved = s->group.holder.len > 0 && !s->group.has_desired;
+    bool has_moved = slice_eq_str(s->group.holder, "*") && !has_only_copy(c, s);
     return (has_moved || (!is_new && js_stored_has_mark(c, s, MARK_AWAY))) && !is_confirmed(c);
 }
 
