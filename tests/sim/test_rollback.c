@@ -288,12 +288,34 @@ static void a_scale_down_keeps_the_last_ack(void)
     close_cluster();
 }
 
+/* A power cut can take the record that the delete was committed, and keep the removal of the files. */
+static void a_consumer_without_files_waits_for_the_table(void)
+{
+    for (unsigned deleted = 0; deleted < 2; deleted++) {
+        static const char dir[] = RIG_STREAM_DIR "/obs/c0";
+        open_cluster(1, "");
+        add_consumer(0, 1);
+        unsigned host = (unsigned)(strstr(rig->reply, "\"leader\":\"s")[11] - '1'), other = (host + 1) % 3;
+        operator_end(&op, host, SIM_END_STOP);
+        CU_ASSERT(!deleted || rig_await(rig, other, "$JS.API.CONSUMER.DELETE.S.c0", "", "not found"));
+        CU_ASSERT_EQUAL(files_remove_tree(operator_disk(&op, host), dir), STORE_OK);
+        operator_end(&op, other, SIM_END_STOP);
+        operator_end(&op, 3 - host - other, SIM_END_STOP);
+        start(0, 2);
+        rig_run(rig, 3 * RIG_SECOND); /* The streams are open, and no election has begun. */
+        CU_ASSERT(!operator_disk_has(&op, host, dir, "c0"));
+        CU_ASSERT(deleted || rig_has_acked(rig, "c0", 0));
+        close_cluster();
+    }
+}
+
 static void snapshots_around_a_move_lose_nothing(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_consumer_without_files_waits_for_the_table),
     UNIT_TEST(a_scale_down_keeps_the_last_ack),
     UNIT_TEST(limits_follow_the_assignment),
     UNIT_TEST(a_delete_after_the_rollback_keeps_the_newer_copy),

@@ -422,6 +422,8 @@ void js_clustered_run(void *clustered, const struct meta_change *);
 void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
 /* Posts the goals of all this server's assets again, as after a restart. */
 void js_clustered_run_all_again(struct js_clustered *);
+/* Runs the consumers without files, which have waited until the table is current. */
+void js_clustered_run_missing_consumers(struct js_clustered *);
 /* Acts on all assignments of an account for which JetStream has just been enabled. */
 void js_clustered_account(struct js_node *, struct js_account *);
 /* Returns whether the change takes an asset from this server, which must keep running it until the new peers

@@ -159,12 +159,25 @@ static bool run_stream(struct js_clustered *c, const struct meta_change *m, bool
     return away || js_clustered_want(c, m, again);
 }
 
+/* The log that a start replays may lack the consumer's delete. Created again, it would repeat all its work.
+ */
+static bool may_be_deleted(const struct js_clustered *c, const struct meta_change *m)
+{
+    const struct consumer_assignment *k = m->consumer;
+    const struct asset_name name = {m->account, m->stream->config.name, k->name};
+    char dir[DISK_PATH_MAX];
+    return k->recovered && !group_has_log(&k->group) && k->group.store == STORE_FILE &&
+           root_asset_path(&c->node->root, &name, dir) && root_lacks(&c->node->root, dir);
+}
+
 static bool run_consumer(struct js_clustered *c, const struct meta_change *m, bool again)
 {
     bool here = js_node_hosted(c->node, m->account, m->stream->config.name) != NULL,
          runs = m->effect == META_RUN;
     if (!here && runs && (!js_stored_is_current(c) || js_stored_has_mark(c, m->stream, MARK_CONSUMERS)))
         return true; /* It runs with its stream, which waits for the table. */
+    if (runs && !js_stored_is_current(c) && may_be_deleted(c, m))
+        return true;
     bool is_new = runs && m->old_consumer == NULL && is_requested(m) && !m->consumer->predates_start;
     if (!here && !is_new && is_away(c, m)) /* The failure of a new consumer takes its creation back. */
         return true;
@@ -281,6 +294,23 @@ void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_
 {
     if (s->now != NULL) /* Otherwise a catch-up has removed it, and will report that. */
         run_with_consumers(c, s, false);
+}
+
+void js_clustered_run_missing_consumers(struct js_clustered *c)
+{
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        const struct asset_stream *s = w.stream;
+        if (s->stopped != NULL || js_node_hosted(c->node, s->account, s->name) == NULL)
+            continue;
+        for (size_t i = 0; i < s->consumers.count; i++) {
+            const struct consumer_assignment *k =
+                ((const struct asset_consumer *)s->consumers.items[i].value)->now;
+            const struct meta_change m = {.account = s->account, .stream = s->now, .consumer = k};
+            if (k != NULL && asset_group_has(&k->group, slice_str(c->self)) && may_be_deleted(c, &m) &&
+                !run_assignment(c, m, &k->group, false))
+                js_clustered_lost_goal(c);
+        }
+    }
 }
 
 void js_clustered_run_all_again(struct js_clustered *c)

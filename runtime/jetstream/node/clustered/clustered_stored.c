@@ -319,6 +319,7 @@ static void step(void *ctx)
     bool reported = c->settled && !c->staging && !c->failed;
     if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
+        js_clustered_run_missing_consumers(c);
         review_all(c);
         if (was_for_other_volume(c))
             js_stored_sync_marks(c);
