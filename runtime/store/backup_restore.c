@@ -10,6 +10,8 @@
 #include "store/msg_ttl.h"
 #include "store/repair.h"
 #include "store/source_table.h"
+#include "store/format/record.h"
+#include "store/mem_store.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,8 +23,9 @@ struct restore {
     struct tar_reader tar;
     struct store *store; /* version 2: once the state is known */
     uint64_t admitted_msgs, admitted_bytes;
-    uint64_t next;  /* sequence */
-    uint64_t since; /* bytes stored since the last commit */
+    uint64_t with_headers; /* messages so far */
+    uint64_t next;         /* sequence */
+    uint64_t since;        /* bytes stored since the last commit */
     bool has_sources;
     bool in_place;
 };
@@ -100,6 +103,9 @@ static enum store_rc admit_more(struct restore *r)
 {
     struct store_state st;
     store_state(r->store, &st);
+    if (r->opt.for_memory) /* A record has a longer head, and the length of its headers. */
+        st.bytes -= st.msgs * (RECORD_MIN - MEM_OVERHEAD) +
+                    sizeof(uint32_t) * (r->with_headers < st.msgs ? r->with_headers : st.msgs);
     uint64_t replaced = r->reader.awaits_amendment ? 2 * backup_amend_every(&r->reader.announced) : 0;
     st.bytes -= replaced < st.bytes ? replaced : st.bytes;
     return st.msgs <= r->admitted_msgs && st.bytes <= r->admitted_bytes ? STORE_OK
@@ -249,6 +255,7 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
     if (rc == STORE_OK && !expired) {
         rc = store_append(r->store, &a, e->ts, &got);
         r->next = e->seq + 1;
+        r->with_headers += e->hdr.len > 0;
     }
     r->since += size;
     if (rc == STORE_OK && r->since > BACKUP_PIECE) {

@@ -9,6 +9,8 @@
 
 #include "store/store.h"
 
+#define MEM_OVERHEAD 16 /* bytes that a message counts beside its subject, headers and data */
+
 struct mem_store_options {
     struct store_limits limits;
     struct store_hooks hooks;

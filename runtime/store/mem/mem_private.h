@@ -17,8 +17,6 @@
 #include "store/subject_index.h"
 #include "store/work.h"
 
-#define MEM_OVERHEAD 16
-
 struct mem_store {
     struct store base;
     struct store_limits limits;

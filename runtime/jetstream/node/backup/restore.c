@@ -544,6 +544,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                           .staging = s->staging,
                                           .account = r->account->account->name,
                                           .max_payload = o->max_payload,
+                                          .for_memory = r->config.storage == STORE_MEMORY,
                                           .admit = admit,
                                           .ctx = r};
     s->options.store.keys.info = r->account->account->name;
