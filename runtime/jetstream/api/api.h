@@ -302,5 +302,7 @@ void js_api_snapshot_ended(struct js_api *, const struct js_transfer *, const ch
  * meta_consumer_load. On failure its name is released. With `silent`, because the client has gone, there
  * is no reply and no RESTORE_COMPLETE advisory. */
 void js_api_restore_ended(struct js_api *, const struct js_transfer *, bool silent, int64_t now);
+/* Only sends the failure to a waiting client, because the stream's name is no longer this restore's. */
+void js_api_restore_dropped(struct js_api *, const struct js_transfer *);
 
 #endif

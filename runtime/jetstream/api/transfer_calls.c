@@ -193,12 +193,20 @@ static void answer_restored(struct js_api *api, const struct js_transfer *t, con
     free(out.ptr);
 }
 
+void js_api_restore_dropped(struct js_api *api, const struct js_transfer *t)
+{
+    if (t->answer->failure != NULL && t->reply.len > 0)
+        answer_restored(api, t, NULL, 0);
+}
+
 void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool silent, int64_t now)
 {
     const struct meta_account *a = meta_account(api->options.meta, t->account);
     struct meta_stream *s = a == NULL ? NULL : meta_stream(a, t->stream);
-    if (s == NULL || !s->hidden) /* the account was purged */
+    if (s == NULL || !s->hidden) { /* The account was purged, or has lost JetStream. */
+        js_api_restore_dropped(api, t);
         return;
+    }
     if (t->answer->failure == NULL) {
         s->hidden = false;
         s->created = t->created == STORE_TIME_NONE ? s->created : t->created;

@@ -10,7 +10,6 @@
 #include "base/sync_exemption.h"
 
 #include <limits.h>
-#include <midge/quote.h>
 
 #define STALL_NS      (5 * NS_PER_SECOND) /* without a chunk */
 #define WAITING_MSGS  4096
@@ -258,6 +257,8 @@ static void end(struct js_restore *r, slice state)
             LOG_SLICE(r->account->account->name), r->name);
     if (!r->cancelled)
         js_api_restore_ended(n->api, &t, r->silent, js_node_wall(n));
+    else
+        js_api_restore_dropped(n->api, &t);
     if (failed && n->clustered != NULL && !r->cancelled) {
         log_wrn(n->options.log, "Stream restore failed for '%.*s > %s': %s",
                 LOG_SLICE(r->account->account->name), r->name, r->failure.text);
@@ -581,7 +582,8 @@ bool js_restore_begin(struct js_account *a, const struct js_task *t, struct code
         int len =
             snprintf(subject, sizeof subject, "$JS.SNAPSHOT.RESTORE.%s.%.*s", r->name, JS_ID_LEN, r->id);
         slice to = slice_make(subject, (size_t)len);
-        codec_quote(quoted, to);
+        struct codec_json_writer w = codec_json_writer_on(quoted);
+        codec_json_string(&w, to);
         if (codec_out_ok(quoted))
             r->sub = internal_sub_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
     }
