@@ -16,6 +16,8 @@
         "skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated" \
     }
 
+#define USAGE_DELAY (5 * CLI_SECOND) /* until all servers have reported the room that a delete has freed */
+
 static const struct flag save_flags[] = {
     FLAG_SKIP,
     {"critical-warnings w", FLAG_SWITCH, NULL, NULL, NULL},
@@ -168,8 +170,8 @@ static void find_existing(struct account_streams all)
 }
 
 /* Returns whether an earlier run has created the existing stream from this backup. Such a stream is newer
- * than the backup's messages, and has no older ones besides them. It may have taken and removed messages
- * since. */
+ * than the backup and its messages, and has no older ones besides them. It may have taken and removed
+ * messages since. */
 static bool is_restored(const struct account_stream *s)
 {
     const struct stream_backup *b = &s->backup;
@@ -177,8 +179,8 @@ static bool is_restored(const struct account_stream *s)
     int64_t created = json_get_time(s->info, "created"), last = json_get_int(state, "last_seq");
     bool ends_earlier = json_get_time(state, "last_ts") < created;
     bool is_mirror = json_get(s->config, "mirror").len > 0;
-    if (created <= json_get_time(b->state, "last_ts") || last < b->last_seq ||
-        (last > b->last_seq && ends_earlier && !is_mirror) ||
+    if (created <= json_get_time(b->state, "last_ts") || created <= json_get_time(s->record, "began") ||
+        last < b->last_seq || (last > b->last_seq && ends_earlier && !is_mirror) ||
         !slice_eq(json_get_list(s->info, "config.subjects"), json_get_list(s->config, "subjects")))
         return false;
     bool overlaps = json_get_int(state, "messages") > 0 && json_get_int(state, "first_seq") <= b->last_seq;
@@ -187,11 +189,18 @@ static bool is_restored(const struct account_stream *s)
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
+/* If every stream exists, no run is unfinished, and the user wants the messages back that one lacks. */
 static void refuse_existing(struct account_streams all)
 {
+    bool unfinished = false;
+    for (size_t i = 0; i < all.count; i++)
+        unfinished |= all.items[i].info.len == 0;
     slice names = SLICE_EMPTY;
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        if (s->info.len > 0 && !is_restored(s))
+        bool is_consumed = !slice_eq_str(json_get_text(s->config, "retention"), "limits") &&
+                           json_get_int(s->info, "state.consumer_count") > 0;
+        bool has_fewer = !is_consumed && json_get_int(s->info, "state.messages") < s->backup.totals.messages;
+        if (s->info.len > 0 && (!is_restored(s) || (has_fewer && !unfinished)))
             names = json_push(names, json_of_text(s->backup.name));
     }
     if (names.len > 0)
@@ -199,21 +208,6 @@ static void refuse_existing(struct account_streams all)
                  "nothing was restored, because these streams exist (--skip keeps one, and --replace deletes "
                  "the others): %.*s",
                  CLI_S(json_get_list(names, "")));
-}
-
-/* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
-static void delete_existing(struct account_streams all)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < all.count; i++)
-        count += all.items[i].info.len > 0;
-    if (count > 0)
-        output_confirm("delete %zu streams with their messages and consumers", count);
-    for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        if (s->info.len > 0)
-            api_call(cli_format("stream %s", s->name), cli_format("STREAM.DELETE.%s", s->name), SLICE_EMPTY);
-        s->info = SLICE_EMPTY;
-    }
 }
 
 static void run_account_restore(void)
@@ -225,8 +219,9 @@ static void run_account_restore(void)
         choose_config(&all.items[i]);
         account_files_check(&all.items[i]);
     }
-    if (flag_on("replace"))
-        delete_existing(all);
+    bool deleted = flag_on("replace") && account_delete_existing(all);
+    for (size_t i = 0; deleted && i < all.count; i++)
+        all.items[i].backup.room_expected_until = cli_now() + USAGE_DELAY;
     refuse_existing(all);
     account_order_restore(all);
     for (const struct account_stream *s; (s = account_order_next(all)) != NULL;) {

@@ -1,7 +1,7 @@
 /* account.h: the parts of `midge account`, which backs up and restores all streams of an account.
  *
- *   account.c  the commands      account_files.c  the directory      account_order.c  the order of the
- * streams
+ *   account.c          the commands      account_files.c  the directory
+ *   account_replace.c  --replace         account_order.c  the order of the streams
  *
  * Results live in the current scope, and a failure ends the process (cli.h). */
 #ifndef SERVER_CLI_ACCOUNT_H
@@ -52,6 +52,12 @@ void account_files_commit(const char *directory, struct account_streams, slice b
 struct account_streams account_files_open(const char *directory);
 /* Checks a stream's archive. */
 void account_files_check(struct account_stream *);
+
+/* ==== account_replace.c */
+
+/* Deletes the streams that have an `info`, unless a restore is known to fail. Returns whether there were any.
+ * The backups must be checked. */
+bool account_delete_existing(struct account_streams);
 
 /* ==== account_order.c */
 

@@ -14,14 +14,23 @@
 #include <sys/stat.h>
 #include <zlib.h>
 
-enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204, API_NAME_IN_USE = 10130 };
+enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
+enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 /* The server may have to read or write the whole stream before its first or last reply. */
 #define PATIENCE (600 * CLI_SECOND)
 /* A server gives an interrupted restore up after five seconds, and a cluster may have to elect a leader. */
 #define SETTLE_TIME (20 * CLI_SECOND)
 #define POLL_PAUSE  (CLI_SECOND / 10)
 
+#define FLAG_CHUNK_SIZE                                                   \
+    {                                                                     \
+        "chunk-size", FLAG_SIZE, "BYTES", NULL,                           \
+            "the largest message of the transfer (128KB, or max_payload)" \
+    }
+#define CHUNK_ADVICE "if a link has a payload or rate limit, lower --chunk-size"
+
 const struct flag backup_flags[] = {
+    FLAG_CHUNK_SIZE,
     {"consumers", FLAG_DENIAL, NULL, "no_consumers",
      "include the consumers (on; --no-consumers turns it off)"},
     {"check", FLAG_SWITCH, NULL, "jsck", "also fail for a damaged message whose loss was accepted"},
@@ -31,6 +40,7 @@ const struct flag backup_flags[] = {
 };
 
 const struct flag restore_flags[] = {
+    FLAG_CHUNK_SIZE,
     {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy"},
     {"cluster", FLAG_TEXT, "NAME", "placement.cluster", "place it in this cluster"},
     {"tag tags", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
@@ -43,6 +53,13 @@ static void show_progress(uint64_t done, uint64_t total)
 {
     if (flag_number("progress", 1) != 0)
         output_progress(done, total);
+}
+
+static size_t chunk_limit(void)
+{
+    int64_t size = flag_number("chunk-size", CHUNK), most = connection_info()->max_payload;
+    size = size > 0 && size < CHUNK ? size : CHUNK;
+    return (size_t)(most > 0 && most < size ? most : size);
 }
 
 static uint32_t add_crc(uint32_t crc, slice bytes)
@@ -109,8 +126,12 @@ static enum store_rc note_consumer(void *backup, slice name, slice json)
 {
     struct stream_backup *b = backup;
     slice config = json_get(json, "config");
-    if (json_get_int(config, "inactive_threshold") == 0 && json_get(config, "durable_name").len > 0 &&
-        !json_get_bool(config, "direct") && !json_get_bool(config, "sourcing")) {
+    if (json_get_bool(config, "direct") || json_get_bool(config, "sourcing"))
+        return STORE_OK;
+    b->consumer_count++;
+    if (json_get_int(config, "max_ack_pending") > b->max_ack_pending)
+        b->max_ack_pending = json_get_int(config, "max_ack_pending");
+    if (json_get_int(config, "inactive_threshold") == 0 && json_get(config, "durable_name").len > 0) {
         codec_out_put(&b->consumers, name);
         codec_out_byte(&b->consumers, '\n');
     }
@@ -184,6 +205,7 @@ static void receive_archive(struct stream_backup *b, FILE *f)
 {
     uint64_t expected = (uint64_t)json_get_int(b->state, "bytes");
     reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
+    cli_add_to_failure(CHUNK_ADVICE); /* until a chunk has passed */
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
@@ -193,11 +215,16 @@ static void receive_archive(struct stream_backup *b, FILE *f)
             cli_fail(CLI_NO_REPLY, "stream %.*s: the backup has failed: the server has stopped sending",
                      CLI_S(b->name));
         if (m.sid != CONNECTION_INBOX_SID) { /* Otherwise it is a second reply to an earlier request. */
-            if (m.status != 0 && m.status != STATUS_DONE)
+            bool failed = m.status != 0 && m.status != STATUS_DONE;
+            if (failed &&
+                strstr(cli_str(m.description), "chunk") == NULL) /* The server names another cause. */
+                cli_add_to_failure(NULL);
+            if (failed)
                 cli_fail(CLI_FAILED, "stream %.*s: the backup has failed: %.*s", CLI_S(b->name),
                          CLI_S(m.description));
             show_progress((uint64_t)b->totals.bytes, expected);
             check_chunk(b, m.payload);
+            cli_add_to_failure(NULL);
             file_append(f, m.payload, b->archive);
             more = m.payload.len > 0;
             if (m.reply.len > 0)
@@ -217,6 +244,7 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
     slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
     unsigned sid = connection_subscribe(chunks, NULL);
     slice request = json_set(flags_apply(SLICE_LIT("{}")), "deliver_subject", json_of_text(chunks));
+    request = json_set(request, "chunk_size", json_of_int((int64_t)chunk_limit()));
     slice reply = api_call(cli_format("stream %.*s", CLI_S(stream)),
                            cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)), request);
     b.state = json_get(reply, "state");
@@ -261,10 +289,10 @@ static slice send_chunk(slice subject, slice chunk, slice what)
     if (!connection_request(subject, SLICE_EMPTY, chunk, &m,
                             connection_deadline() + (chunk.len == 0 ? PATIENCE : 0)) ||
         m.status != 0)
-        cli_fail(CLI_NO_REPLY, "%.*s: the server has given up the restore", CLI_S(what));
+        cli_fail(CLI_NO_REPLY, "%.*s: the server has given up the restore; " CHUNK_ADVICE, CLI_S(what));
     if (m.payload.len > 0 && !json_is_object(m.payload))
         cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(what), CLI_S(m.payload));
-    return api_check(m.payload, what);
+    return m.payload;
 }
 
 /* Removes the members of the object at `path` whose keys begin with `prefix`. */
@@ -326,13 +354,23 @@ static void await_consumers(const struct stream_backup *b, slice stream)
     }
 }
 
+slice backup_request(const struct stream_backup *b, slice config)
+{
+    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", b->state);
+    return without_members(request, "state",
+                           SLICE_LIT("midge_")); /* The Go server refuses unknown members. */
+}
+
+bool backup_lacks_room(slice reply)
+{
+    return api_error(reply) == API_NO_MEMORY || api_error(reply) == API_NO_STORAGE;
+}
+
 /* Returns the subject for the chunks. */
 static slice begin_restore(const struct stream_backup *b, slice config, slice what, bool waits)
 {
-    slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "state", b->state);
+    slice request = backup_request(b, config);
     slice suffix = cli_format("STREAM.RESTORE.%.*s", CLI_S(json_get_text(config, "name")));
-    request =
-        without_members(request, "state", SLICE_LIT("midge_")); /* The Go server refuses unknown members. */
     for (int64_t deadline = cli_now() + SETTLE_TIME;; connection_sleep(5 * POLL_PAUSE)) {
         slice reply = api_try(suffix, request);
         if (!waits || api_error(reply) != API_NAME_IN_USE || cli_now() >= deadline)
@@ -340,23 +378,40 @@ static slice begin_restore(const struct stream_backup *b, slice config, slice wh
     }
 }
 
-int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
+/* Returns the last reply. A server waits five seconds for a chunk, also on a slow or rate-limited connection,
+ * so the chunks are sized to take about one. */
+static slice upload(const struct stream_backup *b, slice subject, slice what)
 {
-    slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name));
     FILE *f = fopen(b->archive, "rbe");
     path_check(f != NULL, "read", b->archive);
-    slice subject = begin_restore(b, config, what, waits);
-    int32_t most = connection_info()->max_payload;
-    size_t size = most > 0 && most < CHUNK ? (size_t)most : CHUNK;
+    size_t most = chunk_limit(), size = CHUNK_FIRST;
     uint64_t sent = 0;
-    for (slice chunk; (chunk = read_chunk(f, size, b->archive)).len > 0; sent += chunk.len) {
+    for (slice chunk; (chunk = read_chunk(f, size < most ? size : most, b->archive)).len > 0;
+         sent += chunk.len) {
         struct arena *outer = cli_scope_begin();
-        send_chunk(subject, chunk, what);
+        int64_t began = cli_now();
+        api_check(send_chunk(subject, chunk, what), what);
+        int64_t took = cli_now() - began;
+        size = took < CLI_SECOND       ? 2 * chunk.len
+               : took > 2 * CLI_SECOND ? (chunk.len + CHUNK_FIRST) / 2
+                                       : size;
         show_progress(sent, (uint64_t)b->totals.bytes);
         cli_scope_end(outer);
     }
     fclose(f);
-    slice info = send_chunk(subject, SLICE_EMPTY, cli_format("%.*s from %s", CLI_S(what), b->archive));
+    return send_chunk(subject, SLICE_EMPTY, what);
+}
+
+int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
+{
+    slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name)), info;
+    for (;; connection_sleep(CLI_SECOND)) {
+        bool may_repeat = cli_now() < b->room_expected_until;
+        info = upload(b, begin_restore(b, config, what, waits), what);
+        if (!may_repeat || !backup_lacks_room(info))
+            break;
+    }
+    api_check(info, cli_format("%.*s from %s", CLI_S(what), b->archive));
     output_progress_end();
     if (json_get(info, "config").len == 0)
         cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));

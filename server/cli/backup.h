@@ -15,6 +15,8 @@
 #define BACKUP_METADATA         "backup.json"
 #define BACKUP_PARTIAL          ".partial"
 
+enum { API_NAME_IN_USE = 10130 };
+
 struct backup_totals {
     int64_t messages, bytes;
     uint32_t archive_crc, metadata_crc;
@@ -28,10 +30,13 @@ struct stream_backup {
     /* The caller may set these before backup_check. */
     bool wants_crc;
     uint64_t sought;
+    /* A restore that begins before this time of cli_now, and lacks room, is repeated. */
+    int64_t room_expected_until;
 
     /* backup_check sets these, and completes `totals`. */
     int64_t last_seq;
-    int64_t sought_time;        /* of the message with that sequence, or 0 */
+    int64_t consumer_count, max_ack_pending; /* without the consumers of mirrors and sources */
+    int64_t sought_time;                     /* of the message with that sequence, or 0 */
     struct codec_out consumers; /* the names of those that are listed and never expire, one on each line */
 };
 
@@ -44,6 +49,10 @@ struct stream_backup backup_open(const char *directory);
 void backup_check(struct stream_backup *);
 /* Returns the configuration as the command line changes it. */
 slice backup_config(const struct stream_backup *);
+/* Returns the body of the request that begins a restore. */
+slice backup_request(const struct stream_backup *, slice config);
+/* Returns whether a reply says that the account or the server has no room. */
+bool backup_lacks_room(slice reply);
 /* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for
  * the server to give up an interrupted restore of that name, and in the end for the consumers. */
 int64_t backup_restore(const struct stream_backup *, slice config, bool waits);

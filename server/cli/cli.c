@@ -24,13 +24,22 @@ __attribute__((format(printf, 1, 0))) static void print_line(const char *fmt, va
     fputc('\n', stderr);
 }
 
+static const char *addition;
+
+void cli_add_to_failure(const char *text)
+{
+    addition = text;
+}
+
 void cli_fail(enum cli_exit code, const char *fmt, ...)
 {
     va_list args;
     output_progress_end();
     va_start(args, fmt);
-    print_line(fmt, args);
+    char text[LINE_MAX_BYTES];
+    vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
+    cli_note("%s%s%s", text, addition != NULL ? "; " : "", addition != NULL ? addition : "");
     exit((int)code);
 }
 

@@ -25,6 +25,8 @@ enum cli_exit {
 
 /* Prints the message to stderr as one line, with control characters escaped, and exits. */
 __attribute__((noreturn, format(printf, 2, 3))) void cli_fail(enum cli_exit code, const char *fmt, ...);
+/* Appends a static text to the message of any later failure, or nothing for NULL. */
+void cli_add_to_failure(const char *text);
 /* Prints the same way without exiting. */
 __attribute__((format(printf, 1, 2))) void cli_note(const char *fmt, ...);
 

@@ -570,6 +570,49 @@ def test_account_restore_beside_existing_streams(p):
     assert "A: was restored already, and has 4 messages\n[2/2] B: 3" in p.run("account", "restore", "b", "--skip", "C")
 
 
+def test_replace_checks_before_it_deletes(p):
+    small_account(p)
+    created = p.json("stream", "info", "A")["created"]
+    p.run("stream", "rm", "C", "-f")
+    p.run("stream", "add", "NEWER", "--subjects", "C")
+    replace = "account", "restore", "b", "--replace", "-f"
+    assert "NEWER\"; no stream was deleted" in p.run(*replace, code=REFUSED)
+    assert p.json("stream", "info", "A")["created"] == created
+    cases = [("enabled", "$JS.API.STREAM.RESTORE.C", "RESTORE.C"), ("enabled", "$JS.SNAPSHOT.>", "SNAPSHOT"),
+             ("{ max_ack_pending: 5 }", "x", "max_ack_pending"), ("{ max_file: 200KB }", "x", "max_storage"),
+             ("{ max_bytes_required: true }", "x", "max bytes")]
+    for i, (limits, denied, cause) in enumerate(cases if p.program == MIDGE else []):
+        p.serve(f"jetstream {{ store_dir: js{i} }}\nno_auth_user: u\naccounts {{ T {{ jetstream: {limits}\n"
+                f"users: [{{ user: u, password: p, permissions {{ publish {{ deny: '{denied}' }} }} }}] }} }}", f"t{i}")
+        p.run("stream", "add", "A", "--max-bytes", "1000")
+        assert re.search(f"{cause}.*no stream was deleted", p.run(*replace, code=REFUSED))
+        assert p.json("stream", "ls") == ["A"]
+
+
+def test_a_finished_restore_is_not_resumed(p):
+    small_account(p)
+    assert "Deleted stream C" in p.run("account", "restore", "b", "--replace", "-f", "--chunk-size", "3KB")
+    p.run("account", "backup", "later", "--chunk-size", "2KB")
+    assert p.run("account", "restore", "later", code=REFUSED).endswith(": A, B, C\n")
+    p.run("stream", "purge", "B", "-f")
+    assert p.run("account", "restore", "b", code=REFUSED).endswith(": B\n")
+
+
+def test_restore_within_the_limits_of_a_tenant(p):
+    p.program = MIDGE
+    port = p.serve("jetstream { store_dir: js }\nno_auth_user: u\naccounts { $SYS { users: [{ user: s, password: p }] }"
+                   "\nT { jetstream: { max_mem: 20000 }, users: [{ user: u, password: p }] } }")[1]
+    c = Client(port)
+    c.call("$JS.API.STREAM.CREATE.a\x1bb", {"name": "a\x1bb", "subjects": ["a"], "storage": "memory"})
+    for _ in range(1000):
+        c.request("a", b"1")
+    p.run("account", "backup", "b")
+    assert "1000 messages" in p.run("account", "restore", "b", "--replace", "-f")
+    subject = c.call("$JS.API.STREAM.RESTORE.B", {"config": {"name": "B"}})["deliver_subject"]
+    Client(port, {"user": "s", "pass": "p"}).call("$JS.API.ACCOUNT.PURGE.T", {})
+    assert b"error" in c.request(subject, b"")[1]
+
+
 def test_restore_with_fewer_replicas(p):
     p.program = MIDGE  # The Go server refuses the consumer.
     routes = [p.port() for _ in range(2)]

@@ -1,0 +1,108 @@
+/* Deletes the streams that `account restore --replace` replaces, after all checks that a client can make. */
+#include "server/cli/account.h"
+
+#include "server/cli/api.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
+
+#define UNCHANGED "no stream was deleted"
+
+enum { API_MAX_STREAMS = 10027, API_SUBJECTS_OVERLAP = 10065 };
+
+/* A server validates a restore before it refuses a name that is in use. For a free name the request is empty,
+ * and tests only the permission. Room and subjects may belong to streams that are about to be deleted. */
+static void check_request(const struct account_stream *s)
+{
+    cli_add_to_failure(
+        UNCHANGED " (under hardening.check_targets, only a user without publish restrictions can restore)");
+    slice reply = api_try(cli_format("STREAM.RESTORE.%s", s->name),
+                          s->info.len > 0 ? backup_request(&s->backup, s->config) : SLICE_EMPTY);
+    int64_t error = api_error(reply);
+    cli_add_to_failure(UNCHANGED);
+    if (s->info.len > 0 && error != API_NAME_IN_USE && error != API_MAX_STREAMS &&
+        error != API_SUBJECTS_OVERLAP && !backup_lacks_room(reply))
+        api_check(reply, cli_format("stream %s", s->name));
+    connection_publish(cli_format("$JS.SNAPSHOT.RESTORE.%s.check", s->name), SLICE_EMPTY, SLICE_EMPTY,
+                       SLICE_EMPTY);
+    connection_flush();
+}
+
+static void check_subjects(struct account_streams all, const struct account_stream *s)
+{
+    for (struct json_walk subject = json_walk_of(json_get(s->config, "subjects")); json_next(&subject);) {
+        slice owners = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"),
+                                json_set(SLICE_LIT("{}"), "subject", subject.value), "streams");
+        for (struct json_walk w = json_walk_of(owners); json_next(&w);) {
+            if (account_find(all, json_get_text(w.value, "")) == NULL)
+                cli_fail(CLI_FAILED, "stream %s: its subject %.*s overlaps with stream %.*s", s->name,
+                         CLI_S(subject.value), CLI_S(w.value));
+        }
+    }
+}
+
+/* Returns an empty slice if the user may not read it. */
+static slice account_info(void)
+{
+    struct nats_message m;
+    connection_expect_denial(true);
+    bool known = connection_request(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY, SLICE_EMPTY, &m,
+                                    connection_deadline()) &&
+                 m.status == 0;
+    connection_expect_denial(false);
+    if (!known)
+        cli_note("warning: the account's limits are not checked, because this user cannot read $JS.API.INFO");
+    return known ? m.payload : SLICE_EMPTY;
+}
+
+/* The limit is shared by `copies` replicas. */
+static void check_limit(const struct account_stream *s, slice limits, const char *key, int64_t needed,
+                        int64_t copies)
+{
+    int64_t most = json_get_int(limits, key);
+    if (most > 0 && needed > most / copies)
+        cli_fail(CLI_FAILED, "stream %s exceeds the account's %s of %lld", s->name, key, (long long)most);
+}
+
+static void check_limits(const struct account_stream *s, slice account)
+{
+    int64_t replicas = json_get_int(s->config, "num_replicas");
+    replicas = replicas > 1 ? replicas : 1;
+    slice tier = json_get(account, cli_str(cli_format("tiers.R%lld", (long long)replicas)));
+    slice limits = json_get(tier.len > 0 ? tier : account, "limits");
+    const char *room =
+        slice_eq_str(json_get_text(s->config, "storage"), "memory") ? "max_memory" : "max_storage";
+    check_limit(s, limits, room, json_get_int(s->backup.state, "bytes"), tier.len > 0 ? 1 : replicas);
+    check_limit(s, limits, room, json_get_int(s->config, "max_bytes"), tier.len > 0 ? 1 : replicas);
+    check_limit(s, limits, "max_consumers", s->backup.consumer_count, 1);
+    check_limit(s, limits, "max_ack_pending", s->backup.max_ack_pending, 1);
+}
+
+/* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
+bool account_delete_existing(struct account_streams all)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < all.count; i++)
+        count += all.items[i].info.len > 0;
+    if (count == 0)
+        return false;
+    slice account = account_info();
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        struct arena *outer = cli_scope_begin();
+        check_request(s);
+        check_subjects(all, s);
+        check_limits(s, account);
+        cli_scope_end(outer);
+    }
+    cli_add_to_failure(NULL);
+    output_confirm("delete %zu streams with their messages and consumers", count);
+    for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (s->info.len == 0)
+            continue;
+        api_call(cli_format("stream %s", s->name), cli_format("STREAM.DELETE.%s", s->name), SLICE_EMPTY);
+        cli_add_to_failure("streams have been deleted, so remove the cause and restore again");
+        output_line("Deleted stream %s", s->name);
+        output_flush();
+        s->info = SLICE_EMPTY;
+    }
+    return true;
+}
