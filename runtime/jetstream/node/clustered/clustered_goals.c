@@ -144,8 +144,9 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
 {
     const struct consumer_assignment *k = m->consumer;
     g->revocable = !g->shared && fresh && m->member && m->old_consumer == NULL && !k->predates_start;
-    /* A restored memory stream may have lost its messages since. If not, a peer has the consumer's state. */
-    if (m->stream->config.storage == STORE_FILE || !k->predates_start)
+    /* A restored memory stream may have lost its messages since, and a memory consumer its state. If not,
+     * a peer has that state. */
+    if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !k->predates_start)
         g->state = arena_copy(g->own.arena, k->state);
     if (group_has_log(&k->group)) {
         struct replica_config *r = describe_replica(c, g, &k->group, fresh, k->predates_start, false);
