@@ -309,12 +309,35 @@ static void a_consumer_without_files_waits_for_the_table(void)
     }
 }
 
+/* The third server may learn of the rollback before it has opened its copy, or afterwards. */
+static void an_only_copy_returns_to_its_group(void)
+{
+    for (unsigned seed = 1; seed <= 2; seed++) {
+        open_cluster(seed, "");
+        publish("common", 2);
+        CU_ASSERT(rig_lead(rig, 2));
+        take_older_snapshots();
+        CU_ASSERT(rig_expect(rig, 0, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                             "\"state\""));
+        rig_run(rig, 3 * RIG_SECOND);
+        publish("lost-message", 2);
+        roll_back();
+        start(0, 1);
+        rig_run(rig, 12 * RIG_SECOND + seed * 100 * RIG_MS);
+        start(2, 2);
+        CU_ASSERT(rig_await_copy(rig, 2, 2) &&
+                  operator_disk_has(&op, 2, OPERATOR_DIR "/A/set-aside", "lost-message"));
+        close_cluster();
+    }
+}
+
 static void snapshots_around_a_move_lose_nothing(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_only_copy_returns_to_its_group),
     UNIT_TEST(a_consumer_without_files_waits_for_the_table),
     UNIT_TEST(a_scale_down_keeps_the_last_ack),
     UNIT_TEST(limits_follow_the_assignment),

@@ -584,6 +584,7 @@ void js_clustered_drop_restored(struct js_clustered *);
  *   yes     anything else                                   is set aside
  *   no      not this stream, and a tombstone is known       is deleted (clustered_deleted.c)
  *   no      not this stream                                 is set aside
+ *   no      it, rolled back to a group that we have left    is set aside
  *   no      it, on this server                              runs
  *   no      it, on this server's former name alone          waits for the new assignment
  *   no      it elsewhere, after a group that we were in     is deleted
@@ -669,6 +670,9 @@ bool js_holder_is_away(const struct js_clustered *, slice account, const struct 
                        struct js_failure *);
 /* Returns whether one of the last two rows applies. */
 bool js_holder_is_outdated(const struct js_clustered *, const struct stream_assignment *);
+/* Returns whether a rollback has just returned this server to a group whose log it has deleted. Its copy has
+ * gone on without that log, so Raft could not notice that it differs. */
+bool js_holder_has_left_group(const struct js_clustered *, const struct stream_assignment *);
 /* Returns whether an empty replica must not lead. `is_new`: this server has never been in the group. */
 bool js_holder_awaits_copy(const struct js_clustered *, const struct stream_assignment *, bool is_new);
 /* Returns false with the failure if the task would change a stream that is away, or its consumers. */

@@ -127,6 +127,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
         r->awaits_copy = js_holder_awaits_copy(c, s, r->group.fresh);
+        g->founds = g->founds && !js_holder_has_left_group(c, s); /* A backup's receiver founds it once. */
         if (g->founds && js_stored_has_mark(c, s, MARK_AWAY)) /* It may begin again; see raft/rollback.c. */
             r->group.preferred = false;
         r->unrestored = js_clustered_is_unrestored(c, m->account, s);

@@ -148,13 +148,22 @@ static bool has_skipped_its_fetch(const struct js_clustered *c, const struct met
            group_learner(&m->old_stream->group, slice_str(c->self), true);
 }
 
+bool js_holder_has_left_group(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    char dir[DISK_PATH_MAX];
+    return c->rebuilt != NULL && group_has_log(&s->group) && !has_only_copy(c, s) &&
+           root_path(&c->node->root, dir, "%.*s/_js_/%.*s", ROOT_TEXT(c->node->options.system_account),
+                     ROOT_TEXT(s->group.name)) &&
+           root_lacks(&c->node->root, dir);
+}
+
 /* After a rollback, a stream can return to a server that has moved or deleted it in the lost history. */
 static bool has_given_it_up(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct js_node *n = c->node;
     return c->rebuilt != NULL && m->stream->config.storage == STORE_FILE &&
            js_time_ns(m->stream->created) < js_node_wall(n) - (n->api_loop->now - n->began) &&
-           js_stored_lacks(c, m->account, m->stream);
+           (js_stored_lacks(c, m->account, m->stream) || js_holder_has_left_group(c, m->stream));
 }
 
 static void mark(const struct js_clustered *c, const struct stream_assignment *s, enum stream_mark kind)

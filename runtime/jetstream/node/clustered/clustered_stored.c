@@ -173,6 +173,8 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
         return removed(JS_REMOVAL_OTHER_VOLUME);
     if (!is_stream(s->assigned, s))
         return removed(why_unassigned(c, s->name->account, s->name->stream, s->created));
+    if (js_holder_has_left_group(c, s->assigned))
+        return removed(JS_REMOVAL_ELSEWHERE);
     if (js_clustered_runs_here(c, &s->assigned->group))
         return (struct verdict){.state = may_be_ahead(c, s) ? JS_STORED_WAITS : JS_STORED_RUNS};
     if (js_adopt_is_on_former_name(c, &s->assigned->group))
@@ -218,8 +220,10 @@ enum js_stored js_stored_review(struct js_clustered *c, const struct asset_name 
         return JS_STORED_NONE;
     struct verdict v = judge(c, &s);
     stream_config_free(&s.config);
-    /* A server without a log reads the whole history, in which its copy may have come and gone. */
-    if (!d->current && (!d->had_log || (v.state == JS_STORED_NONE && !js_removal_deletes(v.why))))
+    /* A server without a log reads the whole history, in which its copy may have come and gone. A rebuilt
+     * table is current when it is reported. */
+    if (!d->current && c->rebuilt == NULL &&
+        (!d->had_log || (v.state == JS_STORED_NONE && !js_removal_deletes(v.why))))
         return JS_STORED_WAITS;
     if (v.state == JS_STORED_RUNS && js_clustered_resume_restore(c, known))
         return JS_STORED_WAITS;
