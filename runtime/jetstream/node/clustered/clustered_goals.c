@@ -103,12 +103,23 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     return replica;
 }
 
+/* The servers report their usage at different moments, so a replica stops counting before its successor
+ * starts. */
+static bool is_replaced(const struct asset_group *g, slice self)
+{
+    const struct codec_json_strings *next = &g->desired.peers;
+    bool replaced = g->has_desired && next->count > 1 && g->desired.members.count > 0;
+    for (size_t i = 0; replaced && i < next->count; i++)
+        replaced = !slice_eq(next->items[i], self) && !group_learner(g, next->items[i], true);
+    return replaced;
+}
+
 /* A move appends its new servers to the peers. */
 static bool is_extra(const struct stream_assignment *s, slice self)
 {
     for (size_t i = 0; i < s->group.peers.count && (int64_t)i < s->config.num_replicas; i++) {
         if (slice_eq(s->group.peers.items[i], self))
-            return false;
+            return is_replaced(&s->group, self);
     }
     return s->group.has_desired;
 }
