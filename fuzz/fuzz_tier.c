@@ -34,7 +34,7 @@ static void read_manifest(struct byte_reader r)
         manifest_attach(&m, m.segments[0], &x);
     while (ok && reader_left(&r) > 0) {
         manifest_raise_split(&m, m.evicted);
-        bytes = tier_record_begin(&m, (enum tier_record_kind)(take_u8(&r) % 16));
+        bytes = tier_record_begin(&m, (enum tier_record_kind)(take_u8(&r) % TIER_RECORD_KINDS));
         buf_slice(&bytes, take_counted(&r));
         if (tier_record_open(&m, buf_view(&bytes), &record) == STORE_OK)
             (void)tier_record_apply(&m, record);

@@ -119,14 +119,38 @@ static void hand_over_and_finish(void *ctx)
     finish(s);
 }
 
+static void await_uploads(void *ctx)
+{
+    struct server *s = ctx;
+    struct net_loop *l = &s->host.loops->loops[0];
+    bool flushing = s->jetstream != NULL && js_node_is_flushing(s->jetstream);
+    if (flushing && l->now < s->handover_deadline &&
+        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, await_uploads, s))
+        return;
+    if (flushing)
+        log_wrn(s->host.log, "JetStream stops before its tier has all messages");
+    hand_over_and_finish(s);
+}
+
+/* Tiered streams upload while they still lead. They leave half of the grace period to the rest of the stop.
+ */
+static void upload_and_finish(void *ctx)
+{
+    struct server *s = ctx;
+    if (s->jetstream != NULL)
+        js_node_flush_tiers(s->jetstream);
+    s->handover_deadline = s->host.loops->loops[0].now + s->options->lame_duck_grace_ns / 2;
+    await_uploads(s);
+}
+
 /* MQTT sessions and wills are saved while JetStream and the routes still work. Runs on the first loop. */
 static void save_and_finish(void *ctx)
 {
     struct server *s = ctx;
     if (s->mqtt != NULL)
-        mqtt_host_end(mqtt_server_host(s->mqtt), &s->host.loops->loops[0], hand_over_and_finish, s);
+        mqtt_host_end(mqtt_server_host(s->mqtt), &s->host.loops->loops[0], upload_and_finish, s);
     else
-        hand_over_and_finish(s);
+        upload_and_finish(s);
 }
 
 static void drain_and_finish(void *ctx)

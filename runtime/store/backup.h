@@ -53,7 +53,16 @@ void backup_free(struct backup *);
 
 /* ---- restoring ---- */
 
+/* Takes the oldest messages of an archive in place of the disk. `finish` gets the stream's directory. */
+struct restore_outlet {
+    enum store_rc (*take)(struct restore_outlet *, const struct store_msg *);
+    enum store_rc (*remove)(struct restore_outlet *, uint64_t first, uint64_t last);
+    enum store_rc (*finish)(struct restore_outlet *, const char *dir);
+};
+
 struct restore_options {
+    struct restore_outlet *outlet; /* for what the archive announces beyond `local_max` bytes; or NULL */
+    uint64_t local_max;
     struct file_store_options store; /* of the new stream; `dir` is where it goes in the end */
     const char *staging;             /* folder to build it in, on the same disk; what lies there is removed */
     slice account;                   /* for error texts */
@@ -76,6 +85,8 @@ enum store_rc restore_feed(struct restore *, slice bytes);
 enum store_rc restore_finish(struct restore *);
 /* Returns whether the backup has brought the positions of sources. */
 bool restore_has_sources(const struct restore *);
+/* Returns how many of the admitted bytes go to the outlet. */
+uint64_t restore_diverted(const struct restore *);
 const char *restore_why(const struct restore *);
 /* Without a restore_finish that went well nothing is left. */
 void restore_free(struct restore *);

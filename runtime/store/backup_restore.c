@@ -23,9 +23,10 @@ struct restore {
     struct tar_reader tar;
     struct store *store; /* version 2: once the state is known */
     uint64_t admitted_msgs, admitted_bytes;
-    uint64_t with_headers; /* messages so far */
-    uint64_t next;         /* sequence */
-    uint64_t since;        /* bytes stored since the last commit */
+    uint64_t with_headers;        /* messages so far */
+    uint64_t next;                /* sequence */
+    uint64_t since;               /* bytes stored since the last commit */
+    uint64_t to_divert, diverted; /* bytes */
     bool has_sources;
     bool in_place;
 };
@@ -38,6 +39,11 @@ static enum store_rc not_admitted(struct restore *r)
 bool restore_has_sources(const struct restore *r)
 {
     return r->has_sources;
+}
+
+uint64_t restore_diverted(const struct restore *r)
+{
+    return r->diverted > r->to_divert ? r->diverted : r->to_divert;
 }
 
 const char *restore_why(const struct restore *r)
@@ -107,6 +113,7 @@ static enum store_rc admit_more(struct restore *r)
         st.bytes -= st.msgs * (RECORD_MIN - MEM_OVERHEAD) +
                     sizeof(uint32_t) * (r->with_headers < st.msgs ? r->with_headers : st.msgs);
     uint64_t replaced = r->reader.awaits_amendment ? 2 * backup_amend_every(&r->reader.announced) : 0;
+    st.bytes += r->diverted;
     st.bytes -= replaced < st.bytes ? replaced : st.bytes;
     return st.msgs <= r->admitted_msgs && st.bytes <= r->admitted_bytes ? STORE_OK
                                                                         : admit(r, st.msgs, st.bytes);
@@ -124,7 +131,11 @@ static enum store_rc raise_first(struct restore *r)
 static enum store_rc take_state(void *ctx, const struct store_state *state, slice sources)
 {
     struct restore *r = ctx;
+    if (r->store == NULL && r->opt.outlet != NULL && state->bytes > r->opt.local_max)
+        r->to_divert = state->bytes - r->opt.local_max;
     enum store_rc rc = r->store != NULL ? raise_first(r) : admit(r, state->msgs, state->bytes);
+    if (rc == STORE_OK && r->opt.outlet != NULL && r->diverted > 0 && state->first > 1)
+        rc = r->opt.outlet->remove(r->opt.outlet, 1, state->first - 1);
     if (rc == STORE_OK && r->store == NULL)
         rc = open_staging(r);
     return rc == STORE_OK ? write_sources(r, sources) : rc;
@@ -141,7 +152,8 @@ static enum store_rc take_removed(void *ctx, uint64_t first, uint64_t last)
 {
     const struct restore *r = ctx;
     struct store_state st;
-    enum store_rc rc = STORE_OK;
+    enum store_rc rc =
+        r->diverted > 0 && first <= last ? r->opt.outlet->remove(r->opt.outlet, first, last) : STORE_OK;
     bool removed;
     store_state(r->store, &st);
     last = last < st.last ? last : st.last;
@@ -246,6 +258,10 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
               e->data.len)) /* a server may have added headers to a message of that size */
         return backup_reader_fail(&r->reader, STORE_TOO_LARGE,
                                   "message sequence %llu exceeds maximum payload size", seq);
+    if (r->diverted < r->to_divert) { /* The store skips these sequences later. */
+        r->diverted += record_size(e->subject.len, e->hdr.len, e->data.len);
+        return r->opt.outlet->take(r->opt.outlet, e);
+    }
     enum store_rc rc = skip_to(r, e->seq, e->ts);
     bool expired = ttl > 0 && r->opt.store.limits.allow_ttl &&
                    !__builtin_mul_overflow(ttl, 1000000000, &due) &&
@@ -446,6 +462,8 @@ enum store_rc restore_finish(struct restore *r)
     }
     if (rc == STORE_OK && r->reader.form == BACKUP_TAR)
         rc = check_tar_consumers(r);
+    if (rc == STORE_OK && r->diverted > 0)
+        rc = r->opt.outlet->finish(r->opt.outlet, r->opt.staging);
     if (rc == STORE_OK)
         rc = move_into_place(r);
     if (rc != STORE_OK && r->reader.why[0] == 0)

@@ -23,18 +23,24 @@ uint64_t store_list_cost(struct store *s, struct store_filter f)
                           : subject_index_cost(x, f.subjects, f.count, false);
 }
 
-enum store_rc store_list_subjects(struct store *s, slice filter, struct subject_walk *w, size_t *budget,
-                                  subject_index_fn fn, void *ctx)
+static enum store_rc list(struct store *s, slice filter, bool counts, struct subject_walk *w, size_t *budget,
+                          subject_index_fn fn, void *ctx)
 {
-    struct subject_index *x = s->ops->index(s);
-    struct store_state st = {0};
-    if (x == NULL)
-        store_state(s, &st);
-    if (st.num_subjects > 0) /* A tier allocates its index on demand. */
-        return STORE_NO_MEMORY;
+    bool wraps = store_local(s) != s;
+    struct subject_index *x = wraps ? NULL : s->ops->index(s);
+    enum store_rc rc =
+        wraps ? ((struct store_wrapper *)s)->index_for(s, filter, counts, w->at.len == 0, &x) : STORE_OK;
+    if (rc != STORE_OK)
+        return rc;
     bool done = x == NULL || subject_index_walk(x, filter, w, budget, fn, ctx);
     spend(budget, FILTER_COST);
     return w->at.failed ? STORE_NO_MEMORY : done ? STORE_OK : STORE_MORE;
+}
+
+enum store_rc store_list_subjects(struct store *s, slice filter, struct subject_walk *w, size_t *budget,
+                                  subject_index_fn fn, void *ctx)
+{
+    return list(s, filter, true, w, budget, fn, ctx);
 }
 
 /* ---- the last messages that the index knows ---- */
@@ -51,7 +57,8 @@ static bool note_missing(const struct visit *v, slice subject, const struct subj
 {
     struct store_lasts *l = v->lasts;
     if (l->missing == NULL) {
-        l->missing = subject_index_new_like(v->store->ops->index(v->store));
+        struct store *local = store_local(v->store);
+        l->missing = subject_index_new_like(local->ops->index(local));
         l->missing_first = UINT64_MAX;
     }
     l->missing_first = e->first < l->missing_first ? e->first : l->missing_first;
@@ -97,10 +104,10 @@ static enum store_rc walk_index(struct store *s, struct store_filter f, struct s
         struct visit v = {.store = s, .lasts = l, .test = all && f.count > 0 ? &f : NULL};
         if (*budget == 0)
             return STORE_MORE;
-        enum store_rc rc = store_list_subjects(s, all ? SLICE_EMPTY : f.subjects[l->filter_at], &l->walk,
-                                               budget, note_last, &v);
-        if (v.no_memory || rc == STORE_NO_MEMORY)
-            return STORE_NO_MEMORY;
+        enum store_rc rc =
+            list(s, all ? SLICE_EMPTY : f.subjects[l->filter_at], false, &l->walk, budget, note_last, &v);
+        if (v.no_memory || (rc != STORE_OK && rc != STORE_MORE))
+            return v.no_memory ? STORE_NO_MEMORY : rc;
         if (rc == STORE_OK) {
             l->filter_at = all || l->filter_at + 1 == f.count ? WALKED : l->filter_at + 1;
             l->walk.at.len = 0;

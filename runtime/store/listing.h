@@ -11,6 +11,15 @@
 #include "store/store.h"
 #include "store/subject_index.h"
 
+/* A store that has a store_local begins with this. Its `index` may lack subjects and counts. `index_for` gets
+ * one with all matches of a filter, and with `counts` their numbers of messages. It may return STORE_AGAIN.
+ * `begins` is false for the later steps of a walk. */
+struct store_wrapper {
+    struct store store;
+    enum store_rc (*index_for)(struct store *, slice filter, bool counts, bool begins,
+                               struct subject_index **);
+};
+
 /* Returns how many subjects a listing looks at, at most, plus the number of filters. */
 uint64_t store_list_cost(struct store *, struct store_filter);
 

@@ -259,6 +259,11 @@ static enum side_fault decode(struct source_table *t, slice file, uint64_t *stam
     return f;
 }
 
+bool source_table_is_before(const struct source_table *t, uint64_t seq)
+{
+    return t->at < seq;
+}
+
 bool source_table_is_complete(const struct source_table *t)
 {
     return t->at == 0 || t->at < t->stamp || t->found == t->count;

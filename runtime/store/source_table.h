@@ -44,6 +44,8 @@ void source_table_skip(struct source_table *, slice name);
 void source_table_stop_at(struct source_table *, uint64_t first);
 /* Returns the sequence of this stream at which the source's position held, or 0. */
 uint64_t source_table_as_of(const struct source_table *, slice name);
+/* Returns whether the search has passed the messages from this sequence on. */
+bool source_table_is_before(const struct source_table *, uint64_t seq);
 /* Returns false while source_table_piece has to read more messages. */
 bool source_table_is_complete(const struct source_table *);
 /* Where a source stands: false when it is none of the table. The identity may be empty; valid until the next

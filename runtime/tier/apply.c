@@ -270,11 +270,28 @@ static enum store_rc apply_recall(struct tier *t, struct tier_record record)
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
 
+/* A checkpoint that was announced after this start comes from a leader that may write. So a member whose
+ * files were moved by copying belongs to the original group. */
+static void follow_standing(struct tier *t, enum tier_record_kind kind)
+{
+    if (t->place == PLACE_FOREIGN &&
+        (kind == TIER_BRANCH ||
+         (kind == TIER_CHECKPOINT && t->manifest.checkpoint.version > t->loaded_version)))
+        t->place = PLACE_OWN;
+    if (kind == TIER_BRANCH)
+        tier_step_down(t);
+    if (kind == TIER_CHECKPOINT || kind == TIER_CLOSE)
+        t->leading.parent = (struct tier_object){0};
+}
+
 static enum store_rc apply_numbered(struct tier *t, struct tier_record record, slice bytes)
 {
     enum tier_record_kind kind = record.kind;
     uint64_t before = t->manifest.version;
     enum store_rc rc = kind == TIER_REPLACE || kind == TIER_RECALL ? finish_evictions(t) : STORE_OK;
+    struct byte_reader fields = record.fields;
+    if (kind == TIER_ADOPT && !t->options.take_facts(t->options.hooks.ctx, tier_record_facts(&fields)))
+        rc = STORE_NO_MEMORY;
     if (rc == STORE_OK)
         rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, SAVE_SOON);
     if (rc == STORE_OK && kind == TIER_ADOPT)
@@ -282,7 +299,9 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
     if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */
         return rc;
     t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;
+    follow_standing(t, kind);
     upload_check_recorded(t);
+    tier_fold(t);
     /* A reader may wait for an object that has been replaced. */
     t->options.hooks.ready(t->options.hooks.ctx);
     enum store_rc placed = tier_place_limits(t);

@@ -1,6 +1,7 @@
 /* A directory as a bucket. */
 #include "tier/bucket.h"
 
+#include "base/crc32c.h"
 #include "store/files.h"
 
 #include <stdarg.h>
@@ -9,6 +10,7 @@
 struct directory {
     struct bucket base;
     struct disk *disk;
+    char witness[DISK_PATH_MAX]; /* exists once the root has had its marker; or empty */
     char root[];
 };
 
@@ -18,7 +20,7 @@ bool bucket_fail(struct bucket_error *e, const char *format, ...)
     va_start(args, format);
     vsnprintf(e->text, sizeof e->text, format, args);
     va_end(args);
-    e->absent = false;
+    e->absent = e->full = false;
     for (char *c = e->text; *c != '\0'; c++) {
         if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
             *c = '?';
@@ -38,20 +40,69 @@ static bool path_of(const struct directory *d, const char *key, char path[DISK_P
     return files_path(path, d->root, key) || bucket_fail(e, "the path of the tier is too long");
 }
 
+static bool check_write(enum store_rc rc, const char *path, struct bucket_error *e)
+{
+    bool ok = check(files_errno(rc), "write", path, e);
+    e->full = files_full(rc);
+    return ok;
+}
+
+/* Sets *marked to whether the root has its marker. Fails if it has lost that. */
+static bool is_mounted(const struct directory *d, bool *marked, struct bucket_error *e)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    *marked = files_path(path, d->root, BUCKET_MARKER) && disk_stat(d->disk, path, &st) == 0;
+    return *marked || d->witness[0] == '\0' || disk_stat(d->disk, d->witness, &st) == -ENOENT ||
+           bucket_fail(e, "%s is not mounted, or was emptied; `midge tier init` accepts it as it is",
+                       d->root);
+}
+
+/* Creates the directories above a key. */
+static bool prepare(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
+                    char parent[DISK_PATH_MAX], struct bucket_error *e)
+{
+    struct disk_stat st;
+    bool marked;
+    if (!is_mounted(d, &marked, e) || !path_of(d, BUCKET_MARKER, path, e))
+        return false;
+    enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
+    if (rc == STORE_OK && !marked && (rc = files_write_plain(d->disk, path, SLICE_EMPTY)) == STORE_OK)
+        rc = files_rc(disk_sync_dir(d->disk, d->root));
+    if (rc == STORE_OK && d->witness[0] != '\0' && disk_stat(d->disk, d->witness, &st) != 0)
+        (void)files_make_dirs(d->disk, d->witness, true); /* A full disk needs the put all the more. */
+    if (!path_of(d, key, path, e))
+        return false;
+    snprintf(parent, DISK_PATH_MAX, "%.*s", (int)(strrchr(path, '/') - path), path);
+    return check_write(rc == STORE_OK ? files_make_dirs(d->disk, parent, true) : rc, path, e);
+}
+
 static bool dir_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
 {
     const struct directory *d = (struct directory *)b;
     char path[DISK_PATH_MAX], parent[DISK_PATH_MAX];
+    return prepare(d, key, path, parent, e) &&
+           check_write(files_write(d->disk, path, bytes, parent), path, e);
+}
+
+/* An empty file is what a crash has left. A file system without locks acts like a store without conditions.
+ */
+static bool dir_create(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    const struct directory *d = (struct directory *)b;
+    char path[DISK_PATH_MAX], parent[DISK_PATH_MAX];
+    struct disk_file *f;
     struct disk_stat st;
-    if (!path_of(d, key, path, e))
+    if (!prepare(d, key, path, parent, e) ||
+        !check_write(files_rc(disk_open(d->disk, path, DISK_WRITE | DISK_CREATE, &f)), path, e))
         return false;
-    snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(path, '/') - path), path);
-    enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
-    if (rc == STORE_OK)
-        rc = files_make_dirs(d->disk, parent, true);
-    if (rc == STORE_OK)
-        rc = files_write(d->disk, path, bytes, parent);
-    return check(files_errno(rc), "write", path, e);
+    int rc = disk_lock(f) == -EWOULDBLOCK ? -EWOULDBLOCK : disk_file_stat(f, &st);
+    if (rc == 0 && st.size == 0)
+        rc = (int)disk_pwrite(f, bytes.ptr, bytes.len, 0);
+    if (rc >= 0)
+        rc = disk_sync(f);
+    disk_close(f);
+    return check_write(files_rc(rc < 0 ? rc : disk_sync_dir(d->disk, parent)), path, e);
 }
 
 static int read_range(struct disk_file *f, uint64_t offset, size_t len, struct byte_buf *out)
@@ -76,12 +127,15 @@ static bool dir_get(struct bucket *b, const char *key, uint64_t offset, size_t l
         return false;
     int rc = disk_open(d->disk, path, DISK_READ, &f);
     if (!check(rc, "read", path, e)) {
-        e->absent = rc == -ENOENT;
+        e->absent = rc == -ENOENT && is_mounted(d, &(bool){false}, e);
         return false;
     }
     rc = read_range(f, offset, len, out);
     disk_close(f);
-    return check(rc, "read", path, e);
+    bool is_unfinished = rc == 0 && offset == 0 && out->len == 0; /* See dir_create. */
+    bool ok = check(is_unfinished ? -ENOENT : rc, "read", path, e);
+    e->absent = is_unfinished;
+    return ok;
 }
 
 static int unless_absent(int rc)
@@ -95,7 +149,8 @@ static bool dir_remove(struct bucket *b, const char *key, struct bucket_error *e
     const struct directory *d = (struct directory *)b;
     char path[DISK_PATH_MAX], temporary[DISK_PATH_MAX + 4];
     struct disk_stat st;
-    if (!path_of(d, key, path, e) || !check(disk_stat(d->disk, d->root, &st), "open", d->root, e))
+    if (!path_of(d, key, path, e) || !is_mounted(d, &(bool){false}, e) ||
+        !check(disk_stat(d->disk, d->root, &st), "open", d->root, e))
         return false;
     snprintf(temporary, sizeof temporary, "%s.tmp", path);
     if (!check(unless_absent(disk_unlink(d->disk, temporary)), "delete", temporary, e) ||
@@ -143,9 +198,9 @@ static void dir_free(struct bucket *b)
     free(b);
 }
 
-struct bucket *bucket_directory(struct disk *disk, const char *dir)
+struct bucket *bucket_directory(struct disk *disk, const char *dir, const char *witness)
 {
-    static const struct bucket_ops ops = {dir_put, dir_get, dir_remove, dir_list, NULL, dir_free};
+    static const struct bucket_ops ops = {dir_put, dir_get, dir_remove, dir_list, NULL, dir_free, dir_create};
     size_t len = strlen(dir);
     while (len > 1 && dir[len - 1] == '/')
         len--;
@@ -155,5 +210,8 @@ struct bucket *bucket_directory(struct disk *disk, const char *dir)
     d->base.ops = &ops;
     d->disk = disk;
     snprintf(d->root, len + 1, "%s", dir);
+    if (witness != NULL)
+        snprintf(d->witness, sizeof d->witness, "%s/seen/%08x", witness,
+                 (unsigned)crc32c(slice_str(d->root)));
     return &d->base;
 }

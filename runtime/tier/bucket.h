@@ -21,6 +21,7 @@ struct bucket;
 struct bucket_error {
     char text[BUCKET_ERROR_MAX];
     bool absent; /* a get has found that the object does not exist */
+    bool full;   /* a put has met a quota or a full disk */
 };
 
 typedef void (*bucket_key_fn)(void *ctx, const char *key, uint64_t size);
@@ -40,6 +41,9 @@ struct bucket_ops {
     void (*cancel)(struct bucket *);
     /* Frees the bucket, which no thread uses any more. */
     void (*free)(struct bucket *);
+    /* Stores a small object unless the key exists, which is no error. A store without conditional writes
+     * replaces the object. */
+    bool (*create)(struct bucket *, const char *key, slice bytes, struct bucket_error *);
 };
 
 /* Implementations embed this as their first member. */
@@ -51,7 +55,9 @@ struct bucket {
 __attribute__((format(printf, 2, 3))) bool bucket_fail(struct bucket_error *, const char *format, ...);
 
 /* Returns a bucket whose objects are files under `dir`, or NULL on allocation failure. The first put creates
- * `dir`, but not its parent, which may be a file system that is not mounted. */
-struct bucket *bucket_directory(struct disk *, const char *dir);
+ * `dir`, but not its parent, and leaves a marker in it. It also notes that in the local directory `witness`,
+ * which may be NULL. From then on a directory without the marker counts as not mounted. */
+struct bucket *bucket_directory(struct disk *, const char *dir, const char *witness);
+#define BUCKET_MARKER "midge.directory"
 
 #endif

@@ -71,6 +71,9 @@ static void save_removal(struct tier *t, struct byte_buf *record)
     tier_save_record(t, record->failed ? SLICE_EMPTY : buf_view(record), SAVE_REMOVAL);
     buf_free(record);
     t->changes++;
+    t->requests++;
+    if (t->manifest.folding.segments > 0)
+        tier_drop_merged(t);
     tier_report(t);
     t->options.hooks.ready(t->options.hooks.ctx); /* A reader may wait for what has gone. */
 }
@@ -81,6 +84,8 @@ static bool may_be_live(const struct tier_segment *s, uint64_t seq)
     size_t i = 0;
     if (s->index != NULL)
         return segment_entry(s, seq) != NULL;
+    if (s->folded)
+        return segment_may_have(s, seq);
     while (i < s->row_count && !segment_is_live(s, &s->rows[i], seq))
         i++;
     return i < s->row_count;
@@ -102,7 +107,10 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
         return STORE_NO_MEMORY;
     enum store_rc rc = store_remove(t->local, seq, how, removed);
     t->leading.no_erase &= !erase;
-    if (s == NULL || !may_be_live(s, seq) || (rc != STORE_OK && !has_left_the_disk(t, seq)))
+    bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
+    if (erase && is_gone && manifest_erase_copies(&t->manifest, seq))
+        save_removal(t, &(struct byte_buf){0});
+    if (s == NULL || !may_be_live(s, seq) || !is_gone)
         return rc;
     if (!manifest_remove(&t->manifest, s, seq))
         return STORE_NO_MEMORY;
@@ -121,6 +129,8 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
     struct tier *t = tier_of(s);
     struct manifest *m = &t->manifest;
     bool begins = c->work == NULL;
+    if (begins && m->count > 0 && !fold_reserve_cut(m, filter))
+        return STORE_NO_MEMORY;
     enum store_rc rc = store_purge_piece(t->local, filter, below, keep, budget, c);
     if (!begins || keep > 0 || (rc != STORE_OK && rc != STORE_MORE && rc != STORE_AGAIN))
         return rc;
@@ -157,7 +167,7 @@ enum store_rc tier_prepare_remove(struct tier *t, uint64_t seq)
 {
     slice subject;
     bool may_be_remote = seq <= t->manifest.evicted || tier_is_recovering(t);
-    enum store_rc rc = may_be_remote ? tier_subject_at(&t->store, seq, &subject) : STORE_OK;
+    enum store_rc rc = may_be_remote ? tier_subject_at(&t->wrapper.store, seq, &subject) : STORE_OK;
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
@@ -194,6 +204,8 @@ static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t k
         keep -= part.msgs;
         part.msgs = 0;
         rc = s->stale ? tier_want_index(t, s) : tier_tally(t, s, f, 0, &part);
+        if (rc == STORE_AGAIN)
+            probe_ahead(t, i, false, f, (struct store_range){1, s->last});
         if (rc == STORE_OK && part.msgs >= keep)
             return bisect(t, s, f, (struct store_range){part.first, part.last}, keep, below);
     }
@@ -211,6 +223,29 @@ static bool needs_index(const struct tier_segment *s, struct store_filter f, uin
     return false;
 }
 
+/* Loads what makes the count of a cut exact in the folded segments, and the stream's first sequence after it.
+ */
+static enum store_rc prepare_folded(struct tier *t, struct store_filter f, uint64_t below)
+{
+    struct tier_segment *s;
+    bool is_front = true, all = fold_all_match(&t->manifest, f);
+    for (size_t i = 0; (s = remote_at(t, i)) != NULL && s->first < below; i++) {
+        struct tier_tally x = {s->msgs, s->bytes, s->oldest, s->last};
+        if (!s->folded || s->msgs == 0)
+            continue;
+        enum store_rc rc = all ? STORE_OK : probe_tally(t, s, f, &x);
+        if (rc == STORE_OK && x.msgs > 0 && x.first < below &&
+            (x.last >= below || (is_front && x.first == s->oldest && x.msgs < s->msgs)))
+            rc = tier_want_index(t, s);
+        if (rc != STORE_OK) {
+            probe_ahead(t, i, true, f, (struct store_range){1, below - 1});
+            return rc;
+        }
+        is_front &= x.msgs == s->msgs;
+    }
+    return STORE_OK;
+}
+
 enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, uint64_t *keep)
 {
     const struct store_filter f = tier_plain_filter((struct store_filter){.subjects = &filter, .count = 1});
@@ -218,6 +253,8 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
     enum store_rc rc = !tier_may_read(t) ? STORE_AGAIN
                        : *keep > 0       ? find_kept(t, f, *keep, &bound)
                                          : STORE_OK;
+    if (rc == STORE_OK && t->manifest.folding.segments > 0)
+        rc = prepare_folded(t, f, bound == 0 ? UINT64_MAX : bound);
     if (rc != STORE_OK)
         return rc;
     *below = bound;

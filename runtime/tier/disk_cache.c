@@ -1,11 +1,16 @@
 /* Keeps downloaded parts as files, in the form that they have in the bucket. Nothing is fsynced: every read
  * checks the part's checksum, and a start empties the cache. A file that cannot be written or read only costs
- * a download. */
+ * a download.
+ *
+ * The cache yields to writes: it takes at most half of what the streams leave of max_file_store and of the
+ * file system. A job checks that every second. */
 #include "store/files.h"
 #include "tier/service_private.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+enum { RESERVE = 256 << 20 }; /* The stores refuse writes before the file system is full. */
 
 struct part_id {
     uint64_t nonce;
@@ -52,9 +57,17 @@ static struct cached_part *unlist_part(struct tier_service *s, struct cached_par
     return p;
 }
 
+static uint64_t room_of(struct tier_service *s)
+{
+    int64_t limit = atomic_load(s->disk_limit),
+            left = limit - (atomic_load(s->disk_used) - (int64_t)s->cache.bytes);
+    uint64_t room = min_u64(s->cache.limit, s->cache.disk_room);
+    return limit < 0 ? room : left <= 0 ? 0 : min_u64(room, (uint64_t)left / 2);
+}
+
 static struct cached_part *unlist_excess(struct tier_service *s, struct cached_part *chain)
 {
-    while (s->cache.bytes > s->cache.limit)
+    while (s->cache.bytes > room_of(s))
         chain = unlist_part(s, s->cache.oldest, chain);
     return chain;
 }
@@ -71,7 +84,8 @@ static struct cached_part *unlist_forgotten(struct tier_service *s)
     size_t count = nonces->len / sizeof(uint64_t);
     if (count > 0)
         qsort(nonces->ptr, count, sizeof(uint64_t), by_bytes);
-    for (struct cached_part *p = s->cache.oldest, *next; p != NULL; p = next) {
+    for (struct cached_part *p = count > 0 || nonces->failed ? s->cache.oldest : NULL, *next; p != NULL;
+         p = next) {
         next = p->newer;
         if (nonces->failed ||
             (count > 0 && bsearch(&p->id.nonce, nonces->ptr, count, sizeof(uint64_t), by_bytes) != NULL))
@@ -83,7 +97,8 @@ static struct cached_part *unlist_forgotten(struct tier_service *s)
 
 bool disk_cache_is_untidy(const struct disk_cache *c)
 {
-    return !c->emptied || c->bytes > c->limit || c->forgotten.len > 0 || c->forgotten.failed;
+    return !c->emptied || c->bytes > 0 || c->disk_room < c->limit || c->forgotten.len > 0 ||
+           c->forgotten.failed;
 }
 
 /* ---- files ---- */
@@ -113,7 +128,7 @@ static bool write_file(struct tier_service *s, uint64_t file, slice bytes)
 static void keep(struct tier_service *s, struct part_id id, slice bytes)
 {
     pthread_mutex_lock(&s->lock);
-    uint64_t file = s->cache.emptied && bytes.len <= s->cache.limit ? ++s->cache.files : 0;
+    uint64_t file = s->cache.emptied && bytes.len <= room_of(s) ? ++s->cache.files : 0;
     pthread_mutex_unlock(&s->lock);
     struct cached_part *p = file != 0 ? malloc(sizeof *p) : NULL, *gone = p;
     if (p == NULL)
@@ -184,7 +199,11 @@ void disk_cache_tidy(struct tier_service *s)
 {
     if (!s->cache.emptied) /* Only this job sets it. */
         empty_directory(s);
+    uint64_t left, total;
+    bool known = disk_space(s->env->disk, s->dir, &left, &total) == 0;
     pthread_mutex_lock(&s->lock);
+    s->cache.disk_room = known ? left / 2 + s->cache.bytes / 2 : UINT64_MAX;
+    s->cache.disk_room -= known ? min_u64(s->cache.disk_room, min_u64(total / 16, RESERVE)) : 0;
     s->cache.emptied = true;
     struct cached_part *gone = unlist_excess(s, unlist_forgotten(s));
     pthread_mutex_unlock(&s->lock);

@@ -1,17 +1,20 @@
 /* Deletes the objects that the manifest lists as garbage.
  *
- * An object goes once the checkpoint no longer names it. It is deleted a second time after BUCKET_LATE_NS, in
- * case a put that was reported as failed has completed since. Only then is it forgotten. */
+ * An object is *released* by the first checkpoint without it, so only the writer that has won that link
+ * deletes it. It goes a grace period later, and until then an older checkpoint can bring its messages back.
+ * It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed has completed
+ * since. Only then is it forgotten. */
 #include "tier/tier_private.h"
 
 #define FORGET_TOGETHER (30 * TIER_SECOND)
+#define LOOK_AGAIN      (3 * TIER_SECOND) /* The bucket may fill, or a reload may shorten the grace period. */
 
 enum { BATCH = 64, DELETIONS = 2 };
 
 struct deletion {
     struct tier_job job;
-    char prefix[TIER_PREFIX_MAX];
     struct tier_claim claim;
+    enum claim_verdict verdict;
     size_t count, done;
     struct {
         struct tier_object object;
@@ -22,15 +25,13 @@ struct deletion {
 static bool delete_objects(struct tier_job *job)
 {
     struct deletion *d = (struct deletion *)job;
-    char key[BUCKET_KEY_MAX];
-    if (!service_check_claim(job->tier->service, &d->claim, &job->error))
+    struct tier_service *s = job->tier->service;
+    d->verdict = claim_prove(s, &d->claim, &job->error);
+    if (d->verdict != CLAIM_HOLDS || !claim_is_undisputed(s, &d->claim, &job->error))
         return false;
-    for (; d->done < d->count; d->done++) {
-        tier_key(d->prefix, d->items[d->done].object, key);
-        if (!service_remove(job->tier->service, key, &job->error))
-            return false;
-    }
-    return true;
+    while (d->done < d->count && claim_remove(s, d->claim.prefix, d->items[d->done].object, &job->error))
+        d->done++;
+    return d->done == d->count;
 }
 
 static void deletion_done(struct tier_job *job)
@@ -42,75 +43,90 @@ static void deletion_done(struct tier_job *job)
     t->leading.collect_at = 0;
     for (size_t i = 0; i < d->done && d->items[i].position < m->garbage_count; i++) {
         struct tier_garbage *g = &m->garbage[d->items[i].position];
-        if (g->object.version == d->items[i].object.version && g->object.nonce == d->items[i].object.nonce) {
+        if (tier_object_eq(g->object, d->items[i].object)) {
             g->deletions++;
             g->deleted_at = t->view.now;
         }
     }
-    if (t->view.leads)
+    if (t->view.leads && !tier_heed(t, d->verdict))
         tier_note(t, TIER_DELETING, job->ok ? NULL : job->error.text);
+    buf_free(&d->claim.own);
     free(d);
 }
 
-/* Fills the batch, and sets the time of the next look. */
-static void choose(struct tier *t, struct deletion *d)
+/* If not even a checkpoint fits into the bucket, segments without live messages go before their release. */
+static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_full)
 {
-    const struct manifest *m = &t->manifest;
-    t->leading.collect_at = TIER_NEVER;
-    t->leading.collected = t->saving.saved_version;
-    for (size_t i = 0; i < m->garbage_count && d->count < BATCH; i++) {
-        const struct tier_garbage *g = &m->garbage[i];
-        int64_t at = g->deletions == 0 ? 0 : g->deleted_at + BUCKET_LATE_NS;
-        if (g->deletions >= DELETIONS || (m->checkpoint.version != 0 && m->checkpoint_of < g->since))
-            continue;
-        if (at <= t->view.now) {
-            d->items[d->count].object = g->object;
-            d->items[d->count++].position = i;
-        } else if (at + FORGET_TOGETHER < t->leading.collect_at) {
-            t->leading.collect_at = at + FORGET_TOGETHER;
-        }
-    }
-    (void)tier_is_time(t, t->leading.collect_at);
+    if (g->deletions > 0)
+        return g->deletions < DELETIONS &&
+               t->view.now / FORGET_TOGETHER > (g->deleted_at + BUCKET_LATE_NS) / FORGET_TOGETHER;
+    if (g->object.version <= t->manifest.borrowed)
+        return false;
+    if (g->released == 0)
+        return is_full && t->leading.checkpoint_is_stuck && !g->object.is_checkpoint && !g->replaced;
+    int64_t grace = atomic_load(&t->service->grace);
+    return g->urgent || is_full || grace == 0 || tier_reclaims(t, g) ||
+           (t->view.trusts_wall && wrap_sub(t->view.wall, g->released) >= grace);
 }
 
+/* Checkpoints go first, so that nobody recovers one whose segments are going. */
 static void start_deletion(struct tier *t)
 {
-    struct deletion *d = calloc(1, sizeof *d);
+    const struct manifest *m = &t->manifest;
+    struct deletion batch = {.job = {.work = delete_objects, .done = deletion_done}};
+    bool is_full = service_is_full(t->service);
+    for (size_t n = 0; n < 2 * m->garbage_count && batch.count < BATCH; n++) {
+        size_t i = n < m->garbage_count ? n : n - m->garbage_count;
+        if (m->garbage[i].object.is_checkpoint == (i == n) && is_due(t, &m->garbage[i], is_full)) {
+            batch.items[batch.count].object = m->garbage[i].object;
+            batch.items[batch.count++].position = i;
+        }
+    }
+    struct deletion *d = batch.count > 0 ? malloc(sizeof *d) : NULL;
     if (d == NULL) {
-        tier_note(t, TIER_DELETING, store_rc_text(STORE_NO_MEMORY));
+        tier_note(t, TIER_DELETING, batch.count > 0 ? store_rc_text(STORE_NO_MEMORY) : NULL);
         return;
     }
-    choose(t, d);
-    t->deleting = d->count > 0;
-    if (!t->deleting) {
-        free(d);
-        return;
-    }
-    memcpy(d->prefix, t->manifest.prefix, sizeof d->prefix);
-    d->claim = tier_claim_of(&t->manifest);
-    d->job = (struct tier_job){.work = delete_objects, .done = deletion_done};
+    *d = batch;
+    d->claim = tier_claim(t);
+    t->deleting = true;
     tier_start_job(t, &d->job, false);
+}
+
+/* Returns whether it has proposed a record. */
+static bool forget(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    size_t finished = 0, kept = 0;
+    for (size_t i = 0; i < m->garbage_count; i++) {
+        finished += m->garbage[i].deletions >= DELETIONS;
+        kept += m->garbage[i].deletions == 0;
+    }
+    bool closes = !t->settings.on && m->checkpoint.version != 0 && m->pending.version == 0 && m->count == 0 &&
+                  kept == 0;
+    if (finished == 0 && !closes)
+        return false;
+    struct byte_buf record = tier_record_begin(m, closes ? TIER_CLOSE : TIER_FORGET);
+    buf_uv(&record, 0);
+    for (size_t i = 0; i < m->garbage_count; i++) {
+        if (m->garbage[i].deletions >= DELETIONS)
+            buf_uv(&record, i);
+    }
+    tier_propose(t, &record);
+    return true;
 }
 
 void tier_collect_garbage(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    size_t finished = 0;
-    if (m->garbage_count == 0 || m->borrowed > 0 || t->deleting || t->saving.saved_version < m->version ||
-        !tier_may_propose(t))
+    struct tier_leading *l = &t->leading;
+    if (!m->modern || (m->garbage_count == 0 && (t->settings.on || m->checkpoint.version == 0)) ||
+        t->deleting || t->saving.saved_version < m->version || !tier_may_propose(t) ||
+        (l->collected == m->checkpoint.version && !tier_is_time(t, l->collect_at)) ||
+        !tier_is_time(t, t->troubles[TIER_DELETING].backoff.retry_at) || forget(t))
         return;
-    if (!service_may_delete(t->service)) {
-        tier_turn_in(t, TIER_SECOND);
-        return;
-    }
-    while (finished < m->garbage_count && m->garbage[finished].deletions >= DELETIONS)
-        finished++;
-    if (finished > 0) {
-        struct byte_buf record = tier_record_begin(m, TIER_FORGET);
-        buf_uv(&record, finished);
-        tier_propose(t, &record);
-    } else if ((t->leading.collected != m->version || tier_is_time(t, t->leading.collect_at)) &&
-               tier_is_time(t, t->troubles[TIER_DELETING].backoff.retry_at)) {
-        start_deletion(t);
-    }
+    l->collected = m->checkpoint.version;
+    l->collect_at = t->view.now + LOOK_AGAIN;
+    tier_turn_in(t, LOOK_AGAIN);
+    start_deletion(t);
 }

@@ -63,10 +63,14 @@ bool tier_prefix_is_valid(slice text)
     return text.len < TIER_PREFIX_MAX && slashes == 2 && tier_id_parse(slice_from(text, part), &id);
 }
 
+void tier_marker_key(const char *prefix, struct tier_object o, const char *suffix, char out[BUCKET_KEY_MAX])
+{
+    snprintf(out, BUCKET_KEY_MAX, "%s/%016" PRIx64 "-%016" PRIx64 "%s", prefix, o.version, o.nonce, suffix);
+}
+
 void tier_key(const char *prefix, struct tier_object o, char out[BUCKET_KEY_MAX])
 {
-    snprintf(out, BUCKET_KEY_MAX, "%s/%016" PRIx64 "-%016" PRIx64 ".%s", prefix, o.version, o.nonce,
-             o.is_checkpoint ? "ckpt" : "seg");
+    tier_marker_key(prefix, o, o.is_checkpoint ? ".ckpt" : ".seg", out);
 }
 
 void tier_owner_key(const char *prefix, uint32_t recovery, char out[BUCKET_KEY_MAX])

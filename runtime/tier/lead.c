@@ -8,11 +8,12 @@
 enum {
     SEGMENT_SMALLEST = 4 << 10,
     SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
-    CHECKPOINT_RATE = 256 << 10, /* bytes a second */
+    CHECKPOINT_RATE = 512 << 10, /* bytes a second */
     PROPOSAL_MAX = 23 << 20,     /* in base64, this still fits a Raft entry */
     EARLY_UPLOADS_MAX = 3,
     MERGE_COUNT = 8,
     MERGE_COUNT_MAX = 64,
+    DOUBLE_BYTES = 2 * SEGMENT_BYTES + (4 << 20), /* two full segments */
 };
 
 /* ---- proposals ---- */
@@ -145,13 +146,21 @@ static void find_waiting(struct tier *t)
     l->waiting_since = t->view.now - age_of(t, m.ts);
 }
 
+static bool has_to_flush(const struct tier *t)
+{
+    return t->flushes && t->leading.waiting_seq != 0 && t->leading.waiting_seq <= t->flush_through;
+}
+
 static bool is_upload_due(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
     int64_t interval =
         c->local_age > 0 && c->local_age < c->upload_interval ? c->local_age : c->upload_interval;
     uint64_t pending = tier_pending_bytes(t);
-    bool is_large = pending >= segment_size(c);
+    bool is_large =
+        pending >= segment_size(c) || (t->leading.full_size > 0 && pending >= t->leading.full_size);
+    if (t->flushes)
+        return has_to_flush(t);
     if (t->leading.waiting_seq == 0 || (!is_large && !tier_is_time(t, t->leading.waiting_since + interval)))
         return false;
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
@@ -163,7 +172,10 @@ static void start_upload(struct tier *t)
     const struct tier_settings *c = &t->settings;
     uint64_t pending = tier_pending_bytes(t), excess = pending - min_u64(pending, (uint64_t)c->local_bytes);
     uint64_t size = min_u64(max_u64(excess, segment_size(c)), SEGMENT_BYTES);
-    unsigned run = (unsigned)min_u64(max_u64(pending / size, 1), TIER_RUN_MAX);
+    uint64_t likely = t->leading.full_size > 0 ? min_u64(t->leading.full_size, size) : size;
+    unsigned run = t->troubles[TIER_UPLOADING].backoff.failures > 0
+                       ? 1
+                       : (unsigned)min_u64(max_u64(pending / likely, 1), TIER_RUN_MAX);
     if (pending < size + segment_size(c))
         t->leading.small_upload_at =
             t->view.now + (int64_t)min_u64(TIER_SECOND, (uint64_t)c->upload_interval);
@@ -180,27 +192,38 @@ static bool needs_rewrite(const struct tier *t, const struct tier_segment *s)
 {
     const struct store_limits *l = &t->limits;
     bool expires = s == t->manifest.segments[0] && (l->max_msgs > 0 || l->max_bytes > 0 || l->max_age_ns > 0);
-    return s->erased || (s->bytes <= s->written_bytes / 2 && !expires) ||
+    return s->erased || s->shortened || (s->hides && fold_has_many_cuts(&t->manifest)) ||
+           (s->bytes <= s->written_bytes / 2 && !expires) ||
            (t->service->keys.key.len > 0 && (s->layout.flags & SEGMENT_SEALED) == 0);
 }
 
-/* Returns how many segments from a position on are worth merging, or 0. The result is at least twice as large
- * as any of its parts, so a message is rewritten only a few times. */
+static bool is_crowded(const struct manifest *m)
+{
+    return m->segments_size > MANIFEST_SIZE_MAX / 2;
+}
+
+/* Returns how many segments from a position on are worth merging, or 0. The result is much larger than any of
+ * its parts, so a message is rewritten only a few times. A crowded manifest merges pairs, even of full
+ * segments. A segment leaves the disk whole, so it spans a small part of local_age. */
 static size_t mergeable(const struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
-    bool remote = m->segments[from]->last <= m->evicted;
-    uint64_t room = remote ? SEGMENT_BYTES : t->settings.local_age > 0 ? 0 : segment_size(&t->settings);
-    uint64_t bytes = 0, msgs = 0, largest = 0;
+    bool remote = m->segments[from]->last <= m->evicted, pairs = is_crowded(m);
+    uint64_t room = !remote ? segment_size(&t->settings) : pairs ? DOUBLE_BYTES : SEGMENT_BYTES;
+    int64_t span = remote || t->settings.local_age == 0 ? INT64_MAX : t->settings.local_age / 8;
+    uint64_t bytes = 0, msgs = 0, rows_size = 0, largest = 0;
     size_t best = 0;
     for (size_t n = 1; n <= MERGE_COUNT_MAX && from + n <= m->count; n++) {
         const struct tier_segment *s = m->segments[from + n - 1];
         bytes += s->bytes;
         msgs += s->msgs;
+        rows_size += s->rows_size;
         largest = max_u64(largest, s->bytes);
-        if (bytes > room || msgs > SEGMENT_MSGS_MAX || s->stale || (s->last <= m->evicted) != remote)
+        if (bytes > room || msgs > SEGMENT_MSGS_MAX || rows_size > SEGMENT_ROWS_SIZE || s->stale ||
+            (s->last <= m->evicted) != remote || wrap_sub(s->newest_ts, m->segments[from]->oldest_ts) > span)
             break;
-        best = n >= MERGE_COUNT && bytes >= 2 * largest ? n : best;
+        if (pairs ? n > 1 && 2 * bytes >= 3 * largest : n >= MERGE_COUNT && bytes >= 2 * largest)
+            best = n;
     }
     return best;
 }
@@ -250,9 +273,12 @@ static bool upload_replacements(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
+    if (l->checkpoint_at == 0 && m->folding.cuts_size > 0 && t->purged_after == 0)
+        t->purged_after = local_state(t).last; /* The server may have restarted just after a purge. */
     const struct store_range needed = {m->uploaded + 1, t->purged_after};
-    if (needed.first > needed.last || l->early_uploads == EARLY_UPLOADS_MAX ||
-        m->size > MANIFEST_SIZE_MAX / 4 || tier_local_gaps(t, needed, NULL, NULL) == 0)
+    if (needed.first > needed.last || !m->modern || l->early_uploads == EARLY_UPLOADS_MAX ||
+        !t->settings.on || manifest_size(m) >= MANIFEST_SIZE_MAX || service_is_full(t->service) ||
+        tier_local_gaps(t, needed, NULL, NULL) == 0)
         return false;
     if (l->waiting_seq != 0) /* Otherwise the messages are not committed or not loaded yet. */
         start_upload(t);
@@ -266,10 +292,15 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
-    bool needed = m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || m->pending.version != 0;
+    bool needed =
+        m->pending.version != 0 || (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
+        (t->settings.on &&
+         (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || !m->modern || l->revives));
+    if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < TIER_SECOND))
+        return;
     uint64_t pause = min_u64(needed && !upload_is_due ? TIER_SECOND : CHECKPOINT_LATEST,
                              (uint64_t)t->settings.upload_interval);
-    pause = max_u64(pause, m->size / CHECKPOINT_RATE * TIER_SECOND);
+    pause = t->flushes ? 0 : max_u64(pause, manifest_size(m) / CHECKPOINT_RATE * TIER_SECOND);
     if ((needed || l->checkpointed != t->changes) &&
         (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)) &&
         !upload_replacements(t)) {
@@ -284,19 +315,20 @@ static void choose_upload(struct tier *t)
     if (t->manifest.confirmed < t->manifest.uploaded || !tier_may_propose(t) ||
         !tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at))
         return;
-    bool due = is_upload_due(t);
+    bool due = t->settings.on && is_upload_due(t);
     consider_checkpoint(t, due);
-    if (l->upload == NULL && (!due || !l->rewrote))
-        review_segments(t, !due || t->manifest.size >= MANIFEST_SIZE_MAX);
+    if (!t->settings.on || !t->manifest.modern)
+        return;
+    if (l->upload == NULL && !t->flushes && (!due || !l->rewrote))
+        review_segments(t, !due || is_crowded(&t->manifest));
     if (l->upload != NULL || !due)
         return;
-    if (t->manifest.size < MANIFEST_SIZE_MAX) {
+    if (manifest_size(&t->manifest) < MANIFEST_SIZE_MAX) {
         start_upload(t);
         return;
     }
     l->rewrote = false;
-    tier_note(t, TIER_UPLOADING,
-              "the manifest is full, because the stream has too many segments or subjects");
+    tier_note(t, TIER_UPLOADING, "the manifest is full, because the stream has too many segments");
 }
 
 /* The gaps of a replica that is being repaired are no deletions. */
@@ -308,39 +340,35 @@ static bool is_intact(struct tier *t)
     return !damage.damaged && !damage.unverified;
 }
 
-static void take_over(struct tier *t)
-{
-    if (t->manifest.borrowed == 0 || !t->settings.take_over || !tier_may_propose(t))
-        return;
-    struct byte_buf record = tier_record_begin(&t->manifest, TIER_TAKE_OVER);
-    tier_propose(t, &record);
-}
-
 void tier_lead(struct tier *t)
 {
     if (!is_intact(t)) {
         upload_abandon(t);
         return;
     }
+    const struct manifest *m = &t->manifest;
+    bool is_understood = m->modern || !t->view.replicated || t->members.are_modern;
     if (tier_is_recovering(t)) {
-        tier_adopt_step(t);
+        if (is_understood)
+            tier_adopt_step(t);
         return;
     }
-    take_over(t);
-    if (t->leading.upload != NULL)
+    bool writes = is_understood && tier_standing_step(t);
+    if (writes && t->leading.upload != NULL)
         upload_step(t);
     confirm(t);
     tier_trim(t);
     drop_from(t, 0);
-    if (t->settings.on || t->manifest.evicted == 0) /* The stream stays recoverable until a recall ends. */
-        tier_collect_garbage(t);
-    if (!t->settings.on) {
-        tier_recall_step(t);
+    /* The stream stays recoverable until a recall ends. */
+    if (!t->settings.on && (!is_understood || !tier_recall_step(t)))
         return;
-    }
-    if (!t->view.replicated || t->members.share_bucket)
+    if (t->settings.on)
+        find_waiting(t);
+    if (!writes)
+        return;
+    tier_collect_garbage(t);
+    if (t->settings.on && (!t->view.replicated || t->members.share_bucket))
         evict(t);
-    find_waiting(t);
     if (t->leading.upload == NULL)
         choose_upload(t);
 }

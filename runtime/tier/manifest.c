@@ -1,12 +1,9 @@
 /* The segments of a manifest, their counts, and the removal of messages from them. */
 #include "store/format/record.h"
 #include "store/subject_index.h"
-#include "tier/segment.h"
+#include "tier/fold.h"
 
 #include <assert.h>
-
-/* Typical lengths in the encoding. */
-enum { SEGMENT_COST = 96, ROW_COST = 18, SUBJECT_COST = 2 };
 
 uint32_t tier_message_size(size_t subject, size_t hdr, size_t data)
 {
@@ -41,7 +38,8 @@ static int by_subject(const void *key, const void *row)
 
 struct tier_row *segment_row(const struct tier_segment *s, slice subject)
 {
-    struct tier_row *row = bsearch(&subject, s->rows, s->row_count, sizeof *row, by_subject);
+    struct tier_row *row =
+        s->folded ? NULL : bsearch(&subject, s->rows, s->row_count, sizeof *row, by_subject);
     return row != NULL && row->msgs > 0 ? row : NULL;
 }
 
@@ -59,12 +57,20 @@ static size_t dead_position(const struct tier_segment *s, uint64_t seq)
     return low;
 }
 
+static bool is_dead(const struct tier_segment *s, uint64_t seq)
+{
+    size_t at = dead_position(s, seq);
+    return at < s->dead_count && s->dead[at].first <= seq;
+}
+
 bool segment_is_live(const struct tier_segment *s, const struct tier_row *row, uint64_t seq)
 {
-    if (row == NULL || row->msgs == 0 || seq < row->first || seq > row->last)
-        return false;
-    size_t at = dead_position(s, seq);
-    return at == s->dead_count || s->dead[at].first > seq;
+    return row != NULL && row->msgs > 0 && seq >= row->first && seq <= row->last && !is_dead(s, seq);
+}
+
+bool segment_may_have(const struct tier_segment *s, uint64_t seq)
+{
+    return s->msgs > 0 && seq >= s->oldest && seq <= s->last && !is_dead(s, seq);
 }
 
 /* ---- counts ---- */
@@ -98,7 +104,7 @@ static void set_counts(struct manifest *m, struct tier_segment *s, struct tier_r
         add_remote(m, row->subject, more_msgs, more_bytes, seq);
 }
 
-static void set_stale(struct manifest *m, struct tier_segment *s, bool stale)
+void manifest_set_stale(struct manifest *m, struct tier_segment *s, bool stale)
 {
     m->stale_count = m->stale_count - s->stale + stale;
     s->stale = stale;
@@ -107,14 +113,16 @@ static void set_stale(struct manifest *m, struct tier_segment *s, bool stale)
 /* Finds the oldest message after rows have changed. */
 static void review(struct manifest *m, struct tier_segment *s)
 {
-    s->oldest = s->last + 1;
-    for (const struct tier_row *row = s->rows; row < s->rows + s->row_count; row++) {
+    if (!s->folded || s->msgs == 0)
+        s->oldest = s->last + 1;
+    for (size_t i = 0; i < s->row_count; i++) {
+        const struct tier_row *row = &s->rows[i];
         if (row->msgs > 0 && row->first < s->oldest) {
             s->oldest = row->first;
             s->oldest_ts = row->first_ts;
         }
     }
-    set_stale(m, s, s->stale && s->msgs > 0);
+    manifest_set_stale(m, s, s->stale && s->msgs > 0);
 }
 
 static void recount_row(struct manifest *m, struct tier_segment *s, const struct index_subject *subject)
@@ -150,11 +158,13 @@ static bool holds_deleted(const struct tier_segment *s)
 
 void manifest_recount(struct manifest *m, struct tier_segment *s)
 {
+    if (s->folded && s->index != NULL)
+        fold_recount(m, s);
     for (size_t i = 0; s->index != NULL && i < s->index->subject_count; i++) {
         if (s->index->subjects[i].row != NULL)
             recount_row(m, s, &s->index->subjects[i]);
     }
-    set_stale(m, s, s->index == NULL);
+    manifest_set_stale(m, s, s->index == NULL);
     s->erased = s->erased && (s->index == NULL || holds_deleted(s));
     review(m, s);
 }
@@ -173,8 +183,10 @@ void manifest_raise_split(struct manifest *m, uint64_t split)
     assert(split >= m->split);
     for (size_t i = manifest_position(m, m->split + 1); i < m->count && m->segments[i]->last <= split; i++) {
         const struct tier_segment *s = m->segments[i];
-        for (const struct tier_row *row = s->rows; row < s->rows + s->row_count; row++)
-            add_remote(m, row->subject, row->msgs, row->bytes, 0);
+        for (size_t r = 0; r < s->row_count; r++)
+            add_remote(m, s->rows[r].subject, s->rows[r].msgs, s->rows[r].bytes, 0);
+        m->remote_msgs += s->folded ? s->msgs : 0;
+        m->remote_bytes += s->folded ? s->bytes : 0;
     }
     m->split = split;
 }
@@ -191,25 +203,42 @@ struct tier_subject *manifest_intern(struct manifest *m, slice text)
         subject->low = UINT64_MAX;
         table_put(&m->subjects, &subject->item,
                   slice_make(memcpy(subject->text, slice_ptr(text), text.len), text.len));
-        m->size += SUBJECT_COST + text.len;
+        m->rows_size += SUBJECT_COST + text.len;
     }
     subject->rows++;
     return subject;
+}
+
+void manifest_free_rows(struct manifest *m, struct tier_segment *s)
+{
+    for (size_t i = 0; i < s->row_count; i++) {
+        struct tier_subject *subject = s->rows[i].subject;
+        if (--subject->rows > 0)
+            continue;
+        m->rows_size -= SUBJECT_COST + subject->item.key.len;
+        table_drop(&m->subjects, &subject->item);
+        free(subject);
+    }
+    free(s->rows);
+    s->rows = NULL;
+    s->row_count = 0;
+}
+
+void manifest_retire_rows(struct manifest *m, struct tier_segment *s)
+{
+    for (size_t i = 0; i < s->row_count; i++)
+        set_counts(m, s, &s->rows[i], 0, 0, 0);
+    for (size_t i = 0; s->index != NULL && i < s->index->subject_count; i++)
+        s->index->subjects[i].row = NULL;
+    m->rows_size -= ROW_COST * s->row_count;
+    manifest_free_rows(m, s);
 }
 
 void manifest_free_segment(struct manifest *m, struct tier_segment *s)
 {
     if (s == NULL)
         return;
-    for (size_t i = 0; i < s->row_count; i++) {
-        struct tier_subject *subject = s->rows[i].subject;
-        if (--subject->rows > 0)
-            continue;
-        m->size -= SUBJECT_COST + subject->item.key.len;
-        table_drop(&m->subjects, &subject->item);
-        free(subject);
-    }
-    free(s->rows);
+    manifest_free_rows(m, s);
     free(s->dead);
     free(s);
 }
@@ -219,6 +248,7 @@ void manifest_free(struct manifest *m)
     for (size_t i = 0; i < m->count; i++)
         manifest_free_segment(m, m->segments[i]);
     table_free_items(&m->subjects);
+    fold_free(&m->folding);
     free(m->segments);
     free(m->garbage);
     *m = (struct manifest){0};
@@ -236,15 +266,25 @@ bool manifest_reserve(struct manifest *m, size_t more)
     return garbage != NULL;
 }
 
+static size_t cost_of(const struct tier_segment *s)
+{
+    return SEGMENT_COST + ((s->layout.flags & SEGMENT_SEALED) != 0 ? TIER_KEY_SIZE : 0);
+}
+
 void manifest_insert(struct manifest *m, struct tier_segment *s)
 {
     size_t at = manifest_position(m, s->first);
     assert(at == m->count || m->segments[at]->first > s->last);
     memmove(&m->segments[at + 1], &m->segments[at], (m->count++ - at) * sizeof(struct tier_segment *));
     m->segments[at] = s;
-    m->size += SEGMENT_COST + ROW_COST * s->row_count;
+    m->segments_size += cost_of(s);
+    m->rows_size += ROW_COST * s->row_count;
     m->stale_count += s->stale;
-    for (struct tier_row *row = s->rows; row < s->rows + s->row_count; row++) {
+    if (s->folded)
+        fold_enter(m, s, s->msgs, s->bytes);
+    for (size_t i = 0; i < s->row_count; i++) {
+        struct tier_row *row = &s->rows[i];
+        s->rows_size += (uint32_t)(ROW_COST + row->subject->item.key.len);
         const struct tier_row given = *row;
         row->subject->low = row->first < row->subject->low ? row->first : row->subject->low;
         row->subject->high = row->last > row->subject->high ? row->last : row->subject->high;
@@ -254,10 +294,11 @@ void manifest_insert(struct manifest *m, struct tier_segment *s)
     review(m, s);
 }
 
-void manifest_discard(struct manifest *m, struct tier_object *o, uint64_t since)
+void manifest_discard(struct manifest *m, struct tier_object *o, bool urgent)
 {
     if (o->version != 0)
-        m->garbage[m->garbage_count++] = (struct tier_garbage){.object = *o, .since = since};
+        m->garbage[m->garbage_count++] =
+            (struct tier_garbage){.object = *o, .range = {0, STORE_SEQUENCE_MAX}, .urgent = urgent};
     *o = (struct tier_object){0};
 }
 
@@ -265,9 +306,40 @@ void manifest_discard_pending(struct manifest *m)
 {
     for (; m->pending_more > 0; m->pending_more--, m->pending.nonce++) {
         struct tier_object o = m->pending;
-        manifest_discard(m, &o, 0);
+        manifest_discard(m, &o, false);
     }
-    manifest_discard(m, &m->pending, 0);
+    manifest_discard(m, &m->pending, m->pending.is_checkpoint);
+}
+
+void manifest_branch(struct manifest *m, uint32_t recovery, uint64_t owner)
+{
+    struct tier_object root = tier_root(m->owner);
+    manifest_discard(m, &root, true);
+    manifest_discard_pending(m);
+    manifest_discard(m, &m->checkpoint, false);
+    for (size_t i = 0; i < m->garbage_count; i++)
+        m->garbage[i].released = 0;
+    m->modern = true;
+    m->standing = TIER_WRITER;
+    m->recoveries = recovery;
+    m->owner = owner;
+    m->version = m->reshaped = max_u64(m->version, (uint64_t)recovery << 32);
+}
+
+bool manifest_erase_copies(struct manifest *m, uint64_t seq)
+{
+    bool any = false;
+    size_t at = manifest_position(m, seq);
+    for (size_t i = 0; i < at; i++) {
+        any |= m->segments[i]->shortened;
+        m->segments[i]->erased |= m->segments[i]->shortened;
+    }
+    for (size_t i = 0; i < m->garbage_count; i++) {
+        struct tier_garbage *g = &m->garbage[i];
+        if (!g->urgent && !g->object.is_checkpoint && g->range.first <= seq && seq <= g->range.last)
+            any = g->urgent = true;
+    }
+    return any;
 }
 
 void manifest_drop(struct manifest *m, size_t from, size_t to)
@@ -276,13 +348,18 @@ void manifest_drop(struct manifest *m, size_t from, size_t to)
     m->reshaped = m->version + 1;
     for (size_t i = from; i < to; i++) {
         struct tier_segment *s = m->segments[i];
-        for (size_t r = 0; r < s->row_count; r++)
-            set_counts(m, s, &s->rows[r], 0, 0, 0);
-        set_stale(m, s, false);
+        manifest_retire_rows(m, s);
+        if (s->folded)
+            fold_leave(m, s);
+        manifest_set_stale(m, s, false);
         if (m->observer.dropped != NULL)
             m->observer.dropped(m->observer.ctx, s);
-        m->size -= SEGMENT_COST + ROW_COST * s->row_count;
-        manifest_discard(m, &s->object, m->reshaped);
+        m->segments_size -= cost_of(s);
+        m->garbage[m->garbage_count++] =
+            (struct tier_garbage){.object = s->object,
+                                  .since = m->reshaped,
+                                  .range = {s->first, s->shortened ? STORE_SEQUENCE_MAX : s->last},
+                                  .urgent = s->erased};
         manifest_free_segment(m, s);
     }
     memmove(&m->segments[from], &m->segments[to], (m->count - to) * sizeof(struct tier_segment *));
@@ -340,35 +417,53 @@ static bool cut_rows(struct manifest *m, struct tier_segment *s, struct tier_row
     return any;
 }
 
-static bool cut_subject(struct manifest *m, slice text, uint64_t below)
+/* This function and the next return the start of the first segment that has changed, or 0. */
+static uint64_t cut_subject(struct manifest *m, slice text, uint64_t below)
 {
     struct tier_subject *subject = table_get(&m->subjects, text);
-    bool any = false;
+    uint64_t from = 0;
     if (subject == NULL || subject->low >= below)
-        return false;
+        return 0;
     for (size_t i = manifest_position(m, subject->low);
          i < m->count && m->segments[i]->first < below && m->segments[i]->first <= subject->high; i++) {
-        struct tier_row *row = segment_row(m->segments[i], text);
-        any |= cut_rows(m, m->segments[i], row, row != NULL, SLICE_EMPTY, below);
+        struct tier_segment *s = m->segments[i];
+        struct tier_row *row = segment_row(s, text);
+        if (!cut_rows(m, s, row, row != NULL, SLICE_EMPTY, below))
+            continue;
+        s->hides = true;
+        from = from == 0 ? s->first : from;
     }
     subject->low = below;
-    return any;
+    return from;
 }
 
-bool manifest_cut(struct manifest *m, slice filter, uint64_t below)
+static uint64_t cut_matches(struct manifest *m, slice filter, uint64_t below)
 {
-    bool any = false;
-    if (filter.len > 0 && !store_subject_has_wildcard(filter))
-        return cut_subject(m, filter, below);
+    uint64_t from = 0;
     for (size_t i = 0; i < m->count && m->segments[i]->first < below; i++) {
         struct tier_segment *s = m->segments[i];
         if (s->msgs == 0 || s->oldest >= below)
             continue;
-        bool by_index = filter.len == 0 && s->index != NULL && below <= s->last;
-        if (by_index)
+        if (filter.len == 0 && s->folded)
+            fold_cut_front(m, s, below);
+        else if (filter.len == 0 && s->index != NULL && below <= s->last)
             cut_front(m, s, below);
-        any |= by_index || cut_rows(m, s, s->rows, s->row_count, filter, below);
+        else if (!cut_rows(m, s, s->rows, s->row_count, filter, below))
+            continue;
+        s->hides |= filter.len > 0;
+        from = from == 0 ? s->first : from;
     }
+    return from;
+}
+
+bool manifest_cut(struct manifest *m, slice filter, uint64_t below)
+{
+    uint64_t from = filter.len > 0 && !store_subject_has_wildcard(filter) ? cut_subject(m, filter, below)
+                                                                          : cut_matches(m, filter, below);
+    bool any = filter.len > 0 ? fold_cut(m, filter, below, from) : from != 0;
+    if (filter.len == 0)
+        m->folding.floor = max_u64(m->folding.floor, min_u64(below, m->uploaded + 1));
+    m->removals += any;
     return any;
 }
 
@@ -406,14 +501,20 @@ bool manifest_remove(struct manifest *m, struct tier_segment *s, uint64_t seq)
     const struct index_entry *e = s->index != NULL ? segment_entry(s, seq) : NULL;
     if (!segment_add_dead(s, (struct store_range){seq, seq}))
         return false;
-    if (e != NULL) {
+    m->removals++;
+    s->removals++;
+    fold_doubt(m, e != NULL ? s->index->subjects[e->subject].text : SLICE_EMPTY,
+               (struct store_range){seq, seq});
+    if (e != NULL && s->folded) {
+        fold_remove(m, s, e);
+    } else if (e != NULL) {
         const struct index_subject *subject = &s->index->subjects[e->subject];
         struct tier_row *row = subject->row;
         set_counts(m, s, row, row->msgs - 1, row->bytes - index_size(s->index, e), seq);
         if (seq == row->first || seq == row->last)
             recount_row(m, s, subject);
     }
-    set_stale(m, s, s->index == NULL);
+    manifest_set_stale(m, s, s->index == NULL);
     review(m, s);
     return true;
 }
@@ -421,7 +522,8 @@ bool manifest_remove(struct manifest *m, struct tier_segment *s, uint64_t seq)
 void manifest_shorten(struct manifest *m, struct tier_segment *s, uint64_t seq)
 {
     assert(s->first < seq && seq <= s->last);
-    for (struct tier_row *row = s->rows; row < s->rows + s->row_count; row++) {
+    for (size_t i = 0; i < s->row_count; i++) {
+        struct tier_row *row = &s->rows[i];
         if (row->first >= seq)
             set_counts(m, s, row, 0, 0, 0);
         else if (row->last >= seq)
@@ -432,6 +534,9 @@ void manifest_shorten(struct manifest *m, struct tier_segment *s, uint64_t seq)
     if (s->dead_count > 0 && s->dead[s->dead_count - 1].last >= seq)
         s->dead[s->dead_count - 1].last = seq - 1;
     s->last = seq - 1;
-    s->erased = true; /* A later erase of one of the dropped messages would not find this object. */
+    s->shortened = true;
+    s->removals++;
+    if (s->folded && s->oldest >= seq)
+        fold_cut_front(m, s, s->oldest);
     manifest_recount(m, s);
 }

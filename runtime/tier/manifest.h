@@ -1,12 +1,13 @@
 /* manifest.h: which objects hold a stream's messages, and which of those messages are still live.
  *
- * A *segment* is an object with the messages of a range of sequences. The manifest has one *row* for each
- * subject of each segment. A message is live if its row has messages, its sequence lies between the row's
- * ends, and no dead range of the segment covers it. So a removal takes effect without any download.
+ * A *segment* is an object with the messages of a range of sequences. It begins with one *row* for each of
+ * its subjects. A message is live if its row has messages, its sequence lies between the row's ends, and no
+ * dead range of the segment covers it. So a removal takes effect without any download. Rows have a budget,
+ * beyond which segments are *folded* and do without them (fold.h).
  *
  * A removal that takes only part of a row leaves the segment *stale*: its counts are upper bounds, and the
  * ends of its rows are outer bounds, until manifest_attach gets the segment's index. Replicas agree on which
- * messages are live. They may differ in which segments are stale.
+ * messages are live. They may differ in which segments are stale or folded.
  *
  *     split <= evicted <= confirmed <= uploaded
  *
@@ -22,6 +23,9 @@
 enum { TIER_PREFIX_MAX = 400, TIER_KEY_SIZE = 32, TIER_RECOVERIES_MAX = 1000000, TIER_RUN_MAX = 16 };
 /* A manifest travels in one Raft snapshot. No segment is added to one of this size. */
 #define MANIFEST_SIZE_MAX ((size_t)20 << 20)
+
+/* Typical lengths in the encoding. */
+enum { SEGMENT_COST = 64, ROW_COST = 18, SUBJECT_COST = 2, GARBAGE_COST = 32 };
 
 /* Names an object. `version` is that of the manifest which announced its upload, or 0 for no object. */
 struct tier_object {
@@ -51,6 +55,7 @@ enum { SEGMENT_SEALED = 1, SEGMENT_AES = 2, SEGMENT_COMPRESSED = 4 };
 /* All that a reader needs to find, check and decrypt the index of a segment. */
 struct segment_layout {
     uint32_t index_at, index_len, index_crc;
+    uint32_t summary_len; /* The summary ends at the index. 0: there is none. */
     uint8_t flags;
     uint8_t key[TIER_KEY_SIZE]; /* with SEGMENT_SEALED */
 };
@@ -62,38 +67,88 @@ struct tier_segment {
     int64_t newest_ts;      /* the highest timestamp in the object */
     uint64_t written_bytes; /* of all messages in the object */
     bool stale;
-    bool erased;           /* the object holds a message that must leave the bucket */
+    bool erased;    /* the object holds a message that must leave the bucket */
+    bool shortened; /* the object holds messages after `last` */
+    bool hides;     /* the object may hold messages that a filtered cut has removed */
+    bool folded;
+    uint32_t rows_size;    /* of its rows and their subjects, before it was folded */
     struct tier_row *rows; /* sorted by subject */
     size_t row_count;
     struct store_range *dead; /* ascending and disjoint */
     size_t dead_count, dead_cap;
 
-    /* These follow from the rows. */
+    /* These follow from the rows, unless it is folded. */
     uint64_t msgs, bytes;
     uint64_t oldest; /* the first live message, if there is one */
     int64_t oldest_ts;
     struct segment_index *index; /* borrowed; NULL if it is not in memory */
+
+    /* For probe.c. */
+    uint32_t removals; /* changes whenever the folded segment may have lost a message */
+    uint32_t probes;
+    bool doubts_summary; /* a download of it was damaged */
+    struct fingerprints *fingerprints;
+};
+
+/* The live matches of a filter. */
+struct tier_tally {
+    uint64_t msgs, bytes, first, last;
 };
 
 /* An object that is no longer needed. */
 struct tier_garbage {
     struct tier_object object;
-    uint64_t since; /* checkpoints of versions below this one may name it */
+    uint64_t since;           /* checkpoints of versions below this one may name it */
+    struct store_range range; /* a segment has no other sequences */
+    int64_t released;         /* the wall time of the first checkpoint without it, or 0 */
+    bool urgent;              /* it gets no grace period */
+    bool replaced;            /* its messages live on in another segment */
     /* The leader's progress, which is not encoded. */
     unsigned deletions;
     int64_t deleted_at;
 };
 
-/* Both functions may be NULL. */
+/* The functions may be NULL. */
 struct manifest_observer {
     void *ctx;
     /* A subject's messages up to the split have changed. `seq` is set if exactly that message has gone. */
     void (*changed)(void *ctx, const struct tier_subject *, int64_t msgs, int64_t bytes, uint64_t seq);
     /* A record is about to free the segment. */
     void (*dropped)(void *ctx, struct tier_segment *);
+    /* One message of a folded segment up to the split has gone. */
+    void (*removed)(void *ctx, slice subject, uint64_t seq, uint32_t size);
+    /* Returns true if it knows a folded segment's matches without a download. */
+    bool (*knows)(void *ctx, struct tier_segment *, slice filter, struct tier_tally *);
+};
+
+/* Whether the stream may change the bucket. The values are stored. */
+enum tier_standing {
+    TIER_WRITER,
+    TIER_READER,   /* it was recovered read-only */
+    TIER_COPY,     /* its files were copied from another place */
+    TIER_DISPUTED, /* another copy has continued its checkpoints while it ran */
+};
+
+/* What stands in for the rows of the folded segments (fold.h). */
+struct folding {
+    size_t segments;
+    struct table ends;
+    size_t ends_size;
+    unsigned shift; /* `ends` tracks one of 2^shift subjects */
+    bool has_unsure;
+    uint64_t floor;  /* ends below this sequence are obsolete */
+    char shape[128]; /* a filter that matches all their subjects */
+    struct table cuts, wildcard_cuts;
+    size_t cuts_size;
+    struct tier_cut *spare;
 };
 
 struct manifest {
+    bool modern; /* false while release 0.3.0 must be able to read it */
+    enum tier_standing standing;
+    uint64_t owner;      /* the token of its history: at first 0, then that in the marker of its recovery */
+    uint64_t open_batch; /* so many sequences up to `uploaded` belong to an atomic batch that ends later */
+    struct folding folding;
     uint64_t version;             /* counts the numbered records (record.h) */
     char prefix[TIER_PREFIX_MAX]; /* of its keys; empty at version 0 */
     uint32_t recoveries;          /* that have led to this stream; see tier_owner_key */
@@ -118,13 +173,38 @@ struct manifest {
     uint64_t msgs, bytes;
     uint64_t remote_msgs, remote_bytes, remote_subjects;
     size_t stale_count;
-    size_t size; /* an estimate of its encoding's length */
+    size_t segments_size, rows_size; /* estimates of their lengths in the encoding */
+    uint64_t removals;               /* counts the changes that may have removed messages */
     struct table subjects;
     uint64_t passes;
     struct manifest_observer observer;
 };
 
 /* ---- manifest.c ---- */
+
+/* Returns an estimate of the encoding's length. */
+static inline size_t manifest_size(const struct manifest *m)
+{
+    return m->segments_size + m->rows_size + m->folding.ends_size + m->folding.cuts_size +
+           GARBAGE_COST * m->garbage_count;
+}
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+static inline bool tier_object_eq(struct tier_object a, struct tier_object b)
+{
+    return a.version == b.version && a.nonce == b.nonce;
+}
+/* Returns the name that stands for the parent of a history's first checkpoint. Only its link exists. */
+static inline struct tier_object tier_root(uint64_t owner)
+{
+    return (struct tier_object){1, owner, true};
+}
 
 /* Frees the contents, and does not call the observer. */
 void manifest_free(struct manifest *);
@@ -136,11 +216,18 @@ struct tier_segment *manifest_find(const struct manifest *, uint64_t seq);
 struct tier_row *segment_row(const struct tier_segment *, slice subject);
 /* Returns whether a message of the object is live. `row` is that of its subject, or NULL. */
 bool segment_is_live(const struct tier_segment *, const struct tier_row *row, uint64_t seq);
+/* Returns false if the segment's ends or dead ranges exclude the sequence. */
+bool segment_may_have(const struct tier_segment *, uint64_t seq);
 /* Returns the size of a message as the file store counts it. */
 uint32_t tier_message_size(size_t subject, size_t hdr, size_t data);
 
 /* Returns the subject with one more reference, for a row. Returns NULL on allocation failure. */
 struct tier_subject *manifest_intern(struct manifest *, slice subject);
+/* Frees a segment's rows, and changes no count. */
+void manifest_free_rows(struct manifest *, struct tier_segment *);
+/* Takes a listed segment's rows out of the counts of their subjects, and frees them. */
+void manifest_retire_rows(struct manifest *, struct tier_segment *);
+void manifest_set_stale(struct manifest *, struct tier_segment *, bool stale);
 /* Frees a segment that is not in the list. It may be NULL. */
 void manifest_free_segment(struct manifest *, struct tier_segment *);
 /* Makes room for one more segment and so much more garbage. Returns false on allocation failure. */
@@ -150,13 +237,19 @@ void manifest_insert(struct manifest *, struct tier_segment *);
 /* Turns the segments at the positions from..to-1 into garbage. */
 void manifest_drop(struct manifest *, size_t from, size_t to);
 /* Turns the object, if there is one, into garbage, and clears it. */
-void manifest_discard(struct manifest *, struct tier_object *, uint64_t since);
+void manifest_discard(struct manifest *, struct tier_object *, bool urgent);
 /* Does so with all announced objects, which are TIER_RUN_MAX at most. */
 void manifest_discard_pending(struct manifest *);
+/* Begins the history of the n-th recovery, whose versions are above those of all earlier ones. */
+void manifest_branch(struct manifest *, uint32_t recovery, uint64_t owner);
+/* Marks the objects besides its live segment that may hold an erased message. Returns whether there is one.
+ */
+bool manifest_erase_copies(struct manifest *, uint64_t seq);
 /* Raises the split to a sequence that no segment straddles. */
 void manifest_raise_split(struct manifest *, uint64_t split);
 
-/* Removes the matches below a sequence. An empty filter matches all. Returns whether anything has changed. */
+/* Removes the matches below a sequence. An empty filter matches all. Any other needs
+ * fold_reserve_cut first. Returns whether anything has changed. */
 bool manifest_cut(struct manifest *, slice filter, uint64_t below);
 /* Makes room for one dead range, so that the next manifest_remove cannot fail. Returns false on allocation
  * failure.
@@ -213,6 +306,8 @@ void tier_key(const char *prefix, struct tier_object, char out[BUCKET_KEY_MAX]);
 /* Writes the key of the marker with which the n-th recovery takes the objects over. A stream that finds the
  * marker of its successor writes and deletes nothing more. */
 void tier_owner_key(const char *prefix, uint32_t recovery, char out[BUCKET_KEY_MAX]);
+/* Writes the key of a marker that belongs to a checkpoint. */
+void tier_marker_key(const char *prefix, struct tier_object, const char *suffix, char out[BUCKET_KEY_MAX]);
 /* Parses the last part of a key. Returns false if that names no object. */
 bool tier_object_parse(slice name, struct tier_object *out);
 /* Parses exactly TIER_ID_LEN hexadecimal digits in lower case. */

@@ -1,10 +1,12 @@
 /* The bytes of a manifest. Numbers are varints. A subject is spelled out at its first row, and later rows
  * refer to it by number. Rows without messages are left out. */
-#include "tier/segment.h"
+#include "tier/fold.h"
 
 #include <assert.h>
 
-enum { FORMAT = 2, STALE = 1, ERASED = 2, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
+enum { STALE = 1, ERASED = 2, SHORTENED = 4, HIDES = 8, FOLDED = 16, SUMMARY = 32, ALL_FLAGS = 63 };
+enum { URGENT = 1, REPLACED = 2 };
+enum { FORMAT_OF_0_3 = 2, FORMAT = 3, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
 
 /* ---- encoding ---- */
 
@@ -12,6 +14,7 @@ struct encoder {
     struct byte_buf *out;
     uint64_t pass;
     uint32_t subjects;
+    bool modern;
 };
 
 static void put_object(struct byte_buf *out, struct tier_object o)
@@ -37,6 +40,25 @@ static void put_row(struct encoder *e, const struct tier_segment *s, const struc
     buf_uv(e->out, (uint64_t)wrap_sub(s->newest_ts, row->first_ts));
 }
 
+static unsigned flags_of(const struct encoder *e, const struct tier_segment *s)
+{
+    unsigned flags = (s->stale ? STALE : 0) | (s->erased ? ERASED : 0) | (s->folded ? FOLDED : 0) |
+                     (s->layout.summary_len > 0 ? SUMMARY : 0);
+    if (!e->modern)
+        return flags | (s->shortened ? ERASED : 0);
+    return flags | (s->shortened ? SHORTENED : 0) | (s->hides ? HIDES : 0);
+}
+
+/* The differences are 0 in a segment without removals. */
+static void put_totals(struct byte_buf *out, const struct tier_segment *s)
+{
+    buf_uv(out, s->last + 1 - s->first - s->msgs);
+    buf_uv(out, s->written_bytes - s->bytes);
+    buf_uv(out, s->oldest - s->first);
+    buf_uv(out, (uint64_t)wrap_sub(s->newest_ts, s->oldest_ts));
+    buf_uv(out, s->rows_size);
+}
+
 static void put_segment(struct encoder *e, const struct tier_segment *s)
 {
     struct byte_buf *out = e->out;
@@ -52,11 +74,17 @@ static void put_segment(struct encoder *e, const struct tier_segment *s)
     buf_uv(out, s->last - s->first);
     buf_sv(out, s->newest_ts);
     buf_uv(out, s->written_bytes);
-    buf_uv(out, (s->stale ? STALE : 0) | (s->erased ? ERASED : 0));
+    buf_uv(out, flags_of(e, s));
+    if (s->layout.summary_len > 0)
+        buf_uv(out, s->layout.summary_len);
     buf_uv(out, s->dead_count);
     for (size_t i = 0; i < s->dead_count; i++) {
         buf_uv(out, s->dead[i].first - s->first);
         buf_uv(out, s->dead[i].last - s->dead[i].first);
+    }
+    if (s->folded) {
+        put_totals(out, s);
+        return;
     }
     for (size_t i = 0; i < s->row_count; i++)
         rows += s->rows[i].msgs > 0;
@@ -69,20 +97,32 @@ static void put_segment(struct encoder *e, const struct tier_segment *s)
 
 void manifest_encode_segment(struct manifest *m, const struct tier_segment *s, struct byte_buf *out)
 {
-    put_segment(&(struct encoder){.out = out, .pass = ++m->passes}, s);
+    put_segment(&(struct encoder){.out = out, .pass = ++m->passes, .modern = m->modern}, s);
 }
 
 void manifest_encode_segments(struct manifest *m, struct byte_buf *out)
 {
-    struct encoder e = {.out = out, .pass = ++m->passes};
+    struct encoder e = {.out = out, .pass = ++m->passes, .modern = m->modern};
     buf_uv(out, m->count);
     for (size_t i = 0; i < m->count; i++)
         put_segment(&e, m->segments[i]);
 }
 
+static void put_garbage(struct byte_buf *out, const struct tier_garbage *g, bool modern)
+{
+    put_object(out, g->object);
+    buf_uv(out, g->since);
+    if (!modern)
+        return;
+    buf_uv(out, g->range.first);
+    buf_uv(out, g->range.last - g->range.first);
+    buf_sv(out, g->released);
+    buf_uv(out, (g->urgent ? URGENT : 0) | (g->replaced ? REPLACED : 0));
+}
+
 void manifest_encode(struct manifest *m, struct byte_buf *out)
 {
-    buf_u8(out, FORMAT);
+    buf_u8(out, m->modern ? FORMAT : FORMAT_OF_0_3);
     buf_uv(out, m->version);
     buf_counted(out, slice_str(m->prefix));
     buf_uv(out, m->recoveries);
@@ -98,9 +138,13 @@ void manifest_encode(struct manifest *m, struct byte_buf *out)
     buf_u32(out, m->checkpoint_digest);
     buf_uv(out, m->reshaped);
     buf_uv(out, m->garbage_count);
-    for (size_t i = 0; i < m->garbage_count; i++) {
-        put_object(out, m->garbage[i].object);
-        buf_uv(out, m->garbage[i].since);
+    for (size_t i = 0; i < m->garbage_count; i++)
+        put_garbage(out, &m->garbage[i], m->modern);
+    if (m->modern) {
+        buf_uv(out, m->standing);
+        buf_u64(out, m->owner);
+        buf_uv(out, m->open_batch);
+        fold_encode(m, out);
     }
     manifest_encode_segments(m, out);
 }
@@ -112,6 +156,7 @@ struct decoder {
     struct manifest *manifest;
     struct byte_reader *r;
     struct byte_buf subjects; /* of slices */
+    bool may_be_folded;
 };
 
 static struct tier_object take_object(struct byte_reader *r)
@@ -163,6 +208,16 @@ static void take_layout(struct byte_reader *r, struct segment_layout *l)
     r->bad |= l->index_len == 0;
 }
 
+static void take_totals(struct byte_reader *r, struct tier_segment *s)
+{
+    s->msgs = s->last + 1 - s->first - take_uv(r);
+    s->bytes = s->written_bytes - take_uv(r);
+    s->oldest = s->first + take_at_most(r, s->last - s->first + (s->msgs == 0));
+    s->oldest_ts = wrap_sub(s->newest_ts, (int64_t)take_uv(r));
+    s->rows_size = (uint32_t)take_at_most(r, UINT32_MAX);
+    r->bad |= s->msgs > SEGMENT_MSGS_MAX || s->bytes > SEGMENT_PART_MAX;
+}
+
 static bool take_segment(struct decoder *d, struct tier_segment *s)
 {
     struct byte_reader *r = d->r;
@@ -172,7 +227,12 @@ static bool take_segment(struct decoder *d, struct tier_segment *s)
     s->last = s->first + take_at_most(r, STORE_SEQUENCE_MAX - s->first);
     s->newest_ts = take_sv(r);
     s->written_bytes = take_uv(r);
-    uint64_t flags = take_at_most(r, STALE | ERASED);
+    uint64_t flags = take_at_most(r, ALL_FLAGS);
+    s->layout.summary_len = (flags & SUMMARY) != 0 ? (uint32_t)take_at_most(r, s->layout.index_at) : 0;
+    s->shortened = (flags & SHORTENED) != 0;
+    s->hides = (flags & HIDES) != 0;
+    s->folded = (flags & FOLDED) != 0;
+    r->bad |= s->folded && !d->may_be_folded;
     s->stale = (flags & STALE) != 0;
     s->erased = (flags & ERASED) != 0;
     r->bad |= s->first == 0;
@@ -182,6 +242,10 @@ static bool take_segment(struct decoder *d, struct tier_segment *s)
     for (size_t i = 0; i < dead; i++) {
         s->dead[s->dead_count++] = take_range_in(r, s);
         r->bad |= i > 0 && s->dead[i].first <= s->dead[i - 1].last;
+    }
+    if (s->folded) {
+        take_totals(r, s);
+        return true;
     }
     size_t rows = (size_t)take_at_most(r, reader_left(r) / ROW_BYTES_MIN);
     bool ok = (s->rows = calloc(rows + 1, sizeof *s->rows)) != NULL;
@@ -212,7 +276,7 @@ enum store_rc manifest_decode_segment(struct manifest *m, struct byte_reader *r,
 
 static enum store_rc decode_segments(struct manifest *m, struct byte_reader *r)
 {
-    struct decoder d = {.manifest = m, .r = r};
+    struct decoder d = {.manifest = m, .r = r, .may_be_folded = m->modern};
     struct tier_segment *s;
     size_t count = (size_t)take_at_most(r, reader_left(r));
     m->segments = calloc(count + 1, sizeof(struct tier_segment *));
@@ -231,11 +295,28 @@ static enum store_rc decode_segments(struct manifest *m, struct byte_reader *r)
     return rc;
 }
 
+static struct tier_garbage take_garbage(const struct manifest *m, struct byte_reader *r)
+{
+    struct tier_garbage g = {.object = take_object(r), .range = {0, STORE_SEQUENCE_MAX}};
+    g.since = take_at_most(r, m->version);
+    g.urgent = g.replaced = true; /* The older formats do not say whether it holds an erased message. */
+    if (!m->modern)
+        return g;
+    g.range.first = take_at_most(r, STORE_SEQUENCE_MAX);
+    g.range.last = g.range.first + take_at_most(r, STORE_SEQUENCE_MAX);
+    g.released = take_sv(r);
+    uint64_t flags = take_at_most(r, URGENT | REPLACED);
+    g.urgent = (flags & URGENT) != 0;
+    g.replaced = (flags & REPLACED) != 0;
+    return g;
+}
+
 enum store_rc manifest_decode(struct manifest *m, slice bytes)
 {
     struct byte_reader r = byte_reader_of(bytes);
     uint8_t format = take_u8(&r);
     bool known = format >= 1 && format <= FORMAT;
+    m->modern = format == FORMAT;
     m->version = take_at_most(&r, STORE_SEQUENCE_MAX);
     slice prefix = take_counted(&r);
     if (!known || (m->version == 0 ? prefix.len > 0 : !tier_prefix_is_valid(prefix)))
@@ -257,9 +338,14 @@ enum store_rc manifest_decode(struct manifest *m, slice bytes)
     m->garbage = calloc(garbage + 1, sizeof *m->garbage);
     if (m->garbage == NULL)
         return STORE_NO_MEMORY;
-    for (size_t i = 0; i < garbage; i++) {
-        struct tier_object o = take_object(&r);
-        manifest_discard(m, &o, take_at_most(&r, m->version));
+    while (m->garbage_count < garbage)
+        m->garbage[m->garbage_count++] = take_garbage(m, &r);
+    if (m->modern) {
+        m->standing = (enum tier_standing)take_at_most(&r, TIER_DISPUTED);
+        m->owner = take_u64(&r);
+        m->open_batch = take_at_most(&r, m->uploaded);
+        if (!fold_decode(m, &r))
+            return STORE_NO_MEMORY;
     }
     enum store_rc rc = decode_segments(m, &r);
     return rc == STORE_OK && (r.bad || reader_left(&r) > 0) ? STORE_BAD_STATE : rc;

@@ -5,17 +5,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define MODERN ".3"
+
 struct member_check {
     struct tier_job job;
+    bool are_modern;
     size_t count;
     uint64_t ids[];
 };
 
 /* An id comes from a peer, so the key has its bytes in hexadecimal. */
-static void key_of(uint64_t id, char key[BUCKET_KEY_MAX])
+static void key_of(uint64_t id, const char *suffix, char key[BUCKET_KEY_MAX])
 {
     struct byte_reader bytes = byte_reader_of(slice_make(&id, sizeof id));
-    snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64, take_u64(&bytes));
+    snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64 "%s", take_u64(&bytes), suffix);
 }
 
 void tier_service_set_member(struct tier_service *s, uint64_t id)
@@ -23,12 +26,32 @@ void tier_service_set_member(struct tier_service *s, uint64_t id)
     atomic_store(&s->member, id);
 }
 
-bool members_announce(struct tier_service *s, struct bucket_error *e)
+static bool put_marker(struct tier_service *s, const char *suffix, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
-    uint64_t id = atomic_load(&s->member);
-    key_of(id, key);
-    return id == 0 || service_put(s, key, SLICE_LIT("midge\n"), e);
+    key_of(atomic_load(&s->member), suffix, key);
+    return service_put(s, key, SLICE_LIT("midge\n"), e);
+}
+
+static bool find_marker(struct tier_service *s, uint64_t id, const char *suffix, bool *found,
+                        struct bucket_error *e)
+{
+    char key[BUCKET_KEY_MAX];
+    key_of(id, suffix, key);
+    return service_find(s, key, found, e);
+}
+
+bool members_announce(struct tier_service *s, struct bucket_error *e)
+{
+    return atomic_load(&s->member) == 0 || (put_marker(s, MODERN, e) && put_marker(s, "", e));
+}
+
+bool members_watch(struct tier_service *s, struct bucket_error *e)
+{
+    bool found;
+    return find_marker(s, atomic_load(&s->member), MODERN, &found, e) &&
+           (found ||
+            bucket_fail(e, "this server's marker is gone, so the tier is not mounted or was emptied"));
 }
 
 static bool are_members(const struct tier *t, const uint64_t *ids, size_t count)
@@ -43,23 +66,28 @@ void tier_set_members(struct tier *t, const uint64_t *ids, size_t count)
         return;
     buf_free(&t->members.ids);
     buf_bytes(&t->members.ids, ids, count * sizeof *ids);
-    t->members.share_bucket = false;
+    t->members.share_bucket = t->members.are_modern = false;
 }
 
 static bool find_markers(struct tier_job *job)
 {
-    const struct member_check *c = (struct member_check *)job;
-    char key[BUCKET_KEY_MAX];
-    for (size_t i = 0; i < c->count; i++) {
-        bool found;
-        key_of(c->ids[i], key);
-        if (!service_find(job->tier->service, key, &found, &job->error))
+    struct member_check *c = (struct member_check *)job;
+    struct tier_service *s = job->tier->service;
+    const uint64_t *absent = NULL;
+    for (const uint64_t *id = c->ids; id < c->ids + c->count; id++) {
+        bool modern, old = false;
+        if (!find_marker(s, *id, MODERN, &modern, &job->error) ||
+            (!modern && !find_marker(s, *id, "", &old, &job->error)))
             return false;
-        if (!found)
-            return bucket_fail(&job->error, "the tier is not shared with peer %.8s, or does not work there",
-                               (const char *)&c->ids[i]);
+        if (old)
+            return bucket_fail(&job->error, "uploads wait until peer %.8s is upgraded from release 0.3.0",
+                               (const char *)id);
+        absent = modern ? absent : id;
     }
-    return true;
+    c->are_modern = true;
+    return absent == NULL ||
+           bucket_fail(&job->error, "the tier is not shared with peer %.8s, or does not work there",
+                       (const char *)absent);
 }
 
 static void check_done(struct tier_job *job)
@@ -69,6 +97,7 @@ static void check_done(struct tier_job *job)
     t->members.checking = false;
     if (!t->closed && are_members(t, c->ids, c->count)) {
         t->members.share_bucket = job->ok;
+        t->members.are_modern = c->are_modern;
         tier_note(t, TIER_SHARING, job->ok ? NULL : job->error.text);
     }
     free(c);
@@ -77,7 +106,9 @@ static void check_done(struct tier_job *job)
 void tier_members_turn(struct tier *t)
 {
     struct tier_members *m = &t->members;
-    if (!t->view.replicated || !t->settings.on) {
+    bool matters =
+        t->manifest.modern ? t->settings.on && tier_is_writer(t) : t->settings.on || t->manifest.version > 0;
+    if (!t->view.replicated || !matters) {
         t->troubles[TIER_SHARING].backoff = (struct backoff){0};
         return;
     }
@@ -89,7 +120,8 @@ void tier_members_turn(struct tier *t)
         tier_note(t, TIER_SHARING, store_rc_text(STORE_NO_MEMORY));
         return;
     }
-    *c = (struct member_check){{.work = find_markers, .done = check_done}, m->ids.len / sizeof c->ids[0]};
+    *c = (struct member_check){{.work = find_markers, .done = check_done},
+                               .count = m->ids.len / sizeof c->ids[0]};
     memcpy(c->ids, m->ids.ptr, m->ids.len);
     m->checking = true;
     tier_start_job(t, &c->job, false);

@@ -1,7 +1,8 @@
-/* Counts and subjects, as the sum of the remote rows and the local store. */
+/* Counts and subjects, as the sum of the remote segments and the local store. */
 #include "tier/tier_private.h"
 
 #include "base/turn_work.h"
+#include "store/match_ends.h"
 
 static struct subject_index *local_index(const struct tier *t)
 {
@@ -55,13 +56,44 @@ void tier_state(struct store *s, struct store_state *st)
     st->num_deleted = st->last - st->first + 1 - st->msgs;
 }
 
+uint64_t tier_folded_subjects(struct tier *t)
+{
+    TURN_EXEMPT(); /* The budget of the ends bounds it. */
+    const struct manifest *m = &t->manifest;
+    struct subject_index *local = local_index(t);
+    uint64_t count = 0;
+    for (const struct tier_ends *e = NULL; m->remote_msgs > 0 && (e = fold_next_ends(m, e)) != NULL;) {
+        const struct tier_subject *subject = table_get(&m->subjects, e->item.key);
+        count += e->first <= m->split && (subject == NULL || subject->remote_msgs == 0) &&
+                 (local == NULL || subject_index_find(local, e->item.key) == NULL);
+    }
+    return min_u64(count << m->folding.shift, m->remote_msgs - m->remote_subjects);
+}
+
 /* ---- filters ---- */
+
+/* Returns STORE_MORE if the count needs the index. `last` may be an upper bound. */
+static enum store_rc tally_folded(struct tier *t, struct tier_segment *s, struct store_filter f,
+                                  uint64_t from, struct store_subject_state *sum)
+{
+    struct tier_tally x = {s->msgs, s->bytes, s->oldest, s->last};
+    enum store_rc rc = f.count == 0 && !s->stale ? STORE_OK
+                       : f.count == 0            ? STORE_MORE
+                                                 : probe_tally(t, s, f, &x);
+    if (rc != STORE_OK || x.msgs == 0 || x.last < from)
+        return rc;
+    if (x.first < from)
+        return STORE_MORE;
+    add_state(sum, (struct store_subject_state){x.msgs, x.first, x.last});
+    return STORE_OK;
+}
 
 enum store_rc tier_tally(struct tier *t, struct tier_segment *s, struct store_filter f, uint64_t from,
                          struct store_subject_state *sum)
 {
     struct store_subject_state part = {0};
     const struct tier_row *row = NULL;
+    f = s->folded && fold_all_match(&t->manifest, f) ? STORE_ALL : f;
     if (f.count == 0 && !s->stale && s->msgs == s->last - s->oldest + 1 && from <= s->last) {
         from = max_u64(from, s->oldest);
         add_state(sum, (struct store_subject_state){s->last - from + 1, from, s->last});
@@ -70,11 +102,12 @@ enum store_rc tier_tally(struct tier *t, struct tier_segment *s, struct store_fi
     while ((row = segment_next_match(s, f, row)) != NULL && (row->last < from || row->first >= from))
         add_state(&part,
                   (struct store_subject_state){row->last < from ? 0 : row->msgs, row->first, row->last});
-    if (row == NULL) {
+    if (row == NULL)
         add_state(sum, part);
-        return STORE_OK;
-    }
-    enum store_rc rc = tier_want_index(t, s);
+    enum store_rc rc = s->folded ? tally_folded(t, s, f, from, sum) : row == NULL ? STORE_OK : STORE_MORE;
+    if (rc != STORE_MORE)
+        return rc;
+    rc = tier_want_index(t, s);
     if (rc != STORE_OK)
         return rc;
     for (size_t i = index_position(s->index, from); i < s->index->count; i++) {
@@ -84,7 +117,7 @@ enum store_rc tier_tally(struct tier *t, struct tier_segment *s, struct store_fi
     return STORE_OK;
 }
 
-/* Without `exact` a stale segment counts as it is. */
+/* Without `exact` a stale segment counts as it is, and a folded one is left out. */
 static enum store_rc tally_remote(struct tier *t, struct store_filter f, uint64_t from, bool exact,
                                   struct store_subject_state *sum)
 {
@@ -97,17 +130,27 @@ static enum store_rc tally_remote(struct tier *t, struct store_filter f, uint64_
     for (size_t i = manifest_position(m, max_u64(from, bounds.first));
          rc == STORE_OK && i < m->count && m->segments[i]->first <= bounds.last; i++) {
         struct tier_segment *s = m->segments[i];
+        if (s->folded && !exact)
+            continue;
         rc = exact && s->stale && segment_next_match(s, f, NULL) != NULL ? tier_want_index(t, s)
                                                                          : tier_tally(t, s, f, from, sum);
+        if (rc == STORE_AGAIN)
+            probe_ahead(t, i, true, f, bounds);
     }
     return rc;
+}
+
+static bool may_be_folded(const struct tier *t, slice filter)
+{
+    return fold_bounds(&t->manifest, filter).first <= t->manifest.split;
 }
 
 enum store_rc tier_filtered_state(struct store *s, slice filter, uint64_t from,
                                   struct store_subject_state *st)
 {
     struct tier *t = tier_of(s);
-    enum store_rc rc = store_filtered_state(t->local, filter, from, st);
+    enum store_rc rc =
+        may_be_folded(t, filter) ? STORE_UNAVAILABLE : store_filtered_state(t->local, filter, from, st);
     return rc == STORE_OK
                ? tally_remote(t, (struct store_filter){.subjects = &filter, .count = 1}, from, false, st)
                : rc;
@@ -131,7 +174,8 @@ static struct store_subject_state remote_state(const struct manifest *m, struct 
 enum store_rc tier_subject_state(struct store *s, slice subject, struct store_subject_state *st)
 {
     struct tier *t = tier_of(s);
-    enum store_rc rc = store_subject_state(t->local, subject, st);
+    enum store_rc rc =
+        may_be_folded(t, subject) ? STORE_UNAVAILABLE : store_subject_state(t->local, subject, st);
     if (rc == STORE_NOT_FOUND)
         *st = (struct store_subject_state){0};
     else if (rc != STORE_OK)
@@ -140,20 +184,49 @@ enum store_rc tier_subject_state(struct store *s, slice subject, struct store_su
     return st->msgs > 0 ? STORE_OK : STORE_NOT_FOUND;
 }
 
-/* ---- the index of all subjects ---- */
+/* Adds the ends of a tracked subject, which count as one message. Returns whether `last` is then a bound. */
+static bool add_ends(const struct manifest *m, slice subject, struct store_subject_state *st)
+{
+    const struct tier_ends *e = fold_ends(m, subject);
+    if (e == NULL || e->first > m->split)
+        return false;
+    add_state(st, (struct store_subject_state){1, e->first, min_u64(e->last, m->split)});
+    return e->last >= st->last && (e->unsure || e->last > m->split);
+}
+
+enum store_rc tier_last_of(struct tier *t, slice filter, bool may_wait, uint64_t *last)
+{
+    const struct manifest *m = &t->manifest;
+    struct store_subject_state st = {0};
+    bool is_literal = !store_subject_has_wildcard(filter);
+    enum store_rc rc = is_literal ? store_subject_state(t->local, filter, &st)
+                                  : store_match_ends(t->local, filter, NULL, &st.last);
+    *last = rc == STORE_OK && (!is_literal || st.msgs > 0) ? st.last : 0;
+    if (*last > 0 || (rc != STORE_OK && rc != STORE_NOT_FOUND))
+        return rc;
+    st = remote_state(m, is_literal ? table_get(&m->subjects, filter) : NULL);
+    rc = is_literal ? STORE_OK
+                    : tally_remote(t, (struct store_filter){.subjects = &filter, .count = 1}, 0, false, &st);
+    uint64_t in_rows = st.last;
+    if (rc == STORE_OK && (!is_literal || !fold_tracks(m, filter) || add_ends(m, filter, &st)))
+        rc = probe_last(t, filter, (struct store_range){in_rows + 1, m->split}, may_wait, &st.last);
+    *last = max_u64(in_rows, st.last);
+    return rc == STORE_AGAIN && tier_store_is_away(tier_store(t)) ? STORE_UNAVAILABLE : rc;
+}
+
+/* ---- the index of all subjects. Of folded segments it has only the ends, and no counts. ---- */
 
 static bool put_merged(void *ctx, slice subject, struct subject_entry *local)
 {
     struct tier *t = ctx;
-    const struct store_subject_state remote =
-        remote_state(&t->manifest, table_get(&t->manifest.subjects, subject));
-    bool stale = t->manifest.stale_count > 0;
+    struct store_subject_state remote = remote_state(&t->manifest, table_get(&t->manifest.subjects, subject));
+    bool stale = add_ends(&t->manifest, subject, &remote) || t->manifest.stale_count > 0;
     struct subject_entry e =
         local != NULL ? *local : (struct subject_entry){.last = remote.last, .last_bound = stale};
     if (remote.msgs > 0) {
         e.msgs += remote.msgs;
         e.first = remote.first;
-        e.first_bound = stale;
+        e.first_bound = stale || t->manifest.folding.segments > 0;
     }
     return subject_index_put(t->merged, subject, &e);
 }
@@ -173,6 +246,9 @@ struct subject_index *tier_index(struct store *s)
          r = table_item_after(&t->manifest.subjects, &r->item))
         ok = r->remote_msgs == 0 || subject_index_find(local, r->item.key) != NULL ||
              put_merged(t, r->item.key, NULL);
+    for (const struct tier_ends *e = NULL; ok && (e = fold_next_ends(&t->manifest, e)) != NULL;)
+        ok = e->first > t->manifest.split || subject_index_find(t->merged, e->item.key) != NULL ||
+             put_merged(t, e->item.key, NULL);
     if (!ok) {
         subject_index_free(t->merged);
         t->merged = NULL;
@@ -193,56 +269,62 @@ enum store_rc tier_learn_ends(struct store *s, uint64_t seq)
 
 /* ---- each subject ---- */
 
-typedef enum store_rc (*subject_fn)(struct tier *, slice subject, void *ctx);
-
-struct subject_list {
-    struct tier *tier;
-    bool only_remote;
-    struct byte_buf texts;
-};
-
-static bool list_subject(void *ctx, slice text, struct subject_entry *e)
-{
-    struct subject_list *l = ctx;
-    if (!l->only_remote || e->first <= l->tier->manifest.split)
-        buf_counted(&l->texts, text);
-    return true;
-}
-
-/* Calls `fn` until it fails. The subjects are copied first, because a read that finds damage changes the
- * index. */
-static enum store_rc each_subject(struct tier *t, struct store_filter f, bool only_remote, subject_fn fn,
-                                  void *ctx)
-{
-    struct subject_list l = {.tier = t, .only_remote = only_remote};
-    struct subject_index *all = tier_index(&t->store);
-    if (all != NULL)
-        subject_index_match(all, f.subjects, f.count, list_subject, &l);
-    enum store_rc rc = all == NULL || l.texts.failed ? STORE_NO_MEMORY : STORE_OK;
-    for (struct byte_reader r = byte_reader_of(buf_view(&l.texts)); rc == STORE_OK && reader_left(&r) > 0;)
-        rc = fn(t, take_counted(&r), ctx);
-    buf_free(&l.texts);
-    return rc;
-}
-
 struct subject_visit {
     store_subject_fn fn;
     void *ctx;
 };
 
-static enum store_rc visit_subject(struct tier *t, slice subject, void *ctx)
+static bool visit_subject(void *ctx, slice subject, struct subject_entry *e)
 {
     const struct subject_visit *v = ctx;
-    struct store_subject_state st;
-    enum store_rc rc = tier_subject_state(&t->store, subject, &st);
-    return rc == STORE_OK && !v->fn(v->ctx, subject, &st) ? STORE_EOF : rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    return v->fn(v->ctx, subject, &(struct store_subject_state){e->msgs, e->first, e->last});
 }
 
+/* The ends may be bounds. */
 enum store_rc tier_subjects(struct store *s, slice filter, store_subject_fn fn, void *ctx)
 {
-    enum store_rc rc = each_subject(tier_of(s), (struct store_filter){.subjects = &filter, .count = 1}, false,
-                                    visit_subject, &(struct subject_visit){fn, ctx});
-    return rc == STORE_EOF ? STORE_OK : rc;
+    struct subject_index *all;
+    enum store_rc rc = tier_index_for(s, filter, true, true, &all);
+    if (rc == STORE_OK && all != NULL)
+        subject_index_match(all, &filter, 1, visit_subject, &(struct subject_visit){fn, ctx});
+    return rc;
+}
+
+struct subject_list {
+    struct tier *tier;
+    struct store_filter earlier; /* the filters whose matches it has already */
+    struct byte_buf entries;     /* each a subject and an upper bound of its last sequence */
+};
+
+static bool list_subject(void *ctx, slice text, struct subject_entry *e)
+{
+    struct subject_list *l = ctx;
+    if (e->first <= l->tier->manifest.split &&
+        (l->earlier.count == 0 || !store_filter_matches(l->earlier, text))) {
+        buf_counted(&l->entries, text);
+        buf_uv(&l->entries, e->last);
+    }
+    return true;
+}
+
+/* Lists the subjects that may have remote matches. They are copied, because a read that finds damage changes
+ * the index. */
+static enum store_rc list_remote(struct tier *t, struct store_filter f, struct subject_list *l)
+{
+    struct subject_index *x;
+    enum store_rc rc = STORE_OK;
+    if (t->manifest.folding.shift == 0) {
+        x = tier_index(tier_store(t));
+        l->entries.failed =
+            x == NULL || !subject_index_match(x, f.subjects, f.count, list_subject, l) || l->entries.failed;
+    }
+    for (size_t i = 0; t->manifest.folding.shift > 0 && rc == STORE_OK && i < max_u64(f.count, 1); i++) {
+        l->earlier = (struct store_filter){.subjects = f.subjects, .count = i};
+        rc = census_remote(t, f.count > 0 ? f.subjects[i] : SLICE_EMPTY, &x);
+        if (rc == STORE_OK)
+            subject_index_match(x, NULL, 0, list_subject, l);
+    }
+    return l->entries.failed ? STORE_NO_MEMORY : rc;
 }
 
 /* ---- the last message of each subject ---- */
@@ -274,18 +356,21 @@ static bool count_local(void *ctx, uint64_t first, uint64_t last)
     return true;
 }
 
-static enum store_rc find_remote_last(struct tier *t, slice subject, void *ctx)
+static enum store_rc find_remote_last(struct tier *t, slice subject, uint64_t at_most, struct lasts *l)
 {
-    struct lasts *l = ctx;
     struct store_subject_state st;
     struct tier_hit hit;
     enum store_rc rc = store_subject_state(t->local, subject, &st);
     if (rc == STORE_OK ? st.first <= l->max_seq : rc != STORE_NOT_FOUND)
         return rc;
     st = remote_state(&t->manifest, table_get(&t->manifest.subjects, subject));
+    bool is_tracked = fold_tracks(&t->manifest, subject),
+         is_bound = !is_tracked || add_ends(&t->manifest, subject, &st);
+    if (!is_tracked)
+        st = (struct store_subject_state){1, 1, at_most};
     if (st.msgs == 0)
         return STORE_OK;
-    if (st.last > l->max_seq || t->manifest.stale_count > 0) {
+    if (is_bound || st.last > l->max_seq || t->manifest.stale_count > 0) {
         rc = tier_find_last(t, (struct store_filter){.subjects = &subject, .count = 1},
                             (struct store_range){st.first, min_u64(st.last, l->max_seq)}, &hit);
         if (rc != STORE_OK)
@@ -310,8 +395,15 @@ static enum store_rc find_lasts(struct tier *t, struct store_filter f, struct la
     enum store_rc rc =
         tier_may_read(t) ? store_last_seqs(t->local, f, l->max_seq, l->allowed, count_local, l) : STORE_AGAIN;
     l->max_seq = l->max_seq == 0 ? STORE_SEQUENCE_MAX : l->max_seq;
+    struct subject_list list = {.tier = t};
     if (rc == STORE_OK && t->manifest.remote_msgs > 0)
-        rc = each_subject(t, f, true, find_remote_last, l);
+        rc = list_remote(t, f, &list);
+    for (struct byte_reader r = byte_reader_of(buf_view(&list.entries));
+         rc == STORE_OK && reader_left(&r) > 0;) {
+        slice subject = take_counted(&r);
+        rc = find_remote_last(t, subject, take_uv(&r), l);
+    }
+    buf_free(&list.entries);
     if (remote_count(l) > 0)
         qsort(l->remote.ptr, remote_count(l), sizeof(uint64_t), ascending);
     return rc;

@@ -22,6 +22,8 @@ static bool is_literal(struct store_filter f)
 const struct tier_row *segment_next_match(const struct tier_segment *s, struct store_filter f,
                                           const struct tier_row *after)
 {
+    if (s->folded)
+        return NULL;
     if (is_literal(f))
         return after == NULL ? segment_row(s, f.subjects[0]) : NULL;
     for (const struct tier_row *row = after == NULL ? s->rows : after + 1; row < s->rows + s->row_count;
@@ -44,14 +46,33 @@ struct store_range tier_bounds(const struct tier *t, struct store_filter f)
     if (f.count == 0 || !is_literal(f))
         return (struct store_range){1, m->split};
     const struct tier_subject *subject = table_get(&m->subjects, f.subjects[0]);
-    if (subject == NULL || subject->remote_msgs == 0)
-        return (struct store_range){1, 0};
-    return (struct store_range){subject->low, min_u64(subject->high, m->split)};
+    struct store_range r = fold_bounds(m, f.subjects[0]);
+    if (subject != NULL && subject->remote_msgs > 0)
+        r = (struct store_range){min_u64(r.first, subject->low), max_u64(r.last, subject->high)};
+    return (struct store_range){r.first, min_u64(r.last, m->split)};
 }
 
 static struct store_range intersection(struct store_range a, struct store_range b)
 {
     return (struct store_range){max_u64(a.first, b.first), min_u64(a.last, b.last)};
+}
+
+/* The summary spares the download of an index without a match. */
+static enum store_rc enter_folded(struct tier *t, struct tier_segment *s, struct store_filter f,
+                                  struct store_range *range)
+{
+    struct tier_tally x;
+    if (f.count == 0 || (s->index != NULL && !is_literal(f)) || fold_all_match(&t->manifest, f))
+        return tier_want_index(t, s);
+    const struct tier_ends *e =
+        is_literal(f) && s->index == NULL ? fold_ends(&t->manifest, f.subjects[0]) : NULL;
+    if (e != NULL && e->last >= range->first && e->last <= range->last)
+        return tier_want_index(t, s);
+    enum store_rc rc = probe_tally(t, s, f, &x);
+    if (rc != STORE_OK)
+        return rc;
+    *range = intersection(*range, (struct store_range){x.first, x.last});
+    return range->first > range->last ? STORE_EOF : tier_want_index(t, s);
 }
 
 /* Narrows the range to the segment's part and gets the index. Returns STORE_EOF if the rows rule out a match.
@@ -64,6 +85,8 @@ static enum store_rc enter(struct tier *t, struct tier_segment *s, struct store_
     *range = intersection(*range, (struct store_range){s->oldest, s->last});
     if (s->msgs == 0 || range->first > range->last)
         return STORE_EOF;
+    if (s->folded)
+        return enter_folded(t, s, f, range);
     if (s->index == NULL || literal) {
         do
             row = segment_next_match(s, f, row);
@@ -80,13 +103,17 @@ enum store_rc tier_find_first(struct tier *t, struct store_filter f, struct stor
                               struct tier_hit *hit)
 {
     const struct manifest *m = &t->manifest;
+    bool passed = false;
     for (size_t i = manifest_position(m, range.first); i < m->count && m->segments[i]->first <= range.last;
          i++) {
         struct tier_segment *s = m->segments[i];
         struct store_range part = range;
         enum store_rc rc = enter(t, s, f, &part);
+        passed |= rc == STORE_EOF;
         if (rc == STORE_EOF)
             continue;
+        if (rc == STORE_AGAIN && passed)
+            probe_ahead(t, i, true, f, range);
         if (rc != STORE_OK)
             return rc;
         const struct segment_index *x = s->index;
@@ -103,13 +130,17 @@ enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store
                              struct tier_hit *hit)
 {
     const struct manifest *m = &t->manifest;
+    bool passed = false;
     size_t i = manifest_position(m, range.last);
     for (i += i<m->count; i--> 0 && m->segments[i]->last >= range.first;) {
         struct tier_segment *s = m->segments[i];
         struct store_range part = range;
         enum store_rc rc = enter(t, s, f, &part);
+        passed |= rc == STORE_EOF;
         if (rc == STORE_EOF)
             continue;
+        if (rc == STORE_AGAIN && passed)
+            probe_ahead(t, i, false, f, range);
         if (rc != STORE_OK)
             return rc;
         const struct segment_index *x = s->index;
@@ -231,12 +262,12 @@ enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, 
     if (rc != STORE_OK)
         return rc;
     const struct segment_index *x = hit.segment->index;
-    const uint8_t *chunk = out->hdr.ptr - hit.entry->offset;
-    for (const struct index_entry *e = hit.entry;
-         *count < max && e < x->entries + x->count && e->chunk == hit.entry->chunk; e++) {
+    const uint8_t *body = out->hdr.ptr;
+    for (const struct index_entry *e = hit.entry, *end = tier_run_end(hit.segment, e);
+         *count < max && e < end; e++) {
         if (!segment_matches(hit.segment, f, e))
             continue;
-        out[(*count)++] = index_message(x, e, chunk + e->offset);
+        out[(*count)++] = index_message(x, e, body + (e->offset - hit.entry->offset));
         *next = e->seq + 1;
     }
     return STORE_OK;

@@ -2,20 +2,36 @@
  *
  * A *note* in the directory `deleted` lists the stream's directory, its prefix, its successor's marker and
  * its keys, each ended by a NUL. The note is written before the stream's files go, and takes effect once they
- * are gone. Its name is the stream's id. After the first pass the name also has the time of a second pass,
- * which catches uploads that completed late.
+ * are gone. Among the keys stand the parts of the stream's claim (claim.h), each after a tag.
  *
- * The note of a stream without replicas ends in a *condition*: "?" and the key of a checkpoint that must
- * exist. Replicas have none, because each of them deletes the checkpoint that the others would look for. */
+ * The note's name shows its stage:
+ *
+ *     ID        New. Opening the stream withdraws it. Objects with erased messages go now.
+ *     ID+TIME   It has waited for the grace period since that time. Then the claim is proved again.
+ *     ID-TIME   Its objects are deleted. A second pass at that time catches uploads that completed late. */
 #include "store/files.h"
 #include "tier/tier_private.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define NOTE_MAX   (UINT64_C(1) << 30)
 #define NOTE_HEAD  3 /* texts before the keys */
 #define RETRY      (5 * TIER_SECOND)
 #define RETRY_LONG (30 * TIER_SECOND)
+#define GIVE_UP    (TIER_SECOND * 3600 * 24 * 7) /* on a note whose checkpoint stays missing */
+
+/* The values are stored. */
+enum tag {
+    TAG_TIP = '?',      /* the key of its checkpoint */
+    TAG_OWN = '+',      /* a nonce of tier_claim.own */
+    TAG_OWNER = '@',    /* tier_claim.owner */
+    TAG_URGENT = '!',   /* a key that gets no grace period */
+    TAG_BORROWED = '<', /* the stream was recovered, and has not taken the objects over */
+    TAG_SHARED = '#',   /* other replicas may have a note too */
+    TAG_INTAKE = '*',   /* a restore has written the note */
+    TAG_PROVEN = '$',   /* the deletion has begun, so the checkpoint may be gone */
+};
 
 static bool note_path(const struct tier_service *s, const struct manifest *m, char dir[DISK_PATH_MAX],
                       char path[DISK_PATH_MAX])
@@ -54,73 +70,113 @@ static void put_marker(struct byte_buf *note, const struct manifest *m, uint32_t
     put_text(note, key);
 }
 
-/* After a crash a deleted stream may run once more, with the older manifest of a replica that was away. */
-static void put_earlier_keys(struct tier_service *s, const struct manifest *m, struct byte_buf *note)
+static void put_number(struct byte_buf *note, enum tag tag, uint64_t number)
 {
-    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct byte_buf earlier = {0};
-    if (note_path(s, m, dir, path) && files_read(s->env->disk, path, NOTE_MAX, &earlier) == STORE_OK) {
-        slice keys = buf_view(&earlier);
-        for (int i = 0; i < NOTE_HEAD; i++)
-            (void)take_text(&keys);
-        buf_slice(note, keys);
-    }
-    buf_free(&earlier);
+    char text[TIER_ID_LEN + 2];
+    snprintf(text, sizeof text, "%c%016" PRIx64, tag, number);
+    put_text(note, text);
 }
 
-/* Checkpoints come first, so that nobody recovers a stream whose segments are going. */
+static void put_tagged_key(struct byte_buf *note, enum tag tag, const struct manifest *m,
+                           struct tier_object o)
+{
+    if (o.version > m->borrowed)
+        buf_u8(note, (uint8_t)tag);
+    put_key(note, m, o);
+}
+
+/* Keeps the texts of an earlier note: a restore extends its note, and after a crash a deleted stream may run
+ * once more, with the older manifest of a replica that was away. */
 static enum store_rc write_note(struct tier_service *s, const struct manifest *m, const char *stream_dir,
-                                bool is_alone)
+                                const struct byte_buf *texts)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct byte_buf note = {0};
-    if (m->version == 0)
-        return STORE_OK;
-    if (m->borrowed > 0)
-        log_wrn(s->log, "JetStream tier keeps the objects under %s that a deleted stream was recovered from",
-                m->prefix);
+    struct byte_buf note = {0}, earlier = {0};
+    if (!note_path(s, m, dir, path))
+        return STORE_INVALID;
+    enum store_rc rc = files_read(s->env->disk, path, NOTE_MAX, &earlier);
+    slice kept = buf_view(&earlier);
+    for (int i = 0; i < NOTE_HEAD; i++)
+        (void)take_text(&kept);
     put_text(&note, stream_dir);
     put_text(&note, m->prefix);
     put_marker(&note, m, m->recoveries + 1);
     struct tier_object pending = m->pending;
     for (unsigned i = 0; i <= m->pending_more; i++, pending.nonce++)
         put_key(&note, m, pending);
-    put_key(&note, m, m->checkpoint);
-    for (size_t i = 0; i < m->garbage_count; i++)
-        put_key(&note, m, m->garbage[i].object);
-    for (size_t i = 0; i < m->count; i++)
-        put_key(&note, m, m->segments[i]->object);
-    put_earlier_keys(s, m, &note);
-    for (uint32_t i = 1; m->borrowed == 0 && i <= m->recoveries; i++)
-        put_marker(&note, m, i);
-    if (is_alone && m->checkpoint.version > m->borrowed) {
-        buf_u8(&note, '?');
-        put_key(&note, m, m->checkpoint);
-    }
-    enum store_rc rc = note.failed                   ? STORE_NO_MEMORY
-                       : !note_path(s, m, dir, path) ? STORE_INVALID
-                                                     : files_make_dirs(s->env->disk, dir, true);
+    buf_bytes(&note, slice_ptr(kept), kept.len);
+    buf_slice(&note, buf_view(texts));
+    if (rc == STORE_OK || rc == STORE_NOT_FOUND)
+        rc = note.failed || texts->failed ? STORE_NO_MEMORY : files_make_dirs(s->env->disk, dir, true);
     if (rc == STORE_OK)
         rc = files_write(s->env->disk, path, buf_view(&note), dir);
     buf_free(&note);
+    buf_free(&earlier);
     pthread_mutex_lock(&s->lock);
     s->reap_at = 0;
     pthread_mutex_unlock(&s->lock);
     return rc;
 }
 
+enum store_rc reaper_note_intake(struct tier_service *s, const struct manifest *m, const char *dir)
+{
+    uint8_t text[2] = {TAG_INTAKE};
+    return write_note(s, m, dir, &(struct byte_buf){.ptr = text, .len = sizeof text});
+}
+
+/* The checkpoint comes first, so that nobody recovers a stream whose segments are going. */
+static void describe(const struct manifest *m, bool is_alone, struct byte_buf *note)
+{
+    struct tier_claim claim = claim_of(m);
+    put_key(note, m, m->checkpoint);
+    for (size_t i = 0; i < m->garbage_count; i++) {
+        const struct tier_garbage *g = &m->garbage[i];
+        put_key(note, m, g->object);
+        if (g->urgent && !g->object.is_checkpoint)
+            put_tagged_key(note, TAG_URGENT, m, g->object);
+    }
+    for (size_t i = 0; i < m->count; i++) {
+        put_key(note, m, m->segments[i]->object);
+        if (m->segments[i]->erased)
+            put_tagged_key(note, TAG_URGENT, m, m->segments[i]->object);
+    }
+    for (uint32_t i = 1; m->borrowed == 0 && i <= m->recoveries; i++)
+        put_marker(note, m, i);
+    for (struct byte_reader r = byte_reader_of(buf_view(&claim.own)); reader_left(&r) > 0;)
+        put_number(note, TAG_OWN, take_u64(&r));
+    put_number(note, TAG_OWNER, m->owner);
+    if (m->borrowed > 0)
+        put_number(note, TAG_BORROWED, 0);
+    if (!is_alone)
+        put_number(note, TAG_SHARED, 0);
+    put_tagged_key(note, TAG_TIP, m, m->checkpoint);
+    note->failed |= claim.own.failed;
+    buf_free(&claim.own);
+}
+
 static void condemn_stream(struct tier_service *s, struct tier *open, const char *dir)
 {
     struct manifest stored = {0};
+    struct byte_buf texts = {0};
+    const struct manifest *m = open != NULL ? &open->manifest : &stored;
+    enum place_finding place = open != NULL ? open->place : PLACE_FOREIGN;
     bool outdated;
     enum store_rc rc =
         open != NULL ? STORE_OK : tier_file_read(s->env->disk, &s->keys, dir, &stored, &outdated);
-    if (rc == STORE_OK)
-        rc = write_note(s, open != NULL ? &open->manifest : &stored, dir,
-                        open != NULL && !open->view.replicated);
+    if (rc == STORE_OK && open == NULL)
+        rc = place_examine(s, dir, &place);
+    bool writes = m->standing == TIER_WRITER && place != PLACE_FOREIGN && !atomic_load(&s->read_only);
+    if (rc == STORE_OK && m->version > 0 && (!writes || m->borrowed > 0))
+        log_inf(s->log, "JetStream tier keeps the objects under %s that a deleted stream did not own",
+                m->prefix);
+    if (rc == STORE_OK && m->version > 0 && writes) {
+        describe(m, open != NULL && !open->view.replicated, &texts);
+        rc = write_note(s, m, dir, &texts);
+    }
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         log_err(s->log, "JetStream leaves any objects of the deleted stream \"%s\" in the tier: %s", dir,
                 store_rc_text(rc));
+    buf_free(&texts);
     manifest_free(&stored);
 }
 
@@ -164,67 +220,169 @@ static bool is_gone(struct tier_service *s, const char *dir, const char *prefix)
     return gone;
 }
 
-/* A condition that holds is removed durably, since the checkpoint is among the first objects to go. */
-static bool settle_condition(struct tier_service *s, const char *path, slice note, struct bucket_error *e)
+/* One look at a note. */
+struct reaping {
+    struct tier_service *service;
+    const char *notes, *name; /* its directory and its file */
+    char path[DISK_PATH_MAX];
+    char stage; /* the character after the id */
+    int64_t time, wall;
+    struct byte_buf bytes;
+    const char *dir;
+    slice texts;
+    bool has[UINT8_MAX + 1]; /* by tag */
+    struct tier_claim claim;
+    struct bucket_error error;
+};
+
+static const char *name_in(const char *key)
 {
-    char dir[DISK_PATH_MAX];
-    const char *last = "";
-    slice rest = note;
-    for (const char *text; (text = take_text(&rest)) != NULL;)
-        last = text;
-    if (last[0] != '?')
-        return true;
-    if (!service_has_checkpoint(s, last + 1, e))
-        return false;
-    slice settled = slice_first(note, note.len - rest.len - strlen(last) - 1);
-    enum store_rc rc =
-        files_path(dir, s->dir, "deleted") ? files_write(s->env->disk, path, settled, dir) : STORE_INVALID;
-    return rc == STORE_OK || bucket_fail(e, "write %s: %s", path, store_rc_text(rc));
+    const char *slash = strrchr(key, '/');
+    return slash != NULL ? slash + 1 : key;
 }
 
-/* Returns 0 when nothing is left to do, and otherwise how long to wait. */
-static int64_t delete_objects(struct tier_service *s, const char *path, slice whole)
+static bool parse(struct reaping *r)
 {
-    slice note = whole;
-    struct bucket_error e;
-    const char *dir = take_text(&note), *prefix = take_text(&note), *successor = take_text(&note);
-    if (dir == NULL || prefix == NULL || successor == NULL || !tier_prefix_is_valid(slice_str(prefix)))
-        return 0;
-    if (!service_may_delete(s) || !is_gone(s, dir, prefix))
-        return RETRY;
-    enum ownership ownership = service_ownership(s, successor, &e);
-    bool ok = ownership == OWNED && settle_condition(s, path, whole, &e);
-    for (const char *key; ok && (key = take_text(&note)) != NULL;) {
-        service_look_for_copies(s);
-        if (!service_may_delete(s))
-            return RETRY;
-        ok = !slice_starts(slice_str(key), slice_str(prefix)) || service_remove(s, key, &e);
+    slice rest = buf_view(&r->bytes);
+    r->dir = take_text(&rest);
+    const char *prefix = take_text(&rest), *successor = take_text(&rest);
+    if (r->dir == NULL || prefix == NULL || successor == NULL || !tier_prefix_is_valid(slice_str(prefix)))
+        return false;
+    snprintf(r->claim.prefix, sizeof r->claim.prefix, "%s", prefix);
+    r->claim.recoveries = (uint32_t)strtoul(name_in(successor), NULL, 10) - 1;
+    r->texts = rest;
+    for (const char *text; (text = take_text(&rest)) != NULL;) {
+        struct tier_object o;
+        r->has[(uint8_t)text[0]] = true;
+        if (text[0] == TAG_OWN)
+            buf_u64(&r->claim.own, strtoull(text + 1, NULL, 16));
+        else if (text[0] == TAG_OWNER)
+            r->claim.owner = strtoull(text + 1, NULL, 16);
+        else if (text[0] == TAG_TIP && tier_object_parse(slice_str(name_in(text)), &o) &&
+                 o.version > r->claim.tip.version)
+            r->claim.tip = o;
     }
-    if (!ok)
-        log_wrn(s->log, "JetStream tier keeps the objects of a deleted stream%s: %s",
-                ownership == TAKEN_OVER ? "" : " for now", e.text);
-    return ok || ownership == TAKEN_OVER ? 0 : RETRY_LONG;
+    return true;
+}
+
+/* The first replica to delete takes away the checkpoint that the others look for, so it leaves a marker. */
+static enum claim_verdict prove(struct reaping *r)
+{
+    char key[BUCKET_KEY_MAX];
+    struct bucket_error e;
+    bool has_begun = r->has[TAG_PROVEN] || r->stage == '-' || (r->has[TAG_BORROWED] && !r->has[TAG_TIP]);
+    enum claim_verdict v = claim_prove(r->service, &r->claim, &r->error);
+    claim_key(&r->claim, CLAIM_DELETING, key);
+    if (v == CLAIM_MISSING && !has_begun && !service_find(r->service, key, &has_begun, &e))
+        return CLAIM_UNKNOWN;
+    if (v == CLAIM_HOLDS && !claim_is_undisputed(r->service, &r->claim, &r->error))
+        return CLAIM_UNKNOWN;
+    return v == CLAIM_MISSING && has_begun ? CLAIM_HOLDS : v;
+}
+
+/* A full bucket needs the deletion more than the marker. */
+static bool mark(struct reaping *r, const char *key)
+{
+    return r->claim.tip.version == 0 || service_put(r->service, key, SLICE_LIT("midge\n"), &r->error) ||
+           r->error.full;
+}
+
+static bool remove_keys(struct reaping *r, bool only_urgent)
+{
+    slice rest = r->texts;
+    bool ok = true;
+    for (const char *text; ok && (text = take_text(&rest)) != NULL;) {
+        struct tier_object o;
+        const char *key = !only_urgent ? text : text[0] == TAG_URGENT ? text + 1 : "";
+        if (slice_starts(slice_str(key), slice_str(r->claim.prefix)))
+            ok = tier_object_parse(slice_str(name_in(key)), &o)
+                     ? claim_remove(r->service, r->claim.prefix, o, &r->error)
+                     : service_remove(r->service, key, &r->error);
+    }
+    return ok;
+}
+
+static bool delete_all(struct reaping *r, const char *deleted)
+{
+    char key[BUCKET_KEY_MAX];
+    claim_key(&r->claim, CLAIM_DELETING, key);
+    if (r->stage != '-' && !r->has[TAG_PROVEN]) {
+        if (r->has[TAG_SHARED] && !mark(r, key))
+            return false;
+        put_number(&r->bytes, TAG_PROVEN, 0); /* run_note has made room, so the texts stay in place. */
+        enum store_rc rc = files_write(r->service->env->disk, r->path, buf_view(&r->bytes), r->notes);
+        if (rc != STORE_OK && !files_full(rc))
+            return bucket_fail(&r->error, "write %s: %s", r->path, store_rc_text(rc));
+    }
+    return remove_keys(r, false) &&
+           claim_remove(r->service, r->claim.prefix, tier_root(r->claim.owner), &r->error) &&
+           service_remove(r->service, deleted, &r->error) &&
+           (r->stage != '-' || service_remove(r->service, key, &r->error));
+}
+
+/* This function and the next three return how long to wait for the next look. */
+static int64_t drop_note(const struct reaping *r)
+{
+    return disk_unlink(r->service->env->disk, r->path) == 0 ? TIER_NEVER : RETRY_LONG;
+}
+
+static int64_t advance(const struct reaping *r, char stage, int64_t time)
+{
+    char next[DISK_PATH_MAX + 48];
+    snprintf(next, sizeof next, "%s/%.*s%c%" PRId64, r->notes, TIER_ID_LEN, r->name, stage, time);
+    return disk_rename(r->service->env->disk, r->path, next) == 0 &&
+                   disk_sync_dir(r->service->env->disk, r->notes) == 0
+               ? 0
+               : RETRY_LONG;
+}
+
+static int64_t carry_out(struct reaping *r, int64_t grace)
+{
+    struct tier_service *s = r->service;
+    char deleted[BUCKET_KEY_MAX];
+    if ((r->has[TAG_INTAKE] && atomic_load(&s->intakes) > 0) || !is_gone(s, r->dir, r->claim.prefix))
+        return r->stage == '+' ? drop_note(r) : RETRY;
+    enum claim_verdict v = prove(r);
+    bool is_new = r->stage == '\0', waits = is_new && grace > 0 && !r->has[TAG_INTAKE];
+    tier_marker_key(r->claim.prefix, r->claim.tip, CLAIM_DELETED, deleted);
+    if (v == CLAIM_HOLDS && (!r->has[TAG_BORROWED] || claim_yield(s, &r->claim, &r->error)) &&
+        (waits ? mark(r, deleted) && remove_keys(r, true) : delete_all(r, deleted)))
+        return r->stage == '-' ? drop_note(r)
+               : waits         ? advance(r, '+', r->wall)
+                               : advance(r, '-', r->wall + BUCKET_LATE_NS);
+    bool ends = v > CLAIM_MISSING || (v == CLAIM_MISSING && !is_new && r->wall - r->time - GIVE_UP > grace);
+    if (v != CLAIM_MISSING || is_new || ends)
+        log_wrn(s->log, "JetStream tier keeps the objects of the deleted stream %s%s: %s", r->claim.prefix,
+                ends ? "" : " for now",
+                v == CLAIM_MISSING ? "its last checkpoint is missing"
+                : ends             ? "another stream continues them"
+                                   : r->error.text);
+    if (ends || v != CLAIM_MISSING)
+        return ends ? drop_note(r) : RETRY_LONG;
+    return is_new                               ? advance(r, '+', r->wall)
+           : r->wall - r->time > BUCKET_LATE_NS ? BUCKET_LATE_NS
+                                                : RETRY_LONG;
 }
 
 static int64_t run_note(struct tier_service *s, const char *dir, const char *name)
 {
-    char path[DISK_PATH_MAX], later[DISK_PATH_MAX + 24];
-    struct byte_buf note = {0};
-    const char *time = strchr(name, '-');
-    int64_t wall = env_wall_ns(s->env), due = time != NULL ? strtoll(time + 1, NULL, 10) : 0;
-    if (strchr(name, '.') != NULL || !files_path(path, dir, name)) /* It is a temporary file. */
-        return TIER_NEVER;
-    if (due > wall)
-        return due - wall < BUCKET_LATE_NS ? due - wall : BUCKET_LATE_NS;
-    int64_t pause = files_read(s->env->disk, path, NOTE_MAX, &note) == STORE_OK
-                        ? delete_objects(s, path, buf_view(&note))
-                        : RETRY_LONG;
-    buf_free(&note);
+    struct reaping r = {.service = s, .notes = dir, .name = name, .wall = env_wall_ns(s->env)};
+    if (strchr(name, '.') != NULL || strlen(name) < TIER_ID_LEN || !files_path(r.path, dir, name))
+        return TIER_NEVER; /* It is a temporary file. */
+    r.stage = name[TIER_ID_LEN];
+    r.time = r.stage != '\0' ? strtoll(name + TIER_ID_LEN + 1, NULL, 10) : 0;
+    int64_t grace = service_is_full(s) ? 0 : atomic_load(&s->grace);
+    int64_t pause = wrap_add(wrap_sub(r.time, r.wall), r.stage == '+' ? grace : 0);
     if (pause > 0)
-        return pause;
-    snprintf(later, sizeof later, "%s-%lld", path, (long long)wall + BUCKET_LATE_NS);
-    int rc = time != NULL ? disk_unlink(s->env->disk, path) : disk_rename(s->env->disk, path, later);
-    return time != NULL && rc == 0 ? TIER_NEVER : BUCKET_LATE_NS;
+        return pause < BUCKET_LATE_NS ? pause : BUCKET_LATE_NS;
+    if (files_read(s->env->disk, r.path, NOTE_MAX, &r.bytes) != STORE_OK ||
+        buf_room(&r.bytes, TIER_ID_LEN + 2) == NULL)
+        pause = RETRY_LONG;
+    else
+        pause = parse(&r) ? carry_out(&r, grace) : drop_note(&r);
+    buf_free(&r.bytes);
+    buf_free(&r.claim.own);
+    return pause;
 }
 
 int64_t reaper_run(struct tier_service *s)
@@ -236,7 +394,7 @@ int64_t reaper_run(struct tier_service *s)
         files_path(dir, s->dir, "deleted") ? files_list_dir(s->env->disk, dir, &l) : STORE_NOT_FOUND;
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? TIER_NEVER : RETRY_LONG;
-    for (size_t i = 0; i < l.count && !atomic_load(&s->stopped); i++) {
+    for (size_t i = 0; i < l.count && !atomic_load(&s->stopped) && !atomic_load(&s->read_only); i++) {
         int64_t pause = run_note(s, dir, l.names[i]);
         soonest = pause < soonest ? pause : soonest;
     }

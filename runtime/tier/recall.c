@@ -9,23 +9,50 @@
 struct adoption {
     struct tier_job job;
     struct tier_origin origin;
-    struct byte_buf manifest;
+    bool read_only;
+    struct tier_claim claim;
+    struct byte_buf fields; /* of its record */
 };
 
-/* The checkpoint was encoded before its own upload was announced. */
-static bool continue_after(struct manifest *m, const char *prefix, struct tier_object checkpoint)
+/* A recovery must not end within an atomic batch. */
+static bool drop_open_batch(struct manifest *m)
 {
-    if (!manifest_reserve(m, 1 + TIER_RUN_MAX))
-        return false;
-    memcpy(m->prefix, prefix, strlen(prefix) + 1);
-    manifest_discard_pending(m);
-    manifest_discard(m, &m->checkpoint, 0);
-    m->checkpoint = checkpoint;
-    m->recoveries += m->recoveries < TIER_RECOVERIES_MAX;
-    m->checkpoint_of = m->version;
-    m->version = m->reshaped = m->borrowed = checkpoint.version;
-    m->evicted = m->confirmed = m->uploaded;
+    uint64_t first = m->uploaded - m->open_batch + 1;
+    for (size_t i = manifest_position(m, first); i < m->count; i++) {
+        struct tier_segment *s = m->segments[i];
+        const struct store_range open = {max_u64(first, s->first), s->last};
+        if (!segment_add_dead(s, open))
+            return false;
+        fold_doubt(m, SLICE_EMPTY, open);
+        manifest_recount(m, s);
+    }
+    m->open_batch = 0;
     return true;
+}
+
+/* The checkpoint was encoded before its own upload was announced. */
+static bool continue_after(struct adoption *a, struct checkpoint *c)
+{
+    struct manifest *m = &c->manifest;
+    struct tier_segment *s;
+    if (!manifest_reserve(m, 3 + TIER_RUN_MAX))
+        return false;
+    memcpy(m->prefix, a->claim.prefix, sizeof m->prefix);
+    manifest_discard(m, &m->checkpoint, false);
+    m->checkpoint = a->origin.checkpoint;
+    m->version = m->checkpoint.version;
+    manifest_branch(m, a->claim.recoveries, a->claim.owner);
+    m->standing = a->read_only ? TIER_READER : TIER_WRITER;
+    m->borrowed = m->version;
+    m->evicted = m->confirmed = m->uploaded;
+    while (fold_next(m, atomic_load(&a->job.tier->service->subject_bytes), &s) == STORE_OK)
+        continue; /* A manifest of release 0.3.0 may not fit a Raft entry otherwise. */
+    if (!drop_open_batch(m))
+        return false;
+    buf_u8(&a->fields, 0);
+    buf_counted(&a->fields, c->facts);
+    manifest_encode(m, &a->fields);
+    return !a->fields.failed;
 }
 
 /* The checkpoint must have the stream's own account and name, so no account can adopt another's objects. */
@@ -33,12 +60,12 @@ static bool fetch_checkpoint(struct tier_job *job)
 {
     struct adoption *a = (struct adoption *)job;
     const struct tier *t = job->tier;
-    char prefix[TIER_PREFIX_MAX], key[BUCKET_KEY_MAX];
+    char *prefix = a->claim.prefix, key[BUCKET_KEY_MAX];
     struct byte_buf object = {0};
     struct checkpoint c = {0};
     tier_prefix(t->options.account, t->options.stream, a->origin.id, prefix);
     if (a->origin.prefix[0] != '\0')
-        memcpy(prefix, a->origin.prefix, sizeof prefix);
+        memcpy(prefix, a->origin.prefix, TIER_PREFIX_MAX);
     tier_key(prefix, a->origin.checkpoint, key);
     env_random(t->service->env, &c.manifest.subjects.seed, sizeof c.manifest.subjects.seed);
     bool found = service_get(t->service, key, 0, CHECKPOINT_MAX, &object, &job->error);
@@ -50,17 +77,16 @@ static bool fetch_checkpoint(struct tier_job *job)
     if (rc == STORE_OK &&
         (c.manifest.uploaded != a->origin.last || c.manifest.version >= a->origin.checkpoint.version))
         rc = STORE_BAD_SEQUENCE;
-    if (rc == STORE_OK && continue_after(&c.manifest, prefix, a->origin.checkpoint))
-        manifest_encode(&c.manifest, &a->manifest);
-    if (rc == STORE_OK && (a->manifest.len == 0 || a->manifest.failed))
-        rc = STORE_NO_MEMORY;
     if (found && rc != STORE_OK)
-        bucket_fail(&job->error, "%s: %s", key,
-                    foreign ? "it belongs to another account or stream" : tier_stored_error(rc));
-    tier_owner_key(prefix, c.manifest.recoveries, key);
+        bucket_fail(&job->error, "%s: %s", key, foreign ? TIER_FOREIGN_TEXT : tier_stored_error(rc));
+    else if (!found && job->error.absent)
+        bucket_fail(&job->error, "%s: " TIER_ABSENT_TEXT, key);
+    a->claim.recoveries = c.manifest.recoveries;
+    bool ok = rc == STORE_OK && (a->read_only || claim_seize(t->service, &a->claim, &job->error)) &&
+              (continue_after(a, &c) || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY)));
     checkpoint_free(&c);
     buf_free(&object);
-    return rc == STORE_OK && service_put(t->service, key, SLICE_LIT("recovered\n"), &job->error);
+    return ok;
 }
 
 static void checkpoint_fetched(struct tier_job *job)
@@ -74,10 +100,10 @@ static void checkpoint_fetched(struct tier_job *job)
     }
     if (t->view.leads && job->ok && tier_is_recovering(t)) {
         struct byte_buf record = tier_record_begin(&t->manifest, TIER_ADOPT);
-        buf_slice(&record, buf_view(&a->manifest));
+        buf_slice(&record, buf_view(&a->fields));
         tier_propose(t, &record);
     }
-    buf_free(&a->manifest);
+    buf_free(&a->fields);
     free(a);
 }
 
@@ -91,7 +117,9 @@ void tier_adopt_step(struct tier *t)
         return;
     }
     *a = (struct adoption){{.work = fetch_checkpoint, .done = checkpoint_fetched},
-                           .origin = t->settings.origin};
+                           .origin = t->settings.origin,
+                           .read_only = t->settings.read_only || atomic_load(&t->service->read_only),
+                           .claim.owner = tier_owner_token(t)};
     t->adopting = true;
     tier_start_job(t, &a->job, false);
 }
@@ -146,7 +174,9 @@ static bool has_room(struct tier *t)
     int64_t limit = atomic_load(t->service->disk_limit);
     if (!tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at))
         return false;
-    if (limit < 0 || atomic_load(t->service->disk_used) + (int64_t)t->manifest.remote_bytes <= limit)
+    if (limit < 0 || atomic_load(t->service->disk_used) - tier_service_cached(t->service) +
+                             (int64_t)t->manifest.remote_bytes <=
+                         limit)
         return true;
     tier_note(t, TIER_SAVING, "its messages would exceed max_file_store, so they stay in the tier");
     return false;
@@ -173,20 +203,26 @@ static void recall_some(struct tier *t)
     tier_propose(t, &record);
 }
 
-void tier_recall_step(struct tier *t)
+bool tier_recall_step(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    bool retired = m->uploaded == m->evicted && m->checkpoint.version == 0 && m->pending.version == 0;
-    if (t->view.outdated)
+    bool retired = m->uploaded == m->evicted && (m->modern || m->version == 0);
+    if (t->view.outdated) {
         tier_turn_in(t, TIER_SECOND);
-    if ((retired && m->evicted == 0) || t->view.outdated || !tier_may_propose(t) || !has_room(t))
-        return;
+        return false;
+    }
+    if (retired && m->evicted == 0)
+        return true;
+    if (!tier_may_propose(t) || !has_room(t))
+        return false;
     if (retired) {
         recall_some(t);
-        return;
+        return false;
     }
     struct byte_buf record = tier_record_begin(m, TIER_RETIRE);
+    buf_u8(&record, true);
     tier_propose(t, &record);
+    return false;
 }
 
 /* ---- recalling: every replica ---- */
@@ -218,7 +254,9 @@ enum store_rc tier_recall_store(struct tier *t, struct byte_reader fields)
     while (reader_left(&fields) > 0) {
         const struct store_msg m = take_message(&fields);
         const struct tier_segment *s = manifest_find(&t->manifest, m.seq);
-        if (s != NULL && segment_is_live(s, segment_row(s, m.subject), m.seq))
+        if (s != NULL &&
+            (s->folded ? segment_may_have(s, m.seq) && m.seq >= fold_cut_of(&t->manifest, m.subject)
+                       : segment_is_live(s, segment_row(s, m.subject), m.seq)))
             list[--first] = m;
     }
     enum store_rc rc = first < count ? store_prepend(t->local, list + first, count - first) : STORE_OK;

@@ -1,6 +1,7 @@
 #include "tier/record.h"
 
 #include "base/crc32c.h"
+#include "tier/fold.h"
 
 #include <assert.h>
 
@@ -27,7 +28,7 @@ enum store_rc tier_record_open(const struct manifest *m, slice bytes, struct tie
     uint8_t kind = take_u8(&r);
     uint64_t version = kind >= TIER_BEGIN ? take_at_most(&r, m->version) : m->version;
     bool foreign = kind >= TIER_BEGIN && take_u32(&r) != identity_of(m) && version > 0;
-    if (r.bad || foreign || kind < TIER_CUT || kind > TIER_TAKE_OVER || version == STORE_SEQUENCE_MAX ||
+    if (r.bad || foreign || kind < TIER_CUT || kind >= TIER_RECORD_KINDS || version == STORE_SEQUENCE_MAX ||
         (version == 0 && kind > TIER_BEGIN && kind != TIER_ADOPT))
         return STORE_BAD_STATE;
     *out = (struct tier_record){(enum tier_record_kind)kind, r};
@@ -42,7 +43,9 @@ static enum store_rc apply_cut(struct manifest *m, struct byte_reader *r)
     uint64_t below = take_uv(r);
     if (r->bad)
         return STORE_BAD_STATE;
-    (void)manifest_cut(m, filter, below);
+    if (!fold_reserve_cut(m, filter))
+        return STORE_NO_MEMORY;
+    (void)manifest_cut(m, filter, min_u64(below, m->uploaded + 1));
     return STORE_OK;
 }
 
@@ -51,6 +54,8 @@ static enum store_rc apply_delete(struct manifest *m, struct byte_reader *r)
     uint64_t seq = take_uv(r);
     bool erase = take_u8(r) != 0;
     struct tier_segment *s = manifest_find(m, seq);
+    if (!r->bad && erase)
+        (void)manifest_erase_copies(m, seq);
     if (r->bad || s == NULL)
         return r->bad ? STORE_BAD_STATE : STORE_OK;
     s->erased |= erase;
@@ -71,6 +76,7 @@ static enum store_rc apply_begin(struct manifest *m, struct byte_reader *r)
     if (m->version == 0)
         memcpy(m->prefix, slice_ptr(prefix), prefix.len);
     manifest_discard_pending(m);
+    m->modern |= reader_left(r) > 0;
     m->pending = o;
     m->pending_more = more;
     return STORE_OK;
@@ -108,6 +114,7 @@ static enum store_rc apply_add(struct manifest *m, struct byte_reader *r)
     }
     m->uploaded = s->last;
     m->uploaded_ts = last_ts;
+    m->open_batch = take_at_most(r, s->last); /* Release 0.3.0 omits it. */
     insert_pending(m, s);
     return STORE_OK;
 }
@@ -149,7 +156,10 @@ static enum store_rc apply_checkpoint(struct manifest *m, struct byte_reader *r)
     uint32_t digest = take_u32(r);
     if (r->bad || !m->pending.is_checkpoint)
         return STORE_BAD_STATE;
-    manifest_discard(m, &m->checkpoint, 0);
+    int64_t time = take_sv(r); /* Release 0.3.0 omits this field and the next. */
+    manifest_discard(m, &m->checkpoint, take_u8(r) == 0);
+    for (struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++)
+        g->released = g->released == 0 && g->since <= of ? time : g->released;
     m->checkpoint = m->pending;
     m->checkpoint_of = of;
     m->checkpoint_digest = digest;
@@ -175,20 +185,28 @@ static bool inherit_dead(struct tier_segment *s, struct tier_segment *const *old
 }
 
 /* A cut takes a subject's oldest messages, so the first old row that is left says where the new one starts.
- */
-static void inherit_cuts(struct tier_row *row, struct tier_segment *const *old, size_t count)
+ * A folded segment has no rows, but then the manifest has the cuts themselves. */
+static void inherit_cuts(const struct manifest *m, struct tier_row *row, struct tier_segment *const *old,
+                         size_t count)
 {
-    const struct tier_row *oldest = NULL;
-    for (size_t i = 0; i < count && oldest == NULL; i++)
-        oldest = segment_row(old[i], row->subject->item.key);
-    if (oldest == NULL || oldest->first > row->last)
+    slice subject = row->subject->item.key;
+    uint64_t first = UINT64_MAX;
+    for (size_t i = 0; i < count && first == UINT64_MAX; i++) {
+        const struct tier_row *oldest = segment_row(old[i], subject);
+        if (oldest != NULL)
+            first = oldest->first;
+        else if (old[i]->folded && old[i]->msgs > 0)
+            first = max_u64(old[i]->oldest, fold_cut_of(m, subject));
+    }
+    if (first > row->last)
         row->msgs = row->bytes = 0;
-    else if (oldest->first > row->first)
-        row->first = oldest->first;
+    else if (first > row->first)
+        row->first = first;
 }
 
 /* Repeats on the new segment the removals that the old ones have had since the leader read them. */
-static bool inherit_removals(struct tier_segment *s, struct tier_segment *const *old, size_t count)
+static bool inherit_removals(const struct manifest *m, struct tier_segment *s,
+                             struct tier_segment *const *old, size_t count)
 {
     uint64_t written = 0, live = 0;
     bool erased = false;
@@ -198,11 +216,13 @@ static bool inherit_removals(struct tier_segment *s, struct tier_segment *const 
         live += old[i]->msgs;
         s->stale |= old[i]->stale;
         erased |= old[i]->erased;
+        s->hides |= old[i]->hides;
     }
     s->stale |= live != written;
     s->erased = erased && s->stale;
+    s->hides &= s->stale;
     for (size_t i = 0; s->stale && i < s->row_count; i++)
-        inherit_cuts(&s->rows[i], old, count);
+        inherit_cuts(m, &s->rows[i], old, count);
     return !s->stale || inherit_dead(s, old, count);
 }
 
@@ -223,10 +243,14 @@ static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
         manifest_discard_pending(m);
     } else if (straddles(s, m->split)) {
         rc = STORE_BAD_STATE;
-    } else if (!inherit_removals(s, m->segments + from, to - from)) {
+    } else if (!inherit_removals(m, s, m->segments + from, to - from)) {
         rc = STORE_NO_MEMORY;
     } else {
+        for (size_t i = from; i < to; i++) /* Plain text gets no grace period. */
+            m->segments[i]->erased |= (s->layout.flags & ~m->segments[i]->layout.flags & SEGMENT_SEALED) != 0;
         manifest_drop(m, from, to);
+        for (size_t i = 1; i <= to - from; i++)
+            m->garbage[m->garbage_count - i].replaced = true;
         insert_pending(m, s);
         return STORE_OK;
     }
@@ -241,21 +265,44 @@ static enum store_rc apply_drop(struct manifest *m, struct byte_reader *r)
     size_t from = (size_t)take_at_most(r, m->count), count = (size_t)take_at_most(r, m->count - from);
     if (r->bad)
         return STORE_BAD_STATE;
+    for (size_t i = from; i < from + count; i++) {
+        const struct tier_segment *s = m->segments[i];
+        m->removals += s->msgs > 0;
+        if (s->msgs > 0) /* It is stale, or its object is lost. */
+            fold_doubt(m, SLICE_EMPTY, (struct store_range){s->first, s->last});
+    }
     manifest_drop(m, from, from + count);
     return STORE_OK;
 }
 
 static enum store_rc apply_forget(struct manifest *m, struct byte_reader *r)
 {
-    size_t count = (size_t)take_at_most(r, m->garbage_count);
-    m->garbage_count -= count;
-    memmove(m->garbage, m->garbage + count, m->garbage_count * sizeof *m->garbage);
-    return r->bad ? STORE_BAD_STATE : STORE_OK;
+    size_t count = (size_t)take_at_most(r, m->garbage_count), kept = 0;
+    if (r->bad)
+        return STORE_BAD_STATE;
+    uint64_t next = take_uv(r);
+    for (size_t i = count; i < m->garbage_count; i++) {
+        if (!r->bad && i == next)
+            next = take_uv(r);
+        else
+            m->garbage[kept++] = m->garbage[i];
+    }
+    m->garbage_count = kept;
+    return STORE_OK;
+}
+
+slice tier_record_facts(struct byte_reader *r)
+{
+    if (reader_left(r) == 0 || r->p[0] != 0)
+        return SLICE_EMPTY;
+    (void)take_u8(r);
+    return take_counted(r);
 }
 
 static enum store_rc apply_adopt(struct manifest *m, struct byte_reader *r)
 {
     struct manifest next = {.subjects.seed = m->subjects.seed, .observer = m->observer};
+    (void)tier_record_facts(r);
     enum store_rc rc = manifest_decode(&next, take_bytes(r, reader_left(r)));
     if (rc == STORE_OK && (m->version > 0 || next.version == 0 || next.version == STORE_SEQUENCE_MAX))
         rc = STORE_BAD_STATE;
@@ -272,13 +319,57 @@ static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *r)
     return STORE_OK;
 }
 
-static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
+static enum store_rc apply_branch(struct manifest *m, struct byte_reader *r)
+{
+    uint32_t recovery = (uint32_t)take_at_most(r, TIER_RECOVERIES_MAX);
+    uint64_t owner = take_u64(r);
+    if (r->bad)
+        return STORE_BAD_STATE;
+    manifest_branch(m, recovery, owner);
+    m->borrowed = 0;
+    return STORE_OK;
+}
+
+static enum store_rc apply_standing(struct manifest *m, struct byte_reader *r)
+{
+    enum tier_standing standing = (enum tier_standing)take_at_most(r, TIER_DISPUTED);
+    if (standing == TIER_WRITER)
+        return STORE_BAD_STATE;
+    m->modern = true;
+    m->standing = standing;
+    return STORE_OK;
+}
+
+static enum store_rc apply_close(struct manifest *m, struct byte_reader *r)
 {
     (void)r;
-    manifest_discard(m, &m->checkpoint, 0);
+    if (m->checkpoint.version == 0)
+        return STORE_BAD_STATE;
+    struct tier_object root = tier_root(m->owner);
+    m->owner = m->checkpoint.nonce + 1; /* A tier that is turned on again begins a new history. */
+    manifest_discard(m, &m->checkpoint, true);
+    manifest_discard(m, &root, true);
+    m->garbage[m->garbage_count - 2].released = m->garbage[m->garbage_count - 1].released = 1;
+    return STORE_OK;
+}
+
+/* Drops the segments after a sequence, whose messages the disks have. */
+static void end_at(struct manifest *m, uint64_t last)
+{
+    manifest_drop(m, manifest_position(m, last + 1), m->count);
+    fold_doubt(m, SLICE_EMPTY, (struct store_range){last + 1, STORE_SEQUENCE_MAX});
+    m->uploaded = m->confirmed = m->evicted = last;
+    m->open_batch = 0;
+    m->removals++;
+}
+
+static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
+{
+    m->modern |= reader_left(r) > 0;
+    if (!m->modern) /* Otherwise the checkpoint has to prove the right to delete. */
+        manifest_discard(m, &m->checkpoint, false);
     manifest_discard_pending(m);
-    manifest_drop(m, manifest_position(m, m->evicted + 1), m->count);
-    m->uploaded = m->confirmed = m->evicted;
+    end_at(m, m->evicted);
     return STORE_OK;
 }
 
@@ -290,8 +381,7 @@ static enum store_rc apply_recall(struct manifest *m, struct byte_reader *r)
         return STORE_BAD_STATE;
     if (straddles(s, from - 1))
         manifest_shorten(m, s, from);
-    manifest_drop(m, manifest_position(m, from), m->count);
-    m->uploaded = m->confirmed = m->evicted = from - 1;
+    end_at(m, from - 1);
     m->split = m->split < from ? m->split : from - 1;
     return STORE_OK;
 }
@@ -316,10 +406,13 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
         [TIER_RETIRE] = {apply_retire, true},
         [TIER_RECALL] = {apply_recall, true},
         [TIER_TAKE_OVER] = {apply_take_over, false},
+        [TIER_BRANCH] = {apply_branch, false},
+        [TIER_STANDING] = {apply_standing, false},
+        [TIER_CLOSE] = {apply_close, false},
     };
     bool numbered = record.kind >= TIER_BEGIN;
     assert(kinds[record.kind].apply != NULL); /* tier_record_open checks the kind. */
-    if (numbered && !manifest_reserve(m, 1 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0)))
+    if (numbered && !manifest_reserve(m, 2 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0)))
         return STORE_NO_MEMORY;
     enum store_rc rc = kinds[record.kind].apply(m, &record.fields);
     m->version += numbered && rc == STORE_OK;

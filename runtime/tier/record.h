@@ -12,20 +12,25 @@
 
 /* The values are stored. Each comment starts with the record's fields. */
 enum tier_record_kind {
-    TIER_CUT = 1,    /* filter, below: removes the matches below a sequence */
-    TIER_DELETE,     /* seq, erase: removes one message */
-    TIER_BEGIN,      /* prefix, nonce, is_checkpoint, more: announces uploads, and abandons earlier ones */
-    TIER_ADD,        /* timestamp, segment: the announced object holds the next messages */
-    TIER_CONFIRM,    /* erased, ranges: these went while the last segment was being uploaded */
-    TIER_EVICT,      /* through: the disks may drop their copies */
-    TIER_REPLACE,    /* segment: the announced object replaces the segments of its range */
-    TIER_DROP,       /* position, count: these segments have no messages any more */
-    TIER_CHECKPOINT, /* version, digest: the announced object is the checkpoint */
-    TIER_FORGET,     /* count: so much garbage has been deleted */
-    TIER_ADOPT,      /* manifest: a recovered stream starts with this one */
-    TIER_RETIRE,     /* the tier is off: drops the checkpoint, and the segments that the disks still have */
+    TIER_CUT = 1, /* filter, below: removes the matches below a sequence */
+    TIER_DELETE,  /* seq, erase: removes one message */
+    TIER_BEGIN,   /* prefix, nonce, is_checkpoint, more, modern: announces uploads, abandons earlier ones */
+    TIER_ADD,     /* timestamp, segment, open_batch: the announced object holds the next messages */
+    TIER_CONFIRM, /* erased, ranges: these went while the last segment was being uploaded */
+    TIER_EVICT,   /* through: the disks may drop their copies */
+    TIER_REPLACE, /* segment: the announced object replaces the segments of its range */
+    TIER_DROP,    /* position, count: these segments have no messages any more */
+    TIER_CHECKPOINT, /* version, digest, time, keeps the previous one: the announced object is the checkpoint
+                      */
+    TIER_FORGET,     /* count, or 0 and positions: this garbage has been deleted */
+    TIER_ADOPT,      /* manifest, or 0, facts and manifest: a recovered stream starts with this one */
+    TIER_RETIRE,     /* modern: the tier is off; drops the segments that the disks still have */
     TIER_RECALL,     /* from, messages: the disks have the messages from this sequence on again */
     TIER_TAKE_OVER,  /* the stream from which this one was recovered is gone for good */
+    TIER_BRANCH,     /* recovery, owner: the stream has taken its objects from every other writer */
+    TIER_STANDING,   /* standing: the stream may no longer change the bucket */
+    TIER_CLOSE,      /* the tier is off, and its last checkpoint can go */
+    TIER_RECORD_KINDS
 };
 
 struct tier_record {
@@ -38,6 +43,8 @@ struct byte_buf tier_record_begin(const struct manifest *, enum tier_record_kind
 /* Reads the head. Returns STORE_OK if the record is to be applied, STORE_OLD_UPDATE if the manifest has
  * passed it, and STORE_BAD_STATE if it is malformed or the manifest lacks an earlier record. */
 enum store_rc tier_record_open(const struct manifest *, slice bytes, struct tier_record *out);
+/* Takes the facts off the fields of a TIER_ADOPT. They may be empty. */
+slice tier_record_facts(struct byte_reader *fields);
 /* Applies an opened record. Returns STORE_OK, STORE_BAD_STATE or STORE_NO_MEMORY. The split must not lie
  * inside the range of a TIER_REPLACE. */
 enum store_rc tier_record_apply(struct manifest *, struct tier_record);

@@ -19,7 +19,7 @@ struct save_batch {
     uint64_t local_mark, watermark_cap;
     struct record_counts counts;
     uint64_t version, evicted;
-    bool started;
+    bool started, records_place;
     enum store_rc rc;
 };
 
@@ -39,7 +39,7 @@ void tier_local_progress(struct tier *t, enum store_rc rc)
 {
     struct store_progress p;
     t->saving.rolled_back |= rc != STORE_OK;
-    tier_progress(&t->store, &p);
+    tier_progress(&t->wrapper.store, &p);
     t->options.hooks.progress(t->options.hooks.ctx, p, rc);
 }
 
@@ -48,7 +48,7 @@ void tier_save_record(struct tier *t, slice record, enum save_urgency urgency)
     struct tier_saving *v = &t->saving;
     struct store_progress p;
     if (urgency == SAVE_REMOVAL) {
-        tier_progress(&t->store, &p);
+        tier_progress(&t->wrapper.store, &p);
         v->watermark_cap = min_u64(v->watermark_cap, p.written);
         v->made.removals++;
     }
@@ -76,11 +76,13 @@ static enum store_rc append_frame(struct disk *disk, const char *path, slice fra
 }
 
 /* A new stream's directory is durable only in the journal, which would create it again without this file. */
-static enum store_rc write_whole(struct tier *t, const char *path, slice frame)
+static enum store_rc write_whole(struct tier *t, const char *path, slice frame, bool records_place)
 {
     struct disk *disk = t->service->env->disk;
     enum store_rc rc = t->saving.has_directory ? STORE_OK : files_make_dirs(disk, t->options.host.dir, true);
     t->saving.has_directory = rc == STORE_OK;
+    if (rc == STORE_OK && records_place)
+        rc = place_record(t->service, t->options.host.dir);
     return rc == STORE_OK ? files_write(disk, path, frame, t->options.host.dir) : rc;
 }
 
@@ -97,7 +99,7 @@ static bool write_batch(struct tier_job *job)
     b->rc = frame.failed || b->plain.failed         ? STORE_NO_MEMORY
             : b->generation != t->saving.generation ? STORE_CLOSED
             : !files_path(path, dir, TIER_FILE)     ? STORE_INVALID
-            : b->at == 0                            ? write_whole(t, path, buf_view(&frame))
+            : b->at == 0                            ? write_whole(t, path, buf_view(&frame), b->records_place)
                                                     : append_frame(env->disk, path, buf_view(&frame), b->at);
     pthread_mutex_unlock(&t->saving.lock);
     b->written = frame.len;
@@ -120,8 +122,9 @@ static void fill_batch(struct tier *t, struct save_batch *b)
                              .watermark_cap = v->watermark_cap,
                              .counts = v->made,
                              .version = t->manifest.version,
-                             .evicted = t->manifest.evicted};
-    if (v->size == 0 || v->records.failed || v->size > 2 * v->base_size + RECORDS_KEPT) {
+                             .evicted = t->manifest.evicted,
+                             .records_place = t->place == PLACE_OWN};
+    if (b->records_place || v->size == 0 || v->records.failed || v->size > 2 * v->base_size + RECORDS_KEPT) {
         b->at = 0;
         buf_free(&b->plain);
         manifest_encode(&t->manifest, &b->plain);
@@ -152,6 +155,7 @@ static void finish_batch(struct tier *t, const struct save_batch *b)
         return;
     }
     v->batch = NULL;
+    t->place = b->records_place ? PLACE_RECORDED : t->place;
     v->saved = b->counts;
     v->saved_version = b->version;
     v->saved_evicted = b->evicted;

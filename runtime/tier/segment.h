@@ -1,18 +1,25 @@
 /* segment.h: the bytes of a segment (docs/internals/tier.md).
  *
- *     chunk ... index trailer
+ *     chunk ... summary index trailer
  *
- * A chunk has the headers and data of about SEGMENT_CHUNK bytes of messages. The index has everything else.
- * Each of these *parts* is compressed, encrypted and checksummed by itself, so one range request reads it.
+ * A chunk has the headers and data of about SEGMENT_CHUNK bytes of messages, in *pieces* of about
+ * SEGMENT_PIECE. The index has everything else. Pieces and the index are compressed and encrypted one by one.
+ * Each of these *parts* has a checksum, so one range request reads it. The summary (store/format/summary.h)
+ * answers for one subject or filter at the cost of a few pages.
  *
  * The functions do no I/O and keep no state, so any thread may call them. The readers accept any bytes. */
 #ifndef TIER_SEGMENT_H
 #define TIER_SEGMENT_H
 
+#include "store/format/summary.h"
 #include "tier/manifest.h"
 
 enum {
     SEGMENT_CHUNK = 1 << 20,
+    SEGMENT_PIECE = 32 << 10, /* a larger message is a piece of its own */
+    CHUNK_PIECES_MAX = 2 * SEGMENT_CHUNK / SEGMENT_PIECE + 2,
+    SEGMENT_ROWS = 1 << 16, /* a new segment also ends with so many rows, or with rows of this size: */
+    SEGMENT_ROWS_SIZE = 8 << 20,
     SEGMENT_BYTES = 32 << 20, /* a segment ends with the message that reaches this size */
     SEGMENT_MSGS_MAX = 1 << 18,
     SEGMENT_PART_MAX = 80 << 20, /* bounds the index, and all chunks together */
@@ -32,13 +39,15 @@ struct index_subject {
     slice text;
     uint32_t first;       /* its first entry, or UINT32_MAX */
     struct tier_row *row; /* set by manifest_attach; NULL if none of its messages is live */
+    uint64_t cut;         /* likewise, in a folded segment: its messages below this sequence are gone */
 };
 
 /* Where a part lies in its object. */
 struct segment_part {
     uint32_t at, len, crc;
-    uint32_t plain_len; /* of a chunk */
-    uint32_t first;     /* a chunk's first entry */
+    uint32_t plain_len;     /* of a chunk or piece */
+    uint32_t first, end;    /* its entries */
+    uint32_t piece, pieces; /* the first piece in it, and their number */
 };
 
 struct segment_index {
@@ -46,8 +55,8 @@ struct segment_index {
     slice account, stream;
     struct index_subject *subjects;
     struct index_entry *entries;
-    struct segment_part *chunks;
-    uint32_t subject_count, count, chunk_count;
+    struct segment_part *chunks, *pieces; /* The pieces follow the chunks in one array. */
+    uint32_t subject_count, count, chunk_count, piece_count;
 };
 
 /* ---- segment_read.c ---- */
@@ -58,15 +67,24 @@ static inline struct segment_part segment_index_part(const struct segment_layout
 }
 /* Returns whether the bytes have the part's length and checksum. */
 bool segment_part_is_intact(struct segment_part, slice bytes);
-/* Replaces a chunk's intact bytes by its contents. Returns false if they are malformed, or on allocation
- * failure. */
-bool segment_open_chunk(const struct segment_layout *, struct segment_part, struct byte_buf *bytes);
+/* Replaces the intact bytes of adjacent pieces by their contents. Returns false if they are malformed, or on
+ * allocation failure. */
+bool segment_open_pieces(const struct segment_layout *, const struct segment_part *, size_t count,
+                         struct byte_buf *bytes);
+struct summary_keys segment_summary_keys(const struct segment_layout *);
 /* Decodes an index, likewise. The index takes over the buffer, and the caller frees the index in any case. */
 bool segment_open_index(const struct segment_layout *, struct byte_buf *bytes, struct segment_index *out);
 void index_free(struct segment_index *);
 
 /* Returns the position of the first entry at or after `seq`, or their number. */
 size_t index_position(const struct segment_index *, uint64_t seq);
+/* Returns the number of the entry's piece. */
+uint32_t index_piece(const struct segment_index *, const struct index_entry *);
+struct index_span {
+    struct index_subject *first, *end;
+};
+/* Returns the subjects that can match a filter: all of them, unless it is a literal. */
+struct index_span index_subjects_for(const struct segment_index *, slice filter);
 static inline uint32_t index_size(const struct segment_index *x, const struct index_entry *e)
 {
     return tier_message_size(x->subjects[e->subject].text.len, e->hdr_len, e->data_len);
@@ -81,26 +99,33 @@ static inline struct store_msg index_message(const struct segment_index *x, cons
 /* These two need the segment's index. The second returns the entry of a live message, or NULL. */
 static inline bool segment_has(const struct tier_segment *s, const struct index_entry *e)
 {
-    return segment_is_live(s, s->index->subjects[e->subject].row, e->seq);
+    const struct index_subject *subject = &s->index->subjects[e->subject];
+    return s->folded ? e->seq >= subject->cut && segment_may_have(s, e->seq)
+                     : segment_is_live(s, subject->row, e->seq);
 }
 const struct index_entry *segment_entry(const struct tier_segment *, uint64_t seq);
 
 /* ---- segment_write.c ---- */
 
-/* Starts zeroed. */
+/* Starts zeroed, but for a random scratch.subjects.seed. */
 struct segment_builder {
     struct byte_buf bodies, heads;
+    struct manifest scratch; /* owns the subjects */
     uint64_t msgs, bytes;
     struct store_range range; /* of the messages; the caller may widen it before segment_finish */
     int64_t last_ts;
+    size_t last_at, last_hdr_len; /* of the last message in `bodies` */
     /* The caller sets these, and the layout's flags and key, before segment_finish. */
     slice account, stream;
-    uint64_t hash_seed;
     struct segment_layout layout;
 };
 
 /* Copies a message, whose sequence is above those before. */
 void segment_add(struct segment_builder *, const struct store_msg *);
+/* Returns whether a new segment of about so many bytes should take no more messages. */
+bool segment_is_full(const struct segment_builder *, uint64_t bytes);
+/* Returns how many sequences up to the last message belong to the same atomic batch as the next message. */
+uint64_t segment_open_batch(const struct segment_builder *, const struct store_msg *next);
 /* Makes the object of at least one message, and appends the segment as manifest_encode_segment does.
  * Completes the layout, and frees the builder's buffers. Returns false on allocation failure. */
 bool segment_finish(struct segment_builder *, struct byte_buf *object, struct byte_buf *description);

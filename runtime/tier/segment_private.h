@@ -7,7 +7,7 @@
 #include "store/format/crypt.h"
 #include "tier/segment.h"
 
-enum { INDEX_FORMAT = 1 };
+enum { INDEX_FORMAT = 2 }; /* In version 1 each chunk is one piece. */
 
 /* Returns the key for the part at an offset. Each object has its own key, so the offset can be the nonce. */
 static inline struct crypt_key key_of_part(const struct segment_layout *l, uint64_t at)

@@ -1,6 +1,8 @@
 /* Reads the parts of a segment. segment_write.c shows the order of the index's fields. */
 #include "tier/segment_private.h"
 
+#include "store/subject_index.h"
+
 bool segment_part_is_intact(struct segment_part part, slice bytes)
 {
     return bytes.len == part.len && crc32c(bytes) == part.crc;
@@ -29,9 +31,37 @@ static bool decode_part(const struct segment_layout *l, uint32_t at, size_t most
     return ok;
 }
 
-bool segment_open_chunk(const struct segment_layout *l, struct segment_part part, struct byte_buf *bytes)
+bool segment_open_pieces(const struct segment_layout *l, const struct segment_part *pieces, size_t count,
+                         struct byte_buf *bytes)
 {
-    return decode_part(l, part.at, part.plain_len, bytes) && bytes->len == part.plain_len;
+    struct byte_buf all = {0}, one = {0};
+    size_t plain_len = 0;
+    for (size_t i = 0; i < count; i++)
+        plain_len += pieces[i].plain_len;
+    if (l->flags == 0 || count == 1)
+        return decode_part(l, pieces->at, plain_len, bytes) && bytes->len == plain_len;
+    bool ok = buf_room(&all, plain_len) != NULL;
+    for (const struct segment_part *p = pieces; ok && p < pieces + count; p++) {
+        one.len = 0;
+        buf_bytes(&one, slice_ptr(buf_view(bytes)) + (p->at - pieces->at), p->len);
+        ok = !one.failed && (p->len == 0 || decode_part(l, p->at, p->plain_len, &one)) &&
+             one.len == p->plain_len;
+        buf_slice(&all, buf_view(&one));
+    }
+    buf_free(&one);
+    buf_free(bytes);
+    *bytes = all;
+    return ok;
+}
+
+/* The summary has another cipher mode than the parts, and so a key of its own. */
+struct summary_keys segment_summary_keys(const struct segment_layout *l)
+{
+    struct summary_keys keys = {.encrypted = (l->flags & SEGMENT_SEALED) != 0, .crypt = key_of_part(l, 0)};
+    if (keys.encrypted)
+        crypt_kek(slice_make(l->key, sizeof l->key), SLICE_EMPTY, SLICE_LIT("summary"), keys.crypt.seed);
+    keys.hash = hash_key_of(slice_make(keys.crypt.seed, sizeof keys.crypt.seed));
+    return keys;
 }
 
 static bool take_subjects(struct byte_reader *r, struct segment_index *x)
@@ -73,25 +103,57 @@ static bool take_entries(struct byte_reader *r, struct segment_index *x)
     return !r->bad && bytes <= SEGMENT_PART_MAX;
 }
 
-static bool take_chunks(struct byte_reader *r, struct segment_index *x, uint32_t end)
+/* Reads a part, and takes it off the front of *rest. */
+static struct segment_part take_part(struct byte_reader *r, const struct segment_index *x,
+                                     struct segment_part *rest)
 {
-    uint32_t at = 0, entry = 0;
+    struct segment_part p = {.at = rest->at,
+                             .len = (uint32_t)take_at_most(r, rest->len),
+                             .first = rest->first,
+                             .piece = x->piece_count,
+                             .pieces = 1};
+    p.crc = take_u32(r);
+    p.end = p.first + (uint32_t)take_at_most(r, rest->end - p.first);
+    for (uint32_t i = p.first; i < p.end; i++)
+        p.plain_len += x->entries[i].hdr_len + x->entries[i].data_len;
+    r->bad |= p.end == p.first || (p.len == 0) != (p.plain_len == 0);
+    rest->at += p.len;
+    rest->len -= p.len;
+    rest->first = p.end;
+    return p;
+}
+
+static void take_pieces(struct byte_reader *r, struct segment_index *x, struct segment_part *chunk)
+{
+    struct segment_part rest = *chunk;
+    chunk->pieces = (uint32_t)take_at_most(r, CHUNK_PIECES_MAX);
+    for (uint32_t i = 0; i < chunk->pieces; i++, x->piece_count++)
+        x->pieces[x->piece_count] = take_part(r, x, &rest);
+    r->bad |= rest.len > 0 || rest.first < rest.end;
+}
+
+static bool take_chunks(struct byte_reader *r, struct segment_index *x, uint32_t end, bool has_pieces)
+{
+    struct segment_part rest = {.len = end, .end = x->count};
     x->chunk_count = (uint32_t)take_at_most(r, SEGMENT_PART_MAX / SEGMENT_CHUNK + 1);
-    x->chunks = calloc((size_t)x->chunk_count + 1, sizeof *x->chunks);
-    for (uint32_t i = 0; x->chunks != NULL && i < x->chunk_count; i++) {
+    x->chunks = calloc((size_t)x->chunk_count * (1 + CHUNK_PIECES_MAX) + 1, sizeof *x->chunks);
+    if (x->chunks == NULL)
+        return false;
+    x->pieces = x->chunks + x->chunk_count;
+    for (uint32_t i = 0; i < x->chunk_count; i++) {
         struct segment_part *c = &x->chunks[i];
-        *c = (struct segment_part){.at = at, .len = (uint32_t)take_at_most(r, end - at), .first = entry};
-        c->crc = take_u32(r);
-        at += c->len;
-        for (uint64_t left = take_at_most(r, x->count - entry); left > 0; left--) {
-            struct index_entry *e = &x->entries[entry++];
-            e->chunk = i;
-            e->offset = c->plain_len;
-            c->plain_len += e->hdr_len + e->data_len;
+        *c = take_part(r, x, &rest);
+        for (uint32_t e = c->first, offset = 0; e < c->end; e++) {
+            x->entries[e].chunk = i;
+            x->entries[e].offset = offset;
+            offset += x->entries[e].hdr_len + x->entries[e].data_len;
         }
-        r->bad |= entry == c->first || (c->len == 0) != (c->plain_len == 0);
+        if (has_pieces)
+            take_pieces(r, x, c);
+        else
+            x->pieces[x->piece_count++] = *c;
     }
-    return !r->bad && entry == x->count;
+    return !r->bad && rest.first == x->count;
 }
 
 bool segment_open_index(const struct segment_layout *l, struct byte_buf *bytes, struct segment_index *x)
@@ -101,12 +163,13 @@ bool segment_open_index(const struct segment_layout *l, struct byte_buf *bytes, 
     if (!decode_part(l, l->index_at, SEGMENT_PART_MAX, &x->bytes))
         return false;
     struct byte_reader r = byte_reader_of(buf_view(&x->bytes));
-    bool known = take_u8(&r) == INDEX_FORMAT;
+    uint8_t format = take_u8(&r);
+    bool known = format >= 1 && format <= INDEX_FORMAT;
     x->account = take_counted(&r);
     x->stream = take_counted(&r);
     x->count = (uint32_t)take_at_most(&r, SEGMENT_MSGS_MAX);
     return known && x->count <= reader_left(&r) && take_subjects(&r, x) && take_entries(&r, x) &&
-           take_chunks(&r, x, l->index_at);
+           take_chunks(&r, x, l->index_at, format > 1);
 }
 
 void index_free(struct segment_index *x)
@@ -139,4 +202,26 @@ const struct index_entry *segment_entry(const struct tier_segment *s, uint64_t s
     size_t at = index_position(s->index, seq);
     const struct index_entry *e = &s->index->entries[at];
     return at < s->index->count && e->seq == seq && segment_has(s, e) ? e : NULL;
+}
+
+uint32_t index_piece(const struct segment_index *x, const struct index_entry *e)
+{
+    uint32_t piece = x->chunks[e->chunk].piece;
+    while (x->entries + x->pieces[piece].end <= e)
+        piece++;
+    return piece;
+}
+
+static int by_text(const void *key, const void *subject)
+{
+    return slice_cmp(*(const slice *)key, ((const struct index_subject *)subject)->text);
+}
+
+struct index_span index_subjects_for(const struct segment_index *x, slice filter)
+{
+    if (filter.len == 0 || store_subject_has_wildcard(filter))
+        return (struct index_span){x->subjects, x->subjects + x->subject_count};
+    struct index_subject *found = bsearch(&filter, x->subjects, x->subject_count, sizeof *found, by_text);
+    return found != NULL ? (struct index_span){found, found + 1}
+                         : (struct index_span){x->subjects, x->subjects};
 }

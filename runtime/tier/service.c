@@ -3,11 +3,19 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define DIRECTORY   "/jetstream-tier"
+#define DIRECTORY   "/" TIER_DIRECTORY
 #define SPARE_KEPT  (2 * TIER_SECOND)
 #define CHECK_AGAIN (10 * TIER_SECOND)
+#define WATCH_AGAIN (20 * TIER_SECOND)
+#define FULL_FOR    (15 * TIER_SECOND) /* longer than the pause between two attempts of an upload */
 
-enum { MEMORY_BYTES = 96 << 20, LOADS_MAX = 64, UPLOAD_BYTES = 4 * SEGMENT_BYTES };
+enum {
+    MEMORY_BYTES = 96 << 20,
+    FINGERPRINT_BYTES = 48 << 20,
+    LOADS_MAX = 40,
+    JOBS_MAX = 16,
+    UPLOAD_BYTES = 4 * SEGMENT_BYTES
+};
 
 /* A reload replaces the bucket while jobs use it. */
 struct shared_bucket {
@@ -38,7 +46,7 @@ static void swap_spare(struct tier_service *s, struct byte_buf *b)
     *b = spare;
 }
 
-struct byte_buf service_take_buffer(struct tier_service *s, size_t size)
+static struct byte_buf take_buffer(struct tier_service *s, size_t size)
 {
     struct byte_buf b = {0};
     pthread_mutex_lock(&s->lock);
@@ -58,6 +66,17 @@ void service_return_buffer(struct tier_service *s, struct byte_buf *b)
     }
     pthread_mutex_unlock(&s->lock);
     buf_free(b);
+}
+
+void service_begin_segment(struct tier_service *s, struct segment_builder *b, uint64_t bytes, bool compress)
+{
+    env_random(s->env, &b->scratch.subjects.seed, sizeof b->scratch.subjects.seed);
+    b->bodies = take_buffer(s, (size_t)(bytes + bytes / 16));
+    b->layout.flags = compress ? SEGMENT_COMPRESSED : 0;
+    if (s->keys.key.len > 0) {
+        b->layout.flags |= s->keys.cipher == STORE_CIPHER_AES ? SEGMENT_SEALED | SEGMENT_AES : SEGMENT_SEALED;
+        env_random(s->env, b->layout.key, sizeof b->layout.key);
+    }
 }
 
 /* ---- requests ---- */
@@ -88,10 +107,35 @@ static bool end_request(struct tier_service *s, struct shared_bucket *b, bool ok
     return ok;
 }
 
+static struct shared_bucket *begin_change(struct tier_service *s, struct bucket_error *e)
+{
+    if (!atomic_load(&s->read_only))
+        return begin_request(s, e);
+    bucket_fail(e, "the server's configuration makes the tier read-only");
+    return NULL;
+}
+
+static bool end_write(struct tier_service *s, struct shared_bucket *b, bool ok, size_t sent,
+                      const struct bucket_error *e)
+{
+    if (!ok && e->full) {
+        if (!service_is_full(s))
+            log_wrn(s->log, "JetStream tier is full, and deletes removed data without its grace period");
+        atomic_store(&s->full_until, env_mono_ns(s->env) + FULL_FOR);
+    }
+    return end_request(s, b, ok, sent, 0);
+}
+
 bool service_put(struct tier_service *s, const char *key, slice bytes, struct bucket_error *e)
 {
-    struct shared_bucket *b = begin_request(s, e);
-    return b != NULL && end_request(s, b, b->bucket->ops->put(b->bucket, key, bytes, e), bytes.len, 0);
+    struct shared_bucket *b = begin_change(s, e);
+    return b != NULL && end_write(s, b, b->bucket->ops->put(b->bucket, key, bytes, e), bytes.len, e);
+}
+
+bool service_create(struct tier_service *s, const char *key, slice bytes, struct bucket_error *e)
+{
+    struct shared_bucket *b = begin_change(s, e);
+    return b != NULL && end_write(s, b, b->bucket->ops->create(b->bucket, key, bytes, e), bytes.len, e);
 }
 
 bool service_get(struct tier_service *s, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
@@ -104,98 +148,96 @@ bool service_get(struct tier_service *s, const char *key, uint64_t offset, size_
 
 bool service_remove(struct tier_service *s, const char *key, struct bucket_error *e)
 {
-    struct shared_bucket *b = begin_request(s, e);
+    struct shared_bucket *b = begin_change(s, e);
     return b != NULL && end_request(s, b, b->bucket->ops->remove(b->bucket, key, e), 0, 0);
+}
+
+bool service_peek(struct tier_service *s, const char *key, size_t len, bool *found, struct byte_buf *out,
+                  struct bucket_error *e)
+{
+    struct shared_bucket *b = begin_request(s, e);
+    *found = b != NULL && b->bucket->ops->get(b->bucket, key, 0, len, out, e);
+    return b != NULL && end_request(s, b, *found || e->absent, 0, 0);
 }
 
 bool service_find(struct tier_service *s, const char *key, bool *found, struct bucket_error *e)
 {
     struct byte_buf bytes = {0};
-    struct shared_bucket *b = begin_request(s, e);
-    *found = b != NULL && b->bucket->ops->get(b->bucket, key, 0, 1, &bytes, e);
+    bool ok = service_peek(s, key, 1, found, &bytes, e);
     buf_free(&bytes);
-    return b != NULL && end_request(s, b, *found || e->absent, 0, 0);
-}
-
-enum ownership service_ownership(struct tier_service *s, const char *marker, struct bucket_error *e)
-{
-    bool found;
-    if (!service_find(s, marker, &found, e))
-        return OWNER_UNKNOWN;
-    if (found)
-        bucket_fail(e, "a recovered stream has taken over its objects (%s)", marker);
-    return found ? TAKEN_OVER : OWNED;
-}
-
-bool service_has_checkpoint(struct tier_service *s, const char *key, struct bucket_error *e)
-{
-    struct byte_buf bytes = {0};
-    bool found = service_get(s, key, 0, 1, &bytes, e);
-    buf_free(&bytes);
-    if (!found && e->absent)
-        bucket_fail(e,
-                    "its last checkpoint is missing, so the tier is not mounted or not shared, or this store "
-                    "is an old copy (%s)",
-                    key);
-    return found;
-}
-
-struct tier_claim tier_claim_of(const struct manifest *m)
-{
-    struct tier_claim claim = {0};
-    tier_owner_key(m->prefix, m->recoveries + 1, claim.successor);
-    if (m->checkpoint.version != 0)
-        tier_key(m->prefix, m->checkpoint, claim.checkpoint);
-    return claim;
-}
-
-bool service_check_claim(struct tier_service *s, const struct tier_claim *claim, struct bucket_error *e)
-{
-    enum standing standing = atomic_load(&s->standing);
-    if (standing == STANDING_COPY || standing == STANDING_FOREIGN)
-        return bucket_fail(e, "%s", copies_problem(standing));
-    return service_ownership(s, claim->successor, e) == OWNED &&
-           (claim->checkpoint[0] == '\0' || service_has_checkpoint(s, claim->checkpoint, e));
+    return ok;
 }
 
 /* ---- upkeep ---- */
 
-/* Writes, reads and deletes a small object. Without the permission to list, S3 hides that a key is absent. */
-static bool try_bucket(struct tier_service *s, struct bucket_error *e)
+/* Sets *same to whether the object consists of its key. */
+static bool read_check(struct tier_service *s, const char *key, bool *same, struct bucket_error *e)
+{
+    struct byte_buf back = {0};
+    bool ok = service_get(s, key, 0, strlen(key), &back, e);
+    *same = slice_eq_str(buf_view(&back), key);
+    buf_free(&back);
+    return ok;
+}
+
+/* Writes, reads and deletes a small object. Without the permission to list, S3 hides that a key is absent.
+ * Each store has one key, so checks that cannot delete leave one object. */
+static bool try_bucket(struct tier_service *s, bool *has_conditions, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
     struct bucket_error later;
-    struct byte_buf back = {0};
-    uint64_t nonce;
-    env_random(s->env, &nonce, sizeof nonce);
-    snprintf(key, sizeof key, "%016" PRIx64 ".check", nonce);
-    if (service_ownership(s, key, e) != OWNED || !service_put(s, key, slice_str(key), e))
+    bool found, same;
+    snprintf(key, sizeof key, "%016" PRIx64 ".check", s->place.location ^ s->place.volume);
+    if (!service_find(s, key, &found, e))
         return false;
-    bool ok =
-        service_get(s, key, 0, strlen(key), &back, e) &&
-        (slice_eq_str(buf_view(&back), key) || bucket_fail(e, "it returns other bytes than it was given"));
-    buf_free(&back);
+    if (atomic_load(&s->read_only))
+        return true;
+    if (!service_put(s, key, slice_str(key), e))
+        return false;
+    bool ok = read_check(s, key, &same, e) &&
+              (same || bucket_fail(e, "it returns other bytes than it was given")) &&
+              members_announce(s, e) && service_create(s, key, SLICE_LIT("replaced"), e) &&
+              read_check(s, key, has_conditions, e);
     return service_remove(s, key, ok ? e : &later) && ok;
 }
 
-/* Returns how long to wait for the next check, or TIER_NEVER. */
+/* Publishes the result of a check, unless a reload has outdated it. `e` is NULL for a success. */
+static void report_check(struct tier_service *s, const struct bucket_error *e, bool is_first)
+{
+    pthread_mutex_lock(&s->lock);
+    bool current = s->check_at == TIER_NEVER && !atomic_load(&s->stopped),
+         failed = s->stats.check.text[0] != '\0';
+    if (current)
+        s->stats.check = e != NULL ? *e : (struct bucket_error){0};
+    pthread_mutex_unlock(&s->lock);
+    if (current && e == NULL && (is_first || failed))
+        log_inf(s->log, "JetStream tier is ready");
+    else if (current && e != NULL && !failed)
+        log_err(s->log, "JetStream tier cannot be used: %s", e->text);
+}
+
+/* This function and the next return how long to wait for their next call, or TIER_NEVER. */
 static int64_t check_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};
-    bool ok = try_bucket(s, &e) && members_announce(s, &e);
-    if (ok)
-        e = (struct bucket_error){0};
-    pthread_mutex_lock(&s->lock);
-    bool current = s->check_at == TIER_NEVER && !atomic_load(&s->stopped),
-         known = s->stats.check.text[0] != '\0';
-    if (current)
-        s->stats.check = e;
-    pthread_mutex_unlock(&s->lock);
-    if (current && ok)
-        log_inf(s->log, "JetStream tier is ready");
-    else if (current && !known)
-        log_err(s->log, "JetStream tier cannot be used: %s", e.text);
+    bool has_conditions = true, ok = try_bucket(s, &has_conditions, &e);
+    if (ok && !has_conditions)
+        log_wrn(s->log,
+                "JetStream tier has no conditional writes, so two copies of a stream may both write one "
+                "checkpoint. Both then keep all objects");
+    report_check(s, ok ? NULL : &e, true);
     return ok ? TIER_NEVER : CHECK_AGAIN;
+}
+
+/* A follower makes no other request that would show a lost mount. */
+static int64_t watch_bucket(struct tier_service *s)
+{
+    struct bucket_error e = {0};
+    if (atomic_load(&s->member) == 0 || atomic_load(&s->read_only))
+        return TIER_NEVER;
+    bool ok = members_watch(s, &e);
+    report_check(s, ok ? NULL : &e, false);
+    return ok ? WATCH_AGAIN : CHECK_AGAIN;
 }
 
 /* Runs the task if its time has come. Other threads may set the time again meanwhile. */
@@ -212,17 +254,24 @@ static void run_if_due(struct tier_service *s, int64_t *at, int64_t (*task)(stru
     pthread_mutex_unlock(&s->lock);
 }
 
-void service_look_for_copies(struct tier_service *s)
+static void tidy(void *ctx)
 {
-    run_if_due(s, &s->look_at, copies_look);
+    disk_cache_tidy(ctx);
+}
+
+static void tidy_done(void *ctx)
+{
+    struct tier_service *s = ctx;
+    pthread_mutex_lock(&s->lock);
+    s->cache.tidying = false;
+    pthread_mutex_unlock(&s->lock);
 }
 
 static void upkeep(void *ctx)
 {
     struct tier_service *s = ctx;
-    disk_cache_tidy(s);
     run_if_due(s, &s->check_at, check_bucket);
-    service_look_for_copies(s);
+    run_if_due(s, &s->watch_at, watch_bucket);
     run_if_due(s, &s->reap_at, reaper_run);
 }
 
@@ -241,12 +290,18 @@ void tier_service_tick(struct tier_service *s, struct env_loop *loop)
     struct byte_buf unused = {0};
     if (s->spare_until <= now)
         swap_spare(s, &unused);
-    bool starts =
-        s->bucket != NULL && !s->upkeep_runs &&
-        (disk_cache_is_untidy(&s->cache) || s->check_at <= now || s->look_at <= now || s->reap_at <= now);
+    if (service_is_full(s) && s->reap_at != TIER_NEVER && s->reap_at > now + 2 * TIER_SECOND)
+        s->reap_at = now + 2 * TIER_SECOND;
+    bool tidies =
+        (s->bucket != NULL || s->cache.emptied) && !s->cache.tidying && disk_cache_is_untidy(&s->cache);
+    s->cache.tidying |= tidies;
+    bool starts = s->bucket != NULL && !s->upkeep_runs &&
+                  (s->check_at <= now || s->watch_at <= now || s->reap_at <= now);
     s->upkeep_runs |= starts;
     pthread_mutex_unlock(&s->lock);
     buf_free(&unused);
+    if (tidies && env_job(loop, &(struct env_job){tidy, tidy_done, s, .disk = true}) != 0)
+        tidy_done(s);
     if (starts && env_job(loop, &(struct env_job){upkeep, upkeep_done, s, .waits = true}) != 0)
         upkeep_done(s);
 }
@@ -263,12 +318,13 @@ struct tier_service *tier_service_new(struct env *env, struct log *log, const ch
         return NULL;
     s->env = env;
     s->log = log;
-    s->probation_ends = TIER_NEVER;
     s->keys = keys;
     s->keys.info = SLICE_EMPTY;
     s->disk_used = disk_used;
     s->disk_limit = disk_limit;
     ledger_init(&s->memory, MEMORY_BYTES);
+    ledger_init(&s->jobs, JOBS_MAX);
+    ledger_init(&s->fingerprints, FINGERPRINT_BYTES);
     ledger_init(&s->loads, LOADS_MAX);
     ledger_init(&s->uploads, UPLOAD_BYTES);
     pthread_mutex_init(&s->lock, NULL);
@@ -276,7 +332,8 @@ struct tier_service *tier_service_new(struct env *env, struct log *log, const ch
     return s;
 }
 
-bool tier_service_configure(struct tier_service *s, struct bucket *bucket, uint64_t cache_bytes)
+bool tier_service_configure(struct tier_service *s, struct bucket *bucket,
+                            const struct tier_service_settings *settings)
 {
     struct shared_bucket *next = NULL;
     if (bucket != NULL) {
@@ -285,14 +342,18 @@ bool tier_service_configure(struct tier_service *s, struct bucket *bucket, uint6
             bucket->ops->free(bucket);
             return false;
         }
+        place_keep_identity(s);
         next->bucket = bucket;
         atomic_init(&next->users, 1);
     }
     pthread_mutex_lock(&s->lock);
     struct shared_bucket *old = s->bucket;
     s->bucket = next;
-    s->cache.limit = cache_bytes;
-    s->check_at = s->look_at = s->reap_at = 0;
+    s->cache.limit = settings->cache_bytes;
+    atomic_store(&s->subject_bytes, settings->subject_bytes);
+    atomic_store(&s->grace, settings->grace);
+    atomic_store(&s->read_only, settings->read_only);
+    s->check_at = s->watch_at = s->reap_at = 0;
     s->stats.check.text[0] = '\0';
     pthread_mutex_unlock(&s->lock);
     cancel(old);
@@ -328,7 +389,14 @@ void tier_service_stats(struct tier_service *s, struct tier_service_stats *out)
     out->remote_bytes = (uint64_t)atomic_load(&s->remote_bytes);
     out->cache_bytes = s->cache.bytes;
     pthread_mutex_unlock(&s->lock);
-    const char *problem = copies_problem(atomic_load(&s->standing));
-    if (out->configured && problem != NULL)
-        bucket_fail(&out->check, "%s", problem);
+}
+
+int64_t tier_service_cached(struct tier_service *s)
+{
+    return (int64_t)atomic_load(&s->cache.bytes);
+}
+
+int tier_service_count_flush(struct tier_service *s, int change)
+{
+    return atomic_fetch_add(&s->flushes, change) + change;
 }

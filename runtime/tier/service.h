@@ -12,6 +12,8 @@
 #include "store/file_store.h"
 #include "tier/bucket.h"
 
+#define TIER_DIRECTORY "jetstream-tier"
+
 struct tier;
 struct tier_service;
 
@@ -20,11 +22,22 @@ struct tier_service;
  * NULL on allocation failure. */
 struct tier_service *tier_service_new(struct env *, struct log *, const char *store_dir, struct store_keys,
                                       _Atomic int64_t *disk_used, _Atomic int64_t *disk_limit);
-/* Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and logs the result.
- * Returns false on allocation failure, and then frees the new bucket. */
-bool tier_service_configure(struct tier_service *, struct bucket *, uint64_t cache_bytes);
+
+struct tier_service_settings {
+    uint64_t cache_bytes;
+    size_t subject_bytes; /* of each manifest, for its rows and again for its ends (fold.h) */
+    int64_t grace;        /* how long an object stays after it has become garbage, in ns */
+    bool read_only;
+};
+/* [control thread] Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and
+ * logs the result. Returns false on allocation failure, and then frees the new bucket. */
+bool tier_service_configure(struct tier_service *, struct bucket *, const struct tier_service_settings *);
 /* Starts the background work that is due. Call it about once a second, on any loops. */
 void tier_service_tick(struct tier_service *, struct env_loop *);
+/* Returns the part of `disk_used` that is cache, which yields to writes. */
+int64_t tier_service_cached(struct tier_service *);
+/* Changes the number of flushes (tier_flush) that a stop waits for, and returns it. */
+int tier_service_count_flush(struct tier_service *, int change);
 /* Makes all requests fail, so that their jobs do not delay a shutdown. */
 void tier_service_stop(struct tier_service *);
 /* NULL is allowed. */

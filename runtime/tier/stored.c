@@ -155,6 +155,8 @@ void checkpoint_encode(const struct checkpoint *c, struct manifest *m, struct by
     buf_counted(out, c->stream);
     buf_counted(out, c->config);
     buf_sv(out, c->time);
+    buf_u8(out, 0); /* No manifest begins with this byte. */
+    buf_counted(out, c->facts);
     manifest_encode(m, out);
 }
 
@@ -169,6 +171,7 @@ enum store_rc checkpoint_decode(const struct store_keys *keys, slice object, str
     c->stream = take_counted(&r);
     c->config = take_counted(&r);
     c->time = take_sv(&r);
+    c->facts = tier_record_facts(&r);
     return as_damage(manifest_decode(&c->manifest, take_bytes(&r, reader_left(&r))));
 }
 

@@ -12,8 +12,12 @@
 #include "store/file_store.h"
 #include "tier/manifest.h"
 
-#define TIER_FILE      "tier.db"
-#define CHECKPOINT_MAX (3 * MANIFEST_SIZE_MAX)
+#define TIER_FILE "tier.db"
+#define CHECKPOINT_MAX \
+    ((size_t)256 << 20) /* Release 0.3.0 could exceed MANIFEST_SIZE_MAX by three segments. */
+/* `midge tier recover` looks for these reasons in the problem of a stream. */
+#define TIER_ABSENT_TEXT  "it does not exist"
+#define TIER_FOREIGN_TEXT "it belongs to another account or stream"
 
 /* Appends a frame. A failure sets out->failed. */
 void tier_frame_write(const struct store_keys *, struct env *, slice plain, struct byte_buf *out);
@@ -30,6 +34,7 @@ struct checkpoint {
     slice account, stream;
     slice config; /* the stream's configuration, as JSON */
     int64_t time;
+    slice facts; /* for tier_options.take_facts; may be empty */
     struct manifest manifest;
     struct byte_buf bytes; /* of a decoded checkpoint; the slices point here */
 };

@@ -6,12 +6,12 @@
 #include <stdio.h>
 
 #define RETRY_FIRST   (100 * TIER_MS)
+#define SLOT_AGAIN    (50 * TIER_MS)
 #define LAG_TOLERATED (60 * TIER_SECOND) /* beyond the upload interval */
 
 enum { RETRY_DOUBLINGS = 5 };
 
-__attribute__((format(printf, 3, 4))) static void say(const struct tier *t, int level, const char *format,
-                                                      ...)
+void tier_log(const struct tier *t, int level, const char *format, ...)
 {
     char line[1400];
     va_list args;
@@ -39,29 +39,68 @@ static void run_job(void *ctx)
     job->ok = job->work(job);
 }
 
+static void complete_job(struct tier_job *job)
+{
+    if (job->slots != NULL)
+        ledger_release(job->slots, 1);
+    job->slots = NULL;
+    job->done(job);
+}
+
 static void end_job(void *ctx)
 {
     struct tier_job *job = ctx;
     struct tier *t = job->tier;
     t->view.now = env_mono_ns(t->service->env);
-    job->done(job);
+    complete_job(job);
     t->jobs--;
     if (!t->closed)
         t->options.wake(t->options.hooks.ctx);
     free_if_unused(t);
 }
 
-void tier_start_job(struct tier *t, struct tier_job *job, bool on_disk)
+static void submit(struct tier *t, struct tier_job *job, bool on_disk)
 {
-    job->tier = t;
-    job->ok = bucket_fail(&job->error, "the server has too many jobs");
     if (env_job(t->options.host.loop,
                 &(struct env_job){run_job, end_job, job, .waits = !on_disk, .disk = on_disk}) == 0) {
         t->jobs++;
     } else {
-        job->done(job);
+        complete_job(job);
         t->options.wake(t->options.hooks.ctx);
     }
+}
+
+/* Streams whose requests fail get half of the threads at most. */
+static void submit_queued(struct tier *t)
+{
+    struct ledger *slots = &t->service->jobs;
+    bool fails = false;
+    for (size_t i = 0; i < TIER_ACTIVITIES; i++)
+        fails |= t->troubles[i].backoff.failures > 0;
+    for (struct tier_job *job; (job = t->queued) != NULL;) {
+        if ((fails && ledger_used(slots) >= ledger_limit(slots) / 2) || !ledger_reserve(slots, 1)) {
+            tier_turn_in(t, SLOT_AGAIN);
+            return;
+        }
+        t->queued = job->next;
+        job->slots = slots;
+        submit(t, job, false);
+    }
+}
+
+void tier_start_job(struct tier *t, struct tier_job *job, bool on_disk)
+{
+    struct tier_job **end = &t->queued;
+    job->tier = t;
+    job->next = NULL;
+    job->ok = bucket_fail(&job->error, "the server has too many jobs");
+    if (on_disk || job->slots != NULL) {
+        submit(t, job, on_disk);
+        return;
+    }
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = job;
 }
 
 void backoff_fail(struct tier *t, struct backoff *b)
@@ -77,26 +116,29 @@ void backoff_fail(struct tier *t, struct backoff *b)
 
 void tier_note(struct tier *t, enum tier_activity activity, const char *error)
 {
-    static const char *const verbs[TIER_ACTIVITIES] = {"upload to its tier", "read from its tier",
+    static const char *const verbs[TIER_ACTIVITIES] = {"write to its tier",
+                                                       "upload to its tier",
+                                                       "read from its tier",
                                                        "delete from its tier",
-                                                       "update its files for its tier", "free its disks"};
+                                                       "update its files for its tier",
+                                                       "free its disks"};
     struct tier_trouble *trouble = &t->troubles[activity];
     if (error == NULL) {
         if (trouble->backoff.failures > 0)
-            say(t, 1, "no longer fails to %s", verbs[activity]);
+            tier_log(t, 1, "no longer fails to %s", verbs[activity]);
         trouble->backoff = (struct backoff){0};
         return;
     }
     t->errors++;
     bucket_fail(&trouble->error, "cannot %s: %s", verbs[activity], error);
     if (trouble->backoff.failures == 0)
-        say(t, 2, "%s", trouble->error.text);
+        tier_log(t, 2, "%s", trouble->error.text);
     backoff_fail(t, &trouble->backoff);
 }
 
 /* ---- reports ---- */
 
-static void drop_merged(struct tier *t)
+void tier_drop_merged(struct tier *t)
 {
     subject_index_free(t->merged);
     t->merged = NULL;
@@ -106,11 +148,12 @@ static void report(struct tier *t, int64_t msgs, int64_t bytes, uint64_t seq, sl
 {
     t->reported_msgs += (uint64_t)msgs;
     t->reported_bytes += (uint64_t)bytes;
-    bool single = seq != 0 && subject.len > 0;
+    t->reports++;
+    bool single = seq != 0 && subject.len > 0 && (msgs > 0 || t->manifest.folding.segments == 0);
     if (t->merged != NULL && single && msgs < 0)
         subject_index_remove(t->merged, subject, seq);
     else if (t->merged != NULL && (!single || subject_index_add(t->merged, subject, seq) == NULL))
-        drop_merged(t);
+        tier_drop_merged(t);
     t->options.hooks.changed(t->options.hooks.ctx, msgs, bytes, seq, subject);
 }
 
@@ -168,19 +211,35 @@ static void on_remote_changed(void *ctx, const struct tier_subject *subject, int
         report(t, msgs, bytes, seq, subject->item.key);
 }
 
+static void on_folded_removed(void *ctx, slice subject, uint64_t seq, uint32_t size)
+{
+    struct tier *t = ctx;
+    if (!t->muted)
+        report(t, -1, -(int64_t)size, seq, subject);
+}
+
+static bool knows(void *ctx, struct tier_segment *s, slice filter, struct tier_tally *out)
+{
+    return probe_knows(ctx, s, (struct store_filter){.subjects = &filter, .count = 1}, out);
+}
+
 static void on_dropped(void *ctx, struct tier_segment *s)
 {
     struct tier *t = ctx;
+    if (s->folded)
+        tier_drop_merged(t);
     tier_unload(t, s);
     disk_cache_forget(t->service, s->object.nonce);
 }
 
 void tier_observe(struct tier *t)
 {
-    t->manifest.observer = (struct manifest_observer){t, on_remote_changed, on_dropped};
+    t->manifest.observer =
+        (struct manifest_observer){t, on_remote_changed, on_dropped, on_folded_removed, knows};
     t->shared_known = false;
+    t->fold_at = 0;
     t->changes++;
-    drop_merged(t);
+    tier_drop_merged(t);
 }
 
 /* ---- life ---- */
@@ -206,7 +265,8 @@ static struct tier *tier_new(const struct tier_options *o)
     if (t == NULL)
         return NULL;
     char *texts = t->texts;
-    t->store = (struct store){&tier_store_ops, STORE_FILE};
+    t->wrapper = (struct store_wrapper){{&tier_store_ops, STORE_FILE}, tier_index_for};
+    t->place = PLACE_OWN;
     t->local = o->local;
     t->service = o->host.service;
     t->options = *o;
@@ -232,12 +292,20 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
         return STORE_NO_MEMORY;
     enum store_rc rc = tier_load(t);
     if (rc != STORE_OK)
-        say(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir, tier_stored_error(rc));
+        tier_log(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir, tier_stored_error(rc));
+    bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);
         tier_save_settled(t);
         rc = STORE_OK;
     }
+    t->loaded_version = t->manifest.version > 0 ? t->manifest.version : STORE_SEQUENCE_MAX;
+    if (rc == STORE_OK && has_history)
+        rc = place_examine(t->service, o->host.dir, &t->place);
+    if (rc == STORE_OK && has_history && t->place == PLACE_OWN)
+        tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
+    if (rc == STORE_OK && tier_standing_problem(t) != NULL)
+        tier_log(t, 2, "%s", tier_standing_problem(t));
     if (rc == STORE_OK)
         rc = reaper_pardon(t->service, &t->manifest);
     if (rc == STORE_OK)
@@ -254,17 +322,19 @@ void tier_end(struct tier *t)
     tier_step_down(t);
     tier_save_cancel(t);
     tier_unload_all(t);
-    drop_merged(t);
+    tier_drop_merged(t);
     manifest_free(&t->manifest);
     buf_free(&t->members.ids);
     report_remote(t, 0);
     t->closed = true;
+    for (struct tier_job *job; (job = t->queued) != NULL; complete_job(job))
+        t->queued = job->next;
     free_if_unused(t);
 }
 
 struct store *tier_store(struct tier *t)
 {
-    return &t->store;
+    return &t->wrapper.store;
 }
 
 void tier_configure(struct tier *t, const struct tier_settings *settings)
@@ -275,19 +345,58 @@ void tier_configure(struct tier *t, const struct tier_settings *settings)
     if (settings->on &&
         !t->settings.on) /* The recall's problem is over. A failing save reports itself again. */
         t->troubles[TIER_SAVING].backoff = (struct backoff){0};
+    if (settings->seize != t->settings.seize)
+        t->troubles[TIER_CLAIMING].backoff.retry_at = 0;
     t->settings = *settings;
+    t->leading.skipped = 0;
+    t->leading.collect_at = 0;
+    t->requests++;
     t->changes++;
     if (was_recovering)
         t->options.hooks.ready(t->options.hooks.ctx);
 }
 
+static bool is_checkpointed(const struct tier *);
+
+static void end_flush(struct tier *t)
+{
+    atomic_fetch_sub(&t->service->flushes, t->flushes);
+    t->flushes = false;
+}
+
+void tier_flush(struct tier *t)
+{
+    if (t == NULL || t->flushes || !t->view.leads || !t->settings.on || tier_is_recovering(t))
+        return;
+    t->flushes = true;
+    t->flush_through = local_state(t).last;
+    atomic_fetch_add(&t->service->flushes, 1);
+    t->options.wake(t->options.hooks.ctx);
+}
+
+static void review_flush(struct tier *t)
+{
+    bool is_uploaded = t->manifest.uploaded >= t->flush_through || tier_pending_bytes(t) == 0;
+    bool fails = !tier_is_writer(t) || t->troubles[TIER_CLAIMING].backoff.failures > 1 ||
+                 t->troubles[TIER_UPLOADING].backoff.failures > 1 ||
+                 (!t->manifest.modern && t->troubles[TIER_SHARING].backoff.failures > 1);
+    if (fails && !is_uploaded)
+        tier_log(t, 2, "stops with %llu bytes that are not in its tier",
+                 (unsigned long long)tier_pending_bytes(t));
+    if (fails || (is_uploaded && is_checkpointed(t)))
+        end_flush(t);
+    tier_turn_in(t, SLOT_AGAIN);
+}
+
 void tier_step_down(struct tier *t)
 {
+    end_flush(t);
     upload_abandon(t);
     tier_recall_abandon(t);
     t->view.leads = false;
     t->leading = (struct tier_leading){0};
-    t->troubles[TIER_UPLOADING].backoff = t->troubles[TIER_DELETING].backoff = (struct backoff){0};
+    t->troubles[TIER_CLAIMING].backoff = t->troubles[TIER_UPLOADING].backoff =
+        t->troubles[TIER_DELETING].backoff = (struct backoff){0};
 }
 
 int64_t tier_turn(struct tier *t, const struct tier_view *view)
@@ -298,11 +407,16 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
         return view->now + TIER_SECOND;
     if (!view->busy)
         tier_shed(t);
+    probe_turn(t);
+    if (t->flushes)
+        review_flush(t);
     if (view->leads && !view->busy && !t->held)
         tier_lead(t);
     tier_members_turn(t);
     tier_fetch_turn(t);
     tier_save_turn(t);
+    if (t->queued != NULL)
+        submit_queued(t);
     return t->due;
 }
 
@@ -321,6 +435,16 @@ bool tier_is_recovering(const struct tier *t)
 bool tier_store_is_recovering(struct store *s)
 {
     return s->ops == &tier_store_ops && tier_is_recovering(tier_of(s));
+}
+
+bool tier_is_borrowed(const struct tier *t)
+{
+    return tier_is_recovering(t) || t->manifest.borrowed > 0;
+}
+
+bool tier_store_is_folded(struct store *s)
+{
+    return s->ops == &tier_store_ops && tier_of(s)->manifest.folding.segments > 0;
 }
 
 bool tier_is_stalled(const struct tier *t)
@@ -358,9 +482,12 @@ void tier_status(struct tier *t, struct tier_status *out)
                                          : m->count > 0        ? "recalling"
                                                                : "off",
                                 .prefix = m->prefix,
-                                .borrowed = m->borrowed > 0,
+                                .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
+                                .read_only = !tier_is_writer(t) || t->leading.refused,
+                                .version = m->version,
+                                .recoveries = m->recoveries,
                                 .segments = m->count,
-                                .manifest_bytes = m->size,
+                                .manifest_bytes = manifest_size(m),
                                 .garbage = m->garbage_count,
                                 .local_bytes = local_state(t).bytes,
                                 .remote_bytes = m->remote_bytes,
@@ -375,12 +502,17 @@ void tier_status(struct tier *t, struct tier_status *out)
     for (size_t i = 0; i < m->count; i++)
         out->object_bytes +=
             (uint64_t)m->segments[i]->layout.index_at + m->segments[i]->layout.index_len + SEGMENT_TRAILER;
-    if (m->borrowed > 0)
+    for (size_t i = 0; i < m->garbage_count; i++)
+        out->retained +=
+            m->garbage[i].deletions == 0 && (t->settings.reclaim == 0 || tier_reclaims(t, &m->garbage[i]));
+    if (out->borrowed)
         out->error = "was recovered, and deletes nothing from its tier until you run `midge tier take-over`";
-    if (m->size > MANIFEST_SIZE_MAX / 10 * 8)
+    if (manifest_size(m) > MANIFEST_SIZE_MAX / 10 * 8)
         out->error = "has a tier whose manifest is nearly full";
-    if (out->lag - LAG_TOLERATED > t->settings.upload_interval)
+    if (!out->read_only && out->lag - LAG_TOLERATED > t->settings.upload_interval)
         out->error = "is behind with its uploads to the tier";
+    if (tier_standing_problem(t) != NULL)
+        out->error = tier_standing_problem(t);
     struct tier_service_stats service;
     tier_service_stats(t->service, &service);
     if (!service.configured && m->remote_msgs > 0)

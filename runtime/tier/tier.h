@@ -33,6 +33,11 @@ struct tier_settings {
     bool compress;
     bool take_over; /* a recovered stream may delete the objects of the old one */
     struct tier_origin origin;
+    bool read_only; /* the recovery leaves the bucket as it is */
+    /* Commands. Each names what it applies to, so that it does nothing when it stays in the metadata. */
+    uint64_t seize;   /* tier_status.recoveries + 1: the stream takes its objects from every other writer */
+    uint64_t reclaim; /* tier_status.version: the garbage up to here has no grace period */
+    uint64_t skip;    /* a sequence whose segment is dropped if its object is lost */
 };
 
 /* Where a stream runs. `dir` must stay valid until the tier is opened. */
@@ -46,6 +51,7 @@ struct tier_options {
     struct tier_host host;
     struct store *local;
     slice account, stream; /* copied */
+    int64_t created;
     struct tier_settings settings;
     struct store_limits limits; /* that the local store has */
     bool replicated;
@@ -57,6 +63,11 @@ struct tier_options {
     void (*wake)(void *ctx);
     bool (*propose)(void *ctx, slice record);
     void (*put_config)(void *ctx, struct byte_buf *);
+    /* The first appends what a checkpoint that ends at `last` should know besides its messages. The second
+     * gives those bytes, or none, to each replica of a recovered stream, and returns false on allocation
+     * failure. */
+    void (*put_facts)(void *ctx, uint64_t last, struct byte_buf *);
+    bool (*take_facts)(void *ctx, slice facts);
 };
 
 /* Returns false if the directory is known to have no manifest. */
@@ -78,21 +89,26 @@ struct tier_view {
     int64_t now, wall; /* of the monotonic clock and of the stream's wall clock */
     bool replicated;
     bool leads;
-    bool busy;        /* a removal is between two of its steps */
-    bool outdated;    /* this server may have missed an update of the stream */
-    bool may_expire;  /* `wall` can be trusted */
+    bool busy;     /* a removal is between two of its steps */
+    bool outdated; /* this server may have missed an update of the stream */
+    bool trusts_wall;
     uint64_t visible; /* later messages could still be rolled back */
 };
 /* Does the work that is due. Returns the monotonic time for the next call, or INT64_MAX. */
 int64_t tier_turn(struct tier *, const struct tier_view *);
 /* Gives up the leader's work. Call it at every change of leader. */
 void tier_step_down(struct tier *);
+/* Makes a leader upload its present messages and a checkpoint at once, unless that fails. The tier may be
+ * NULL. */
+void tier_flush(struct tier *);
 /* Returns whether the local store enforces the limits. */
 bool tier_limits_are_local(const struct tier *);
 /* Returns whether the stream still waits for the checkpoint of its origin. Reads wait meanwhile. */
 bool tier_is_recovering(const struct tier *);
 /* The same for any store. Its state and its subjects lack the recovered messages meanwhile. */
 bool tier_store_is_recovering(struct store *);
+/* Returns true from the start of a recovery until its take-over. */
+bool tier_is_borrowed(const struct tier *);
 
 /* ---- requests ---- */
 
@@ -103,6 +119,17 @@ enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
 /* Returns true if the read that has just returned STORE_AGAIN waits for an object that has been unreadable
  * for seconds. A request should then fail, while a consumer keeps waiting. */
 bool tier_is_stalled(const struct tier *);
+
+/* Returns whether the store is a tier of which some object has been unreadable for seconds. */
+bool tier_store_is_away(struct store *);
+/* Returns whether the store is a tier that needs downloads to answer for some subjects. store_subject_state
+ * and store_filtered_state then return STORE_UNAVAILABLE for those. */
+bool tier_store_is_folded(struct store *);
+/* Sets the sequence of the filter's last match, or 0. If that takes a download, it returns STORE_AGAIN with
+ * `may_wait` while the bucket works, and otherwise STORE_UNAVAILABLE. */
+enum store_rc tier_last_of(struct tier *, slice filter, bool may_wait, uint64_t *last);
+/* Returns the number of subjects that store_state leaves out, which is an estimate if there are very many. */
+uint64_t tier_folded_subjects(struct tier *);
 
 /* ---- replicas ---- */
 
@@ -124,6 +151,9 @@ struct tier_status {
     const char *state;  /* "on", "recovering", "recalling" or "off" */
     const char *prefix; /* empty before the first upload */
     uint64_t segments, object_bytes, manifest_bytes, garbage;
+    uint64_t retained;            /* garbage that is not deleted yet; during a reclaim, only its part */
+    uint64_t version, recoveries; /* of the manifest */
+    bool read_only;
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
     bool checkpointed;      /* a recovery would find all segments, removals and updates */

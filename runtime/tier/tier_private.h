@@ -6,12 +6,16 @@
  *     change.c    writes and removals                   lead.c     the leader's decisions
  *     upload.c    segments and checkpoints              trim.c     the stream's limits
  *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off
- *     members.c   whether the replicas share the bucket */
+ *     members.c   whether the replicas share the bucket
+ *     standing.c  whether the leader may write          probe.c    matches in folded segments
+ *     census.c    lists of their subjects */
 #ifndef TIER_TIER_PRIVATE_H
 #define TIER_TIER_PRIVATE_H
 
 #include "base/sync_exemption.h"
-#include "store/subject_index.h"
+#include "store/listing.h"
+#include "tier/claim.h"
+#include "tier/fold.h"
 #include "tier/record.h"
 #include "tier/service_private.h"
 #include "tier/stored.h"
@@ -31,6 +35,7 @@ struct backoff {
 };
 
 enum tier_activity {
+    TIER_CLAIMING,
     TIER_UPLOADING,
     TIER_READING,
     TIER_DELETING,
@@ -49,6 +54,8 @@ struct tier_job {
     bool (*work)(struct tier_job *);
     void (*done)(struct tier_job *);
     struct tier *tier;
+    struct ledger *slots;  /* of which it holds one, or NULL */
+    struct tier_job *next; /* while it waits for one */
     bool ok;
     struct bucket_error error;
 };
@@ -87,18 +94,31 @@ struct tier_leading {
     bool no_erase;                   /* nothing was erased since the last run of uploads began */
     uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
     int64_t waiting_since;           /* on the monotonic clock */
-    uint64_t collected;              /* the version whose garbage has been examined; more of it is due at: */
+    uint64_t collected; /* the checkpoint at the last look at the garbage; the next look is at: */
     int64_t collect_at;
     struct recall *recall;
+    uint64_t full_size; /* of the last segment if its messages or subjects have ended it, and otherwise 0 */
+    bool checkpoint_is_stuck; /* its put has found the bucket full */
+    /* For the choice of the checkpoints that stay for the grace period. */
+    uint64_t checkpoint_msgs, checkpoint_requests;
+    int64_t keep_at;
+    /* standing.c */
+    bool proven, was_proven, refused; /* by the last audit, by any, and the opposite of the first */
+    bool disputes;
+    bool revives; /* a new checkpoint has to cancel the deletion by a copy */
+    int64_t audit_at;
+    struct tier_object parent; /* as in tier_claim */
+    uint64_t skipped;          /* the skip that was refused */
+    struct tier_object lost;   /* the segment of a skip that was confirmed */
 };
 
 struct tier_members {
     struct byte_buf ids;
-    bool checking, share_bucket;
+    bool checking, share_bucket, are_modern;
 };
 
 struct tier {
-    struct store store;
+    struct store_wrapper wrapper;
     struct store *local;
     struct tier_service *service; /* constant, like `options` */
     struct tier_options options;
@@ -111,7 +131,13 @@ struct tier {
     struct tier_view view;
     int64_t due;
     unsigned jobs;
-    bool closed, held, stalled, deleting, adopting;
+    bool closed, held, stalled, deleting, adopting, auditing;
+    struct tier_job *queued; /* oldest first */
+    uint64_t requests;       /* counts the clients' removals and updates */
+    enum place_finding place;
+    uint64_t loaded_version; /* of the manifest in tier.db at the start */
+    bool flushes;
+    uint64_t flush_through;
 
     bool muted; /* messages move between the disk and the bucket, which the owner must not notice */
     uint64_t reported_msgs, reported_bytes, reported_remote;
@@ -119,6 +145,12 @@ struct tier {
     uint64_t shared_subjects; /* that are both local and remote, if: */
     bool shared_known;
     struct subject_index *merged; /* of all subjects; built when a listing needs it, or NULL */
+
+    uint64_t reports; /* counts the changes of the messages */
+    struct census *censuses;
+    struct table tallies;
+    int64_t tallies_at, settle_at, fold_at; /* the next sweep, search for unsure ends, and attempt to fold */
+    uint64_t cuts_reviewed;                 /* manifest.reshaped when cuts were last retired */
 
     struct resident *residents;
     struct load *loads;
@@ -158,18 +190,13 @@ static inline void tier_turn_in(struct tier *t, int64_t ns)
 {
     t->due = t->view.now + ns < t->due ? t->view.now + ns : t->due;
 }
-static inline uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-static inline uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- tier.c ---- */
 
-/* Starts a job. If it cannot, `done` runs at once with a failure. */
+__attribute__((format(printf, 3, 4))) void tier_log(const struct tier *, int level, const char *format, ...);
+void tier_drop_merged(struct tier *);
+/* Starts a job. One for the bucket waits for the end of a turn with a free thread, unless it has set `slots`.
+ * If it cannot start, `done` runs at once with a failure. */
 void tier_start_job(struct tier *, struct tier_job *, bool on_disk);
 void backoff_fail(struct tier *, struct backoff *);
 /* Records the outcome of an activity, and logs when it starts or stops failing. `error` is NULL for a
@@ -228,6 +255,69 @@ void tier_unload(struct tier *, struct tier_segment *);
 /* Frees it for all segments, and forgets the downloads. */
 void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
+
+/* Returns the entry after the last one whose bytes follow those that tier_want_message has just returned. */
+const struct index_entry *tier_run_end(const struct tier_segment *, const struct index_entry *);
+/* Gets the pages of a segment's summary that can match. *whole says whether they are all. The caller releases
+ * them after it has read them. */
+enum store_rc tier_want_pages(struct tier *, struct tier_segment *, struct store_filter,
+                              struct summary_cursor **, bool *whole);
+void tier_release_pages(struct summary_cursor *);
+/* Returns whether indexes and chunks exceed the server's budget. */
+static inline bool tier_is_tight(const struct tier *t)
+{
+    return ledger_used(&t->service->memory) > ledger_limit(&t->service->memory);
+}
+
+/* ---- probe.c: its segments are folded, and its results are those of fetch.c ---- */
+
+enum { PROBES_AHEAD = 12 }; /* downloads that one search keeps in flight */
+
+/* Returns false if the segment is known to have no match. It downloads nothing. */
+bool probe_may_match(const struct tier *, const struct tier_segment *, struct store_filter);
+/* Reports the live messages of each matching subject, in one or more calls. `fn` returns false on allocation
+ * failure. If it is NULL, the call only starts the download. */
+typedef bool (*probe_fn)(void *ctx, slice subject, const struct tier_tally *);
+enum store_rc probe_subjects(struct tier *, struct tier_segment *, struct store_filter, probe_fn fn,
+                             void *ctx);
+/* Sums up the matches, and remembers the result. The first function returns false instead of downloading. */
+bool probe_knows(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
+enum store_rc probe_tally(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
+/* Starts the downloads for the segments in the range that follow or precede a position. */
+void probe_ahead(struct tier *, size_t position, bool forward, struct store_filter, struct store_range);
+/* Sets the last folded match in the range, or 0. Without `loads` it returns STORE_UNAVAILABLE for
+ * STORE_AGAIN. */
+enum store_rc probe_last(struct tier *, slice filter, struct store_range, bool loads, uint64_t *last);
+/* Remembers which subjects a segment with an index has, if the ends do not track them all. */
+void probe_learn(struct tier *, struct tier_segment *);
+void probe_forget(struct tier *, struct tier_segment *);
+/* Folds the segments that exceed the budget. */
+void tier_fold(struct tier *);
+void probe_turn(struct tier *);
+
+/* ---- census.c ---- */
+
+/* Gets an index with the matching subjects of the remote messages. It may lack recent removals. */
+enum store_rc census_remote(struct tier *, slice filter, struct subject_index **);
+/* This is store_wrapper.index_for. */
+enum store_rc tier_index_for(struct store *, slice filter, bool counts, bool begins, struct subject_index **);
+/* Frees the indexes that are idle, or all. */
+void census_sweep(struct tier *, bool all);
+
+/* ---- standing.c ---- */
+
+/* Returns false if the stream is read-only whatever the bucket says. */
+bool tier_is_writer(const struct tier *);
+/* Returns NULL, or why it is read-only against the operator's will. */
+const char *tier_standing_problem(const struct tier *);
+/* Returns whether the leader may upload, evict and delete in this turn. */
+bool tier_standing_step(struct tier *);
+/* The caller frees tier_claim.own. */
+struct tier_claim tier_claim(const struct tier *);
+/* Takes the verdict of another job's proof. Returns true if it is a refusal, which an audit will examine. */
+bool tier_heed(struct tier *, enum claim_verdict);
+/* Returns the token for a recovery or take-over, which is the same on all replicas. */
+uint64_t tier_owner_token(const struct tier *);
 
 /* ---- members.c ---- */
 
@@ -315,10 +405,15 @@ void upload_step(struct tier *);
 void upload_check_recorded(struct tier *);
 void upload_abandon(struct tier *);
 
+static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage *g)
+{
+    return max_u64(g->since, g->object.version) <= t->settings.reclaim;
+}
 void tier_collect_garbage(struct tier *);
 
 void tier_adopt_step(struct tier *);
-void tier_recall_step(struct tier *);
+/* Returns true once the disks have all messages again. */
+bool tier_recall_step(struct tier *);
 void tier_recall_abandon(struct tier *);
 /* Stores the messages of a TIER_RECALL that are still live. */
 enum store_rc tier_recall_store(struct tier *, struct byte_reader fields);

@@ -31,7 +31,7 @@ static struct excess excess_of(struct tier *t)
     }
     if (l->allow_ttl) /* A recall is running, and an index does not show which messages outlive max_age. */
         return x;
-    if (l->max_age_ns > 0 && !t->view.may_expire)
+    if (l->max_age_ns > 0 && !t->view.trusts_wall)
         tier_turn_in(t, TIER_SECOND);
     else if (l->max_age_ns > 0 && tier_is_time(t, t->leading.aged_at))
         x.cutoff = t->view.wall - l->max_age_ns;

@@ -3,7 +3,7 @@
  *     gathering -> encoding -> announcing -> putting -> recording
  *
  * The object is written only after TIER_BEGIN has named it durably, so no crash leaves an object that no
- * record knows. A put that fails is repeated with the same key and bytes.
+ * record knows. A put that fails is repeated with the same key and bytes, unless it holds up other work.
  *
  * A backlog goes in a *run* of segments, which one TIER_BEGIN names. They are gathered and recorded in order,
  * and put in parallel. */
@@ -13,8 +13,16 @@
 
 #define REWRITE_AGAIN (30 * TIER_SECOND) /* after a rewrite could not read its segments */
 #define ROOM_AGAIN    (100 * TIER_MS)
+#define RUN_LONGEST   (30 * TIER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
 
-enum { BATCH = 128, STEP_BYTES = 4 << 20, IN_FLIGHT_MAX = 3 };
+enum {
+    BATCH = 128,
+    STEP_BYTES = 4 << 20,
+    IN_FLIGHT_MAX = 3,
+    SMALL_BYTES = 2 << 20,
+    KEPT_A_GRACE = 24,
+    KEPT_MAX = 64
+};
 
 enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
@@ -27,7 +35,12 @@ struct upload {
     atomic_bool abandoned;
     uint64_t nonce;
     char key[BUCKET_KEY_MAX];
+    struct tier_object name;
     struct tier_claim claim;
+    enum claim_verdict verdict;
+    int64_t run_began;
+    uint64_t open_batch;
+    bool is_first_link; /* no other checkpoint of this stream may have been linked to the same one */
     struct byte_buf object, fields; /* of its record */
     struct byte_buf checkpoint;     /* before the encoding */
 
@@ -41,6 +54,7 @@ static void upload_free(struct tier *t, struct upload *u)
 {
     ledger_release(&t->service->uploads, (int64_t)u->size);
     segment_builder_free(&u->builder);
+    buf_free(&u->claim.own);
     buf_free(&u->object);
     buf_free(&u->fields);
     buf_free(&u->checkpoint);
@@ -55,6 +69,10 @@ static void abandon_from(struct tier *t, struct upload *u)
     for (; *link != u; link = &before->after)
         before = *link;
     *link = NULL;
+    if (u != NULL && u->kind == TIER_CHECKPOINT && u->nonce != t->manifest.checkpoint.nonce) {
+        t->leading.checkpointed = 0;
+        t->leading.keep_at = 0;
+    }
     if (before != NULL)
         before->more = 0;
     for (struct upload *after; u != NULL; u = after) {
@@ -81,8 +99,10 @@ static bool encode(struct tier_job *job)
         tier_frame_write(&service->keys, service->env, buf_view(&u->checkpoint), &u->object);
     bool ok = u->kind == TIER_CHECKPOINT ? !u->checkpoint.failed && !u->object.failed && !u->fields.failed
                                          : segment_finish(&u->builder, &u->object, &u->fields);
+    if (u->kind == TIER_ADD)
+        buf_uv(&u->fields, u->open_batch);
     buf_free(&u->checkpoint);
-    return ok || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY));
+    return (ok && !u->fields.failed) || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY));
 }
 
 /* Reading the index back shows that the object is complete and that this server may read it. */
@@ -98,16 +118,41 @@ static bool read_back(struct tier_service *service, struct upload *u)
     return ok;
 }
 
+/* A store can answer a put with status 200 and an error. The end of the object shows that it is whole. */
+static bool link_checkpoint(struct tier_service *service, struct upload *u)
+{
+    struct bucket_error *e = &u->job.error, ignored;
+    struct byte_buf back = {0};
+    size_t from = u->object.len - (size_t)min_u64(u->object.len, DISK_PAGE);
+    bool ok = service_get(service, u->key, from, DISK_PAGE, &back, e) &&
+              (slice_eq(buf_view(&back), slice_from(buf_view(&u->object), from)) ||
+               bucket_fail(e, "%s was not stored whole", u->key));
+    buf_free(&back);
+    u->verdict = ok ? claim_link(service, &u->claim, u->name, e) : CLAIM_UNKNOWN;
+    if (u->verdict == CLAIM_OVERTAKEN) /* It would look like a second history. */
+        (void)service_remove(service, u->key, &ignored);
+    return u->verdict == CLAIM_HOLDS;
+}
+
 static bool put(struct tier_job *job)
 {
     struct upload *u = (struct upload *)job;
     struct tier_service *service = job->tier->service;
-    bool ok = !atomic_load(&u->abandoned) && service_check_claim(service, &u->claim, &job->error) &&
-              service_put(service, u->key, buf_view(&u->object), &job->error);
-    if (ok &&
-        atomic_load(&u->abandoned)) /* The next leader, or the stream's deletion, may have been faster. */
-        return service_remove(service, u->key, &job->error);
-    return ok && (u->kind == TIER_CHECKPOINT || read_back(service, u));
+    u->verdict = atomic_load(&u->abandoned) ? CLAIM_UNKNOWN : claim_prove(service, &u->claim, &job->error);
+    if (u->verdict != CLAIM_HOLDS || !service_put(service, u->key, buf_view(&u->object), &job->error))
+        return false;
+    if (u->kind == TIER_CHECKPOINT)
+        return !atomic_load(&u->abandoned) && link_checkpoint(service, u);
+    /* The next leader, or the stream's deletion, may have been faster. */
+    return atomic_load(&u->abandoned) ? service_remove(service, u->key, &job->error) : read_back(service, u);
+}
+
+/* Returns whether a segment whose put has failed should make way for a checkpoint or for other streams. */
+static bool is_in_the_way(struct tier *t, const struct upload *u)
+{
+    return u->kind != TIER_CHECKPOINT && t->troubles[TIER_UPLOADING].backoff.failures > 1 &&
+           (t->view.now < atomic_load(&t->service->crowded_until) || u->kind == TIER_REPLACE ||
+            t->leading.checkpointed != t->changes);
 }
 
 static void job_done(struct tier_job *job)
@@ -120,12 +165,17 @@ static void job_done(struct tier_job *job)
         return;
     }
     u->stage = was_put && job->ok ? RECORDING : ANNOUNCING;
+    if (was_put && tier_heed(t, u->verdict))
+        return;
+    if (was_put && u->kind == TIER_CHECKPOINT)
+        t->leading.checkpoint_is_stuck = !job->ok && job->error.full;
     if (was_put || !job->ok)
         tier_note(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
     if (u->stage == RECORDING)
         service_return_buffer(t->service, &u->object);
-    if (!was_put && !job->ok) {
+    if (!job->ok && (!was_put || is_in_the_way(t, u))) {
         t->leading.checkpointed = 0;
+        t->leading.rewrite_at = t->view.now + REWRITE_AGAIN / 4;
         abandon_from(t, u);
     }
 }
@@ -133,6 +183,7 @@ static void job_done(struct tier_job *job)
 static void start_job(struct tier *t, struct upload *u, enum upload_stage stage)
 {
     u->stage = stage;
+    u->verdict = CLAIM_UNKNOWN;
     u->job = (struct tier_job){.work = stage == ENCODING ? encode : put, .done = job_done};
     tier_start_job(t, &u->job, false);
 }
@@ -141,7 +192,11 @@ static void start_job(struct tier *t, struct upload *u, enum upload_stage stage)
 
 static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uint64_t size)
 {
-    if (!ledger_reserve(&t->service->uploads, (int64_t)size)) {
+    struct ledger *room = &t->service->uploads;
+    if (size <= SMALL_BYTES && (size == 0 || ledger_used(room) < ledger_limit(room) + SEGMENT_BYTES / 2)) {
+        ledger_take(room, (int64_t)size); /* A small upload need not wait for the backlogs of others. */
+    } else if (!ledger_reserve(room, (int64_t)size)) {
+        atomic_store(&t->service->crowded_until, t->view.now + TIER_SECOND);
         tier_turn_in(t, ROOM_AGAIN);
         return NULL;
     }
@@ -153,13 +208,13 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
     }
     u->kind = kind;
     u->size = size;
+    u->run_began = t->view.now;
     env_random(t->service->env, &u->nonce, sizeof u->nonce);
     return u;
 }
 
 static struct upload *segment_new(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
 {
-    const struct store_keys *keys = &t->service->keys;
     struct upload *u = upload_new(t, range.first > t->manifest.uploaded ? TIER_ADD : TIER_REPLACE,
                                   min_u64(bytes, SEGMENT_PART_MAX));
     if (u == NULL)
@@ -168,15 +223,8 @@ static struct upload *segment_new(struct tier *t, struct store_range range, uint
     u->more = more;
     u->range = range;
     u->next = range.first;
-    *b = (struct segment_builder){
-        .account = t->options.account, .stream = t->options.stream, .hash_seed = t->manifest.subjects.seed};
-    /* segment_finish reports a failure. */
-    b->bodies = service_take_buffer(t->service, (size_t)(u->size + u->size / 16));
-    b->layout.flags = t->settings.compress ? SEGMENT_COMPRESSED : 0;
-    if (keys->key.len > 0) {
-        b->layout.flags |= keys->cipher == STORE_CIPHER_AES ? SEGMENT_SEALED | SEGMENT_AES : SEGMENT_SEALED;
-        env_random(t->service->env, b->layout.key, sizeof b->layout.key);
-    }
+    *b = (struct segment_builder){.account = t->options.account, .stream = t->options.stream};
+    service_begin_segment(t->service, b, u->size, t->settings.compress);
     tier_turn_in(t, 0);
     return u;
 }
@@ -198,7 +246,7 @@ static uint32_t digest_of(struct tier *t, slice config)
     buf_counted(&all, t->options.account);
     buf_slice(&all, config);
     manifest_encode_segments(&t->manifest, &all);
-    uint32_t digest = crc32c(buf_view(&all));
+    uint32_t digest = crc32c(buf_view(&all)) + fold_digest(&t->manifest);
     buf_free(&all);
     return digest;
 }
@@ -214,13 +262,33 @@ static void announce(struct tier *t, const struct upload *u)
     buf_u64(&record, u->nonce);
     buf_u8(&record, u->kind == TIER_CHECKPOINT);
     buf_uv(&record, u->more);
+    buf_u8(&record, true);
     tier_propose(t, &record);
+}
+
+/* Returns whether the present checkpoint should outlast its successor by the grace period. That holds for the
+ * last one before a client's removal or update, before a large loss of messages or a new leader, and for one
+ * in each 24th of the period. */
+static bool keeps_previous(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    size_t kept = 0;
+    for (size_t i = 0; i < m->garbage_count; i++)
+        kept += m->garbage[i].object.is_checkpoint && !m->garbage[i].urgent && m->garbage[i].deletions == 0;
+    bool keeps = t->view.now >= l->keep_at || (l->checkpoint_requests != t->requests && kept < KEPT_MAX) ||
+                 (m->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10 && kept < (size_t)4 * KEPT_MAX);
+    if (keeps)
+        l->keep_at = t->view.now + atomic_load(&t->service->grace) / KEPT_A_GRACE;
+    l->checkpoint_msgs = m->msgs;
+    l->checkpoint_requests = t->requests;
+    return keeps;
 }
 
 void upload_start_checkpoint(struct tier *t, bool always)
 {
     struct manifest *m = &t->manifest;
-    struct byte_buf config = {0};
+    struct byte_buf config = {0}, facts = {0};
     t->options.put_config(t->options.hooks.ctx, &config);
     uint32_t digest = digest_of(t, buf_view(&config));
     bool needed = always || digest != m->checkpoint_digest;
@@ -230,15 +298,19 @@ void upload_start_checkpoint(struct tier *t, bool always)
     if (u != NULL || !needed)
         t->leading.checkpointed = t->changes;
     if (u != NULL) {
+        t->options.put_facts(t->options.hooks.ctx, m->uploaded - m->open_batch, &facts);
         const struct checkpoint c = {t->options.account, t->options.stream, buf_view(&config),
-                                     .time = t->view.wall};
+                                     .time = t->view.wall, .facts = buf_view(&facts)};
         checkpoint_encode(&c, m, &u->checkpoint);
-        u->checkpoint.failed |= config.failed;
+        u->checkpoint.failed |= config.failed || facts.failed;
         buf_uv(&u->fields, m->version);
         buf_u32(&u->fields, digest);
+        buf_sv(&u->fields, t->view.wall | 1);
+        buf_u8(&u->fields, keeps_previous(t));
         start_job(t, u, ENCODING);
     }
     buf_free(&config);
+    buf_free(&facts);
 }
 
 /* ---- gathering ---- */
@@ -250,9 +322,10 @@ static enum store_rc gather_local(struct tier *t, struct upload *u)
     size_t count = 0;
     enum store_rc rc = store_batch(t->local, STORE_ALL, u->next, batch, BATCH, &count, &u->next);
     for (size_t i = 0; i < count; i++) {
-        if (batch[i].seq > u->range.last || u->builder.bytes >= u->size ||
-            u->builder.msgs == SEGMENT_MSGS_MAX)
+        if (batch[i].seq > u->range.last || segment_is_full(&u->builder, u->size)) {
+            u->open_batch = segment_open_batch(&u->builder, &batch[i]);
             return STORE_EOF;
+        }
         segment_add(&u->builder, &batch[i]);
     }
     return rc;
@@ -287,6 +360,7 @@ static void gather(struct tier *t, struct upload *u)
     if (rc == STORE_OK || (rc == STORE_AGAIN && !t->stalled))
         return;
     if (rc == STORE_EOF && b->msgs > 0) {
+        t->leading.full_size = u->kind == TIER_ADD && segment_is_full(b, UINT64_MAX) ? b->bytes : 0;
         if (u->kind == TIER_ADD)
             buf_sv(&u->fields, b->last_ts);
         else
@@ -316,8 +390,11 @@ static void put_when_announced(struct tier *t, struct upload *u)
     if (!is_pending(t, u) || t->saving.saved_version < m->pending.version ||
         !tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at))
         return;
-    tier_key(m->prefix, (struct tier_object){m->pending.version, u->nonce, m->pending.is_checkpoint}, u->key);
-    u->claim = tier_claim_of(m);
+    u->name = (struct tier_object){m->pending.version, u->nonce, m->pending.is_checkpoint};
+    tier_key(m->prefix, u->name, u->key);
+    buf_free(&u->claim.own);
+    u->claim = tier_claim(t);
+    u->is_first_link = u->claim.own.len == 2 * sizeof(uint64_t);
     start_job(t, u, PUTTING);
 }
 
@@ -345,12 +422,17 @@ static void extend_run(struct tier *t)
         count++;
     const struct store_range rest = {last->builder.range.last + 1, t->view.visible};
     if (last->more == 0 || last->stage == GATHERING || count == IN_FLIGHT_MAX || rest.first > rest.last ||
-        t->troubles[TIER_UPLOADING].backoff.failures > 0 || t->manifest.size >= MANIFEST_SIZE_MAX / 2 ||
+        t->troubles[TIER_UPLOADING].backoff.failures > 0 ||
+        manifest_size(&t->manifest) >= MANIFEST_SIZE_MAX || t->flushes ||
+        t->view.now - last->run_began > RUN_LONGEST ||
+        t->view.now < atomic_load(&t->service->crowded_until) ||
         ledger_used(room) + (int64_t)last->size + SEGMENT_BYTES > ledger_limit(room))
         return;
     last->after = segment_new(t, rest, last->size, last->more - 1);
-    if (last->after != NULL)
-        last->after->nonce = last->nonce + 1;
+    if (last->after == NULL)
+        return;
+    last->after->nonce = last->nonce + 1;
+    last->after->run_began = last->run_began;
 }
 
 void upload_step(struct tier *t)
@@ -387,11 +469,17 @@ void upload_check_recorded(struct tier *t)
         u->stage == RECORDING ? manifest_find(&t->manifest, u->builder.range.first) : NULL;
     if (u->kind == TIER_CHECKPOINT)
         t->leading.checkpoint_at = t->view.now;
+    if (u->stage == RECORDING && tier_object_eq(u->name, t->manifest.checkpoint)) {
+        t->leading.revives = false;
+        if (u->is_first_link)
+            t->leading.parent = u->claim.tip;
+    }
     if (s == NULL || s->object.nonce != u->nonce) {
         upload_abandon(t);
         return;
     }
     t->leading.upload = u->after;
-    tier_take_index(t, s, &u->index);
+    if (s->rows_size < SEGMENT_ROWS_SIZE / 16) /* A larger index would fill the memory during a backlog. */
+        tier_take_index(t, s, &u->index);
     upload_free(t, u);
 }

@@ -26,7 +26,7 @@ slice output_size(int64_t bytes);  /* "1.5 MiB"; a negative one is "unlimited" *
 slice output_duration(int64_t ns); /* "1h30m" */
 slice output_time(slice rfc3339);  /* to the second; Go's zero time is "never" */
 
-enum { TABLE_COLUMNS_MAX = 8 };
+enum { TABLE_COLUMNS_MAX = 10 };
 
 struct output_table {
     size_t columns;

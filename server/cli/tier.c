@@ -1,4 +1,5 @@
-/* midge tier: lists, verifies and recovers the streams in a tier. `ls` and `verify` need no server. */
+/* midge tier: lists, verifies, recovers and cleans up the streams in a tier. `ls`, `verify`, `prune` and
+ * `init` need no server. */
 #include "base/time_text.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
@@ -6,9 +7,13 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/tier_bucket.h"
+#include "tier/claim.h"
 
 #define RECOVER_PATH   "metadata." TIER_RECOVER_KEY
 #define TAKE_OVER_PATH "metadata." TIER_TAKE_OVER_KEY
+#define READ_ONLY_PATH "metadata." TIER_READ_ONLY_KEY
+#define RECLAIM_PATH   "metadata." TIER_RECLAIM_KEY
+#define SKIP_PATH      "metadata." TIER_SKIP_KEY
 #define WAIT           (60 * CLI_SECOND)
 #define WAIT_FAILING   (3 * CLI_SECOND)
 
@@ -18,23 +23,39 @@ static const struct flag bucket_flags[] = {
     {"id", FLAG_TEXT, "ID", NULL, "only the stream with this ID, where several have had one name"},
     FLAGS_END,
 };
-static const struct flag ls_flags[] = {FLAG_JSON, FLAGS_END};
+static const struct flag ls_flags[] = {
+    {"checkpoints", FLAG_SWITCH, NULL, NULL, "list every checkpoint that can be recovered"},
+    FLAG_JSON,
+    FLAGS_END};
 static const struct flag verify_flags[] = {{"quick", FLAG_SWITCH, NULL, NULL, "download only the indexes"},
                                            FLAGS_END};
 static const struct flag recover_flags[] = {
     {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy (as before)"},
     {"anywhere", FLAG_SWITCH, NULL, NULL, "drop the stream's placement"},
+    {"read-only", FLAG_SWITCH, NULL, NULL,
+     "change nothing in the tier, as for a rehearsal or a staging system"},
+    {"checkpoint", FLAG_TEXT, "NAME", NULL, "an older checkpoint, or one of several histories"},
+    {"incomplete", FLAG_SWITCH, NULL, NULL, "give up the messages of segments that the tier lacks"},
     FLAG_FORCE,
     FLAGS_END,
 };
-static const struct flag take_over_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag prune_flags[] = {
+    {"all", FLAG_SWITCH, NULL, NULL, "delete the whole stream with that --id, whose servers are gone"},
+    FLAG_FORCE,
+    FLAGS_END};
 
-static const struct tier_listing *selected(void)
+static const char *config_file(void)
 {
     if (!flag_given("config"))
         cli_fail(CLI_USAGE, "--config must name a server's configuration file");
+    return flag_text("config");
+}
+
+static const struct tier_listing *selected(void)
+{
     const struct tier_listing *l =
-        tier_list(flag_text("config"), flag_text("account"), operand(0), flag_text("id"));
+        tier_list(config_file(), flag_text("account"), operand(0), flag_text("id"));
     if (l->count == 0 && operand(0) != NULL)
         cli_fail(CLI_NOT_FOUND, "the tier has no stream %s", operand(0));
     return l;
@@ -42,55 +63,91 @@ static const struct tier_listing *selected(void)
 
 /* ---- ls ---- */
 
-static slice describe(const struct listed_stream *s)
+static const char *state_of(const struct listed_stream *s, const struct listed_checkpoint *k)
+{
+    const struct listed_checkpoint *head = s->heads;
+    while (head != NULL && !tier_object_eq(head->object, k->object))
+        head = head->next;
+    return tier_count_lacking(s, k) > 0 ? "incomplete"
+           : head == NULL               ? "older"
+           : head->abandoned            ? "abandoned"
+           : head->deleted              ? "deleted"
+           : head != s->current         ? "forked"
+                                        : "current";
+}
+
+/* `k` is NULL if the stream has no checkpoint. */
+static slice describe(const struct listed_stream *s, const struct listed_checkpoint *k)
 {
     char time[TIME_TEXT_MAX];
-    const struct checkpoint *c = &s->checkpoint;
+    const struct checkpoint *c = k != NULL && k->problem == NULL ? &k->c : NULL;
     struct codec_out out = cli_buffer();
     struct codec_json_writer w = codec_json_writer_on(&out);
     slice rest = slice_str(s->prefix), account = cli_split(&rest, '/'), name = cli_split(&rest, '/');
-    uint64_t stored = 0;
-    for (size_t i = 0; i < s->count; i++)
+    uint64_t stored = 0, objects = 0;
+    for (size_t i = 0; i < s->count; i++) {
         stored += s->objects[i].size;
+        objects += s->objects[i].object.version != 0;
+    }
     codec_json_object(&w);
-    codec_json_put_string(&w, "account", s->problem == NULL ? c->account : account);
-    codec_json_put_string(&w, "stream", s->problem == NULL ? c->stream : name);
+    codec_json_put_string(&w, "account", c != NULL ? c->account : account);
+    codec_json_put_string(&w, "stream", c != NULL ? c->stream : name);
     codec_json_put_string(&w, "id", slice_str(s->id));
-    codec_json_put_uint(&w, "objects", s->count);
+    codec_json_put_uint(&w, "objects", objects);
     codec_json_put_uint(&w, "object_bytes", stored);
-    if (s->problem != NULL) {
-        codec_json_put_string(&w, "problem", slice_str(s->problem));
+    if (c == NULL) {
+        codec_json_put_string(&w, "problem", slice_str(k != NULL ? k->problem : "it has no checkpoint"));
     } else {
         codec_json_put_uint(&w, "messages", c->manifest.msgs);
         codec_json_put_uint(&w, "bytes", c->manifest.bytes);
         codec_json_put_uint(&w, "last_seq", c->manifest.uploaded);
         codec_json_put_string(&w, "checkpoint", time_text(c->time, time));
+        codec_json_put_string(&w, "checkpoint_name", slice_str(k->name));
+        codec_json_put_string(&w, "state", slice_str(state_of(s, k)));
     }
     codec_json_object_end(&w);
     return codec_out_slice(&out);
 }
 
+static void add_row(struct output_table *table, struct codec_json_writer *all, slice d)
+{
+    slice problem = json_get_text(d, "problem");
+    const slice cells[] = {json_get_text(d, "account"),
+                           json_get_text(d, "stream"),
+                           json_get_text(d, "id"),
+                           json_get(d, "messages"),
+                           json_get(d, "last_seq"),
+                           json_get(d, "objects"),
+                           output_size(json_get_int(d, "object_bytes")),
+                           problem.len > 0 ? problem : output_time(json_get_text(d, "checkpoint")),
+                           json_get_text(d, "state"),
+                           json_get_text(d, "checkpoint_name")};
+    output_table_add(table, cells);
+    codec_json_raw(all, d);
+}
+
+#define COLUMNS "Account,Stream,ID,Messages,Last sequence,Objects,Size,Checkpoint,State"
+
 static void run_ls(void)
 {
     const struct tier_listing *l = selected();
-    struct output_table table =
-        output_table_of("Account,Stream,ID,Messages,Last sequence,Objects,Size,Checkpoint");
+    bool every = flag_on("checkpoints");
+    struct output_table table = output_table_of(every ? COLUMNS ",Name" : COLUMNS);
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
     codec_json_array(&all);
     for (const struct listed_stream *s = l->streams; s < l->streams + l->count; s++) {
-        slice d = describe(s);
-        const slice cells[] = {json_get_text(d, "account"),
-                               json_get_text(d, "stream"),
-                               slice_str(s->id),
-                               json_get(d, "messages"),
-                               json_get(d, "last_seq"),
-                               json_get(d, "objects"),
-                               output_size(json_get_int(d, "object_bytes")),
-                               s->problem != NULL ? slice_str(s->problem)
-                                                  : output_time(json_get_text(d, "checkpoint"))};
-        output_table_add(&table, cells);
-        codec_json_raw(&all, d);
+        if (s->heads == NULL)
+            add_row(&table, &all, describe(s, NULL));
+        for (const struct listed_checkpoint *k = s->heads; !every && k != NULL; k = k->next)
+            add_row(&table, &all, describe(s, k));
+        for (size_t i = s->count; every && i-- > 0;) {
+            if (!s->objects[i].object.is_checkpoint)
+                continue;
+            struct listed_checkpoint *k = tier_read_checkpoint(l, s, s->objects[i].object);
+            add_row(&table, &all, describe(s, k));
+            checkpoint_free(&k->c);
+        }
     }
     codec_json_array_end(&all);
     if (flag_on("json"))
@@ -99,57 +156,110 @@ static void run_ls(void)
         output_table_print(&table, "The tier has no streams");
 }
 
+static void print_checkpoint(const struct listed_stream *s, const struct listed_checkpoint *k)
+{
+    char time[TIME_TEXT_MAX];
+    const struct manifest *m = &k->c.manifest;
+    slice when = time_text(k->c.time, time);
+    if (k->problem != NULL)
+        output_line("  %s: %s", k->name, k->problem);
+    else
+        output_line("  %s: %llu messages up to sequence %llu, of %.*s, by %s (%s)", k->name,
+                    (unsigned long long)m->msgs, (unsigned long long)m->uploaded, CLI_S(when),
+                    m->recoveries == 0 ? "the original stream"
+                    : m->borrowed > 0  ? "a recovery or rehearsal"
+                                       : "a take-over",
+                    state_of(s, k));
+}
+
+static void print_histories(const struct listed_stream *s)
+{
+    if (s->heads == NULL || s->heads->next == NULL)
+        return;
+    output_line("%s has %s histories, which end at these checkpoints:", s->prefix,
+                s->heads->next->next == NULL ? "two" : "several");
+    for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next)
+        print_checkpoint(s, k);
+    output_flush();
+}
+
 /* ---- verify ---- */
 
-static int by_nonce(const void *a, const void *b)
+/* Returns the current checkpoint if no other stream may need the objects, and otherwise NULL. */
+static const struct listed_checkpoint *sole_owner(const struct listed_stream *s)
 {
-    return memcmp(a, b, sizeof(uint64_t));
+    const struct listed_checkpoint *k = s->current;
+    return k != NULL && k->problem == NULL && k->c.manifest.borrowed == 0 &&
+                   !tier_has_owner(s, k->c.manifest.recoveries + 1)
+               ? k
+               : NULL;
 }
 
-/* Prints the objects that the checkpoint does not know. They are newer, or were when a recovery took place.
- */
-static void print_unknown(const struct listed_stream *s)
+/* The owner knows every object that it has announced. A newer one may be in flight. */
+static bool is_orphan(const struct listed_checkpoint *owner, struct tier_object o)
 {
-    char key[BUCKET_KEY_MAX];
-    const struct manifest *m = &s->checkpoint.manifest;
-    uint64_t *known = cli_alloc((m->count + m->garbage_count + 3) * sizeof *known);
-    size_t count = 0;
-    known[count++] = s->newest.nonce;
-    known[count++] = m->checkpoint.nonce;
-    known[count++] = m->pending.nonce;
+    return owner != NULL && o.version != 0 && o.version <= owner->c.manifest.version && !tier_names(owner, o);
+}
+
+/* Returns whether some history still needs the segment. A running stream may have dropped it since the
+ * listing. */
+static bool is_needed(const struct tier_listing *later, const struct listed_stream *stream,
+                      const struct tier_segment *old)
+{
+    for (const struct listed_stream *s = later->streams; s < later->streams + later->count; s++) {
+        for (const struct listed_checkpoint *k = s->heads;
+             k != NULL && strcmp(s->prefix, stream->prefix) == 0; k = k->next) {
+            const struct tier_segment *now = manifest_find(&k->c.manifest, old->first);
+            if (!k->abandoned &&
+                (k->problem != NULL || (now != NULL && tier_object_eq(now->object, old->object))))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* This function and the next return the number of objects that cannot be read. */
+static size_t verify_history(const struct tier_listing *l, const struct listed_stream *s,
+                             struct checkpoint *c)
+{
+    struct manifest *m = &c->manifest;
+    const char **wrong = cli_alloc((m->count + 1) * sizeof *wrong);
+    const struct tier_listing *later = NULL;
+    size_t faults = 0, intact = 0;
     for (size_t i = 0; i < m->count; i++)
-        known[count++] = m->segments[i]->object.nonce;
-    for (size_t i = 0; i < m->garbage_count; i++)
-        known[count++] = m->garbage[i].object.nonce;
-    qsort(known, count, sizeof *known, by_nonce);
-    for (const struct listed_object *o = s->objects; o < s->objects + s->count; o++) {
-        tier_key(s->prefix, o->object, key);
-        if (bsearch(&o->object.nonce, known, count, sizeof *known, by_nonce) == NULL)
-            output_line("%s is %s", key,
-                        o->object.version > s->newest.version ? "newer than the checkpoint"
-                                                              : "not part of the stream");
+        wrong[i] = tier_check_segment(l, s, m, m->segments[i], !flag_on("quick"));
+    for (size_t i = 0; i < m->count; i++) {
+        intact += wrong[i] == NULL;
+        if (wrong[i] != NULL && later == NULL)
+            later = tier_list(config_file(), flag_text("account"), operand(0), s->id);
+        if (wrong[i] != NULL && is_needed(later, s, m->segments[i])) {
+            output_line("%s", wrong[i]);
+            faults++;
+        }
     }
+    output_line("%.*s > %.*s: %zu of %zu segments are intact, up to sequence %llu", CLI_S(c->account),
+                CLI_S(c->stream), intact, intact + faults, (unsigned long long)m->uploaded);
+    return faults;
 }
 
-/* Returns the number of faults. */
-static size_t verify(const struct tier_listing *l, struct listed_stream *s)
+static size_t verify(const struct tier_listing *l, const struct listed_stream *s)
 {
-    const struct checkpoint *c = &s->checkpoint;
-    size_t faults = 0;
-    if (s->problem != NULL) {
-        output_line("%s: %s", s->prefix, s->problem);
-        return 1;
+    const struct listed_checkpoint *owner = sole_owner(s);
+    size_t faults = s->heads == NULL;
+    if (s->heads == NULL)
+        output_line("%s: it has no checkpoint", s->prefix);
+    print_histories(s);
+    for (size_t i = 0; i < s->count; i++) {
+        if (is_orphan(owner, s->objects[i].object))
+            output_line("%s is not part of the stream; `midge tier prune` deletes it", s->objects[i].key);
     }
-    for (size_t i = 0; i < c->manifest.count; i++) {
-        const char *wrong = tier_check_segment(l, s, c->manifest.segments[i], !flag_on("quick"));
-        faults += wrong != NULL;
-        if (wrong != NULL)
-            output_line("%s", wrong);
+    for (struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
+        if (k->abandoned || (k->deleted && k != s->current))
+            continue;
+        if (k->problem != NULL)
+            output_line("%s: %s", s->prefix, k->problem);
+        faults += k->problem != NULL ? 1 : verify_history(l, s, &k->c);
     }
-    print_unknown(s);
-    output_line("%.*s > %.*s: %zu of %zu segments are intact, up to sequence %llu", CLI_S(c->account),
-                CLI_S(c->stream), c->manifest.count - faults, c->manifest.count,
-                (unsigned long long)c->manifest.uploaded);
     return faults;
 }
 
@@ -157,119 +267,397 @@ static void run_verify(void)
 {
     const struct tier_listing *l = selected();
     size_t faults = 0;
-    for (size_t i = 0; i < l->count; i++)
+    bool forked = false;
+    for (size_t i = 0; i < l->count; i++) {
         faults += verify(l, &l->streams[i]);
+        forked |= l->streams[i].current == NULL;
+    }
     if (l->count == 0)
         output_line("The tier has no streams");
     output_flush();
     if (faults > 0)
         cli_fail(CLI_FAILED, "%zu object%s cannot be read", faults, faults == 1 ? "" : "s");
+    if (forked)
+        cli_fail(CLI_FAILED,
+                 "a stream has more than one history: run `midge tier take-over` for the right one");
+}
+
+/* ---- prune and init ---- */
+
+static void require_writable(const struct tier_listing *l)
+{
+    if (l->read_only)
+        cli_fail(CLI_FAILED, "%s makes the tier read-only", config_file());
+}
+
+/* Counts or deletes the objects that no stream needs, the checkpoints first. */
+static size_t prune(const struct tier_listing *l, const struct listed_stream *s, bool deletes)
+{
+    const struct listed_checkpoint *owner = sole_owner(s);
+    bool all = flag_on("all") || (owner != NULL && owner->deleted);
+    char link[BUCKET_KEY_MAX];
+    struct bucket_error e;
+    size_t count = 0;
+    if (!all && owner != NULL && tier_count_lacking(s, owner) > 0) /* An orphan may have what it lacks. */
+        return 0;
+    for (size_t n = 0; n < 2 * s->count; n++) {
+        const struct listed_object *o = &s->objects[n < s->count ? n : n - s->count];
+        if (o->object.is_checkpoint != (n < s->count) || (!all && !is_orphan(owner, o->object)))
+            continue;
+        count++;
+        tier_marker_key(s->prefix, o->object, CLAIM_NEXT, link);
+        if (deletes && (!l->bucket->ops->remove(l->bucket, o->key, &e) ||
+                        (o->object.is_checkpoint && !l->bucket->ops->remove(l->bucket, link, &e))))
+            cli_fail(CLI_FAILED, "%s", e.text);
+    }
+    return count;
+}
+
+static size_t prune_all(bool deletes)
+{
+    const struct tier_listing *l = selected();
+    size_t count = 0;
+    require_writable(l);
+    for (size_t i = 0; i < l->count; i++)
+        count += prune(l, &l->streams[i], deletes);
+    return count;
+}
+
+/* The bucket is listed again after the question, because a stream may have been recovered meanwhile. */
+static void run_prune(void)
+{
+    if (flag_on("all") && (!flag_given("id") || flag_text("id")[0] == '\0'))
+        cli_fail(CLI_USAGE, "--all needs --id, which `midge tier ls` shows");
+    size_t count = prune_all(false);
+    if (count > 0) {
+        output_confirm("delete %zu objects for good", count);
+        count = prune_all(true);
+    }
+    output_line("Deleted %zu objects from the tier", count);
+}
+
+static void run_init(void)
+{
+    struct bucket_error e;
+    const struct tier_listing *l = tier_connect(config_file());
+    require_writable(l);
+    if (!l->is_directory)
+        cli_fail(CLI_FAILED, "only a directory needs this command");
+    if (!l->bucket->ops->put(l->bucket, BUCKET_MARKER, SLICE_EMPTY, &e))
+        cli_fail(CLI_FAILED, "%s", e.text);
+    output_line("The servers now take the directory as it is for their tier");
+}
+
+/* ---- commands for a running stream, which travel in its metadata ---- */
+
+static slice info_of(const char *name)
+{
+    return api_check(api_try_through_outage(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY),
+                     cli_format("stream %s", name));
+}
+
+static slice tier_of(const char *name)
+{
+    return json_get(info_of(name), "state.midge_tier");
+}
+
+static slice running_tier(const char *name)
+{
+    slice tier = tier_of(name);
+    if (tier.len == 0 || slice_eq_str(json_get_text(tier, "state"), "recovering"))
+        cli_fail(CLI_FAILED, "stream %s %s", name, tier.len == 0 ? "has no tier" : "is still recovering");
+    return tier;
+}
+
+static void update(const char *name, slice config)
+{
+    api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
+}
+
+/* Sets a key until `is_done` holds for the number. Fails once a problem has lasted, or after `patience`. */
+static void command(const char *name, const char *path, int64_t number,
+                    bool (*is_done)(const char *name, int64_t), int64_t patience)
+{
+    bool done;
+    slice value = number > 0 ? cli_format("\"%lld\"", (long long)number) : SLICE_LIT("\"true\""),
+          problem = SLICE_EMPTY;
+    update(name, json_set(json_get(info_of(name), "config"), path, value));
+    for (int64_t began = cli_now();
+         !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : patience);) {
+        cli_sleep(CLI_SECOND / 20 + (cli_now() - began) / 20);
+        problem = json_get_text(tier_of(name), "problem");
+    }
+    update(name, json_set(json_get(info_of(name), "config"), path, SLICE_EMPTY));
+    if (!done)
+        cli_fail(CLI_FAILED, "stream %s %.*s", name,
+                 CLI_S(problem.len > 0 ? problem : SLICE_LIT("has not done that; see its leader's log")));
+}
+
+static bool has_taken_over(const char *name, int64_t recovery)
+{
+    slice tier = tier_of(name);
+    return json_get_int(tier, "recoveries") >= recovery && json_get(tier, "borrowed").len == 0;
+}
+
+/* The bucket shows a change only with the next checkpoint. A busy stream may never be at rest. */
+static void await_checkpoint(const char *name)
+{
+    for (int64_t began = cli_now(); cli_now() - began < WAIT / 4; cli_sleep(CLI_SECOND / 10)) {
+        slice tier = tier_of(name);
+        if (!slice_eq_str(json_get(tier, "checkpointed"), "false") ||
+            !slice_eq_str(json_get_text(tier, "state"), "on"))
+            return;
+    }
+}
+
+/* A server of release 0.3.0 reports no recoveries, and knows only the value "true". */
+static void run_take_over(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice tier = running_tier(name);
+    output_confirm("make stream %s the only owner of its objects, and give up what any other copy has added",
+                   name);
+    command(name, TAKE_OVER_PATH,
+            json_get(tier, "recoveries").len > 0 ? json_get_int(tier, "recoveries") + 1 : 0, has_taken_over,
+            WAIT);
+    await_checkpoint(name);
+    output_line("Stream %s owns its objects in the tier", name);
+}
+
+static bool has_reclaimed(const char *name, int64_t version)
+{
+    (void)version;
+    return json_get_int(tier_of(name), "retained_objects") == 0;
+}
+
+static void run_reclaim(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice tier = running_tier(name);
+    if (json_get(tier, "read_only").len + json_get(tier, "borrowed").len > 0)
+        cli_fail(CLI_FAILED, "stream %s does not own its objects; see `midge tier take-over`", name);
+    output_confirm("delete the removed data of stream %s for good", name);
+    await_checkpoint(name);
+    command(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1, has_reclaimed, 60 * WAIT);
+    output_line("The tier has no removed data of stream %s", name);
+}
+
+static bool has_skipped(const char *name, int64_t seq)
+{
+    enum { NO_MESSAGE = 10037 };
+    return api_error(api_try_through_outage(cli_format("STREAM.MSG.GET.%s", name),
+                                            cli_format("{\"seq\":%lld}", (long long)seq))) == NO_MESSAGE;
+}
+
+static void run_skip(void)
+{
+    const char *name = operand_name(0, "stream");
+    int64_t seq = operand_number(1, "sequence");
+    (void)running_tier(name);
+    output_confirm("give up all messages of the lost segment with sequence %lld", (long long)seq);
+    command(name, SKIP_PATH, seq, has_skipped, WAIT_FAILING);
+    output_line("Readers of stream %s now pass sequence %lld", name, (long long)seq);
 }
 
 /* ---- recover ---- */
 
-/* A stream that has moved to another account keeps its prefix, which the server cannot derive from the id. */
-static const char *location_of(const struct listed_stream *s)
+struct choice {
+    const struct listed_stream *stream;
+    const struct listed_checkpoint *checkpoint;
+};
+
+static struct choice choose_named(const struct tier_listing *l, const char *wanted)
 {
-    char usual[TIER_PREFIX_MAX];
-    tier_prefix(s->checkpoint.account, s->checkpoint.stream, 0, usual);
-    return strncmp(usual, s->prefix, strlen(usual) - TIER_ID_LEN) == 0 ? s->id : s->prefix;
+    for (const struct listed_stream *s = l->streams; s < l->streams + l->count; s++) {
+        for (const struct listed_object *o = s->objects; o < s->objects + s->count; o++) {
+            if (o->object.is_checkpoint && strcmp(strrchr(o->key, '/') + 1, wanted) == 0)
+                return (struct choice){s, tier_read_checkpoint(l, s, o->object)};
+        }
+    }
+    cli_fail(CLI_NOT_FOUND, "the stream has no checkpoint %s; `midge tier ls --checkpoints` shows the names",
+             wanted);
 }
 
-static slice origin_of(const struct listed_stream *s)
+/* A deleted stream counts only if no other has its name. */
+static struct choice choose_current(const struct tier_listing *l, const char *name)
 {
-    char key[BUCKET_KEY_MAX];
-    tier_key(location_of(s), s->newest, key);
-    return cli_format("%s/%016llx", key, (unsigned long long)s->checkpoint.manifest.uploaded);
+    const struct listed_stream *s = l->streams;
+    size_t live = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->streams[i].current == NULL || !l->streams[i].current->deleted) {
+            s = &l->streams[i];
+            live++;
+        }
+    }
+    if (l->count > 1 && live != 1)
+        cli_fail(CLI_USAGE,
+                 "the tier has %zu streams %s: choose with --account or --id, which `midge tier ls` shows",
+                 l->count, name);
+    if (s->heads == NULL)
+        cli_fail(CLI_FAILED, "stream %s: it has no checkpoint", name);
+    if (s->current == NULL) {
+        print_histories(s);
+        cli_fail(CLI_USAGE, "stream %s has more than one history: choose with --checkpoint", name);
+    }
+    return (struct choice){s, s->current};
+}
+
+static void offer_older(const struct tier_listing *l, struct choice c)
+{
+    for (size_t i = c.stream->count; i-- > 0;) {
+        const struct tier_object o = c.stream->objects[i].object;
+        if (!o.is_checkpoint || o.version >= c.checkpoint->object.version)
+            continue;
+        struct listed_checkpoint *k = tier_read_checkpoint(l, c.stream, o);
+        if (k->problem == NULL && tier_count_lacking(c.stream, k) == 0) {
+            output_line("This older checkpoint is complete, and --checkpoint takes it:");
+            print_checkpoint(c.stream, k);
+            output_flush();
+            return;
+        }
+        checkpoint_free(&k->c);
+    }
+}
+
+static struct choice choose(const char *name)
+{
+    const struct tier_listing *l = selected();
+    const struct choice c =
+        flag_given("checkpoint") ? choose_named(l, flag_text("checkpoint")) : choose_current(l, name);
+    size_t lacking = flag_on("incomplete") ? 0 : tier_count_lacking(c.stream, c.checkpoint);
+    if (lacking > 0 || c.checkpoint->problem != NULL)
+        offer_older(l, c);
+    if (c.checkpoint->problem != NULL)
+        cli_fail(CLI_FAILED, "stream %s: %s", name, c.checkpoint->problem);
+    if (lacking > 0)
+        cli_fail(CLI_FAILED,
+                 "%zu of %zu segments of stream %s are missing: wait if the bucket is still being copied, or "
+                 "give them up with --incomplete",
+                 lacking, c.checkpoint->c.manifest.count, name);
+    return c;
+}
+
+/* A stream that has moved to another account keeps its prefix, which the server cannot derive from the id. */
+static const char *location_of(struct choice c)
+{
+    char usual[TIER_PREFIX_MAX];
+    tier_prefix(c.checkpoint->c.account, c.checkpoint->c.stream, 0, usual);
+    return strncmp(usual, c.stream->prefix, strlen(usual) - TIER_ID_LEN) == 0 ? c.stream->id
+                                                                              : c.stream->prefix;
+}
+
+static slice without_commands(slice config)
+{
+    static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
+                                        SKIP_PATH};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        config = json_set(config, paths[i], SLICE_EMPTY);
+    return config;
+}
+
+static void create(struct choice c, const char *name)
+{
+    const struct listed_checkpoint *k = c.checkpoint;
+    slice origin =
+        cli_format("%s/%s/%016llx", location_of(c), k->name, (unsigned long long)k->c.manifest.uploaded);
+    slice config = without_commands(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
+    config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
+    config = flag_on("read-only") ? json_set(config, READ_ONLY_PATH, SLICE_LIT("\"true\"")) : config;
+    api_call(cli_format("stream %s", name), cli_format("STREAM.CREATE.%s", name),
+             json_set(config, RECOVER_PATH, json_of_text(origin)));
+}
+
+/* Deletes a stream that has neither read its checkpoint nor been used. Returns whether it has. */
+static bool withdraw(const char *name, slice info)
+{
+    slice state = json_get(info, "state");
+    bool is_unused = slice_eq_str(json_get_text(json_get(state, "midge_tier"), "state"), "recovering") &&
+                     json_get_int(state, "messages") == 0 && json_get_int(state, "consumer_count") == 0;
+    if (is_unused)
+        api_call(cli_format("stream %s", name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+    return is_unused;
 }
 
 /* Returns whether an earlier, interrupted run has created the stream. Fails if another stream has its name.
  */
-static bool has_begun(const struct listed_stream *s, const char *name, slice what)
+static bool has_begun(struct choice c, const char *name)
 {
     slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
     if (api_error(info) == API_STREAM_NOT_FOUND)
         return false;
-    slice metadata = json_get(api_check(info, what), "config.metadata");
+    slice metadata = json_get(api_check(info, cli_format("stream %s", name)), "config.metadata");
     if (!slice_starts(json_get_text(json_get_key(metadata, SLICE_LIT(TIER_RECOVER_KEY)), ""),
-                      slice_str(location_of(s))))
+                      slice_str(location_of(c))))
         cli_fail(CLI_FAILED, "stream %s exists already", name);
-    return true;
+    return !withdraw(name, info);
 }
 
-/* Returns the stream's info once it has read the checkpoint. */
-static slice await_adoption(const struct listed_stream *s, const char *name, slice what)
+static bool mentions(slice text, const char *part)
+{
+    return memmem(slice_ptr(text), text.len, part, strlen(part)) != NULL;
+}
+
+/* Returns true once the stream has read the checkpoint, and false after it has deleted a stream whose
+ * checkpoint the old stream has just replaced. */
+static bool await_adoption(struct choice c, const char *name, bool may_repeat)
 {
     for (int64_t began = cli_now();; cli_sleep(CLI_SECOND / 10)) {
-        slice info = api_check(api_try_through_outage(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY), what);
-        slice tier = json_get(info, "state.midge_tier"), problem = json_get_text(tier, "problem");
-        if (slice_eq_str(json_get_text(tier, "prefix"), s->prefix))
-            return info;
+        slice info = info_of(name), tier = json_get(info, "state.midge_tier"),
+              problem = json_get_text(tier, "problem");
+        if (slice_eq_str(json_get_text(tier, "prefix"), c.stream->prefix))
+            return true;
         if (tier.len == 0)
             cli_fail(CLI_FAILED,
                      "stream %s was created empty, because its server does not know tiered storage", name);
-        if (cli_now() - began > (problem.len > 0 ? WAIT_FAILING : WAIT))
-            cli_fail(CLI_FAILED,
-                     "stream %s %.*s. It needs a login of account %.*s, and servers with this tier and key. "
-                     "It keeps trying; run this command again to finish. If the login was wrong, delete the "
-                     "new stream",
-                     name, CLI_S(problem.len > 0 ? problem : SLICE_LIT("is still recovering")),
-                     CLI_S(s->checkpoint.account));
+        if (cli_now() - began <= (problem.len > 0 ? WAIT_FAILING : WAIT))
+            continue;
+        bool is_withdrawn = (mentions(problem, TIER_ABSENT_TEXT) || mentions(problem, TIER_FOREIGN_TEXT)) &&
+                            withdraw(name, info);
+        if (is_withdrawn && may_repeat &&
+            !tier_object_eq(choose(name).checkpoint->object, c.checkpoint->object))
+            return false;
+        cli_fail(CLI_FAILED,
+                 "stream %s %.*s. It needs a login of account %.*s, and servers with this tier and key. %s",
+                 name, CLI_S(problem.len > 0 ? problem : SLICE_LIT("is still recovering")),
+                 CLI_S(c.checkpoint->c.account),
+                 is_withdrawn ? "No stream is left behind"
+                              : "It keeps trying; run this command again to finish");
     }
 }
 
 static void run_recover(void)
 {
+    enum { ATTEMPTS = 3 };
     const char *name = operand_name(0, "stream");
-    const struct tier_listing *l = selected();
-    const struct listed_stream *s = l->streams;
-    slice what = cli_format("stream %s", name);
-    if (l->count > 1)
-        cli_fail(CLI_USAGE,
-                 "the tier has %zu streams %s: choose with --account or --id, which `midge tier ls` shows",
-                 l->count, name);
-    if (s->problem != NULL)
-        cli_fail(CLI_FAILED, "stream %s: %s", name, s->problem);
-    if (!has_begun(s, name, what)) {
+    struct choice c = choose(name);
+    bool exists = has_begun(c, name);
+    print_histories(c.stream);
+    if (!exists && !flag_on("read-only") && !flag_on("force")) {
         output_confirm("recover stream %s, which stops the uploads of the old stream", name);
-        slice config = json_set(flags_apply(s->checkpoint.config), "sealed", SLICE_EMPTY);
-        config = json_set(config, TAKE_OVER_PATH, SLICE_EMPTY);
-        config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
-        api_call(what, cli_format("STREAM.CREATE.%s", name),
-                 json_set(config, RECOVER_PATH, json_of_text(origin_of(s))));
+        c = choose(name);
     }
-    slice info = await_adoption(s, name, what),
-          config = json_set(json_get(info, "config"), RECOVER_PATH, SLICE_EMPTY);
-    api_call(what, cli_format("STREAM.UPDATE.%s", name),
-             json_set(config, "sealed", json_get(s->checkpoint.config, "sealed")));
-    output_line("Stream %s was recovered with %lld messages, up to sequence %llu", name,
-                (long long)json_get_int(info, "state.messages"),
-                (unsigned long long)s->checkpoint.manifest.uploaded);
-    output_line("It deletes nothing from the tier yet. If the old stream is gone for good, run `midge tier "
-                "take-over %s`",
-                name);
-}
-
-/* ---- take-over ---- */
-
-static void run_take_over(void)
-{
-    const char *name = operand_name(0, "stream");
-    slice what = cli_format("stream %s", name), update = cli_format("STREAM.UPDATE.%s", name);
-    slice request = cli_format("STREAM.INFO.%s", name), info = api_call(what, request, SLICE_EMPTY);
-    slice state = json_get_text(json_get(info, "state.midge_tier"), "state");
-    if (state.len == 0 || slice_eq_str(state, "recovering"))
-        cli_fail(CLI_FAILED, "stream %s %s", name, state.len == 0 ? "has no tier" : "is still recovering");
-    output_confirm("let stream %s delete the objects of the stream that it was recovered from", name);
-    api_call(what, update, json_set(json_get(info, "config"), TAKE_OVER_PATH, SLICE_LIT("\"true\"")));
-    for (int64_t began = cli_now(); json_get(json_get(info, "state.midge_tier"), "borrowed").len > 0;) {
-        if (cli_now() - began > WAIT)
-            cli_fail(CLI_FAILED, "stream %s keeps trying; run this command again to finish", name);
-        cli_sleep(CLI_SECOND / 10);
-        info = api_check(api_try_through_outage(request, SLICE_EMPTY), what);
+    if (!exists)
+        create(c, name);
+    for (int attempt = 1; !await_adoption(c, name, attempt < ATTEMPTS); attempt++)
+        create(c = choose(name), name);
+    const struct manifest *m = &c.checkpoint->c.manifest;
+    for (size_t i = 0; i < m->count; i++) {
+        if (tier_lacks(c.stream, m->segments[i]))
+            command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, has_skipped, WAIT);
     }
-    api_call(what, update, json_set(json_get(info, "config"), TAKE_OVER_PATH, SLICE_EMPTY));
-    output_line("Stream %s owns its objects in the tier", name);
+    slice info = info_of(name);
+    update(name, json_set(without_commands(json_get(info, "config")), "sealed",
+                          json_get(c.checkpoint->c.config, "sealed")));
+    output_line(
+        "Stream %s was recovered with %lld messages, up to sequence %llu, from this checkpoint:", name,
+        (long long)json_get_int(info, "state.messages"), (unsigned long long)(m->uploaded - m->open_batch));
+    print_checkpoint(c.stream, c.checkpoint);
+    if (json_get(json_get(info, "state.midge_tier"), "read_only").len > 0)
+        output_line("It changes nothing in the tier, and keeps new messages on its disks");
+    else
+        output_line("It deletes nothing from the tier yet. If the old stream is gone for good, run `midge "
+                    "tier take-over %s`",
+                    name);
 }
 
 const struct command tier_commands[] = {
@@ -278,7 +666,13 @@ const struct command tier_commands[] = {
      "Download the objects of streams, and check them.", NULL},
     {"recover", "STREAM", run_recover, bucket_flags, recover_flags,
      "Create a lost stream from its objects in the tier.", NULL},
-    {"take-over", "STREAM", run_take_over, take_over_flags, NULL,
-     "Let a recovered stream delete objects from the tier.", NULL},
+    {"take-over", "STREAM", run_take_over, force_flags, NULL,
+     "Make a recovered, moved or read-only stream the owner of its objects.", NULL},
+    {"reclaim", "STREAM", run_reclaim, force_flags, NULL,
+     "Delete a stream's removed data without the grace period.", NULL},
+    {"prune", "[STREAM]", run_prune, bucket_flags, prune_flags,
+     "Delete the objects of deleted streams, and those that no stream names.", NULL},
+    {"skip", "STREAM SEQUENCE", run_skip, force_flags, NULL, "Give up a segment whose object is lost.", NULL},
+    {"init", "", run_init, bucket_flags, NULL, "Accept an empty directory as the tier.", NULL},
     COMMANDS_END,
 };

@@ -7,35 +7,60 @@
 #include "tier/stored.h"
 
 struct listed_object {
-    slice prefix;
-    struct tier_object object;
+    const char *key;
+    struct tier_object object; /* The version is 0 for a marker. */
     uint64_t size;
 };
 
-/* The objects under one prefix, by their versions. */
+struct listed_checkpoint {
+    struct listed_checkpoint *next;
+    struct tier_object object;
+    const char *name; /* the end of its key */
+    struct checkpoint c;
+    const char *problem; /* why it cannot be read, or NULL */
+    bool deleted;        /* its stream was deleted */
+    bool abandoned;      /* a take-over has decided against its history */
+    uint64_t *named;     /* the nonces of the objects that it knows, sorted */
+    size_t named_count;
+};
+
+/* The objects under one prefix, by their keys. */
 struct listed_stream {
     const char *prefix, *id;
     const struct listed_object *objects;
     size_t count;
-    struct tier_object newest; /* its newest checkpoint; the version is 0 if it has none */
-    struct checkpoint checkpoint;
-    const char *problem; /* why that cannot be read, or NULL */
+    /* The last checkpoint of each history, newest first. No other checkpoint continues them. */
+    struct listed_checkpoint *heads;
+    /* The head that is the stream. NULL: there is none, or the bucket does not say which. */
+    struct listed_checkpoint *current;
 };
 
 struct tier_listing {
     struct bucket *bucket;
     struct store_keys keys;
+    bool read_only, is_directory;
     struct listed_stream *streams;
     size_t count;
 };
 
-/* Lists the streams that have the account, name and id, each of which may be NULL, and reads their
- * checkpoints. */
+/* Returns an empty listing of the configuration's bucket. */
+struct tier_listing *tier_connect(const char *config_file);
+/* Lists the streams that have the account, name and id, each of which may be NULL, and reads their heads. */
 const struct tier_listing *tier_list(const char *config_file, const char *account, const char *stream,
                                      const char *id);
+/* Downloads a checkpoint. The caller may free its member `c`. */
+struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *, const struct listed_stream *,
+                                               struct tier_object);
+/* Returns whether the checkpoint knows the object, be it as garbage. */
+bool tier_names(const struct listed_checkpoint *, struct tier_object);
+/* Returns whether the marker of the n-th recovery was listed. */
+bool tier_has_owner(const struct listed_stream *, uint32_t recovery);
+/* Returns whether a segment has messages, and was not listed. The second function counts those. */
+bool tier_lacks(const struct listed_stream *, const struct tier_segment *);
+size_t tier_count_lacking(const struct listed_stream *, const struct listed_checkpoint *);
 /* Downloads a segment, or only its index, and compares it with the manifest. Returns NULL, or what is wrong.
  */
-const char *tier_check_segment(const struct tier_listing *, struct listed_stream *, struct tier_segment *,
-                               bool whole);
+const char *tier_check_segment(const struct tier_listing *, const struct listed_stream *, struct manifest *,
+                               struct tier_segment *, bool whole);
 
 #endif

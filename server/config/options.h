@@ -142,8 +142,9 @@ struct opt_tier {
     bool given;
     slice url, endpoint, region, address_style, ca_file;
     slice access_key, secret_key, session_token;
-    bool instance_credentials, has_cache;
-    int64_t cache;
+    slice server_side_encryption, kms_key_id;
+    bool instance_credentials, has_cache, read_only;
+    int64_t cache, subject_cache, deletion_grace_ns;
 };
 
 struct opt_jetstream {

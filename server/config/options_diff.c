@@ -726,7 +726,10 @@ static bool same_tier(const struct opt_tier *a, const struct opt_tier *b)
            slice_eq(a->access_key, b->access_key) && slice_eq(a->secret_key, b->secret_key) &&
            slice_eq(a->session_token, b->session_token) &&
            a->instance_credentials == b->instance_credentials && a->has_cache == b->has_cache &&
-           a->cache == b->cache;
+           a->cache == b->cache && a->subject_cache == b->subject_cache &&
+           a->deletion_grace_ns == b->deletion_grace_ns && a->read_only == b->read_only &&
+           slice_eq(a->server_side_encryption, b->server_side_encryption) &&
+           slice_eq(a->kms_key_id, b->kms_key_id);
 }
 
 /* A reload may start and stop JetStream, change its limits and raise its maxima. */

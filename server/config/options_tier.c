@@ -20,16 +20,18 @@ static const struct opt_key keys[] = {
     OPT_KEY(
         "url", OPT_FIELD(OPT_STRING, url), OPT_NONE, OPT_AS_PARENT,
         "`s3://BUCKET/PREFIX` or `file:///DIRECTORY`. All servers of a cluster must reach the same objects."),
-    OPT_KEY("endpoint", OPT_FIELD(OPT_STRING, endpoint), OPT_UNSET("that of AWS for `region`"), OPT_AS_PARENT,
-            "The S3 server, as `https://HOST[:PORT]` or `http://HOST[:PORT]`."),
+    OPT_KEY("endpoint", OPT_FIELD(OPT_STRING, endpoint),
+            OPT_UNSET("`AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or that of AWS for `region`"),
+            OPT_AS_PARENT, "The S3 server, as `https://HOST[:PORT]` or `http://HOST[:PORT]`."),
     OPT_KEY("region", OPT_FIELD(OPT_STRING, region),
             OPT_UNSET("`AWS_REGION`, or `us-east-1` with an `endpoint`"), OPT_AS_PARENT,
             "The bucket's region."),
     OPT_KEY("address_style", OPT_FIELD(OPT_STRING, address_style),
             OPT_UNSET("`path` with an `endpoint` or a dot in the name"), OPT_AS_PARENT,
             "`virtual` puts the bucket's name in the host name, and `path` in the path."),
-    OPT_KEY("ca_file", OPT_FIELD(OPT_STRING, ca_file), OPT_UNSET("the system's authorities"), OPT_AS_PARENT,
-            "Authorities that the endpoint's certificate is checked against."),
+    OPT_KEY("ca_file", OPT_FIELD(OPT_STRING, ca_file),
+            OPT_UNSET("`AWS_CA_BUNDLE`, or the system's authorities"), OPT_AS_PARENT,
+            "Authorities that the certificates of the endpoint and of STS are checked against."),
     OPT_KEY("access_key", OPT_FIELD(OPT_SECRET, access_key), OPT_NONE, OPT_AS_PARENT,
             "Without it, the [other sources of credentials](tiered-storage.md#credentials) apply."),
     OPT_KEY("secret_key", OPT_FIELD(OPT_SECRET, secret_key), OPT_NONE, OPT_AS_PARENT,
@@ -40,7 +42,19 @@ static const struct opt_key keys[] = {
             "Ask the EC2 metadata service for credentials, if no other source is set up."),
     OPT_KEY("cache", OPT_FIELD_SET(OPT_SIZE, cache, set_cache), OPT_UNSET("1GB, or 0 for a directory"),
             OPT_AS_PARENT,
-            "Bytes of downloads that stay on the disk. At most a quarter of `max_file_store` is used."),
+            "Bytes of downloads that stay on the disk. At most a quarter of `max_file_store` is used, and it "
+            "yields to writes."),
+    OPT_KEY("subject_cache", OPT_FIELD(OPT_SIZE, subject_cache), OPT_UNSET("4MB"), OPT_AS_PARENT,
+            "Bytes of each stream's manifest that [track subjects](tiered-storage.md#limits), up to 8MB."),
+    OPT_KEY("deletion_grace", OPT_FIELD(OPT_DURATION, deletion_grace_ns), OPT_UNSET("24h"), OPT_AS_PARENT,
+            "How long removed data [stays in the tier](tiered-storage.md#undo-a-mistake-or-free-space). "
+            "`\"0s\"` deletes it at once."),
+    OPT_KEY("read_only", OPT_FIELD(OPT_BOOL, read_only), OPT_NONE, OPT_AS_PARENT,
+            "The server neither writes to the tier nor deletes from it, as a staging system should."),
+    OPT_KEY("server_side_encryption", OPT_FIELD(OPT_STRING, server_side_encryption), OPT_NONE, OPT_AS_PARENT,
+            "`AES256`, `aws:kms` or `aws:kms:dsse`: the encryption that each upload asks the S3 server for."),
+    OPT_KEY("kms_key_id", OPT_FIELD(OPT_STRING, kms_key_id), OPT_UNSET("the bucket's"), OPT_AS_PARENT,
+            "The key for `aws:kms`."),
 };
 #undef OPT_OWNER
 
@@ -55,6 +69,8 @@ bool opt_set_tier(struct opt_reader *r, void *into, const struct cfg_entry *e)
         return true;
     }
     tier->given = true;
+    tier->subject_cache = TIER_SUBJECT_CACHE;
+    tier->deletion_grace_ns = OPT_SECONDS(INT64_C(24) * 3600);
     bool go_on = opt_read_block(r, &opt_tier_block, tier, e->value->map, NULL);
     const char *wrong = tier_check_options(tier);
     if (wrong != NULL)

@@ -357,6 +357,7 @@ static bool send_request(struct fetch *f)
     struct codec_out out = {.grow = delivery_text_grow};
     f->socket.deadline = f->deadline;
     bool open = f->socket.fd >= 0 || open_connection(f);
+    f->socket.renewal = f->request->stall_ns;
     if (open)
         put_request(f, &out);
     if (open && exchange(f, &out, f->request->body))
@@ -386,6 +387,7 @@ bool http_call(struct http_connection *c, const struct http_request *request, st
     response->status = f->head.status;
     copy_field(f, "Date", response->date, sizeof response->date);
     copy_field(f, "x-amz-bucket-region", response->bucket_region, sizeof response->bucket_region);
+    copy_field(f, "Location", response->location, sizeof response->location);
     reserve_body(f, &response->body);
     bool closes = f->head.parser.close || response->status >= 300, ok = read_body(f, &response->body);
     if (closes || !ok)

@@ -30,6 +30,8 @@ struct http_request {
     const atomic_bool *cancelled; /* another thread may set it to end the request; or NULL */
     /* Only for http_call. */
     const char *method;
+    int64_t
+        stall_ns;  /* if above 0, the timeout covers only connecting, and this covers each pause after that */
     slice headers; /* whole lines; only Host, Content-Type, Content-Length and the URLs' logins are added */
 };
 
@@ -48,6 +50,7 @@ struct http_response {
     unsigned status;
     struct codec_out body;            /* the caller frees body.ptr, also after a failure */
     char date[40], bucket_region[64]; /* the fields Date and x-amz-bucket-region, or empty */
+    char location[2048];
 };
 
 /* Sends one request, and blocks like http_fetch. Any status is a success, and no redirect is followed. The

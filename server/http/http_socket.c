@@ -100,22 +100,27 @@ void http_socket_close(struct http_socket *s)
 
 /* ---- bytes ---- */
 
+static ssize_t transferred(struct http_socket *s, ssize_t n)
+{
+    if (n > 0 && s->renewal > 0)
+        s->deadline = env_mono_ns(s->env) + s->renewal;
+    return n < 0 ? -errno : n;
+}
+
 static ssize_t plain_read(void *ctx, void *buf, size_t len)
 {
     struct http_socket *s = ctx;
     s->blocked = POLLIN;
     if (env_mono_ns(s->env) >= s->deadline) /* A peer that never pauses must not outlast the deadline. */
         return -ETIMEDOUT;
-    ssize_t n = recv(s->fd, buf, len, 0);
-    return n < 0 ? -errno : n;
+    return transferred(s, recv(s->fd, buf, len, 0));
 }
 
 static ssize_t plain_write(void *ctx, const void *buf, size_t len)
 {
     struct http_socket *s = ctx;
     s->blocked = POLLOUT;
-    ssize_t n = send(s->fd, buf, len, MSG_NOSIGNAL);
-    return n < 0 ? -errno : n;
+    return transferred(s, send(s->fd, buf, len, MSG_NOSIGNAL));
 }
 
 /* Handles the -errno of a read or write. Returns true if the caller should try again. */

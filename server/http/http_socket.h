@@ -14,6 +14,7 @@
 struct http_socket {
     struct env *env;
     int64_t deadline; /* on the monotonic clock, in nanoseconds */
+    int64_t renewal;  /* if above 0, each read or write that succeeds puts the deadline so far ahead */
     int fd;
     const atomic_bool *cancelled; /* or NULL */
     short blocked;       /* POLLIN or POLLOUT: what the last call of the kernel would have waited for */

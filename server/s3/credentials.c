@@ -19,7 +19,9 @@ struct search {
     struct s3_credentials *out;
     struct bucket_error *error;
     const char *source;
+    struct net_tls_context *tls;
     struct byte_buf file, url, headers, body;
+    bool has_read; /* `file` */
     struct http_response reply;
 };
 
@@ -27,6 +29,13 @@ slice s3_variable(const struct s3_config *c, const char *name)
 {
     const char *value = c->variable(name);
     return slice_str(value != NULL ? value : "");
+}
+
+slice s3_endpoint_variable(const struct s3_config *c, const char *name)
+{
+    if (strcasecmp((const char *)s3_variable(c, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS").ptr, "true") == 0)
+        return SLICE_EMPTY;
+    return s3_variable(c, s3_variable(c, name).len > 0 ? name : "AWS_ENDPOINT_URL");
 }
 
 /* ---- documents ---- */
@@ -154,6 +163,7 @@ static bool checked(const struct search *s, bool parsed)
 static bool read_file(struct search *s, const char *path)
 {
     enum store_rc rc = files_read(s->config->env->disk, path, DOCUMENT_MAX, &s->file);
+    s->has_read = rc == STORE_OK;
     return rc == STORE_OK || bucket_fail(s->error, "credentials from %s: %s: %s", s->source, path,
                                          rc == STORE_NOT_FOUND ? "no such file" : store_rc_text(rc));
 }
@@ -171,6 +181,7 @@ static bool call(struct search *s, const char *method)
     const struct http_request request = {
         .env = s->config->env,
         .url = (const char *)s->url.ptr,
+        .tls = s->tls,
         .proxies = s->body.len > 0 ? s->config->proxies : (struct http_proxies){0},
         .content_type = strcmp(method, "GET") != 0 ? "application/x-www-form-urlencoded" : NULL,
         .body = buf_view(&s->body),
@@ -192,11 +203,23 @@ static bool call(struct search *s, const char *method)
     return (answered && s->reply.status == 200) || fail(s, why);
 }
 
+/* STS may have the authority of the store, or a public one. */
+static bool call_sts(struct search *s)
+{
+    char why[HTTP_ERROR_MAX];
+    const struct net_tls_config own = {.dials = true, .ca_file = (const char *)s->config->ca_file.ptr};
+    s->tls = s->config->ca_file.len > 0 ? net_tls_context_new(&own, why, sizeof why) : NULL;
+    bool ok = call(s, "POST"), tries_again = !ok && s->tls != NULL && s->reply.status == 0;
+    net_tls_context_drop(s->tls);
+    s->tls = NULL;
+    return tries_again ? call(s, "POST") : ok;
+}
+
 /* ---- the sources ---- */
 
 static bool from_web_identity(struct search *s, slice token_file)
 {
-    slice endpoint = variable(s, "AWS_ENDPOINT_URL_STS"), region = s->config->region;
+    slice endpoint = s3_endpoint_variable(s->config, "AWS_ENDPOINT_URL_STS"), region = s->config->region;
     s->source = "the web identity";
     if (!read_file(s, (const char *)token_file.ptr))
         return false;
@@ -211,7 +234,7 @@ static bool from_web_identity(struct search *s, slice token_file)
     s3_put_encoded(&s->body, either(variable(s, "AWS_ROLE_SESSION_NAME"), SLICE_LIT("midge")), false);
     s3_printf(&s->body, "&WebIdentityToken=");
     s3_put_encoded(&s->body, trimmed(buf_view(&s->file)), false);
-    return call(s, "POST") && checked(s, s3_credentials_of_xml(reply_of(s), s->out));
+    return call_sts(s) && checked(s, s3_credentials_of_xml(reply_of(s), s->out));
 }
 
 /* Returns true if the file is set up: the environment names it or a profile, or the default one exists. */
@@ -303,8 +326,14 @@ static bool from_first_source(struct search *s)
         return checked(s, take_keys(configured.access.len > 0 ? configured : inherited, s->out));
     if (identity.len > 0)
         return from_web_identity(s, identity);
-    if (find_profile_file(s, path))
-        return from_profile(s, path);
+    bool is_last = relative.len + full.len == 0 && !c->instance_credentials;
+    if (find_profile_file(s, path)) {
+        bool found = from_profile(s, path);
+        /* A file without the default profile is meant for other programs. */
+        if (found || is_last || variable(s, "AWS_PROFILE").len > 0 || !s->has_read)
+            return found;
+        s->file.len = 0;
+    }
     if (relative.len > 0 || full.len > 0)
         return from_container(s, relative, full);
     if (c->instance_credentials)

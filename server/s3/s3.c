@@ -10,13 +10,16 @@
 #include <sodium.h>
 #include <time.h>
 
-#define TIMEOUT      (10 * S3_SECOND) /* and a second for each SLOWEST_RATE bytes */
+#define TIMEOUT      (10 * S3_SECOND)
 #define RENEW_BEFORE (900 * S3_SECOND)
 #define RENEW_APART  (10 * S3_SECOND)
 #define PAUSE_NS     50000000L /* before the second attempt */
 
 enum {
-    SLOWEST_RATE = 256 << 10,
+    /* Buffers on the way hide the progress of so much of an upload. It gets the time that a slow line needs.
+     */
+    BUFFERED = 2 << 20,
+    SLOWEST_RATE = 16 << 10,
     ATTEMPTS = 3,
     IDLE_MAX = 16,
     REPLY_MAX = 8 << 20,
@@ -32,13 +35,14 @@ struct s3 {
     slice host;   /* with its port */
     slice root;   /* the bucket's path, without a final slash */
     slice prefix; /* empty, or with a final slash */
-    atomic_bool cancelled, needs_md5;
+    atomic_bool cancelled, needs_md5, refuses_conditions;
     _Atomic int64_t clock_offset; /* the server's clock minus ours */
 
     pthread_mutex_t lock; /* for the rest */
     struct net_tls_context *tls;
     struct s3_credentials credentials; /* `expires` is 0 while there are none */
     int64_t renewed_at;
+    bool refused; /* the server has refused them, so their source may have newer ones */
     struct http_connection *idle[IDLE_MAX];
     size_t idle_count;
 };
@@ -49,7 +53,9 @@ struct call {
     slice query, body;
     char range[48], md5[25]; /* values of headers, or empty */
     size_t expected;         /* bytes of the reply, at most */
+    bool if_absent;
 
+    char redirected_to[HTTP_HOST_MAX + 8]; /* a host with its port, or empty */
     char sha256[S3_HASH_TEXT];
     struct byte_buf path, url;
     struct http_response reply;
@@ -71,7 +77,9 @@ static bool get_credentials(struct s3 *s, struct s3_credentials *out, struct buc
     pthread_mutex_lock(&s->lock);
     *out = s->credentials;
     bool valid = wall < out->expires;
-    bool renews = !valid || (wall > out->expires - RENEW_BEFORE && now - s->renewed_at >= RENEW_APART);
+    bool renews =
+        !valid || s->refused || (wall > out->expires - RENEW_BEFORE && now - s->renewed_at >= RENEW_APART);
+    s->refused = false;
     s->renewed_at = renews ? now : s->renewed_at;
     pthread_mutex_unlock(&s->lock);
     if (!renews || !s3_credentials_fetch(&s->config, &s->cancelled, &fresh, e))
@@ -82,15 +90,15 @@ static bool get_credentials(struct s3 *s, struct s3_credentials *out, struct buc
     return true;
 }
 
-static void forget_credentials(struct s3 *s)
+static void doubt_credentials(struct s3 *s)
 {
     pthread_mutex_lock(&s->lock);
-    s->credentials.expires = 0;
+    s->refused = true;
     pthread_mutex_unlock(&s->lock);
 }
 
-static bool send_on_any_connection(struct s3 *s, struct http_request *request, struct http_response *reply,
-                                   char why[HTTP_ERROR_MAX])
+static bool send_on_any_connection(struct s3 *s, bool elsewhere, struct http_request *request,
+                                   struct http_response *reply, char why[HTTP_ERROR_MAX])
 {
     const struct net_tls_config tls = {
         .dials = true, .ca_file = s->config.ca_file.len > 0 ? (const char *)s->config.ca_file.ptr : NULL};
@@ -98,11 +106,12 @@ static bool send_on_any_connection(struct s3 *s, struct http_request *request, s
     if (s->secure && s->tls == NULL)
         s->tls = net_tls_context_new(&tls, why, HTTP_ERROR_MAX);
     request->tls = s->tls;
-    struct http_connection *c = s->idle_count > 0 ? s->idle[--s->idle_count] : http_connection_new();
+    struct http_connection *c =
+        !elsewhere && s->idle_count > 0 ? s->idle[--s->idle_count] : http_connection_new();
     pthread_mutex_unlock(&s->lock);
     bool ok = c != NULL && (!s->secure || request->tls != NULL) && http_call(c, request, reply, why);
     pthread_mutex_lock(&s->lock);
-    bool kept = ok && s->idle_count < IDLE_MAX;
+    bool kept = ok && !elsewhere && s->idle_count < IDLE_MAX;
     if (kept)
         s->idle[s->idle_count++] = c;
     pthread_mutex_unlock(&s->lock);
@@ -128,9 +137,17 @@ static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
     if (!get_credentials(s, &credentials, e))
         return false;
     const char *type = strcmp(c->method, "PUT") == 0 ? "application/octet-stream" : NULL;
-    s3_sign(&(struct s3_signed){c->method, s->host, buf_view(&c->path), c->query, c->sha256, s->config.region,
+    bool elsewhere = c->redirected_to[0] != '\0';
+    slice host = elsewhere ? slice_str(c->redirected_to) : s->host;
+    c->url.len = 0;
+    s3_printf(&c->url, "%s://%.*s%.*s%s%.*s", s->secure ? "https" : "http", S3_TEXT(host),
+              S3_TEXT(buf_view(&c->path)), c->query.len > 0 ? "?" : "", S3_TEXT(c->query));
+    s3_sign(&(struct s3_signed){c->method, host, buf_view(&c->path), c->query, c->sha256, s->config.region,
                                 server_time(s), slice_str(c->range), slice_str(c->md5),
-                                type != NULL ? slice_str(type) : SLICE_EMPTY, c->body.len},
+                                type != NULL ? slice_str(type) : SLICE_EMPTY, c->body.len,
+                                c->if_absent ? SLICE_LIT("*") : SLICE_EMPTY,
+                                type != NULL ? s->config.encryption : SLICE_EMPTY,
+                                type != NULL ? s->config.kms_key_id : SLICE_EMPTY},
             &credentials, &headers);
     struct http_request request = {
         .env = s->config.env,
@@ -138,13 +155,15 @@ static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
         .proxies = s->config.proxies,
         .content_type = type,
         .body = c->body,
-        .timeout_ns = TIMEOUT + (int64_t)((c->body.len + c->expected) / SLOWEST_RATE) * S3_SECOND,
+        .timeout_ns = TIMEOUT,
+        .stall_ns =
+            TIMEOUT + (int64_t)((c->body.len < BUFFERED ? c->body.len : BUFFERED) / SLOWEST_RATE) * S3_SECOND,
         .max_body = c->expected + REPLY_MAX,
         .cancelled = &s->cancelled,
         .method = c->method,
         .headers = buf_view(&headers)};
     bool ok = !headers.failed && !c->url.failed && !c->path.failed &&
-              send_on_any_connection(s, &request, &c->reply, why);
+              send_on_any_connection(s, elsewhere, &request, &c->reply, why);
     buf_free(&headers);
     return ok || fail(s, c, why, e);
 }
@@ -158,16 +177,45 @@ static bool adjust_clock(struct s3 *s, const char *date)
     return true;
 }
 
+/* AWS redirects the requests for a new bucket. The next attempt is signed for the other host and path. */
+static bool redirect(const struct s3 *s, struct call *c)
+{
+    struct http_url to;
+    struct codec_out out = codec_out_on(c->redirected_to, sizeof c->redirected_to - 1);
+    if (c->reply.location[0] == '\0' || http_url_parse(buf_view(&c->url), &to) != NULL ||
+        http_url_resolve(&to, slice_str(c->reply.location)) != NULL || to.tls != s->secure)
+        return false;
+    memset(c->redirected_to, 0, sizeof c->redirected_to);
+    http_put_authority(&out, slice_str(to.host), to.port_given ? to.port : 0);
+    c->path.len = 0;
+    s3_printf(&c->path, "%.*s", (int)strcspn(to.target, "?"), to.target);
+    return true;
+}
+
+/* Stores have no common code for a full bucket. Garage says it only in the message. */
+static bool is_full(const struct call *c)
+{
+    char message[256];
+    (void)s3_xml_text(codec_out_slice(&c->reply.body), "Message", message, sizeof message);
+    return c->reply.status == 507 || (c->reply.status != 429 && strcasestr(c->code, "Quota") != NULL) ||
+           strstr(c->code, "StorageFull") != NULL || strstr(message, "quota is reached") != NULL ||
+           strstr(message, "storage cap exceeded") != NULL;
+}
+
 /* Learns from a refusal. Returns whether another attempt may succeed. */
-static bool prepare_retry(struct s3 *s, const struct call *c)
+static bool prepare_retry(struct s3 *s, struct call *c)
 {
     unsigned status = c->reply.status;
     bool expired = strcmp(c->code, "ExpiredToken") == 0;
     if (strcmp(c->code, "RequestTimeTooSkewed") == 0)
         return adjust_clock(s, c->reply.date);
-    if (expired || status == 403) /* The source may have newer keys. */
-        forget_credentials(s);
-    return expired || status == 429 || (status >= 500 && status != 501) ||
+    if (status == 307)
+        return redirect(s, c);
+    if (is_full(c))
+        return false;
+    if (expired || status == 401 || status == 403)
+        doubt_credentials(s);
+    return expired || status == 429 || (status == 409 && c->if_absent) || (status >= 500 && status != 501) ||
            strcmp(c->code, "RequestTimeout") == 0;
 }
 
@@ -177,6 +225,7 @@ static bool explain(const struct s3 *s, const struct call *c, struct bucket_erro
     char why[256], region[64];
     const char *hint = strcmp(c->code, "SignatureDoesNotMatch") == 0          ? ", check the secret key"
                        : strcmp(c->code, "AuthorizationHeaderMalformed") == 0 ? ", check the region"
+                       : is_full(c)                                           ? ", the bucket is full"
                        : c->reply.status == 403 ? ", check the keys and their permissions"
                                                 : "";
     if (!s3_xml_text(codec_out_slice(&c->reply.body), "Region", region, sizeof region))
@@ -184,13 +233,18 @@ static bool explain(const struct s3 *s, const struct call *c, struct bucket_erro
     bool elsewhere = region[0] != '\0' && !slice_eq_str(s->config.region, region);
     snprintf(why, sizeof why, "status %u %s%s%s", c->reply.status, c->code,
              elsewhere ? ", the bucket is in the region " : hint, elsewhere ? region : "");
-    return fail(s, c, why, e);
+    fail(s, c, why, e);
+    e->full = is_full(c);
+    return false;
 }
 
 static bool attempt_until_final(struct s3 *s, struct call *c, struct bucket_error *e)
 {
     int64_t began = env_mono_ns(s->config.env);
     for (long attempts = 1; attempt(s, c, e); attempts++) {
+        if (c->reply.status == 200 && strcmp(c->method, "PUT") == 0 &&
+            s3_xml_text(codec_out_slice(&c->reply.body), "Code", c->code, sizeof c->code))
+            c->reply.status = 500; /* The store has failed after it had sent the status. */
         if (c->reply.status / 100 == 2)
             return true;
         (void)s3_xml_text(codec_out_slice(&c->reply.body), "Code", c->code, sizeof c->code);
@@ -211,8 +265,6 @@ static bool perform(struct s3 *s, struct call *c, struct bucket_error *e)
         s3_put_encoded(&c->path, s->prefix, true);
         s3_put_encoded(&c->path, slice_str(c->key), true);
     }
-    s3_printf(&c->url, "%s://%.*s%.*s%s%.*s", s->secure ? "https" : "http", S3_TEXT(s->host),
-              S3_TEXT(buf_view(&c->path)), c->query.len > 0 ? "?" : "", S3_TEXT(c->query));
     bool ok = attempt_until_final(s, c, e);
     buf_free(&c->path);
     buf_free(&c->url);
@@ -222,9 +274,10 @@ static bool perform(struct s3 *s, struct call *c, struct bucket_error *e)
 /* ---- the bucket ---- */
 
 /* Returns the reply's status, or 0 if there is none. */
-static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool with_md5, struct bucket_error *e)
+static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool if_absent, bool with_md5,
+                           struct bucket_error *e)
 {
-    struct call c = {.method = "PUT", .key = key, .body = bytes};
+    struct call c = {.method = "PUT", .key = key, .body = bytes, .if_absent = if_absent};
     uint8_t md5[16];
     /* A FIPS library has no MD5. */
     if (with_md5 && EVP_Digest(slice_ptr(bytes), bytes.len, md5, NULL, EVP_md5(), NULL) == 1)
@@ -236,16 +289,32 @@ static unsigned put_object(struct s3 *s, const char *key, slice bytes, bool with
 
 /* The signed SHA-256 protects the body. MD5 costs more than that, so only a bucket that insists gets it too,
  * as one with Object Lock does. */
-static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+static unsigned put_with_checksum(struct s3 *s, const char *key, slice bytes, bool if_absent,
+                                  struct bucket_error *e)
 {
-    struct s3 *s = (struct s3 *)b;
     bool with_md5 = atomic_load(&s->needs_md5);
-    unsigned status = put_object(s, key, bytes, with_md5, e);
-    if (status == 400 && !with_md5) {
-        status = put_object(s, key, bytes, true, e);
+    unsigned status = put_object(s, key, bytes, if_absent, with_md5, e);
+    if (status == 400 && !with_md5 && !e->full) {
+        status = put_object(s, key, bytes, if_absent, true, e);
         atomic_store(&s->needs_md5, status / 100 == 2);
     }
-    return status / 100 == 2;
+    return status;
+}
+
+static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    return put_with_checksum((struct s3 *)b, key, bytes, false, e) / 100 == 2;
+}
+
+/* Some stores ignore the condition, and others refuse it. */
+static bool s3_create(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
+{
+    struct s3 *s = (struct s3 *)b;
+    unsigned status = atomic_load(&s->refuses_conditions) ? 501 : put_with_checksum(s, key, bytes, true, e);
+    if (status != 501 && (status != 400 || e->full))
+        return status / 100 == 2 || status == 412;
+    atomic_store(&s->refuses_conditions, status == 501);
+    return s3_put(b, key, bytes, e);
 }
 
 static bool s3_get(struct bucket *b, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
@@ -349,11 +418,30 @@ static slice region_of(const struct s3_config *c)
     return c->endpoint.len > 0 ? SLICE_LIT("us-east-1") : SLICE_EMPTY;
 }
 
-const char *s3_config_check(const struct s3_config *c)
+static struct s3_config with_variables(struct s3_config c)
 {
+    c.endpoint = c.endpoint.len > 0 ? c.endpoint : s3_endpoint_variable(&c, "AWS_ENDPOINT_URL_S3");
+    c.ca_file = c.ca_file.len > 0 ? c.ca_file : s3_variable(&c, "AWS_CA_BUNDLE");
+    c.region = region_of(&c);
+    return c;
+}
+
+static const char *check_encryption(const struct s3_config *c)
+{
+    bool has_kms = slice_eq_str(c->encryption, "aws:kms") || slice_eq_str(c->encryption, "aws:kms:dsse");
+    if (c->encryption.len > 0 && !has_kms && !slice_eq_str(c->encryption, "AES256"))
+        return "server_side_encryption must be \"AES256\", \"aws:kms\" or \"aws:kms:dsse\"";
+    if (c->kms_key_id.len > 0 && (!has_kms || !consists_of(c->kms_key_id, "-_:/.")))
+        return "kms_key_id must be a key's ID, alias or ARN, and needs server_side_encryption with KMS";
+    return NULL;
+}
+
+const char *s3_config_check(const struct s3_config *given)
+{
+    const struct s3_config full = with_variables(*given), *c = &full;
     struct http_url endpoint;
     slice prefix, name = split_url(c->url, &prefix), path = url_read(c->url, URL_SERVER).rest,
-                  region = region_of(c);
+                  region = c->region;
     if (name.len < 3 || name.len > NAME_LEN_MAX || !consists_of(name, "-._"))
         return "url must name a bucket of at least three letters, digits, dots, hyphens or underscores";
     if (prefix.len > S3_PREFIX_MAX || !consists_of(prefix, "-._=/") ||
@@ -373,7 +461,7 @@ const char *s3_config_check(const struct s3_config *c)
     if ((c->access_key.len == 0) != (c->secret_key.len == 0) ||
         (c->session_token.len > 0 && c->access_key.len == 0))
         return "access_key and secret_key must be given together";
-    return NULL;
+    return check_encryption(c);
 }
 
 static void find_address(struct s3 *s)
@@ -401,18 +489,17 @@ static void find_address(struct s3 *s)
 
 struct bucket *s3_open(const struct s3_config *config)
 {
-    static const struct bucket_ops ops = {s3_put, s3_get, s3_remove, s3_list, s3_cancel, s3_free};
+    static const struct bucket_ops ops = {s3_put, s3_get, s3_remove, s3_list, s3_cancel, s3_free, s3_create};
     struct arena *arena = arena_new(0);
     struct s3 *s = arena != NULL ? arena_array(arena, 1, sizeof *s) : NULL;
     if (s == NULL) {
         arena_free(arena);
         return NULL;
     }
-    *s = (struct s3){.base.ops = &ops, .arena = arena, .config = *config};
+    *s = (struct s3){.base.ops = &ops, .arena = arena, .config = with_variables(*config)};
     struct s3_config *c = &s->config;
-    slice *texts[] = {&c->url,     &c->endpoint,   &c->region,     &c->address_style,
-                      &c->ca_file, &c->access_key, &c->secret_key, &c->session_token};
-    c->region = region_of(config);
+    slice *texts[] = {&c->url,        &c->endpoint,   &c->region,        &c->address_style, &c->ca_file,
+                      &c->access_key, &c->secret_key, &c->session_token, &c->encryption,    &c->kms_key_id};
     find_address(s);
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         *texts[i] = arena_copy(arena, *texts[i]);

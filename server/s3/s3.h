@@ -1,7 +1,7 @@
 /* s3.h: a bucket (tier/bucket.h) on a server that speaks the S3 protocol.
  *
  * It uses PutObject, GetObject with a range, DeleteObject and ListObjectsV2, signed with Signature Version 4.
- * Every request has a deadline that grows with its size. A call makes up to three attempts when the server is
+ * A request goes on for as long as bytes move. A call makes up to three attempts when the server is
  * overloaded, the clock is off or the credentials have expired. Further retries are the caller's. */
 #ifndef SERVER_S3_H
 #define SERVER_S3_H
@@ -19,6 +19,7 @@ struct s3_config {
     slice url; /* s3://BUCKET/PREFIX */
     slice endpoint, region, address_style, ca_file;
     slice access_key, secret_key, session_token;
+    slice encryption, kms_key_id;
     bool instance_credentials;
     struct http_proxies proxies;
     /* Reads the environment as getenv does, on any thread. */

@@ -27,8 +27,9 @@ struct s3_signed {
     const char *sha256; /* of the body, in hexadecimal */
     slice region;
     int64_t time;
-    slice range, md5, content_type; /* values of headers; empty: none */
-    size_t content_length;          /* counts only with a content type */
+    slice range, md5, content_type;              /* values of headers; empty: none */
+    size_t content_length;                       /* counts only with a content type */
+    slice if_none_match, encryption, kms_key_id; /* more headers */
 };
 
 /* Appends Authorization and the signed headers that http_call does not write. A failure sets out->failed. */
@@ -54,6 +55,8 @@ bool s3_xml_listing(slice xml, slice prefix, bucket_key_fn, void *ctx, char toke
 
 /* Returns a variable of the environment, or an empty text. It is followed by a NUL. */
 slice s3_variable(const struct s3_config *, const char *name);
+/* Returns the endpoint that the environment gives a service, by its own variable or AWS_ENDPOINT_URL. */
+slice s3_endpoint_variable(const struct s3_config *, const char *name);
 /* Takes credentials from the first source that is set up. It blocks. */
 bool s3_credentials_fetch(const struct s3_config *, const atomic_bool *cancelled, struct s3_credentials *,
                           struct bucket_error *);

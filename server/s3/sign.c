@@ -74,10 +74,13 @@ static void put_headers(const struct s3_signed *r, const char *stamp, const char
         {"content-md5", r->md5, false},
         {"content-type", r->content_type, true},
         {"host", r->host, true},
+        {"if-none-match", r->if_none_match, false},
         {"range", r->range, false},
         {"x-amz-content-sha256", slice_str(r->sha256), false},
         {"x-amz-date", slice_str(stamp), false},
         {"x-amz-security-token", slice_str(token), false},
+        {"x-amz-server-side-encryption", r->encryption, false},
+        {"x-amz-server-side-encryption-aws-kms-key-id", r->kms_key_id, false},
     };
     for (const struct header *h = sorted; h < sorted + sizeof sorted / sizeof sorted[0]; h++) {
         if (h->value.len == 0)

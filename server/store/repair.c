@@ -11,6 +11,7 @@
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
 #include "store/repair.h"
+#include "tier/place.h"
 #include "tier/stored.h"
 
 #include <stdlib.h>
@@ -276,6 +277,8 @@ static void copy_manifest(struct salvage_run *r, const struct tree_stream *s, co
 {
     char text[256];
     enum store_rc rc = copy_file(r, s->dir, dir, TIER_FILE);
+    if (rc == STORE_OK)
+        rc = copy_file(r, s->dir, dir, TIER_PLACE_FILE);
     const char *problem = rc == STORE_OK ? tree_tier_problem(r->tree, s) : store_rc_text(rc);
     if (problem == NULL)
         return;
@@ -441,7 +444,7 @@ static bool copy_owner(struct salvage_run *r)
     return check(files_errno(rc), t->out_dir);
 }
 
-/* Both stores name the same objects, so the tier must recognize them as copies of each other. */
+/* Tiered streams would be read-only without this file (tier/place.h). */
 static bool copy_tier_identity(struct salvage_run *r)
 {
     const struct tool *t = r->tool;

@@ -225,10 +225,12 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     char why[JS_NODE_ERROR_MAX];
     log_inf(h->log, "Starting JetStream");
     struct js_node *n = can_have_key(js, why) ? js_node_new(&no, why) : NULL;
-    if (n == NULL)
+    if (n == NULL) {
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", why);
-    else
-        tier_follow_options(js_view_options(n), &js->tier, no.max_storage);
+        return NULL;
+    }
+    tier_locate(js_view_options(n), o->server_name);
+    tier_follow_options(js_view_options(n), &js->tier, no.max_storage);
     return n;
 }
 

@@ -1,11 +1,13 @@
 #include "server/wiring/tier.h"
 
 #include "jetstream/raft_groups/peers.h"
-#include "jetstream/directory/owner.h"
+#include "jetstream/directory/volume.h"
 #include "server/s3/s3.h"
 #include "store/files.h"
-#include "tier/copies.h"
 #include "tier/members.h"
+#include "tier/place.h"
+
+#include <unistd.h>
 
 #define FILE_SCHEME   "file://"
 #define DEFAULT_CACHE (INT64_C(1) << 30)
@@ -21,6 +23,8 @@ static struct s3_config s3_config_of(struct env *env, const struct opt_tier *o)
                               .access_key = o->access_key,
                               .secret_key = o->secret_key,
                               .session_token = o->session_token,
+                              .encryption = o->server_side_encryption,
+                              .kms_key_id = o->kms_key_id,
                               .instance_credentials = o->instance_credentials,
                               .proxies = http_proxies_from_environment(),
                               .variable = getenv};
@@ -38,6 +42,12 @@ const char *tier_check_options(const struct opt_tier *o)
         return NULL;
     if (o->has_cache && o->cache < 0)
         return "cache must not be negative";
+    if (o->subject_cache < 0 || o->subject_cache > (int64_t)2 * TIER_SUBJECT_CACHE)
+        return "subject_cache must be from 0 to 8MB";
+    if (o->deletion_grace_ns < 0)
+        return "deletion_grace must not be negative";
+    if (is_directory(o) && o->server_side_encryption.len + o->kms_key_id.len > 0)
+        return "a file:// url has no server-side encryption";
     if (is_directory(o))
         return o->endpoint.len > 0 ? "a file:// url has no endpoint" : NULL;
     return slice_starts(o->url, SLICE_LIT("s3://"))
@@ -45,13 +55,16 @@ const char *tier_check_options(const struct opt_tier *o)
                : "url must be \"s3://BUCKET/PREFIX\" or \"file:///DIRECTORY\"";
 }
 
-struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o)
+struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const char *store_dir)
 {
+    char own[DISK_PATH_MAX];
+    const char *witness = store_dir != NULL && files_path(own, store_dir, TIER_DIRECTORY) ? own : NULL;
     const struct s3_config s3 = s3_config_of(env, o);
     if (env->bucket != NULL)
         return env->bucket;
-    return is_directory(o) ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(FILE_SCHEME))
-                           : s3_open(&s3);
+    return is_directory(o)
+               ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(FILE_SCHEME), witness)
+               : s3_open(&s3);
 }
 
 /* The cache counts toward max_file_store, and must not crowd out the streams. */
@@ -68,13 +81,21 @@ static uint64_t cache_of(const struct opt_tier *o, int64_t max_file_store, struc
 
 void tier_follow_options(const struct js_node_options *node, const struct opt_tier *o, int64_t max_file_store)
 {
-    struct bucket *bucket = o->given ? tier_open_bucket(node->env, o) : NULL;
-    char root[DISK_PATH_MAX];
-    if (o->given && files_path(root, node->dir, "jetstream"))
-        tier_service_check_origin(node->tier, root, ROOT_STAGING);
+    struct bucket *bucket = o->given ? tier_open_bucket(node->env, o, node->dir) : NULL;
+    const struct tier_service_settings settings = {cache_of(o, max_file_store, node->log),
+                                                   o->given ? (size_t)o->subject_cache : TIER_SUBJECT_CACHE,
+                                                   o->deletion_grace_ns, o->read_only};
     if (node->clustering.on)
         tier_service_set_member(node->tier, js_peer_id(node->server));
-    if ((o->given && bucket == NULL) ||
-        !tier_service_configure(node->tier, bucket, cache_of(o, max_file_store, node->log)))
+    if ((o->given && bucket == NULL) || !tier_service_configure(node->tier, bucket, &settings))
         log_err(node->log, "out of memory: JetStream cannot set up its tier");
+}
+
+void tier_locate(const struct js_node_options *node, slice server_name)
+{
+    char host[256] = "", path[DISK_PATH_MAX];
+    if (node->env->bucket == NULL) /* A simulation must not depend on the machine. */
+        (void)gethostname(host, sizeof host - 1);
+    tier_service_locate(node->tier, files_path(path, node->dir, "jetstream/" VOLUME_FILE) ? path : "",
+                        slice_str(host), server_name);
 }

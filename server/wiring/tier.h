@@ -1,15 +1,19 @@
-/* tier.h: turns the block jetstream.tier into a bucket. The functions do no I/O, and any thread may call
- * them. */
+/* tier.h: turns the block jetstream.tier into a bucket. Any thread may call the functions. */
 #ifndef SERVER_WIRING_TIER_H
 #define SERVER_WIRING_TIER_H
 
 #include "jetstream/node/node.h"
 #include "server/config/options.h"
 
+enum { TIER_SUBJECT_CACHE = 4 << 20 }; /* the default, and half of the maximum */
+
 /* Returns NULL, or a static text that says what is wrong with the block. */
 const char *tier_check_options(const struct opt_tier *);
-/* Returns the bucket of a checked block that has a URL, or NULL on allocation failure. The caller owns it. */
-struct bucket *tier_open_bucket(struct env *, const struct opt_tier *);
+/* Returns the bucket of a checked block that has a URL, or NULL on allocation failure. The caller owns it.
+ * `store_dir` is that of a server, or NULL for a command. */
+struct bucket *tier_open_bucket(struct env *, const struct opt_tier *, const char *store_dir);
+/* Tells the node's tier where it runs, before the loops start. It reads a file. */
+void tier_locate(const struct js_node_options *, slice server_name);
 /* Gives the node the block's bucket, or none, at a start or a reload. Logs a failure. */
 void tier_follow_options(const struct js_node_options *, const struct opt_tier *, int64_t max_file_store);
 

@@ -13,12 +13,14 @@ struct sim_port {
     struct sim_port *next;
     struct sim_bucket *bucket;
     const struct sim_host *host;
+    struct sim_env *env;
 };
 
 struct sim_late_put {
     struct sim_late_put *next;
     struct sim_bucket *bucket;
     struct sim_object object;
+    bool creates;
 };
 
 enum outcome { WORKS, REFUSED, REPLY_LOST, ODD /* a late put, or damaged bytes */ };
@@ -78,29 +80,74 @@ void sim_bucket_store(struct sim_bucket *b, const char *key, slice bytes)
         b->misuse = "an object was overwritten with other bytes";
 }
 
+/* Only the object of a server's check is ever meant to be replaced. */
+static void arrive(struct sim_bucket *b, const char *key, slice bytes, bool creates)
+{
+    struct sim_object **at = find(b, key);
+    if (*at != NULL && creates && !b->ignores_conditions)
+        return;
+    if (*at != NULL && (creates || strstr(key, ".check") != NULL))
+        discard(at);
+    sim_bucket_store(b, key, bytes);
+}
+
+/* The job ends when the line has carried its bytes. */
+static void carry(struct bucket *port, size_t bytes)
+{
+    struct sim_bucket *b = bucket_of(port);
+    int64_t now = sched_now(b->sched);
+    if (b->faults.rate == 0)
+        return;
+    b->busy_until = (b->busy_until > now ? b->busy_until : now) +
+                    (int64_t)(bytes * UINT64_C(1000000000) / b->faults.rate);
+    ((struct sim_port *)port)->env->job_lasts = b->busy_until - now;
+}
+
+static void check_writer(struct bucket *port, const char *key)
+{
+    if (((struct sim_port *)port)->host == bucket_of(port)->reader && strchr(key, '/') != strrchr(key, '/'))
+        bucket_of(port)->misuse = "a copy has changed the bucket";
+}
+
 static void complete_late(void *ctx)
 {
     struct sim_late_put *p = ctx;
-    sim_bucket_store(p->bucket, p->object.key, buf_view(&p->object.bytes));
+    arrive(p->bucket, p->object.key, buf_view(&p->object.bytes), p->creates);
     SLIST_UNLINK(&p->bucket->late, p, next);
     buf_free(&p->object.bytes);
     free(p);
 }
 
-static bool op_put(struct bucket *port, const char *key, slice bytes, struct bucket_error *e)
+static bool write_object(struct bucket *port, const char *key, slice bytes, bool creates,
+                         struct bucket_error *e)
 {
     struct sim_bucket *b = bucket_of(port);
     enum outcome outcome = outcome_of(port, e);
+    check_writer(port, key);
+    carry(port, bytes.len);
+    e->full = outcome != REFUSED && b->faults.quota > 0 && sim_bucket_size(b) + bytes.len > b->faults.quota;
+    if (e->full || (b->faults.denied != NULL && strstr(key, b->faults.denied) != NULL))
+        return false;
     if (outcome == WORKS || outcome == REPLY_LOST)
-        sim_bucket_store(b, key, bytes);
+        arrive(b, key, bytes, creates);
     if (outcome == ODD && b->faults.late_puts) {
         struct sim_late_put *p = sim_alloc(sizeof *p);
-        *p = (struct sim_late_put){.next = b->late, .bucket = b};
+        *p = (struct sim_late_put){.next = b->late, .bucket = b, .creates = creates};
         b->late = p;
         fill(&p->object, key, bytes);
         sched_after(b->sched, (int64_t)draw(b, LATE_MAX), complete_late, p);
     }
     return outcome == WORKS;
+}
+
+static bool op_put(struct bucket *port, const char *key, slice bytes, struct bucket_error *e)
+{
+    return write_object(port, key, bytes, false, e);
+}
+
+static bool op_create(struct bucket *port, const char *key, slice bytes, struct bucket_error *e)
+{
+    return write_object(port, key, bytes, true, e);
 }
 
 static bool op_get(struct bucket *port, const char *key, uint64_t offset, size_t len, struct byte_buf *out,
@@ -119,6 +166,8 @@ static bool op_get(struct bucket *port, const char *key, uint64_t offset, size_t
     }
     if (offset < o->bytes.len)
         buf_slice(out, slice_first(slice_from(buf_view(&o->bytes), (size_t)offset), len));
+    carry(port, out->len);
+    b->segment_bytes += strstr(key, ".seg") != NULL ? out->len : 0;
     if (outcome == ODD && out->len > 0 && draw(b, 4) == 0)
         out->len = (size_t)draw(b, out->len);
     else if (outcome == ODD && out->len > 0)
@@ -130,6 +179,7 @@ static bool op_remove(struct bucket *port, const char *key, struct bucket_error 
 {
     enum outcome outcome = outcome_of(port, e);
     struct sim_object **at = find(bucket_of(port), key);
+    check_writer(port, key);
     if (*at != NULL && (outcome == WORKS || outcome == REPLY_LOST))
         discard(at);
     return outcome == WORKS;
@@ -152,9 +202,9 @@ static void op_free(struct bucket *port)
 
 void sim_bucket_connect(struct sim_bucket *b, struct sim_env *env)
 {
-    static const struct bucket_ops ops = {op_put, op_get, op_remove, op_list, NULL, op_free};
+    static const struct bucket_ops ops = {op_put, op_get, op_remove, op_list, NULL, op_free, op_create};
     struct sim_port *port = sim_alloc(sizeof *port);
-    *port = (struct sim_port){{&ops}, b->ports, b, env->host};
+    *port = (struct sim_port){{&ops}, b->ports, b, env->host, env};
     b->ports = port;
     env->base.bucket = &port->base;
     env->wait_delay = &b->faults.delay;
@@ -194,4 +244,22 @@ bool sim_bucket_contains(const struct sim_bucket *b, const char *text)
     while (o != NULL && memmem(o->bytes.ptr, o->bytes.len, text, strlen(text)) == NULL)
         o = o->next;
     return o != NULL;
+}
+
+uint64_t sim_bucket_size(const struct sim_bucket *b)
+{
+    uint64_t size = 0;
+    for (const struct sim_object *o = b->objects; o != NULL; o = o->next)
+        size += o->bytes.len;
+    return size;
+}
+
+void sim_bucket_lose(struct sim_bucket *b, const char *text)
+{
+    for (struct sim_object **at = &b->objects; *at != NULL;) {
+        if (strstr((*at)->key, text) != NULL)
+            discard(at);
+        else
+            at = &(*at)->next;
+    }
 }

@@ -18,15 +18,21 @@ struct sim_object {
 /* Zeroed: the bucket works. */
 struct sim_bucket_faults {
     bool down;
-    unsigned one_in; /* of so many requests, one goes wrong */
-    bool late_puts;  /* a failed put may complete up to a minute later */
-    int64_t delay;   /* of a request, at most */
+    unsigned one_in;    /* of so many requests, one goes wrong */
+    bool late_puts;     /* a failed put may complete up to a minute later */
+    int64_t delay;      /* of a request, at most */
+    uint64_t quota;     /* bytes; 0: none */
+    uint64_t rate;      /* bytes a second that all transfers share; 0: no bound */
+    const char *denied; /* puts of keys with this text fail; or NULL */
 };
 
 struct sim_bucket {
     struct sim_bucket_faults faults;
     struct sim_object *objects;
-    uint64_t segment_gets;
+    uint64_t segment_gets, segment_bytes; /* that were downloaded */
+    bool ignores_conditions;
+    const struct sim_host *reader; /* It is a misuse if this host writes or deletes objects of streams. */
+    int64_t busy_until;            /* the line */
     /* This host has another bucket, as with a directory that is not shared. The test owns that bucket. */
     const struct sim_host *stray;
     struct sim_bucket *elsewhere;
@@ -45,6 +51,9 @@ void sim_bucket_connect(struct sim_bucket *, struct sim_env *);
 void sim_bucket_store(struct sim_bucket *, const char *key, slice bytes);
 /* Returns the number of objects whose key contains the text. */
 unsigned sim_bucket_count(const struct sim_bucket *, const char *text);
+uint64_t sim_bucket_size(const struct sim_bucket *);
+/* Deletes the objects whose key contains the text. */
+void sim_bucket_lose(struct sim_bucket *, const char *text);
 /* Returns whether the bytes of an object contain the text. */
 bool sim_bucket_contains(const struct sim_bucket *, const char *text);
 

@@ -584,6 +584,18 @@ void sim_loop_freeze(struct env_loop *base, bool frozen)
 
 /* ---- jobs ---- */
 
+static void on_work_done(void *ctx)
+{
+    struct sim_done *d = ctx;
+    struct sim_loop *l = d->loop;
+    if (l->done_last != NULL)
+        l->done_last->next = d;
+    else
+        l->done = d;
+    l->done_last = d;
+    sim_loop_due(l);
+}
+
 static void on_work(void *ctx)
 {
     struct sim_done *d = ctx;
@@ -597,12 +609,11 @@ static void on_work(void *ctx)
     d->job.work(d->job.ctx);
     sim_heap_set_user(user);
     l->world->running = outer;
-    if (l->done_last != NULL)
-        l->done_last->next = d;
+    if (l->env->job_lasts > 0)
+        sched_after(l->world->sched, l->env->job_lasts, on_work_done, d);
     else
-        l->done = d;
-    l->done_last = d;
-    sim_loop_due(l);
+        on_work_done(d);
+    l->env->job_lasts = 0;
 }
 
 void sim_hold_jobs(struct sim_host *h, bool on)

@@ -71,7 +71,8 @@ struct sim_env {
     unsigned accepts_to_fail;
     int accept_error;
     const int64_t
-        *wait_delay; /* a job that waits for another machine takes up to this much longer; or NULL */
+        *wait_delay;   /* a job that waits for another machine takes up to this much longer; or NULL */
+    int64_t job_lasts; /* the running job sets this to delay its end */
 };
 
 struct sim_done {

@@ -1,19 +1,23 @@
 # Tiered storage: its simulation, scripted cases on simulated servers, and real servers with real clients.
 file(GLOB sources CONFIGURE_DEPENDS *.c)
 midge_warnings_for(${sources})
-add_library(midge-tier-sim STATIC tier_sim.c tier_model.c tier_world.c)
+add_library(midge-tier-sim STATIC tier_sim.c tier_model.c tier_world.c tier_copies.c)
 target_link_libraries(midge-tier-sim PUBLIC midge-sim)
 
 midge_test(test_s3 test_s3.c)
+midge_test(test_tier_manifest test_tier_manifest.c)
 midge_test(test_tier_cases test_tier_cases.c)
 midge_test(test_tier_sim test_tier_sim.c)
 target_link_libraries(test_tier_sim PRIVATE midge-tier-sim)
 foreach(function segment_finish segment_part_is_intact tier_want_index tier_save_record tier_local_gaps service_remove
-                 stream_tier_encode tier_frame_write)
+                 stream_tier_encode tier_frame_write claim_prove stream_tier_apply)
     target_link_options(test_tier_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 
 midge_client_test(tier_mock node tests/tier/mock.mjs)
+if(NOT MIDGE_SANITIZE)
+    midge_client_test(tier_subjects node tests/tier/subjects.mjs 10000000 1)
+endif()
 
 # The other tests of real servers publish with libnats.
 if(NOT LIBNATS_FOUND)

@@ -18,6 +18,7 @@ async function start(more = '') {
     const [tier, port] = [await tiers[kind](), await freePort()];
     const peer = await Peer.start(`http: "127.0.0.1:${port}"\njetstream { ${tier.block()}\n${more} }`);
     await peer.logs(/tier is ready/);
+    assert.equal(/no conditional writes/.test(peer.output), kind === 'garage');
     return { tier, peer, page: async (path) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text(),
         command: (...args) => succeeds(midge(peer, ...args)) };
 }
@@ -111,6 +112,8 @@ await runAll({
         assert.match(await s.page('healthz'), /midge tier take-over/);
         await command('tier', 'take-over', 'S', '--force');
         await command('stream', 'edit', 'S', '--force', '--no-tier');
+        await until('the recall ends', async () => /Tier: +off/.test(await command('stream', 'info', 'S')));
+        await command('tier', 'reclaim', 'S', '--force');
         await until('the tier is empty', async () => /no streams/.test(await command('tier', 'ls', '-c', peer.config)));
         await peer.stop('SIGKILL');
         await peer.restart();

@@ -83,7 +83,7 @@ async function wipeAndRecover(peers) {
 await runAll({
     async [`a stream outlives its cluster on ${kind}`]() {
         const s3 = await tiers[kind]();
-        const peers = await startCluster(s3.block({ cache: local / 8 }));
+        const peers = await startCluster(s3.block({ cache: local / 8, deletion_grace: '0s' }));
         try {
             await fill(peers);
             await replayThroughFaults(peers, s3);

@@ -122,9 +122,9 @@ await runAll({
     async 'the 404 of a proxy does not show that an object is absent'() {
         const { server, requests, url } = await mock([[404, '404 page not found']]);
         const peer = await Peer.start(`jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...KEYS })} }`);
-        while (requests.length < 2)
-            await once(server, 'request');
-        assert.notEqual(requests[1].url, requests[0].url); // After an absence, the check would write that key.
+        await peer.logs(/tier cannot be used: status 404/);
+        assert.equal(requests.length, 1);
+        server.close();
         return peer;
     },
 
@@ -138,6 +138,40 @@ await runAll({
         assert.equal(first.headers['content-md5'], undefined);
         assert.equal(second.headers['content-md5'], createHash('md5').update(first.body).digest('base64'));
         assert.deepEqual([next.method, next.url], ['GET', first.url]);
+        requests.forEach(assertAllSigned);
+        return peer;
+    },
+
+    async 'a redirect is signed again, and the environment names the endpoint and its authority'() {
+        const other = await mock([page()]);
+        assert.equal((await list([refusal(307, 'TemporaryRedirect', { Location: `${other.url}/bucket/` })], KEYS)).code, 0);
+        assertAllSigned(other.requests[0]);
+        const variables = { AWS_ENDPOINT_URL_S3: 'MOCK', AWS_CA_BUNDLE: `${certs}/ca.pem` };
+        // Without a region, a configuration that missed the variable would be refused before any request.
+        assert.equal((await list([page()], { ...KEYS, endpoint: undefined }, variables, true)).code, 0);
+    },
+
+    async 'STS has the authority of the store, and a file without a default profile hides nothing'() {
+        const sts = [200, `<AccessKeyId>WEB</AccessKeyId><Expiration>${EXPIRY}</Expiration>
+            <SecretAccessKey>hidden</SecretAccessKey><SessionToken>a</SessionToken>`];
+        const identity = { AWS_ROLE_ARN: 'r', AWS_WEB_IDENTITY_TOKEN_FILE: file('token', 'jwt') };
+        assert.equal((await list([sts, page()], { ca_file: `${certs}/ca.pem` }, identity, true)).code, 0);
+        const [first] = await signsWith('POD', 'session', [json('POD')], {},
+            { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'MOCK/pod', AWS_SHARED_CREDENTIALS_FILE: file('credentials', '[other]\n') });
+        assert.equal(first.headers.authorization, undefined);
+    },
+
+    async 'refused keys stay while their source is down'() {
+        await signsWith('OLD', 'session', [json('OLD'), refusal(400, 'ExpiredToken'), [500]], {}, { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'MOCK/pod' });
+    },
+
+    async 'a put asks for encryption, and is repeated after status 200 with an error'() {
+        const { server, requests, url } = await mock([refusal(404, 'NoSuchKey'), refusal(200, 'InternalError'), [200]]);
+        const settings = { url: 's3://bucket', endpoint: url, server_side_encryption: 'aws:kms', kms_key_id: 'alias/a', ...KEYS };
+        const peer = await Peer.start(`jetstream { tier ${JSON.stringify(settings)} }`);
+        while (requests.length < 4)
+            await once(server, 'request');
+        assert.deepEqual(requests.map(({ headers }) => headers['x-amz-server-side-encryption-aws-kms-key-id']), [undefined, 'alias/a', 'alias/a', undefined]);
         requests.forEach(assertAllSigned);
         return peer;
     },

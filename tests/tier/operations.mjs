@@ -1,7 +1,7 @@
 // operations.mjs: repairs, moves, restores and recoveries of streams whose tier is a directory.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from '../clients/cluster.mjs';
 import { load, Peer, runAll } from '../clients/peer.mjs';
@@ -17,16 +17,18 @@ const command = (peer, ...args) => succeeds(midge(peer, ...args));
 const offline = (...args) => spawnSync(process.env.SERVER_UNDER_TEST, ['store', ...args], { encoding: 'utf8' });
 const stateOf = async (peer) => JSON.parse(await command(peer, 'stream', 'info', 'S', '--json')).state;
 const listed = async (peer, stream) => JSON.parse(await command(peer, 'tier', 'ls', stream, '-c', peer.config, '--json'))[0];
-const recover = (peer, stream) => midge(peer, 'tier', 'recover', stream, '-c', peer.config, '--force');
+const recover = (peer, stream, ...more) => midge(peer, 'tier', 'recover', stream, '-c', peer.config, '--force', ...more);
+const files = (folder, end = '') => readdirSync(folder, { recursive: true }).filter((name) => name.endsWith(end)).sort();
 const configure = (peer, change) => writeFileSync(peer.config, change(`${readFileSync(peer.config)}`));
 
 async function start(more = '') {
-    const block = (await tiers.directory()).block();
+    const tier = await tiers.directory();
+    const block = tier.block();
     const peer = await Peer.start(`jetstream { ${block}\n${more} }\n`);
     await command(peer, 'stream', 'add', 'S', '--subjects', 'S.*', ...FLAGS);
     await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE));
     await settled(peer, 'S', 0);
-    return { peer, block };
+    return { peer, block, tier };
 }
 
 async function hasEverything(peer) {
@@ -34,7 +36,140 @@ async function hasEverything(peer) {
     await succeeds(libnats([peer], 'S', 'replay', COUNT, SIZE));
 }
 
+async function publish(peer, text) {
+    const nc = await peer.connect();
+    await nc.request('S.0', text, { timeout: 10000 });
+    await nc.close();
+}
+
+// tests/golden/store/README.md describes the stream.
+async function hasOldMessages(peer) {
+    const nc = await peer.connect();
+    const request = async (subject, body) => (await nc.request(`$JS.API.STREAM.${subject}.S`, JSON.stringify(body), { timeout: 10000 })).json();
+    for (let seq = 1; seq <= 60; seq++) {
+        const { message, error } = await request('MSG.GET', { seq });
+        const gone = seq < 3 || seq === 30 || (seq % 4 === 1 && seq < 35);
+        assert.equal(gone ? error?.err_code : atob(message.data), gone ? 10037 : `message ${seq}`);
+    }
+    assert.deepEqual((await request('INFO', { subjects_filter: '*.1' })).state.subjects, { 'S.1': 6 });
+    await nc.close();
+}
+
 await runAll({
+    async 'the store and the bucket of release 0.3.0 open whole'() {
+        const golden = 'tests/golden/store/midge-2a4934df/tier';
+        for (const [hasStore, cache] of [[true, 0], [true, 4 * MB], [false, 0]]) {
+            const tier = await tiers.directory();
+            cpSync(`${golden}/bucket`, tier.folder, { recursive: true });
+            const peer = await Peer.start(`jetstream { key: secret, ${tier.block({ subject_cache: cache })} }`);
+            assert.match(await command(peer, 'tier', 'verify', '-c', peer.config), /3 of 3 segments are intact/);
+            if (hasStore) {
+                await peer.stop();
+                rmSync(join(peer.folder, 'jetstream'), { recursive: true });
+                cpSync(`${golden}/store`, peer.folder, { recursive: true });
+                await peer.restart();
+            } else {
+                await succeeds(recover(peer, 'S'));
+            }
+            await hasOldMessages(peer);
+            await publish(peer, 'new');
+            await settled(peer, 'S', 0);
+            await peer.stop();
+            await peer.restart();
+            await hasOldMessages(peer);
+            await command(peer, 'tier', 'verify', '-c', peer.config);
+            await peer.close();
+        }
+    },
+
+    async 'a purge is undone from an older checkpoint, and a deleted stream is pruned'() {
+        const { peer, tier } = await start();
+        await command(peer, 'stream', 'purge', 'S', '--force');
+        await until('a checkpoint has the purge', async () => (await listed(peer, 'S')).messages === 0);
+        const all = JSON.parse(await command(peer, 'tier', 'ls', '-c', peer.config, '--checkpoints', '--json'));
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await succeeds(recover(peer, 'S', '--checkpoint', all.find((c) => c.messages === COUNT).checkpoint_name));
+        await command(peer, 'tier', 'take-over', 'S', '--force');
+        assert.match(await command(peer, 'tier', 'prune', '-c', peer.config, '--force'), /Deleted [1-9]/);
+        await command(peer, 'tier', 'reclaim', 'S', '--force');
+        await hasEverything(peer);
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await until('the tier shows the deletion', async () => (await listed(peer, 'S')).state === 'deleted');
+        await command(peer, 'tier', 'prune', '-c', peer.config, '--force');
+        assert.deepEqual(files(tier.folder, '.seg'), []);
+        return peer;
+    },
+
+    async 'a read-only recovery changes nothing, and two histories need a choice'() {
+        const { peer, block, tier } = await start();
+        const other = await Peer.start(`jetstream { ${block} }`);
+        await succeeds(recover(other, 'S', '--read-only'));
+        await hasEverything(other);
+        await command(other, 'stream', 'rm', 'S', '--force');
+        assert.deepEqual(files(tier.folder, '.owner'), []);
+        await succeeds(recover(other, 'S'));
+        await publish(other, 'test');
+        await settled(other, 'S', 0);
+        await other.stop('SIGKILL');
+        rmSync(join(tier.folder, files(tier.folder, '.owner')[0]));
+        for (const { code, text } of [await recover(peer, 'S'), await midge(peer, 'tier', 'verify', '-c', peer.config)])
+            assert(code !== 0 && /two histories/.test(text), text);
+        await command(peer, 'tier', 'take-over', 'S', '--force');
+        assert.match(await command(peer, 'tier', 'verify', '-c', peer.config), /abandoned/);
+        return peer;
+    },
+
+    async 'a recovery names missing segments, and can give them up'() {
+        const { peer, block, tier } = await start();
+        await publish(peer, 'lost');
+        await settled(peer, 'S', 0);
+        await peer.close();
+        rmSync(join(tier.folder, files(tier.folder, '.seg').at(-1)));
+        const next = await Peer.start(`jetstream { ${block} }`);
+        assert.match((await recover(next, 'S')).text, /segments of stream S are missing/);
+        await succeeds(recover(next, 'S', '--incomplete'));
+        await hasEverything(next);
+        return next;
+    },
+
+    async 'a stream with a damaged manifest is recovered by commands'() {
+        const { peer } = await start();
+        await peer.stop();
+        writeFileSync(join(peer.folder, 'jetstream/$G/streams/S/tier.db'), 'damaged');
+        await peer.restart();
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await succeeds(recover(peer, 'S'));
+        await hasEverything(peer);
+        return peer;
+    },
+
+    async 'a directory that is not mounted is left alone'() {
+        const { peer, tier } = await start();
+        await peer.stop();
+        renameSync(tier.folder, `${tier.folder}.away`);
+        mkdirSync(tier.folder);
+        await peer.restart();
+        await command(peer, 'stream', 'add', 'N', ...FLAGS);
+        await peer.logs(/> N' cannot .*is not mounted/);
+        assert.deepEqual(files(tier.folder), []);
+        await command(peer, 'tier', 'init', '-c', peer.config);
+        await settled(peer, 'N', 0);
+        return peer;
+    },
+
+    async 'a restore uploads what does not fit the disk'() {
+        const { peer, block } = await start();
+        await command(peer, 'stream', 'backup', 'S', join(scratch, 'large'));
+        const small = await Peer.start(`jetstream { max_file_store: 1MB, key: secret, ${block} }`);
+        await command(small, 'stream', 'restore', join(scratch, 'large'));
+        await small.stop('SIGKILL');
+        await small.restart();
+        await settled(small, 'S', 0);
+        await hasEverything(small);
+        await small.close();
+        return peer;
+    },
+
     async 'a repair keeps the messages in the tier'() {
         const { peer } = await start('key: secret');
         await until('the store has an identity', async () => existsSync(join(peer.folder, 'jetstream-tier/identity')));
@@ -93,7 +228,7 @@ await runAll({
         await peer.stop();
         const former = await Peer.start(`jetstream { ${block} }`);
         assert.match((await recover(former, 'S')).text, /belongs to another account/);
-        await command(former, 'stream', 'rm', 'S', '--force');
+        assert.equal((await midge(former, 'stream', 'info', 'S')).code, 4);
         const next = await Peer.start(`jetstream { ${block} }\n${ACCOUNTS}`);
         await succeeds(recover(next, 'S'));
         await hasEverything(next);

@@ -5,7 +5,10 @@
 #include "store/files.h"
 #include "unit.h"
 
-#define TIER      "tier { url: \"file:///tier\" }"
+#define TIER      "tier { url: \"file:///tier\", deletion_grace: \"0s\" }"
+#define GRACEFUL  "tier { url: \"file:///tier\", deletion_grace: \"5m\" }"
+#define PURGE     "$JS.API.STREAM.PURGE.S"
+#define READ_ONLY "\"read_only\":true"
 #define KEYS      "\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\""
 #define TIERED    "\"metadata\":{" KEYS "}"
 #define STREAM    "{\"name\":\"S\",\"subjects\":[\"s.>\"],"
@@ -17,9 +20,8 @@
 #define SUCCESS   "\"success\":true"
 #define EVICTED   "\"local_bytes\":0,"
 #define MISSING   "last checkpoint is missing"
-#define IDENTITY  "/data/jetstream-tier/identity"
+#define WITH(key) STREAM "\"metadata\":{" KEYS ",\"midge.tier." key "}}"
 #define TAKE_OVER STREAM "\"metadata\":{" KEYS ",\"midge.tier.take_over\":\"true\"}}"
-#define PROBATION (65 * RIG_SECOND) /* A server deletes nothing for so long after a restart. */
 #define NEED      CU_ASSERT_TRUE_FATAL
 
 static struct cluster_rig rig, *const r = &rig;
@@ -27,7 +29,7 @@ static struct sim_bucket *bucket;
 
 static unsigned objects(void)
 {
-    return sim_bucket_count(bucket, "A/");
+    return sim_bucket_count(bucket, "A/") - sim_bucket_count(bucket, ".deleting");
 }
 
 static bool create(const char *config)
@@ -55,6 +57,13 @@ static void restart(unsigned server, enum sim_end how)
 {
     sim_server_end(r->servers[server], how);
     rig_start(r, server);
+}
+
+/* The rig's clients answer no PING meanwhile. */
+static void wait_minutes(int minutes)
+{
+    rig_run(r, RIG_SECOND * 60 * minutes);
+    memset(r->clients, 0, sizeof r->clients);
 }
 
 static bool has_first(unsigned server)
@@ -151,7 +160,6 @@ static void filters_skip_segments_and_small_ones_merge(void)
     uint64_t gets = bucket->segment_gets;
     CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":1,\"next_by_subj\":\"*.1\"}", "\"seq\":41,"));
     CU_ASSERT_EQUAL(bucket->segment_gets - gets, 2); /* one index and one chunk */
-    rig_run(r, PROBATION);
     for (uint64_t first = 51; first < 400; first += 10)
         evict(first, first + 9, 2);
     CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") < 16 && has_first(0));
@@ -247,7 +255,7 @@ static void a_name_can_be_used_again(void)
     NEED(rig_expect(r, 0, DELETE, "", SUCCESS) && create(TIERED));
     evict(1, 7, 1);
     restart(0, SIM_END_POWER);
-    rig_run(r, PROBATION);
+    rig_run(r, 10 * RIG_SECOND);
     CU_ASSERT_TRUE(rig_await_copy(r, 0, 7) && has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
     NEED(rig_await_system(r, 0, "$JS.API.ACCOUNT.PURGE.A", "", "true"));
     rig_run(r, 10 * RIG_SECOND);
@@ -264,7 +272,7 @@ static void keys_can_be_added_and_changed(void)
     for (size_t i = 0; i < 3; i++) {
         r->jetstream = steps[i];
         restart(0, SIM_END_STOP);
-        rig_run(r, PROBATION + 10 * RIG_SECOND);
+        rig_run(r, 10 * RIG_SECOND);
         CU_ASSERT_TRUE(has_first(0) && !sim_bucket_contains(bucket, "message-"));
     }
     rig_stop(r, 0);
@@ -309,7 +317,7 @@ static void a_rolling_key_change_reaches_the_checkpoint(void)
         if (i == 0)
             evict(6, 10, 1);
         restart(order[i], SIM_END_STOP);
-        rig_run(r, PROBATION + 30 * RIG_SECOND);
+        rig_run(r, 30 * RIG_SECOND);
     }
     r->jetstream = TIER ", key: two";
     for (unsigned i = 0; i < 3; i++) {
@@ -334,7 +342,7 @@ static void a_lost_server_spares_its_successor(void)
     NEED(rig_await(r, order[1], CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(order[1]));
     rig_start(r, order[0]);
     NEED(rig_await(r, order[1], UPDATE, TAKE_OVER, "\"config\""));
-    rig_run(r, PROBATION + 30 * RIG_SECOND);
+    rig_run(r, 30 * RIG_SECOND);
     CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") == 1 && has_first(order[1]));
     NEED(rig_await(r, order[1], DELETE, "", SUCCESS));
     rig_run(r, 10 * RIG_SECOND);
@@ -581,7 +589,7 @@ static void parallel_uploads_leave_no_orphans(void)
             NEED(rig_await(r, 0, INFO, "", "\"segments\":4,") && has_first(0));
         }
         NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
-        rig_run(r, PROBATION + 10 * RIG_SECOND);
+        rig_run(r, 10 * RIG_SECOND);
         NEED(objects() == 0);
     }
     CU_ASSERT_EQUAL(seen, 2);
@@ -640,7 +648,7 @@ static void a_leader_leaves_another_bucket_alone(void)
         NEED(rig_expect(r, 0, INFO, "", "\"remote_messages\":5,") &&
              sim_bucket_count(bucket->elsewhere, "A/") == 0);
         put_back();
-        rig_run(r, PROBATION);
+        rig_run(r, 10 * RIG_SECOND);
         evict(11, 15, 1);
         CU_ASSERT_TRUE(has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
         rig_close(r);
@@ -697,9 +705,8 @@ static void open_two(void)
     rig_grow(r);
 }
 
-static void open_with_copy(void)
+static void copy_server(void)
 {
-    open_two();
     sim_server_end(r->servers[1], SIM_END_STOP);
     sim_server_wipe(r->servers[1]);
     copy_tree("/data");
@@ -712,41 +719,57 @@ static void a_copy_spares_the_running_original(void)
                                               {UPDATE, STREAM "\"num_replicas\":1}", "\"config\""},
                                               {"$JS.API.ACCOUNT.PURGE.A", "", "true"}};
     for (size_t i = 0; i < 4; i++) {
-        open_with_copy();
+        open_two();
+        copy_server();
         rig_start(r, 1);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "files are a copy"));
         NEED((i < 3 ? rig_await : rig_await_system)(r, 1, removals[i][0], removals[i][1], removals[i][2]));
-        rig_run(r, 2 * PROBATION);
-        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "this store is a copy"));
+        rig_run(r, 20 * RIG_SECOND);
         rig_stop(r, 0);
         sim_server_end(r->servers[1], SIM_END_KILL);
         rig_start(r, 1);
-        rig_run(r, 2 * PROBATION);
+        rig_run(r, 20 * RIG_SECOND);
         rig_start(r, 0);
         NEED(has_first(0));
         evict(6, 10, 1);
         NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
-        rig_run(r, PROBATION + 10 * RIG_SECOND);
+        rig_run(r, 10 * RIG_SECOND);
         CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
         rig_close(r);
     }
 }
 
-static void the_operator_chooses_between_two_starts(void)
+/* Nothing but the bucket tells such a clone from its original. */
+static void start_clone(void)
 {
-    open_with_copy();
-    rig_stop(r, 0);
+    NEED(files_write_plain(disk_of(1), "/data/jetstream-tier/identity",
+                           SLICE_LIT("as long as one of 0.3.0.")) == STORE_OK &&
+         disk_unlink(disk_of(1), RIG_STREAM_DIR "/tier.place") == 0);
     rig_start(r, 1);
-    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
-    rig_run(r, 10 * RIG_SECOND);
-    rig_start(r, 0);
-    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "this store is a copy"));
-    CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "another copy of this store"));
-    NEED(disk_unlink(disk_of(0), IDENTITY) == 0);
-    rig_run(r, 2 * PROBATION);
-    NEED(has_first(0));
-    evict(6, 10, 1);
-    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".ckpt"), 1);
-    rig_close(r);
+}
+
+static void two_running_clones_keep_everything_until_a_take_over(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        open_with(1, GRACEFUL, TIERED);
+        bucket->ignores_conditions = i == 1;
+        evict(1, 5, 1);
+        rig_grow(r);
+        copy_server();
+        start_clone();
+        NEED(rig_await(r, 1, i < 2 ? PURGE : DELETE, "", SUCCESS));
+        wait_minutes(8);
+        NEED(has_first(0));
+        if (i < 2) {
+            CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", READ_ONLY) &&
+                           rig_await(r, 1, INFO, "", "at the same time"));
+            NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        }
+        evict(6, 10, 1);
+        wait_minutes(8);
+        CU_ASSERT_TRUE(has_first(0) && (i == 2 || rig_await(r, 1, INFO, "", READ_ONLY)));
+        rig_close(r);
+    }
 }
 
 static void a_rehearsed_recovery_spares_the_original(void)
@@ -757,39 +780,37 @@ static void a_rehearsed_recovery_spares_the_original(void)
     NEED(rig_expect(r, 1, "$JS.API.STREAM.PURGE.S", "", SUCCESS) && rig_publish(r, 1, 6, 9, 1, 100));
     sim_server_end(r->servers[1], SIM_END_STOP);
     rig_start(r, 1);
-    rig_run(r, 2 * PROBATION);
+    rig_run(r, 20 * RIG_SECOND);
     CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "midge tier take-over"));
     NEED(rig_await(r, 1, DELETE, "", SUCCESS));
     rig_run(r, 10 * RIG_SECOND);
-    NEED(objects() == before + 1 && has_first(0));
-    object_with(".owner")->key[0] = 'X'; /* The operator removes the marker. */
+    NEED(objects() == before && has_first(0));
     evict(6, 10, 1);
     rig_close(r);
 }
 
-/* Server 1 gets only the directory `jetstream`, beside its own identity or none. The original is stopped. */
-static void open_with_foreign_streams(bool has_identity)
+/* Server 1 gets only the directory `jetstream`. The original is stopped. */
+static void open_with_foreign_streams(void)
 {
     open_two();
     rig_run(r, 5 * RIG_SECOND);
     rig_stop(r, 0);
     rig_stop(r, 1);
     sim_server_wipe(r->servers[1]);
-    NEED(has_identity || disk_unlink(disk_of(1), IDENTITY) == 0);
     copy_tree("/data/jetstream");
     rig_start(r, 1);
 }
 
-static void streams_without_their_identity_change_nothing(void)
+static void a_copy_spares_the_stopped_original(void)
 {
-    for (unsigned i = 0; i < 4; i++) {
-        open_with_foreign_streams(i % 2 == 1);
+    for (unsigned i = 0; i < 2; i++) {
+        open_with_foreign_streams();
+        CU_ASSERT_TRUE(rig_await(r, 1, INFO, "", READ_ONLY));
         unsigned before = objects();
-        NEED(rig_await(r, 1, i < 2 ? DELETE : "$JS.API.STREAM.PURGE.S", "", SUCCESS));
-        rig_run(r, 2 * PROBATION);
+        NEED(rig_await(r, 1, i == 0 ? DELETE : PURGE, "", SUCCESS));
+        rig_run(r, 20 * RIG_SECOND);
         restart(1, SIM_END_POWER);
-        rig_run(r, 2 * PROBATION);
-        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "without their identity"));
+        rig_run(r, 20 * RIG_SECOND);
         rig_start(r, 0);
         CU_ASSERT_TRUE(objects() == before && has_first(0));
         rig_close(r);
@@ -798,13 +819,13 @@ static void streams_without_their_identity_change_nothing(void)
 
 static void the_operator_accepts_streams_that_have_moved(void)
 {
-    open_with_foreign_streams(false);
-    NEED(has_first(1) && disk_unlink(disk_of(1), IDENTITY) == 0);
+    open_with_foreign_streams();
+    NEED(has_first(1) && rig_expect(r, 1, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
     rig_run(r, 25 * RIG_SECOND);
-    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 1, "HEALTHZ"), "identity"));
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 1, "HEALTHZ"), "copy"));
     restart(1, SIM_END_POWER);
     NEED(rig_await(r, 1, DELETE, "", SUCCESS));
-    rig_run(r, 2 * PROBATION);
+    rig_run(r, 20 * RIG_SECOND);
     CU_ASSERT_EQUAL(objects(), 0);
     rig_close(r);
 }
@@ -884,7 +905,276 @@ static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
     rig_close(r);
 }
 
+/* ---- the grace period ---- */
+
+static void wipe(void)
+{
+    sim_server_end(r->servers[0], SIM_END_KILL);
+    sim_server_wipe(r->servers[0]);
+    rig_start(r, 0);
+}
+
+/* Returns a configuration that recovers the newest checkpoint. */
+static const char *recovering_newest(unsigned last)
+{
+    struct sim_object *all = bucket->objects;
+    for (struct sim_object *o = all; o != NULL; o = o->next)
+        bucket->objects = strstr(o->key, ".ckpt") != NULL ? o : bucket->objects;
+    const char *config = recovering(STREAM, "A/S/", last);
+    bucket->objects = all;
+    return config;
+}
+
+static void a_mistake_can_be_undone_for_the_grace_period(void)
+{
+    static const char *const mistakes[][2] = {
+        {PURGE, ""}, {DELETE, ""}, {UPDATE, STREAM TIERED ",\"max_age\":1000000000}"}};
+    for (unsigned i = 0; i < 6; i++) {
+        open_with(1, GRACEFUL, TIERED);
+        evict(1, 5, 1);
+        const char *before = recovering_newest(5);
+        NEED(rig_expect(r, 0, mistakes[i / 2][0], mistakes[i / 2][1], "_response"));
+        wait_minutes(2);
+        restart(0, SIM_END_POWER);
+        wait_minutes(2);
+        if (i % 2 == 1)
+            NEED(rig_expect(r, 0, DELETE, "", "_response") && rig_expect(r, 0, CREATE, before, "\"config\""));
+        wait_minutes(i % 2 == 1 ? 6 : 2);
+        CU_ASSERT_TRUE(i % 2 == 1 ? has_first(0) : sim_bucket_count(bucket, ".seg") == 0);
+        rig_close(r);
+    }
+}
+
+/* The erased message is also in a segment that a merge has replaced. */
+static void an_erase_and_a_reclaim_do_not_wait(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    for (uint64_t n = 1; n < 20; n += 2)
+        evict(n, n + 1, 1);
+    NEED(sim_bucket_count(bucket, ".seg") > 10 &&
+         rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":3}", SUCCESS));
+    rig_run(r, 8 * RIG_SECOND);
+    CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-3-"));
+    NEED(rig_expect(r, 0, PURGE, "", SUCCESS));
+    rig_run(r, 8 * RIG_SECOND);
+    NEED(sim_bucket_contains(bucket, "message-4-") &&
+         rig_expect(r, 0, UPDATE, WITH("reclaim\":\"9999\""), "\"config\""));
+    rig_run(r, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+    rig_close(r);
+}
+
+/* ---- scarce space and bandwidth ---- */
+
+static void removals_free_a_full_bucket(void)
+{
+    for (uint64_t room = 0; room <= 3000; room += 3000) { /* A checkpoint fits only the second time. */
+        open_with(1, GRACEFUL, TIERED);
+        evict(1, 50, 1);
+        bucket->faults.quota = sim_bucket_size(bucket) + room;
+        NEED(rig_publish(r, 0, 51, 60, 1, 1000) && rig_await(r, 0, INFO, "", "cannot upload"));
+        NEED(rig_expect(r, 0, PURGE, "{\"keep\":10}", SUCCESS));
+        CU_ASSERT_TRUE(
+            rig_await(r, 0, INFO, "", "\"uploaded_seq\":60,\"pending_bytes\":0,\"checkpointed\":true"));
+        rig_close(r);
+    }
+}
+
+static void the_cache_yields_to_writes(void)
+{
+    open_with(1, "max_file: 400000, tier { url: \"file:///tier\", cache: 100000 }", TIERED);
+    evict(1, 30, 1);
+    NEED(has_first(0) &&
+         rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.upload_interval\":\"1h\"}}",
+                    "\"config\""));
+    CU_ASSERT_TRUE(rig_publish(r, 0, 31, 415, 1, 1000) && has_first(0));
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "JSZ", "\"storage\":397705,"));
+    rig_close(r);
+}
+
+static void a_clean_stop_uploads(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER,
+                  servers == 1 ? "\"metadata\":{\"midge.tier.local_age\":\"1h\"}"
+                               : "\"num_replicas\":3,\"metadata\":{\"midge.tier.local_age\":\"1h\"}");
+        NEED((servers == 1 || rig_lead(r, 0)) && rig_publish(r, 0, 1, 20, 2, 100));
+        for (unsigned i = 0; i < servers; i++) {
+            rig_stop(r, i);
+            sim_server_wipe(r->servers[i]);
+        }
+        for (unsigned i = 0; i < servers; i++)
+            rig_start(r, i);
+        CU_ASSERT_TRUE(rig_await(r, 0, CREATE, recovering_newest(20), "\"config\"") && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void a_get_and_a_new_source_download_little(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 2000, 2);
+    restart(0, SIM_END_KILL);
+    uint64_t before = bucket->segment_bytes;
+    NEED(has_first(0) && rig_expect(r, 0, "$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}", "\"config\"") &&
+         rig_expect(r, 0, "O", "", "\"seq\":1"));
+    NEED(rig_expect(r, 0, UPDATE, STREAM TIERED ",\"sources\":[{\"name\":\"O\"}]}", "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"messages\":2001,") &&
+                   bucket->segment_bytes - before < 100000);
+    rig_close(r);
+}
+
+static void consumers_report_during_an_outage(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 20, 2);
+    bucket->faults.down = true;
+    restart(0, SIM_END_STOP);
+    CU_ASSERT_TRUE(rig_expect(
+        r, 0, "$JS.API.CONSUMER.CREATE.S.c",
+        consumer_with(
+            "c", "\"filter_subject\":\"s.1\",\"deliver_policy\":\"by_start_sequence\",\"opt_start_seq\":9"),
+        "\"num_pending\":10"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.LIST.S", "", "num_pending"));
+    bucket->faults.down = false;
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":6"));
+    rig_close(r);
+}
+
+/* ---- many subjects ---- */
+
+static void folded_segments_answer_for_their_subjects(void)
+{
+    static const char *const tiers[] = {TIER, "tier { url: \"file:///tier\", subject_cache: 0 }"};
+    for (unsigned i = 0; i < 2; i++) {
+        open_with(1, tiers[i], TIERED);
+        for (uint64_t first = 1; first < 9000; first += 3000)
+            NEED(rig_publish(r, 0, first, first + 2999, 3000, 20) && rig_await(r, 0, INFO, "", EVICTED));
+        restart(0, SIM_END_STOP);
+        NEED(rig_await(r, 0, INFO, "", i == 0 ? "\"num_subjects\":3000," : EVICTED));
+        CU_ASSERT_TRUE(strtoul(strstr(r->reply, "manifest_bytes\":") + 16, NULL, 10) <
+                       (i == 0 ? 125000 : 2000));
+        CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "{\"subjects_filter\":\"*.77\"}", "{\"s.77\":3}"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, PURGE, "{\"filter\":\"s.78\"}", "\"purged\":3") &&
+                       rig_expect(r, 0, INFO, "", "\"messages\":8997,"));
+        CU_ASSERT_TRUE(publish_with("Nats-Expected-Last-Subject-Sequence: 0", "sequence: 9000"));
+        CU_ASSERT_TRUE(
+            rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.a",
+                       consumer_with("a", "\"deliver_policy\":\"last\",\"filter_subject\":\"s.5\""),
+                       "\"num_pending\":1,"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.a", "", "message-6005-"));
+        CU_ASSERT_TRUE(rig_expect(
+            r, 0, "$JS.API.CONSUMER.CREATE.S.b",
+            consumer_with("b", "\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\""),
+            "\"num_pending\":2999,"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.b", "", "message-6001-"));
+        rig_close(r);
+    }
+}
+
+/* ---- recoveries and losses ---- */
+
+static void a_recovery_ends_at_a_commit(void)
+{
+    open_with(1, TIER, "\"allow_atomic\":true");
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned n = 0; n < 6; n++) {
+        char head[128];
+        int len =
+            snprintf(head, sizeof head, "NATS/1.0\r\nNats-Batch-Id: %u\r\nNats-Batch-Sequence: %u\r\n%s\r\n",
+                     n / 3, n % 3 + 1, n % 3 == 2 ? "Nats-Batch-Commit: 1\r\n" : "");
+        sim_client_send(c, "HPUB s.0 _A.1 %d %d\r\n%s%01000d\r\n", len, len + 1000, head, 0);
+    }
+    sim_client_expect(c, "\"seq\":6");
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"20000\"}}",
+                    "\"config\""));
+    rig_run(r, 5 * RIG_SECOND);
+    wipe();
+    NEED(rig_expect(r, 0, CREATE, recovering_newest(5), "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"messages\":3,"));
+    rig_close(r);
+}
+
+static void a_source_resumes_after_its_origin_is_recovered(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}]}",
+                    "\"config\""));
+    evict(1, 20, 2);
+    bucket->faults.denied = ".seg";
+    NEED(rig_publish(r, 0, 21, 25, 2, 100) &&
+         rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":25,"));
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS) &&
+         rig_expect(r, 0, CREATE, recovering_newest(20), "\"config\""));
+    NEED(has_first(0) && rig_publish(r, 0, 21, 22, 2, 100));
+    wait_minutes(2);
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":27,"));
+    rig_close(r);
+}
+
+static void only_a_lost_segment_is_skipped(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    evict(6, 10, 1);
+    NEED(rig_expect(r, 0, UPDATE, WITH("skip\":\"7\""), "\"config\""));
+    rig_run(r, 5 * RIG_SECOND);
+    NEED(rig_expect(r, 0, INFO, "", "\"messages\":10,"));
+    object_with(".seg")->key[0] = 'X';
+    NEED(rig_expect(r, 0, UPDATE, WITH("skip\":\"2\""), "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"first_seq\":6,"));
+    rig_close(r);
+}
+
+static void a_take_over_replaces_a_lost_checkpoint(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    sim_bucket_lose(bucket, ".ckpt");
+    NEED(rig_publish(r, 0, 6, 9, 1, 100) && rig_await(r, 0, INFO, "", MISSING));
+    NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+    evict(10, 10, 1);
+    CU_ASSERT_TRUE(has_first(0));
+    rig_close(r);
+}
+
+static void a_follower_notices_that_it_has_lost_the_tier(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3");
+    NEED(rig_lead(r, 1));
+    evict(1, 5, 1);
+    misplace(0);
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "not mounted"));
+    put_back();
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "\"status_code\":200}"));
+    rig_close(r);
+}
+
+static void the_last_id_outlives_its_message_and_a_crash(void)
+{
+    open_with(1, TIER, TIERED);
+    NEED(publish_with("Nats-Msg-Id: a", "\"seq\":1}") && rig_await(r, 0, INFO, "", EVICTED));
+    bucket->faults.down = true;
+    restart(0, SIM_END_KILL);
+    CU_ASSERT_TRUE(publish_with("Nats-Expected-Last-Msg-Id: a", "\"seq\":2}"));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_mistake_can_be_undone_for_the_grace_period),
+    UNIT_TEST(an_erase_and_a_reclaim_do_not_wait),
+    UNIT_TEST(removals_free_a_full_bucket),
+    UNIT_TEST(the_cache_yields_to_writes),
+    UNIT_TEST(a_clean_stop_uploads),
+    UNIT_TEST(a_get_and_a_new_source_download_little),
+    UNIT_TEST(consumers_report_during_an_outage),
+    UNIT_TEST(folded_segments_answer_for_their_subjects),
+    UNIT_TEST(a_recovery_ends_at_a_commit),
+    UNIT_TEST(a_source_resumes_after_its_origin_is_recovered),
+    UNIT_TEST(only_a_lost_segment_is_skipped),
+    UNIT_TEST(a_take_over_replaces_a_lost_checkpoint),
+    UNIT_TEST(a_follower_notices_that_it_has_lost_the_tier),
+    UNIT_TEST(the_last_id_outlives_its_message_and_a_crash),
     UNIT_TEST(a_replica_repeats_a_rollup_that_its_manifest_lacks),
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
@@ -914,9 +1204,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_old_copy_neither_writes_nor_deletes),
     UNIT_TEST(nothing_is_evicted_until_all_replicas_share_the_bucket),
     UNIT_TEST(a_copy_spares_the_running_original),
-    UNIT_TEST(the_operator_chooses_between_two_starts),
+    UNIT_TEST(two_running_clones_keep_everything_until_a_take_over),
     UNIT_TEST(a_rehearsed_recovery_spares_the_original),
-    UNIT_TEST(streams_without_their_identity_change_nothing),
+    UNIT_TEST(a_copy_spares_the_stopped_original),
     UNIT_TEST(the_operator_accepts_streams_that_have_moved),
     UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),
     UNIT_TEST(a_rollup_of_recalled_messages_waits_for_the_manifest),

@@ -18,6 +18,7 @@ static enum bug {
     DELETE_FORGOTTEN,  /* some objects are never deleted */
     NO_MANIFEST,       /* a Raft snapshot lacks the manifest */
     NOT_ENCRYPTED,     /* checkpoints are written without the key */
+    ALWAYS_CLAIMED,    /* a stream takes its claim for granted */
     BUGS
 } bug;
 static unsigned sought; /* the bug of the search, also while it is taken out */
@@ -73,6 +74,19 @@ WRAP(void, stream_tier_encode, const struct stream *s, struct byte_buf *out)
 {
     if (sought != NO_MANIFEST)
         __real_stream_tier_encode(s, out);
+}
+
+/* A replica without a manifest would otherwise reset itself again and again, which takes minutes to play. */
+WRAP(enum store_rc, stream_tier_apply, struct stream *s, slice record)
+{
+    enum store_rc rc = __real_stream_tier_apply(s, record);
+    return bug == NO_MANIFEST && rc == STORE_BAD_STATE ? STORE_OK : rc;
+}
+
+WRAP(enum claim_verdict, claim_prove, struct tier_service *s, struct tier_claim *c, struct bucket_error *e)
+{
+    enum claim_verdict v = __real_claim_prove(s, c, e);
+    return bug == ALWAYS_CLAIMED && v > CLAIM_HOLDS ? CLAIM_HOLDS : v;
 }
 
 static void the_invariants_hold(void)

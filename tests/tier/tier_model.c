@@ -100,8 +100,13 @@ static void check_subjects(struct tier_run *r)
         if (number_after(r->reply, text("\"%s\":", subject_of(i))) != count)
             violation(r, "1: %s should have %u messages: %s", subject_of(i), count, r->reply);
     }
-    if (number_after(r->reply, "\"num_subjects\":") != subjects)
+    if (!r->counts_subjects || number_after(r->reply, "\"num_subjects\":") == subjects)
+        return;
+    if (number_after(r->jetstream, "subject_cache: ") > 1000 ||
+        number_after(r->reply, "\"num_subjects\":") < subjects)
         violation(r, "1: there should be %u subjects: %s", subjects, r->reply);
+    else /* After a delete in a folded segment, a download shows whether the subject has another message. */
+        (void)ask(r, API "STREAM.INFO.S", "", "", text("\"num_subjects\":%u,", subjects));
 }
 
 static void check_deleted(struct tier_run *r)
@@ -135,9 +140,9 @@ void check_state(struct tier_run *r)
                   r->reply);
     if (r->attempts > 1)
         return;
-    check_subjects(r);
     if (lists_deleted)
         check_deleted(r);
+    check_subjects(r);
 }
 
 /* ---- messages ---- */

@@ -1,18 +1,16 @@
 /* The operations of the tier's simulation, and the checks at its end. */
 #include "tier_sim.h"
 
-#include "tier/stored.h"
 #include "tier_sim_private.h"
 
 #define INFO    API "STREAM.INFO.S"
-#define KEY     "a-key-for-the-simulation"
 #define FOREIGN "A/S/0000000000000000/0000000000000001-0000000000000001.other"
 
 enum { STEPS = 70, LATE_SECONDS = 750 };
 
 /* ---- changes ---- */
 
-static void configure(struct tier_run *r, const char *verb, const char *more_metadata)
+void configure(struct tier_run *r, const char *verb, const char *more_metadata)
 {
     const char *metadata =
         r->tier_on ? text("\"midge.tier.local_bytes\":\"%u\",\"midge.tier.upload_interval\":\"300ms\"%s",
@@ -150,9 +148,22 @@ static void update(struct tier_run *r)
         await_replicas(r);
 }
 
+void advance_checkpoint(struct tier_run *r)
+{
+    heal_servers(r);
+    heal_bucket(r);
+    r->tier_on = true;
+    configure(r, "UPDATE", "");
+    for (int i = 0; i < 2; i++) { /* A snapshot may know the first checkpoint as one that it has announced. */
+        publish(r, 0, false);
+        (void)ask(r, INFO, "", "",
+                  text("\"uploaded_seq\":%u,\"pending_bytes\":0,\"checkpointed\":true", r->last));
+    }
+}
+
 static void take_step(struct tier_run *r)
 {
-    unsigned kind = r->last == 0 ? 0 : draw(r, 40);
+    unsigned kind = r->last == 0 ? 0 : draw(r, 42);
     const char *filter = any_filter(r);
     if (kind < 12)
         publish_some(r);
@@ -172,8 +183,12 @@ static void take_step(struct tier_run *r)
         delete_one(r);
     else if (kind < 38)
         purge(r);
-    else
+    else if (kind < 40)
         update(r);
+    else if (kind < 41 || draw(r, 3) == 0)
+        take_snapshots(r);
+    else
+        run_twin(r);
 }
 
 /* ---- the end ---- */
@@ -267,29 +282,20 @@ static void end_with_recall(struct tier_run *r)
 
 static void end_with_recovery(struct tier_run *r)
 {
-    struct checkpoint c = {0};
-    publish(r, 0, false);
+    advance_checkpoint(r);
     settle_limits(r);
     pass_time(r, 31 * RIG_SECOND);
     eventually(r, unsettled);
     end_all(r, EVENT_POWER_CUT);
+    if (r->snapshots[0].len > 0)
+        run_restored(r);
     for (unsigned i = 0; i < r->rig.count; i++)
         sim_server_wipe(r->rig.servers[i]);
     heal_servers(r);
-    const struct sim_object *o = r->bucket->objects;
-    while (o != NULL && strstr(o->key, ".ckpt") == NULL)
-        o = o->next;
-    if (o == NULL ||
-        checkpoint_decode(&(struct store_keys){.key = SLICE_LIT(KEY)}, buf_view(&o->bytes), &c) != STORE_OK ||
-        !slice_eq_str(c.stream, "S"))
-        violation(r, "9: the checkpoint does not describe the stream");
-    else
-        configure(r, "CREATE",
-                  text(",\"midge.tier.take_over\":\"true\",\"midge.tier.recover\":\"%s/%016x\"",
-                       o->key + strlen("A/S/"), (unsigned)c.manifest.uploaded));
-    checkpoint_free(&c);
+    configure(r, "CREATE", text(",\"midge.tier.take_over\":\"true\"%s", recovery_metadata(r)));
     check_replay(r, ">", 1);
     check_state(r);
+    pass_time(r, RIG_SECOND);
     configure(r, "UPDATE", "");
     for (unsigned step = 0; step < STEPS / 8 && !r->failed; step++)
         take_step(r);
@@ -298,7 +304,7 @@ static void end_with_recovery(struct tier_run *r)
 static void finish(struct tier_run *r)
 {
     static void (*const endings[])(struct tier_run *) = {end_with_restart_and_purge, end_with_recall,
-                                                         end_with_recovery, publish_some};
+                                                         end_with_recovery, end_with_recovery, publish_some};
     heal_servers(r);
     heal_bucket(r);
     r->tier_on = true;
@@ -311,7 +317,7 @@ static void finish(struct tier_run *r)
         (sim_bucket_contains(r->bucket, "message-") || sim_bucket_contains(r->bucket, "s.a.1")))
         violation(r, "9: the bucket has plain text");
     if (!r->failed)
-        endings[draw(r, 4)](r);
+        endings[draw(r, 5)](r);
     inject_fault(r);
     (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
     if (draw(r, 2) == 0)
@@ -333,8 +339,13 @@ const char *tier_sim(uint64_t seed, FILE *log)
     r->log = log;
     r->isolated = NOBODY;
     r->encrypted = seed % 3 == 0;
+    static const unsigned subject_bytes[] = {1 << 20, 1 << 20, 400, 200, 200, 60, 0};
+    r->counts_subjects = subject_bytes[seed % 7] >= 200;
+    r->grace = seed % 11 < 5 ? 0 : 6;
     snprintf(r->jetstream, sizeof r->jetstream,
-             "stale_reads: false, tier { url: \"file:///tier\", cache: %d }%s%s", seed % 5 < 2 ? 20000 : 0,
+             "stale_reads: false, tier { url: \"file:///tier\", cache: %d, subject_cache: %u, "
+             "deletion_grace: \"%us\" }%s%s",
+             seed % 5 < 2 ? 20000 : 0, subject_bytes[seed % 7], r->grace,
              r->encrypted ? ", key: \"" KEY "\"" : "", seed % 9 == 0 ? ", cipher: aes" : "");
     rig_open(&r->rig, seed, sizes[seed % 4], r->jetstream);
     rig_site(&r->rig, &r->site, log);
@@ -343,6 +354,7 @@ const char *tier_sim(uint64_t seed, FILE *log)
     sim_server_log(r->rig.servers[0], log);
     r->sched = sim_server_sched(r->rig.servers[0]);
     r->bucket = sim_server_bucket(r->rig.servers[0]);
+    r->bucket->ignores_conditions = draw(r, 3) == 0;
     r->compressed = draw(r, 4) == 0;
     r->late_puts = r->rig.count == 1 || draw(r, 8) == 0; /* Ten minutes of a cluster are expensive. */
     r->tier_on = draw(r, 6) > 0;
@@ -360,6 +372,8 @@ const char *tier_sim(uint64_t seed, FILE *log)
         trace(r, "server %u: %s", i + 1, rig_monitor(&r->rig, i, "JSZ"));
     for (const struct sim_object *o = r->bucket->objects; o != NULL; o = o->next)
         trace(r, "in the bucket: %s", o->key);
+    for (unsigned i = 0; i < r->rig.count; i++)
+        buf_free(&r->snapshots[i]);
     site_disconnect(&r->site);
     rig_close(&r->rig);
     return r->failed ? r->violation : NULL;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define API "$JS.API."
+#define KEY "a-key-for-the-simulation"
 
 enum { MESSAGES_MAX = 2000, BODY_MAX = 1024, SUBJECTS = 12, TEXT_MAX = 1 << 15, NOBODY = RIG_SERVERS_MAX };
 
@@ -31,7 +32,11 @@ struct tier_run {
     struct sched *sched;
     struct sim_bucket *bucket;
     FILE *log;
-    char jetstream[160];
+    char jetstream[240];
+    unsigned grace;                             /* seconds */
+    bool counts_subjects;                       /* false: the server may estimate their number */
+    struct byte_buf snapshots[RIG_SERVERS_MAX]; /* of the disks: counted paths and contents */
+    struct sim_server *twin;                    /* a second installation with the same bucket, or NULL */
     bool encrypted, compressed, late_puts;
     struct event_site site;
     unsigned isolated; /* a server, or NOBODY */
@@ -82,6 +87,22 @@ static inline bool replied(const struct tier_run *r, const char *part)
 {
     return strstr(r->reply, part) != NULL;
 }
+
+/* ---- tier_sim.c ---- */
+
+void configure(struct tier_run *, const char *verb, const char *more_metadata);
+/* Heals everything, turns the tier on, and waits until a new checkpoint has all messages. */
+void advance_checkpoint(struct tier_run *);
+
+/* ---- tier_copies.c ---- */
+
+void take_snapshots(struct tier_run *);
+/* Lets a copy, an outdated clone or a rehearsal remove what it can. */
+void run_twin(struct tier_run *);
+/* Starts the stopped servers from their snapshots, lets them remove what they can, and stops them. */
+void run_restored(struct tier_run *);
+/* Returns the metadata, after a comma, that recovers the newest checkpoint. */
+const char *recovery_metadata(struct tier_run *);
 
 /* ---- tier_model.c ---- */
 

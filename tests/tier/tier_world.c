@@ -124,6 +124,9 @@ static void change_bucket(struct tier_run *r)
     f->one_in = 2 * draw(r, 4);
     f->late_puts = r->late_puts;
     f->delay = RIG_MS << draw(r, 10);
+    f->quota = draw(r, 4) == 0 ? sim_bucket_size(r->bucket) + draw(r, 4000) : 0;
+    f->rate = draw(r, 4) == 0 ? 4000u << draw(r, 5) : 0;
+    trace(r, "bucket: quota %llu, rate %llu", (unsigned long long)f->quota, (unsigned long long)f->rate);
     trace(r, "bucket: down %d, fails one in %u, delay %lld ms", f->down, f->one_in,
           (long long)(f->delay / RIG_MS));
 }

@@ -41,6 +41,20 @@ static bool read_origin(slice text, struct tier_origin *o)
            o->last < STORE_SEQUENCE_MAX;
 }
 
+/* Returns whether the key is that of a command, with a number. */
+static bool read_command(slice key, slice value, struct tier_settings *s)
+{
+    int64_t number;
+    uint64_t *to = slice_eq_str(key, TIER_TAKE_OVER_KEY) ? &s->seize
+                   : slice_eq_str(key, TIER_RECLAIM_KEY) ? &s->reclaim
+                   : slice_eq_str(key, TIER_SKIP_KEY)    ? &s->skip
+                                                         : NULL;
+    if (to == NULL || !codec_size_read(value, &number))
+        return false;
+    *to = (uint64_t)number;
+    return true;
+}
+
 /* Returns NULL, or what is wrong with the key. */
 static const char *read_key(slice key, slice value, struct tier_settings *s)
 {
@@ -58,6 +72,10 @@ static const char *read_key(slice key, slice value, struct tier_settings *s)
     if (slice_eq_str(key, TIER_TAKE_OVER_KEY)) {
         s->take_over = slice_eq_str(value, "true");
         return s->take_over ? NULL : "must be set by \"midge tier take-over\"";
+    }
+    if (slice_eq_str(key, TIER_READ_ONLY_KEY)) {
+        s->read_only = slice_eq_str(value, "true");
+        return s->read_only ? NULL : "must be set by \"midge tier recover\"";
     }
     return "is unknown: the keys are local_bytes, local_age and upload_interval";
 }
@@ -87,7 +105,7 @@ bool tier_settings_read(const struct stream_config *c, struct tier_settings *out
     *out = s;
     for (size_t i = 0; i < c->metadata.count; i++) {
         const struct codec_json_pair *pair = &c->metadata.items[i];
-        if (!slice_starts(pair->key, SLICE_LIT(PREFIX)))
+        if (!slice_starts(pair->key, SLICE_LIT(PREFIX)) || read_command(pair->key, pair->value, &s))
             continue;
         const char *wrong = read_key(pair->key, pair->value, &s);
         if (wrong != NULL)
@@ -95,6 +113,9 @@ bool tier_settings_read(const struct stream_config *c, struct tier_settings *out
                                 LOG_SLICE(slice_first(pair->key, 64)), wrong);
         s.on = true;
     }
+    if (s.read_only && s.origin.checkpoint.version == 0)
+        return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                            "metadata " TIER_READ_ONLY_KEY " must be set by \"midge tier recover\"");
     const char *feature = s.on ? obstacle(c) : NULL;
     if (feature != NULL)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a tier cannot be combined with %s", feature);

@@ -7,8 +7,14 @@
 
 /* Its value is ID/CHECKPOINT/LAST, as in struct tier_origin. */
 #define TIER_RECOVER_KEY "midge.tier.recover"
-/* With the value "true", a recovered stream becomes the only owner of its objects, for good. */
+/* With the value "true", a recovered stream becomes the only owner of its objects, for good. A
+ * number is tier_settings.seize. */
 #define TIER_TAKE_OVER_KEY "midge.tier.take_over"
+/* These are the members of tier_settings with the same names. A key with a number does not turn the tier on.
+ */
+#define TIER_READ_ONLY_KEY "midge.tier.read_only"
+#define TIER_RECLAIM_KEY   "midge.tier.reclaim"
+#define TIER_SKIP_KEY      "midge.tier.skip"
 
 struct tier_settings;
 

@@ -10,9 +10,11 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/turn_work.h"
+#include "tier/tier.h"
 
-#define STEP_SIZE  65536 /* messages that one piece looks at */
-#define ONE_BY_ONE 256   /* so many new messages are counted by looking at them */
+#define STEP_SIZE   65536               /* messages that one piece looks at */
+#define CREATION_NS INT64_C(5000000000) /* how long clients wait for a reply */
+#define ONE_BY_ONE  256                 /* so many new messages are counted by looking at them */
 
 static uint64_t last_of(const struct consumer *c)
 {
@@ -142,5 +144,7 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    return count_new(c) && !consumer_counting(c);
+    /* While a tier is away, the info has an upper bound. The reply to a creation needs the true start. */
+    bool needs_start = c->seeking && (c->config.direct || wall_of(c, now) - c->created < CREATION_NS);
+    return (count_new(c) && !consumer_counting(c)) || (!needs_start && tier_store_is_away(c->stream->store));
 }

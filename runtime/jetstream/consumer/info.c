@@ -84,7 +84,7 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "num_ack_pending", 0);
     codec_json_put_uint(w, "num_redelivered", 0);
     codec_json_put_int(w, "num_waiting", 0);
-    codec_json_put_uint(w, "num_pending", num_pending(c) + state_of(c)->delivered.consumer);
+    codec_json_put_uint(w, "num_pending", num_pending_at_most(c) + state_of(c)->delivered.consumer);
 }
 
 static void write_members(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,

@@ -34,6 +34,11 @@ static enum store_rc match_at(struct consumer *c, const struct store_state *st, 
         struct store_subject_state match = {0};
         enum store_rc rc =
             store_match_ends(c->stream->store, f.subjects[i], last ? NULL : &match.first, &match.last);
+        if (rc == STORE_UNAVAILABLE) { /* A tier has to download, so seek_start finds the last match. */
+            c->seeking |= last;
+            *start = last ? st->first : *start;
+            return STORE_OK;
+        }
         if (rc != STORE_OK)
             return rc;
         if (last && match.last > found)
@@ -57,6 +62,9 @@ static enum store_rc start_at_time(struct consumer *c, const struct store_state 
 
 bool start_may_be_early(const struct consumer *c)
 {
+    if (c->config.deliver_policy == DELIVER_LAST)
+        return has_filter(c) && state_of(c)->delivered.consumer == 0 &&
+               tier_store_is_folded(c->stream->store);
     return c->config.deliver_policy == DELIVER_BY_START_TIME && c->config.opt_start_seq == 0 &&
            js_time_ns(c->config.opt_start_time) <= c->created && state_of(c)->delivered.consumer == 0 &&
            store_local(c->stream->store) != c->stream->store;
@@ -71,10 +79,24 @@ void raise_start(struct consumer *c, uint64_t start, int64_t now)
     c->begun = state_of(c)->delivered;
 }
 
+/* Finds the last match from before the consumer's creation. */
+static enum store_rc seek_last(struct consumer *c, uint64_t *start)
+{
+    struct store_msg m;
+    enum store_rc rc = store_seq_from_time(c->stream->store, c->created + 1, start);
+    if (rc == STORE_OK && *start > 1 &&
+        (rc = store_prev(c->stream->store, filter_of(c), *start - 1, &m, NULL)) == STORE_OK)
+        *start = m.seq;
+    return rc == STORE_EOF ? STORE_OK : rc;
+}
+
 bool seek_start(struct consumer *c, int64_t now)
 {
     uint64_t start;
-    enum store_rc rc = store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &start);
+    enum store_rc rc =
+        c->config.deliver_policy == DELIVER_LAST
+            ? seek_last(c, &start)
+            : store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &start);
     if (rc != STORE_OK) {
         wait_for_store(c, rc, now);
         return false;

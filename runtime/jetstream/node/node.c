@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "tier/tier.h"
 
 #include <midge/subject.h>
 
@@ -308,6 +309,32 @@ void js_node_prepare_stop(struct js_node *n)
     if (n->cluster != NULL) /* After an allocation failure, the last direct gets time out. */
         (void)net_gather(n->options.loops, withdraw_gets, NULL, n);
     js_node_lame_duck(n);
+}
+
+static void flush_tiers(struct net_loop *l, void *ctx)
+{
+    struct js_node *n = ctx;
+    for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next)
+        tier_flush(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
+}
+
+static void flushes_begun(void *ctx)
+{
+    tier_service_count_flush(((struct js_node *)ctx)->options.tier, -1);
+}
+
+void js_node_flush_tiers(struct js_node *n)
+{
+    struct tier_service_stats stats;
+    tier_service_stats(n->options.tier, &stats);
+    tier_service_count_flush(n->options.tier, 1);
+    if (!stats.configured || net_gather(n->options.loops, flush_tiers, flushes_begun, n) != 0)
+        flushes_begun(n);
+}
+
+bool js_node_is_flushing(const struct js_node *n)
+{
+    return tier_service_count_flush(n->options.tier, 0) > 0;
 }
 
 bool js_node_is_handing_over(const struct js_node *n)

@@ -118,6 +118,10 @@ void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 void js_node_lame_duck(struct js_node *);
 /* [any] Does the same, also after that call, and makes other servers send direct gets to other replicas. */
 void js_node_prepare_stop(struct js_node *);
+/* [any] Makes the tiered streams that this server leads upload what they have. The second function returns
+ * whether one still does. */
+void js_node_flush_tiers(struct js_node *);
+bool js_node_is_flushing(const struct js_node *);
 /* [any] Returns whether this server still passes requests or consumers to other servers. */
 bool js_node_is_handing_over(const struct js_node *);
 /* Notifies the clients that wait for messages, transfers leadership, and then stops the connection loops.

@@ -1,6 +1,7 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "tier/tier.h"
 #include "store/match_ends.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -22,6 +23,8 @@ uint64_t message_size(enum store_kind kind, slice subject, slice hdr, slice data
 enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
 {
     struct store_subject_state st = {0};
+    if (s->tier != NULL)
+        return tier_last_of(s->tier, subject, false, last);
     if (codec_subject_has_wildcard(subject))
         return store_match_ends(s->store, subject, NULL, last);
     enum store_rc rc = store_subject_state(s->store, subject, &st);
@@ -232,7 +235,7 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     slice copy_to;
     uint64_t last = 0;
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
-                  stream_last_of(s, d->subject, &last) == STORE_OK;
+                  (stream_last_of(s, d->subject, &last) == STORE_OK || s->tier != NULL);
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);

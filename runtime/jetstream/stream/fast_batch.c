@@ -360,6 +360,8 @@ static enum verdict admit(struct incoming *d)
     enum verdict v = header_found(&d->headers, HEADER_BATCH_ID) && !incoming_remove_header(d, HEADER_BATCH_ID)
                          ? refuse_no_memory(d)
                          : stream_admit(d);
+    if (v == VERDICT_LATER && d->s->tier != NULL) /* The batch has counted the message, and cannot wait. */
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     /* The first one of that id is on its way. */
     return v == VERDICT_REFUSED && d->why->error == JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT
                ? VERDICT_DUPLICATE

@@ -1,6 +1,7 @@
 /* Writes the `state` of a stream's info. */
 #include "jetstream/stream/stream_private.h"
 
+#include "tier/tier.h"
 #include "jetstream/config/js_time.h"
 
 #define LOST_LISTED_MAX 100000 /* sequences */
@@ -45,6 +46,7 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     js_time_put(w, "first_ts", st.first_ts);
     codec_json_put_uint(w, "last_seq", st.last);
     js_time_put(w, "last_ts", st.last_ts);
+    st.num_subjects += s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
     if (st.num_subjects > 0)
         codec_json_put_uint(w, "num_subjects", st.num_subjects);
     if (o->lists != NULL)

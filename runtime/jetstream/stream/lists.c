@@ -76,10 +76,13 @@ static void free_listing(struct long_task *task)
     free(l);
 }
 
-static void fail(stream_listed_fn done, void *ctx, enum store_rc rc)
+static void fail(stream_listed_fn done, void *ctx, enum store_rc rc, bool of_deleted)
 {
     struct js_failure why = {0};
-    if (rc == STORE_TOO_MANY)
+    if (rc == STORE_TOO_MANY && !of_deleted)
+        js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s",
+                     "subjects_filter matches too many subjects in the tier");
+    else if (rc == STORE_TOO_MANY)
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "deleted_details lists at most %d sequences",
                      STREAM_LISTED_DELETES_MAX);
     else
@@ -92,7 +95,7 @@ static enum long_step listing_step(struct long_task *task, size_t budget, int64_
     struct listing *l = CONTAINER_OF(task, struct listing, task);
     (void)now;
     l->budget = budget;
-    enum store_rc rc = l->subjects.complete ? STORE_OK : list_subjects(l);
+    enum store_rc rc = l->subjects.complete ? STORE_OK : tiering_result(l->stream, list_subjects(l));
     if (rc == STORE_OK && !l->deleted.complete)
         rc = tiering_result(l->stream, list_deleted(l));
     if (!codec_out_ok(&l->subjects.text) || !codec_out_ok(&l->deleted.text))
@@ -104,7 +107,7 @@ static enum long_step listing_step(struct long_task *task, size_t budget, int64_
                 &(struct stream_lists){codec_out_slice(&l->subjects.text), codec_out_slice(&l->deleted.text),
                                        l->walk.seen});
     else
-        fail(l->done, l->ctx, rc);
+        fail(l->done, l->ctx, rc, false);
     free_listing(task);
     return LONG_DONE;
 }
@@ -124,7 +127,7 @@ void stream_list(struct stream *s, const struct stream_list_options *o, stream_l
     bool too_many = o->deleted && st.num_deleted > STREAM_LISTED_DELETES_MAX;
     struct listing *l = too_many ? NULL : malloc(sizeof *l + o->subjects.len);
     if (l == NULL) {
-        fail(done, ctx, too_many ? STORE_TOO_MANY : STORE_NO_MEMORY);
+        fail(done, ctx, too_many ? STORE_TOO_MANY : STORE_NO_MEMORY, true);
         return;
     }
     *l = (struct listing){.task = {.step = listing_step, .cancel = free_listing},

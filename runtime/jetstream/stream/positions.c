@@ -1,6 +1,8 @@
 /* Records how far each source has been copied, and searches the messages for positions without a record. */
 #include "jetstream/stream/stream_private.h"
 
+#include "tier/tier.h"
+
 #define STEP_SIZE    4096 /* messages that one call looks at */
 #define IDENTITY_MAX 64
 #define VALUE_MAX    (3 * UV_MAX_BYTES + IDENTITY_MAX)
@@ -154,13 +156,29 @@ bool positions_open(struct stream *s, slice file, uint64_t last)
            (s->history.through >= last || facts_get(&s->facts, f.kind, f.name) != NULL || history_set(s, &f));
 }
 
-/* Only a source without any record is worth a download from the tier. */
+bool positions_doubt(struct stream *s)
+{
+    return s->config.sources.count == 0 ||
+           history_set(s, &(struct fact){.kind = FACT_UNSEARCHED, .value = SLICE_LIT("\1")});
+}
+
+/* A source without a record is new, unless the stream has messages that its facts do not cover. Only those
+ * are worth a download from the tier. */
 enum store_rc stream_track_step(struct stream *s)
 {
     uint64_t looked_at;
+    slice name;
     if (s->search == NULL)
         return STORE_OK;
-    struct store *store = s->tier != NULL && has_all_facts(s) ? store_local(s->store) : s->store;
+    bool downloads =
+        s->tier != NULL && !has_all_facts(s) &&
+        (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tier_is_borrowed(s->tier));
+    for (struct byte_reader r = tracked_names(s);
+         downloads && source_table_is_before(s->search, tier_first_local(s->tier)) && next_name(&r, &name);) {
+        if (facts_get(&s->facts, FACT_POSITION, name) != NULL)
+            source_table_skip(s->search, name);
+    }
+    struct store *store = downloads ? s->store : store_local(s->store);
     enum store_rc rc = source_table_piece(s->search, store, STEP_SIZE, &looked_at);
     return rc != STORE_OK || end_search(s) ? rc : STORE_NO_MEMORY;
 }

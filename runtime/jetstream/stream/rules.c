@@ -95,7 +95,11 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
                                : VERDICT_PASS;
     if (tier_store_is_recovering(d->s->store))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
-    enum store_rc rc = stream_last_of(d->s, subject.len > 0 ? subject : d->subject, &last);
+    subject = subject.len > 0 ? subject : d->subject;
+    enum store_rc rc = d->s->tier != NULL ? tier_last_of(d->s->tier, subject, true, &last)
+                                          : stream_last_of(d->s, subject, &last);
+    if (rc == STORE_AGAIN)
+        return VERDICT_LATER;
     if (rc != STORE_OK)
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
     return last == want ? VERDICT_PASS : refuse_sequence(d, HEADER_EXPECTED_SUBJECT_SEQ, last);

@@ -472,6 +472,9 @@ bool out_set(struct codec_out *, slice bytes);
 /* Returns the hooks for a tier, which stands between the stream and those of stream_store_hooks. */
 struct store_hooks stream_own_hooks(struct stream *);
 
+/* In positions.c: notes that the facts do not cover the messages. Returns false on allocation failure. */
+bool positions_doubt(struct stream *);
+
 /* ---- tiering.c ---- */
 
 /* An update calls the first before it changes anything, and the second afterwards. */

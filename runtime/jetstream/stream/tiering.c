@@ -29,6 +29,37 @@ static void put_config(void *ctx, struct byte_buf *to)
     free(out.ptr);
 }
 
+/* A recovered stream is like one that was restored from a backup up to `last`. A source whose position has
+ * moved since then is searched for in the messages. */
+static void put_facts(void *ctx, uint64_t last, struct byte_buf *out)
+{
+    const struct stream *s = ctx;
+    char identity[8];
+    uint8_t room[UV_MAX_BYTES];
+    for (const struct fact *f = NULL; (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind == FACT_POSITION && f->as_of <= last)
+            fact_write(out, f);
+        else if (f->kind == FACT_ANCESTOR)
+            fact_write(out, &(struct fact){f->kind, f->name,
+                                           slice_make(room, put_uv(room, min_u64(last, fact_number(f)))), 0});
+    }
+    js_time_identity(s->options.created, identity);
+    fact_write(out, &(struct fact){FACT_ANCESTOR, slice_make(identity, sizeof identity),
+                                   slice_make(room, put_uv(room, last)), 0});
+}
+
+static bool take_facts(void *ctx, slice facts)
+{
+    struct stream *s = ctx;
+    for (struct byte_reader r = byte_reader_of(facts); reader_left(&r) > 0;) {
+        const struct fact f = fact_read(&r);
+        if (!r.bad && (f.kind == FACT_POSITION || f.kind == FACT_ANCESTOR) &&
+            facts_get(&s->facts, f.kind, f.name) == NULL && !history_set(s, &f))
+            return false;
+    }
+    return stream_knows_positions(s) || positions_doubt(s);
+}
+
 /* ---- opening ---- */
 
 static struct tier_settings settings_of(const struct stream *s)
@@ -50,13 +81,16 @@ static enum store_rc wrap(struct stream *s, struct store **store)
                                    .local = *store,
                                    .account = codec_out_slice(&s->account),
                                    .stream = s->config.name,
+                                   .created = s->options.created,
                                    .settings = settings_of(s),
                                    .limits = s->policy.in_store,
                                    .replicated = is_replicated(s),
                                    .hooks = stream_own_hooks(s),
                                    .wake = wake,
                                    .propose = propose,
-                                   .put_config = put_config};
+                                   .put_config = put_config,
+                                   .put_facts = put_facts,
+                                   .take_facts = take_facts};
     enum store_rc rc = tier_open(&o, &s->tier);
     if (rc == STORE_OK)
         *store = tier_store(s->tier);
@@ -116,7 +150,7 @@ int64_t tiering_turn(struct stream *s, int64_t now)
                                    .leads = s->leads,
                                    .busy = s->purges != NULL || s->policy.change.running || s->rewound,
                                    .outdated = s->policy.uninformed,
-                                   .may_expire = s->leads && s->config.max_age > 0 && stream_may_expire(s),
+                                   .trusts_wall = s->leads && stream_may_expire(s),
                                    .visible = stream_visible(s)};
     int64_t due = tier_turn(s->tier, &view);
     bool local = tier_limits_are_local(s->tier);
@@ -228,6 +262,11 @@ void tiering_write(struct stream *s, struct codec_json_writer *w)
     codec_json_put_uint(w, "cache_hits", st.cache_hits);
     codec_json_put_uint(w, "cache_misses", st.cache_misses);
     codec_json_put_uint(w, "errors", st.errors);
+    codec_json_put_uint(w, "retained_objects", st.retained);
+    codec_json_put_uint(w, "version", st.version);
+    codec_json_put_uint(w, "recoveries", st.recoveries);
+    if (st.read_only)
+        codec_json_put_bool(w, "read_only", true);
     if (st.borrowed)
         codec_json_put_bool(w, "borrowed", true);
     if (st.error != NULL)

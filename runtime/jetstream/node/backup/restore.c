@@ -1,11 +1,14 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/tier_settings.h"
 #include "jetstream/directory/stream_mark.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/clustered/clustered.h"
 #include "store/backup.h"
 #include "store/meta_file.h"
+#include "tier/intake.h"
+#include "tier/tier.h"
 
 #include "base/sync_exemption.h"
 
@@ -57,6 +60,7 @@ struct js_restore {
     struct unpacker unpacker;
     struct js_task task; /* to open it in the end */
     bool busy;           /* a job is out, or the stream is being opened */
+    bool uploads;        /* its jobs may wait for a tier */
     bool complete;       /* all chunks are here */
     bool finish;         /* the job that is out is the last one */
     bool over;           /* no more chunks are taken */
@@ -90,6 +94,8 @@ static void close_unpacker(struct unpacker *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     restore_free(s->restore);
+    tier_intake_free(s->options.outlet);
+    s->options.outlet = NULL;
     if (s->host.port != NULL)
         storage_port_free(s->host.port);
     if (s->storage != NULL)
@@ -187,9 +193,12 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
     unsigned tier = usage_tier(r->config.num_replicas);
     int64_t of_server = atomic_load(memory ? &r->node->max_memory : &r->node->max_storage);
     int64_t in_all = atomic_load(memory ? &r->node->memory : &r->node->storage);
+    uint64_t local =
+        bytes - (r->unpacker.restore != NULL ? min_u64(bytes, restore_diverted(r->unpacker.restore)) : 0);
+    in_all -= memory ? 0 : tier_service_cached(r->node->options.tier);
     (void)msgs;
     return account_usage_check(&r->account->usage, tier, r->config.storage, bytes) == JS_OK &&
-           (of_server < 0 || (in_all <= of_server && bytes <= (uint64_t)(of_server - in_all)));
+           (of_server < 0 || (in_all <= of_server && local <= (uint64_t)(of_server - in_all)));
 }
 
 /* ---- the end ---- */
@@ -211,7 +220,7 @@ static void cleaned(void *ctx)
 
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
 {
-    const struct env_job job = {.work = fn, .done = done, .ctx = r, .disk = true};
+    const struct env_job job = {.work = fn, .done = done, .ctx = r, .waits = r->uploads, .disk = !r->uploads};
     if (env_job(r->node->api_loop->el, &job) < 0) { /* the pool is full: rather late than never */
         fn(r);
         done(r);
@@ -519,6 +528,25 @@ static bool set_marks(const struct js_restore *r)
             stream_mark_set(root, MARK_CONSUMERS, slice_str(r->name), r->start, true) == STORE_OK);
 }
 
+/* A stream whose messages would leave the disk anyway takes at most half of the free space. */
+static bool prepare_tier(struct js_restore *r)
+{
+    struct restore_options *o = &r->unpacker.options;
+    struct tier_settings tier;
+    uint64_t room = UINT64_MAX, total;
+    int64_t limit = atomic_load(&r->node->max_storage);
+    int64_t left = limit - atomic_load(&r->node->storage) + tier_service_cached(r->node->options.tier);
+    r->uploads = tier_settings_read(&r->config, &tier, &(struct js_failure){0}) &&
+                 (tier.local_bytes >= 0 || tier.local_age > 0);
+    if (!r->uploads)
+        return true;
+    (void)disk_space(r->unpacker.host.disk, r->node->dir, &room, &total);
+    o->local_max = (limit < 0 ? room : min_u64(room, left > 0 ? (uint64_t)left : 0)) / 2;
+    o->outlet =
+        tier_intake_new(r->node->options.tier, o->account, o->store.name, r->unpacker.place, tier.compress);
+    return o->outlet != NULL;
+}
+
 static bool prepare(struct js_restore *r, const struct js_task *t)
 {
     struct unpacker *s = &r->unpacker;
@@ -549,7 +577,8 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                           .admit = admit,
                                           .ctx = r};
     s->options.store.keys.info = r->account->account->name;
-    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) && (!s->assigned || set_marks(r));
+    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) && prepare_tier(r) &&
+           (!s->assigned || set_marks(r));
 }
 
 static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t)

@@ -33,7 +33,8 @@ static bool server_has_room(void *ctx)
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
-    if (limit < 0 || atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed) < limit)
+    int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
+    if (limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit))
         return (!memory || fits_in_memory(h, 0)) && hosted_queues_admit(h);
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",

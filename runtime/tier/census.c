@@ -1,0 +1,201 @@
+/* Lists the subjects of a stream with folded segments. A *census* collects the matches of one filter, segment
+ * by segment, and is kept for the next page or request. After a removal it begins again, but only once for
+ * each result, so that it ends while a limit keeps removing messages. */
+#include "tier/tier_private.h"
+
+#include "base/turn_work.h"
+
+#define KEPT      (30 * TIER_SECOND)
+#define ABANDONED (2 * TIER_SECOND) /* without a call */
+
+enum { SUBJECTS_MAX = 500000 }; /* in all censuses of a stream */
+
+struct census {
+    struct census *next;
+    struct subject_index *remote;
+    uint64_t through;  /* it has the messages up to here */
+    uint64_t removals; /* of the manifest, when it began */
+    uint64_t requests; /* of the tier, likewise */
+    bool is_repeated;
+    int64_t used_at;
+    struct subject_index *all; /* with the local subjects; or NULL */
+    uint64_t reports;          /* of the tier, when that was made */
+    slice filter;
+    uint8_t text[];
+};
+
+static void reset(struct census *c)
+{
+    TURN_EXEMPT(); /* SUBJECTS_MAX bounds it. */
+    subject_index_free(c->remote);
+    subject_index_free(c->all);
+    c->remote = c->all = NULL;
+    c->through = 0;
+}
+
+void census_sweep(struct tier *t, bool all)
+{
+    for (struct census **link = &t->censuses, *c; (c = *link) != NULL;) {
+        if (!all && !tier_is_time(t, c->used_at + KEPT)) {
+            link = &c->next;
+            continue;
+        }
+        *link = c->next;
+        reset(c);
+        free(c);
+    }
+}
+
+/* Returns NULL on allocation failure. */
+static struct census *census_of(struct tier *t, slice filter)
+{
+    struct census *c = t->censuses;
+    filter = filter.len > 0 ? filter : SLICE_LIT(">");
+    while (c != NULL && !slice_eq(c->filter, filter))
+        c = c->next;
+    if (c == NULL && (c = calloc(1, sizeof *c + filter.len)) != NULL) {
+        c->filter = slice_make(memcpy(c->text, filter.ptr, filter.len), filter.len);
+        c->next = t->censuses;
+        t->censuses = c;
+    }
+    return c;
+}
+
+static bool add_entry(void *loader, slice subject, struct subject_entry *e)
+{
+    return subject_loader_add(loader, subject, e);
+}
+
+static bool add_tally(void *loader, slice subject, const struct tier_tally *x)
+{
+    return add_entry(loader, subject,
+                     &(struct subject_entry){.msgs = x->msgs, .first = x->first, .last = x->last});
+}
+
+static enum store_rc add_segment(struct tier *t, struct census *c, struct tier_segment *s,
+                                 struct store_filter f)
+{
+    struct subject_loader loader = {.index = c->remote};
+    enum store_rc rc =
+        s->folded  ? (probe_may_match(t, s, f) ? probe_subjects(t, s, f, add_tally, &loader) : STORE_OK)
+        : s->stale ? tier_want_index(t, s)
+                   : STORE_OK;
+    for (const struct tier_row *row = NULL;
+         rc == STORE_OK && (row = segment_next_match(s, f, row)) != NULL;) {
+        if (!add_tally(&loader, row->subject->item.key,
+                       &(struct tier_tally){row->msgs, 0, row->first, row->last}))
+            rc = STORE_NO_MEMORY;
+    }
+    subject_loader_end(&loader);
+    return rc;
+}
+
+/* The censuses that nobody works on make room first. */
+static bool has_room(struct tier *t, const struct census *own)
+{
+    uint64_t all = subject_index_count(own->remote);
+    for (struct census *c = t->censuses; c != NULL; c = c->next) {
+        uint64_t count = c != own && c->remote != NULL ? subject_index_count(c->remote) : 0;
+        if (count > 0 && all + count > SUBJECTS_MAX &&
+            (c->all != NULL || own->used_at - c->used_at > ABANDONED))
+            reset(c);
+        else
+            all += count;
+    }
+    return all <= SUBJECTS_MAX;
+}
+
+static void load_ahead(struct tier *t, size_t i, struct store_filter f)
+{
+    struct tier_segment *s;
+    for (size_t end = i + PROBES_AHEAD; i < end && (s = remote_at(t, i)) != NULL; i++) {
+        if (s->folded && s->layout.summary_len > 0 && probe_may_match(t, s, f))
+            (void)probe_subjects(t, s, f, NULL, NULL);
+    }
+}
+
+static enum store_rc complete(struct tier *t, struct census *c, bool any_age)
+{
+    TURN_EXEMPT(); /* The rows' budget and the downloads in flight bound it. */
+    const struct manifest *m = &t->manifest;
+    const struct store_filter f = {.subjects = &c->filter, .count = 1};
+    struct tier_segment *s = manifest_find(m, c->through);
+    int64_t now = env_mono_ns(t->service->env);
+    bool is_abandoned = (now - c->used_at > ABANDONED && t->loads == NULL) ||
+                        t->troubles[TIER_READING].backoff.failures > 0 ||
+                        (c->requests != t->requests && now - c->used_at > ABANDONED);
+    bool is_merged = s != NULL && s->last > c->through;
+    if (is_merged || c->through > m->split ||
+        (c->removals != m->removals && !any_age && (!c->is_repeated || is_abandoned))) {
+        c->is_repeated = c->remote != NULL && !is_abandoned;
+        reset(c);
+    }
+    c->used_at = now;
+    if (c->through == 0) {
+        c->removals = m->removals;
+        c->requests = t->requests;
+    }
+    uint8_t seed[16] = {0};
+    put_u64(seed, m->subjects.seed);
+    if (c->remote == NULL && (c->remote = subject_index_new(seed)) == NULL)
+        return STORE_NO_MEMORY;
+    for (size_t i = manifest_position(m, c->through + 1); (s = remote_at(t, i)) != NULL; i++) {
+        enum store_rc rc = has_room(t, c) ? add_segment(t, c, s, f) : STORE_TOO_MANY;
+        if (rc == STORE_AGAIN)
+            load_ahead(t, i + 1, f);
+        else if (rc != STORE_OK && rc != STORE_TOO_MANY)
+            reset(c);
+        if (rc != STORE_OK)
+            return rc;
+        c->through = s->last;
+    }
+    c->is_repeated = false;
+    return STORE_OK;
+}
+
+enum store_rc census_remote(struct tier *t, slice filter, struct subject_index **out)
+{
+    struct census *c = census_of(t, filter);
+    enum store_rc rc = c != NULL ? complete(t, c, true) : STORE_NO_MEMORY;
+    *out = rc == STORE_OK ? c->remote : NULL;
+    return rc;
+}
+
+static enum store_rc add_local(struct tier *t, struct census *c)
+{
+    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
+    struct subject_index *parts[] = {c->remote, t->local->ops->index(t->local)};
+    subject_index_free(c->all);
+    c->all = subject_index_new_like(c->remote);
+    c->reports = t->reports;
+    bool ok = c->all != NULL;
+    for (size_t i = 0; ok && i < 2 && parts[i] != NULL; i++) {
+        struct subject_loader loader = {.index = c->all};
+        ok = subject_index_match(parts[i], &c->filter, 1, add_entry, &loader);
+        subject_loader_end(&loader);
+    }
+    if (!ok)
+        reset(c);
+    return ok ? STORE_OK : STORE_NO_MEMORY;
+}
+
+enum store_rc tier_index_for(struct store *s, slice filter, bool counts, bool begins,
+                             struct subject_index **out)
+{
+    struct tier *t = tier_of(s);
+    const struct manifest *m = &t->manifest;
+    t->stalled = false;
+    if (m->folding.segments == 0 || m->remote_msgs == 0 || (!counts && m->folding.shift == 0)) {
+        *out = tier_index(s);
+        return *out == NULL && m->remote_msgs > 0 ? STORE_NO_MEMORY : STORE_OK;
+    }
+    struct census *c = census_of(t, filter);
+    if (c == NULL)
+        return STORE_NO_MEMORY;
+    enum store_rc rc = begins || c->all == NULL ? complete(t, c, false) : STORE_OK;
+    if (rc == STORE_OK && (c->all == NULL || (begins && c->reports != t->reports)))
+        rc = add_local(t, c);
+    c->used_at = env_mono_ns(t->service->env);
+    *out = c->all;
+    return rc;
+}

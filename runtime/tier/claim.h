@@ -1,0 +1,67 @@
+/* claim.h: the proof that a stream may write and delete, which only the bucket can give.
+ *
+ * A writer that has put a checkpoint *links* it to the previous one, with a conditional write of a small
+ * object. So a checkpoint has one successor. A claim holds if the stream's checkpoint exists and has no link,
+ * and if no later recovery has begun a history of its own. The markers under the stream's prefix are:
+ *
+ *     CHECKPOINT.next      names the successor
+ *     CHECKPOINT.deleted   the stream was deleted, and waits for its grace period; only commands read it
+ *     N.owner              the N-th recovery or take-over has happened; it holds that history's token
+ *     TOKEN.disputed       two copies ran at once, so neither deletes
+ *     TOKEN.deleting       a replica of a deleted stream has proved the claim for all of them
+ *
+ * A claim is a copy of what the proof needs. Functions that take the service block, so jobs call them. They
+ * set the error unless they return true or CLAIM_HOLDS. */
+#ifndef TIER_CLAIM_H
+#define TIER_CLAIM_H
+
+#include "tier/manifest.h"
+
+#define CLAIM_NEXT     ".next"
+#define CLAIM_DELETED  ".deleted"
+#define CLAIM_DISPUTED ".disputed"
+#define CLAIM_DELETING ".deleting"
+#define CLAIM_REMEDY   "if no other server has the stream, run `midge tier take-over`"
+
+struct tier_service;
+
+struct tier_claim {
+    char prefix[TIER_PREFIX_MAX];
+    uint32_t recoveries;
+    uint64_t owner;
+    /* The stream's checkpoint, or none. A proof advances it over links to `own`. */
+    struct tier_object tip;
+    /* If set, this checkpoint's link must be the stream's too. That finds a race without conditional writes.
+     */
+    struct tier_object parent;
+    /* The nonces, as u64, of checkpoints that the stream has announced. A crash may have left one linked. */
+    struct byte_buf own;
+};
+
+enum claim_verdict {
+    CLAIM_UNKNOWN, /* a request has failed */
+    CLAIM_HOLDS,
+    CLAIM_MISSING,   /* the tip does not exist: the bucket is another one, or the stream is long outdated */
+    CLAIM_OVERTAKEN, /* another copy has continued the tip */
+    CLAIM_SUCCEEDED, /* a later recovery owns the objects */
+};
+
+/* The caller frees `own`. After an allocation failure, the proof fails. */
+struct tier_claim claim_of(const struct manifest *);
+enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
+/* Makes a checkpoint that has been put the successor of a proven tip. */
+enum claim_verdict claim_link(struct tier_service *, const struct tier_claim *, struct tier_object checkpoint,
+                              struct bucket_error *);
+/* Returns true if no other copy has disputed the claim. */
+bool claim_is_undisputed(struct tier_service *, const struct tier_claim *, struct bucket_error *);
+/* Writes the key TOKEN.suffix. */
+void claim_key(const struct tier_claim *, const char *suffix, char out[BUCKET_KEY_MAX]);
+/* Takes the first free number above `recoveries` for the token `owner`, and sets `recoveries` to it. That
+ * ends every other claim. A repeated call finds the same number. */
+bool claim_seize(struct tier_service *, struct tier_claim *, struct bucket_error *);
+/* Deletes the claim's own marker N.owner, so that the previous claim holds again. */
+bool claim_yield(struct tier_service *, const struct tier_claim *, struct bucket_error *);
+/* Deletes an object, and then the link of a checkpoint. */
+bool claim_remove(struct tier_service *, const char *prefix, struct tier_object, struct bucket_error *);
+
+#endif

@@ -1,0 +1,37 @@
+/* place.h: tells a stream's own files from a copy of them.
+ *
+ * The bucket cannot tell two copies apart while both have the newest checkpoint: the first to write would win
+ * (claim.h). So the file tier.place, beside tier.db, records where that was written. A store is in the same
+ * place if it has the same volume or the same location. The functions block on the disk; any thread. */
+#ifndef TIER_PLACE_H
+#define TIER_PLACE_H
+
+#include "store/store.h"
+
+#define TIER_PLACE_FILE "tier.place"
+
+struct tier_service;
+
+struct tier_place {
+    uint64_t volume; /* a hash of the volume's ID and of its file's inode, which a copy changes; 0: unknown */
+    uint64_t location; /* a hash of the host's name, the server's name, the store's path and: */
+    /* The number in jetstream-tier/identity, which a copy of the directory `jetstream` lacks. */
+    uint64_t identity;
+    bool is_new, is_upgraded; /* that file is not written yet, or release 0.3.0 has written it */
+};
+
+/* [before the loops start] `volume_file` is the path of the file with the volume's ID. */
+void tier_service_locate(struct tier_service *, const char *volume_file, slice host, slice server);
+/* [control thread] Writes a new identity. */
+void place_keep_identity(struct tier_service *);
+
+enum place_finding {
+    PLACE_RECORDED,
+    PLACE_OWN,     /* the file has to be written */
+    PLACE_FOREIGN, /* the directory is a copy */
+};
+/* Examines the directory of a stream that has a manifest. */
+enum store_rc place_examine(struct tier_service *, const char *dir, enum place_finding *);
+enum store_rc place_record(struct tier_service *, const char *dir);
+
+#endif

@@ -1,0 +1,265 @@
+/* Whether the leader may change the bucket. It *audits* its claim (claim.h) when it begins to lead, after a
+ * proof has failed, and now and then. The commands take-over and skip are carried out here too. */
+#include "tier/tier_private.h"
+
+#define AUDIT_PAUSE   (100 * TIER_MS) /* after a refusal */
+#define AUDIT_SOONEST (60 * TIER_SECOND)
+#define AUDIT_LATEST  (3600 * TIER_SECOND)
+
+struct audit {
+    struct tier_job job;
+    struct tier_claim claim;
+    uint64_t version; /* of the manifest */
+    struct tier_object checkpoint, pending;
+    enum claim_verdict verdict;
+    bool is_marked; /* a copy has deleted the stream */
+    /* For a skip. */
+    struct tier_object segment;
+    struct segment_part index;
+};
+
+bool tier_is_writer(const struct tier *t)
+{
+    return t->manifest.standing == TIER_WRITER && t->place != PLACE_FOREIGN &&
+           !atomic_load(&t->service->read_only);
+}
+
+const char *tier_standing_problem(const struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    if (m->standing == TIER_READER || atomic_load(&t->service->read_only) ||
+        (!t->settings.on && m->count == 0))
+        return NULL;
+    if (m->standing == TIER_DISPUTED)
+        return "has a read-only tier, because another copy has written a newer checkpoint; stop the wrong "
+               "one, and "
+               "run `midge tier take-over` for the right one";
+    return tier_is_writer(t)
+               ? NULL
+               : "has a read-only tier, because its files are a copy from another store; " CLAIM_REMEDY;
+}
+
+struct tier_claim tier_claim(const struct tier *t)
+{
+    struct tier_claim claim = claim_of(&t->manifest);
+    claim.parent = t->leading.parent;
+    return claim;
+}
+
+bool tier_heed(struct tier *t, enum claim_verdict verdict)
+{
+    bool refused = verdict > CLAIM_HOLDS;
+    if (refused) {
+        t->leading.proven = false;
+        t->leading.audit_at = t->view.now + AUDIT_PAUSE;
+    }
+    return refused;
+}
+
+uint64_t tier_owner_token(const struct tier *t)
+{
+    const struct hash_key key = {{(uint64_t)t->options.created, t->manifest.owner,
+                                  t->manifest.checkpoint.nonce,
+                                  t->view.replicated ? 0 : t->service->place.location}};
+    return hash64(&key, t->options.stream.ptr, t->options.stream.len);
+}
+
+/* ---- jobs ---- */
+
+static void start(struct tier *t, struct tier_job job, const struct tier_segment *s)
+{
+    struct audit *a = malloc(sizeof *a);
+    if (a == NULL) {
+        tier_note(t, TIER_CLAIMING, store_rc_text(STORE_NO_MEMORY));
+        return;
+    }
+    *a = (struct audit){job, tier_claim(t), t->manifest.version, t->manifest.checkpoint,
+                        .pending = t->manifest.pending};
+    if (s != NULL) {
+        a->segment = s->object;
+        a->index = segment_index_part(&s->layout);
+    }
+    if (t->settings.seize == t->manifest.recoveries + 1)
+        a->claim.owner = tier_owner_token(t);
+    t->auditing = true;
+    tier_start_job(t, &a->job, false);
+}
+
+/* Frees the job, and returns a copy without the list of its claim. */
+static struct audit finish(struct tier_job *job)
+{
+    struct audit a = *(struct audit *)job;
+    job->tier->auditing = false;
+    buf_free(&a.claim.own);
+    free(job);
+    return a;
+}
+
+static bool prove(struct tier_job *job)
+{
+    struct audit *a = (struct audit *)job;
+    struct tier_service *s = job->tier->service;
+    char key[BUCKET_KEY_MAX];
+    a->verdict = claim_prove(s, &a->claim, &job->error);
+    tier_marker_key(a->claim.prefix, a->claim.tip, CLAIM_DELETED, key);
+    return a->verdict == CLAIM_HOLDS &&
+           (a->claim.tip.version == 0 || service_find(s, key, &a->is_marked, &job->error));
+}
+
+static void proved(struct tier_job *job)
+{
+    const struct audit a = finish(job);
+    struct tier *t = a.job.tier;
+    struct tier_leading *l = &t->leading;
+    bool outdated = !tier_object_eq(a.checkpoint, t->manifest.checkpoint) ||
+                    !tier_object_eq(a.pending, t->manifest.pending);
+    if (!t->view.leads || (outdated && a.verdict > CLAIM_HOLDS))
+        return;
+    if (a.job.ok || a.verdict > CLAIM_HOLDS) {
+        l->proven = a.job.ok;
+        if (!a.job.ok && !l->refused) /* The log gets the refusal also after another failure. */
+            t->troubles[TIER_CLAIMING].backoff.failures = 0;
+        l->refused = !a.job.ok;
+    }
+    l->disputes = l->was_proven && a.verdict == CLAIM_OVERTAKEN;
+    l->was_proven |= a.job.ok;
+    l->revives |= a.is_marked;
+    tier_note(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
+    if (a.job.ok)
+        l->audit_at = t->view.now +
+                      (int64_t)min_u64(max_u64((uint64_t)atomic_load(&t->service->grace) / 4, AUDIT_SOONEST),
+                                       AUDIT_LATEST);
+    else if (l->refused)
+        upload_abandon(t);
+}
+
+static bool dispute(struct tier_job *job)
+{
+    char key[BUCKET_KEY_MAX];
+    claim_key(&((struct audit *)job)->claim, CLAIM_DISPUTED, key);
+    return service_put(job->tier->service, key, SLICE_LIT("midge\n"), &job->error);
+}
+
+static void disputed(struct tier_job *job)
+{
+    const struct audit a = finish(job);
+    struct tier *t = a.job.tier;
+    if (!t->view.leads)
+        return;
+    t->leading.audit_at = a.job.ok ? TIER_NEVER : 0;
+    if (a.job.ok)
+        t->troubles[TIER_CLAIMING].backoff = (struct backoff){0};
+    else
+        tier_note(t, TIER_CLAIMING, a.job.error.text);
+}
+
+/* Returns true if the bucket has shown that the segment or its index is lost. */
+static bool is_lost(struct tier_job *job)
+{
+    struct audit *a = (struct audit *)job;
+    char key[BUCKET_KEY_MAX];
+    struct byte_buf bytes = {0};
+    tier_key(a->claim.prefix, a->segment, key);
+    bool found = service_get(job->tier->service, key, a->index.at, a->index.len, &bytes, &job->error);
+    bool lost = found ? !segment_part_is_intact(a->index, buf_view(&bytes)) ||
+                            bucket_fail(&job->error, "%s is not lost", key)
+                      : job->error.absent;
+    buf_free(&bytes);
+    return lost;
+}
+
+static void found_lost(struct tier_job *job)
+{
+    const struct audit a = finish(job);
+    struct tier *t = a.job.tier;
+    const struct tier_segment *s = t->view.leads ? manifest_find(&t->manifest, t->settings.skip) : NULL;
+    if (s == NULL || !tier_object_eq(s->object, a.segment))
+        return;
+    if (a.job.ok) {
+        t->leading.lost = s->object;
+    } else {
+        t->leading.skipped = t->settings.skip;
+        tier_log(t, 2, "skips nothing: %s", a.job.error.text);
+    }
+}
+
+static bool seize(struct tier_job *job)
+{
+    return claim_seize(job->tier->service, &((struct audit *)job)->claim, &job->error);
+}
+
+static void seized(struct tier_job *job)
+{
+    const struct audit a = finish(job);
+    struct tier *t = a.job.tier;
+    if (t->view.leads)
+        tier_note(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
+    if (!t->view.leads || !a.job.ok || a.version != t->manifest.version || t->saving.rolled_back)
+        return;
+    struct byte_buf record = tier_record_begin(&t->manifest, TIER_BRANCH);
+    buf_uv(&record, a.claim.recoveries);
+    buf_u64(&record, a.claim.owner);
+    tier_propose(t, &record);
+}
+
+/* ---- steps ---- */
+
+/* A dispute goes through the log first, because a deposed leader also finds itself overtaken. */
+static void propose_standing(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    bool ends = m->standing == TIER_WRITER && (t->place == PLACE_FOREIGN || t->leading.disputes);
+    bool owns = m->borrowed > 0 && t->settings.take_over && t->leading.proven;
+    if ((!ends && !owns) || !tier_may_propose(t))
+        return;
+    struct byte_buf record = tier_record_begin(m, ends ? TIER_STANDING : TIER_TAKE_OVER);
+    if (ends)
+        buf_uv(&record, t->place == PLACE_FOREIGN ? TIER_COPY : TIER_DISPUTED);
+    tier_propose(t, &record);
+}
+
+static void skip_lost(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    const struct tier_segment *s = t->settings.skip <= m->evicted ? manifest_find(m, t->settings.skip) : NULL;
+    if (s == NULL || t->leading.skipped == t->settings.skip || !tier_may_propose(t))
+        return;
+    if (!tier_object_eq(s->object, t->leading.lost)) {
+        start(t, (struct tier_job){.work = is_lost, .done = found_lost}, s);
+        return;
+    }
+    tier_log(t, 2, "gives up the sequences %llu to %llu, whose object is lost", (unsigned long long)s->first,
+             (unsigned long long)s->last);
+    struct byte_buf record = tier_record_begin(m, TIER_DROP);
+    buf_uv(&record, manifest_position(m, s->first));
+    buf_uv(&record, 1);
+    tier_propose(t, &record);
+}
+
+bool tier_standing_step(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    bool is_free = !t->auditing && tier_is_time(t, t->troubles[TIER_CLAIMING].backoff.retry_at);
+    if (m->version == 0 ||
+        (!t->settings.on && m->count + m->garbage_count + m->checkpoint.version + m->pending.version == 0))
+        return tier_is_writer(t);
+    if (t->settings.seize == m->recoveries + 1) {
+        upload_abandon(t);
+        if (is_free && tier_may_propose(t))
+            start(t, (struct tier_job){.work = seize, .done = seized}, NULL);
+        return false;
+    }
+    propose_standing(t);
+    if (is_free && m->standing == TIER_DISPUTED && tier_is_time(t, l->audit_at))
+        start(t, (struct tier_job){.work = dispute, .done = disputed}, NULL);
+    else if (is_free && tier_is_writer(t) && tier_is_time(t, l->audit_at))
+        start(t, (struct tier_job){.work = prove, .done = proved}, NULL);
+    else if (is_free && t->settings.skip != 0 && (l->proven || !tier_is_writer(t)))
+        skip_lost(t);
+    if (!tier_is_writer(t))
+        upload_abandon(t);
+    if (atomic_load(&t->service->read_only)) /* A reload may end that. */
+        tier_turn_in(t, 5 * TIER_SECOND);
+    return l->proven && tier_is_writer(t);
+}
