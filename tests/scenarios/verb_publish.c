@@ -40,7 +40,8 @@ static bool is_ack(const struct publisher *w, slice m)
 {
     char start[60];
     int len = snprintf(start, sizeof start, "MSG _publish.%" PRIu64 " ", w->number);
-    return slice_starts(m, slice_make(start, (size_t)len)) && memmem(m.ptr, m.len, "\"seq\":", 6) != NULL;
+    return slice_starts(m, slice_make(start, (size_t)len)) && memmem(m.ptr, m.len, "\"seq\":", 6) != NULL &&
+           memmem(m.ptr, m.len, "\"error\":", 8) == NULL; /* A refusal has "seq":0. */
 }
 
 void play_publish(struct play *p)
