@@ -334,6 +334,8 @@ static void an_only_copy_returns_to_its_group(void)
 static void snapshots_around_a_move_lose_nothing(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
+    CU_ASSERT_PTR_NULL(
+        snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
 }
 
 static const struct unit_test tests[] = {

@@ -83,6 +83,11 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
 {
     if (m == NULL || wanted == NULL || !slice_eq(m->config.name, wanted->group.name))
         return false;
+    if (wanted->awaits_copy && !m->awaits_copy &&
+        m->group != NULL) { /* It opened under an older assignment. */
+        m->awaits_copy = true;
+        begin_wait_for_copy(m);
+    }
     if (!wanted->group.learner && m->group != NULL)
         js_group_event(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
     m->assigned = sum_of(wanted->group.peers, wanted->group.peer_count);
