@@ -206,9 +206,9 @@ bool mqtt_response_has(struct mqtt_js_response *a, bool there);
  * started gives the same error for streams that it has not recovered yet. */
 bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer);
 /* Returns whether another attempt is worthwhile after this response, when the trouble has lasted for so long.
- */
+ * `full_until` starts at 0. It times a full store from its first refusal, which may follow an election. */
 bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_response *answer,
-                            int64_t lasted);
+                            int64_t lasted, int64_t *full_until);
 /* A response for a failure on this server. */
 #define MQTT_FAILURE(text)      \
     ((struct mqtt_js_response){ \

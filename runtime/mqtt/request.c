@@ -60,7 +60,8 @@ struct mqtt_pending_request {
     mqtt_reply_fn *answer;
     void *ctx;
     struct mqtt_pending_request **handle;
-    int64_t asked;    /* when it was first sent */
+    int64_t asked; /* when it was first sent */
+    int64_t full_until;
     int64_t patience; /* 0: its caller ends it */
     struct net_timer timer;
     struct mqtt_lane *lane;                   /* NULL: it needs no admission, and is not repeated */
@@ -249,7 +250,7 @@ static void on_timer(void *ctx)
         call->asked = mqtt_admission_progress(call);
     int64_t lasted = call->loop->now - call->asked;
     if (!is_repeated_here(call) || lasted >= call->patience ||
-        (call->unheard && !mqtt_is_worth_retrying(call->account, &unheard, lasted)))
+        (call->unheard && !mqtt_is_worth_retrying(call->account, &unheard, lasted, &call->full_until)))
         time_out(call);
     else if (call->waits)
         wake_after(call, call->patience);
@@ -305,7 +306,7 @@ static bool is_from_other_store(const struct mqtt_pending_request *call, const s
 }
 
 /* Returns whether the reply is an error after which the request is repeated. */
-static bool calls_for_retry(const struct mqtt_pending_request *call, const struct mqtt_reply *r)
+static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
     struct mqtt_js_response answer;
@@ -317,7 +318,7 @@ static bool calls_for_retry(const struct mqtt_pending_request *call, const struc
     bool no_stream = answer.error.err_code == MQTT_JS_NO_STREAM;
     bool retries = no_stream
                        ? (call->traits & NEEDS_STREAM) && !call->account->host->alone && lasted < MQTT_BRIEFLY
-                       : mqtt_is_worth_retrying(call->account, &answer, lasted);
+                       : mqtt_is_worth_retrying(call->account, &answer, lasted, &call->full_until);
     free(answer.memory);
     if (no_stream && !retries)
         mqtt_account_recheck(call->account);

@@ -126,10 +126,12 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
 
 /* A single server has no elections, so a stream that does not listen there is not about to. */
 bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_response *answer,
-                            int64_t lasted)
+                            int64_t lasted, int64_t *full_until)
 {
+    if (answer->outcome == MQTT_FULL && *full_until == 0)
+        *full_until = lasted + FULL_GRACE;
     if (!a->host->alone)
-        return answer->outcome == MQTT_PASSING || (answer->outcome == MQTT_FULL && lasted < FULL_GRACE);
+        return answer->outcome == MQTT_PASSING || (answer->outcome == MQTT_FULL && lasted < *full_until);
     return answer->outcome == MQTT_PASSING &&
            (lasted < MQTT_BRIEFLY || !slice_eq_str(answer->error.description, MQTT_NO_RESPONDERS));
 }

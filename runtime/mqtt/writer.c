@@ -30,6 +30,7 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* when it has ended; 0: with MQTT_CONFLICT */
+    int64_t full_until;
     uint32_t number;
     unsigned flags;
     bool has_ended, was_refused;
@@ -209,7 +210,7 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     int64_t pause = waits_for_room ? MQTT_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
     mqtt_cancel(&w->pause);
     if (s->is_wanted || lasted >= patience_of(w->first) ||
-        !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted)) ||
+        !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &w->first->full_until)) ||
         !mqtt_pause(s->account, s->loop, pause, retry, w, &w->pause))
         give_up(w, failure);
 }
