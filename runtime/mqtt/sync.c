@@ -65,6 +65,9 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         d->depth + 1 == DELIVERY_DEPTH_MAX)
         return;
     y->has_news = y->is_hub;
+    /* A value that this domain could not store comes back. Its subscribers get it from the publisher. */
+    if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain))
+        return;
     buf_slice(&hdr, SLICE_LIT("NATS/1.0\r\n" MQTT_RETAIN_LINE));
     sync_put_lines(stored->hdr, mqtt_stamp_of(stored->hdr), &hdr);
     struct message m = {
