@@ -69,7 +69,7 @@ static bool on_entry(struct sweep *s, const struct mqtt_js_response *answer)
     s->seq = answer->message.seq;
     if (!queue_name_is_valid(name) || answer->message.data.len == 0)
         return next_entry(s, answer);
-    memcpy(s->hash, name.ptr, MQTT_HASH);
+    memcpy(s->hash, slice_ptr(name), MQTT_HASH);
     return ask(s, mqtt_record_get(s->account, s->hash, room), on_record);
 }
 
