@@ -23,9 +23,10 @@
 #define HUBS    STORE("domain: hub") THREE HUB
 #define LEAF    "leafnodes { remotes: [{url: \"nats://10.0.0.1:7422\"}] }\n"
 #define EDGE    STORE("domain: site@") LEAF
-#define GATEWAY(name)       \
-    "gateway { name: " name \
-    ", listen: \"10.0.0.@:7222\", gateways: [{name: a, url: \"nats://10.0.0.1:7222\"}] }\n"
+#define GATEWAY(name)                                                                    \
+    "gateway { name: " name                                                              \
+    ", listen: \"10.0.0.@:7222\", gateways: [{name: a, url: \"nats://10.0.0.1:7222\"}, " \
+    "{name: b, url: \"nats://10.0.0.4:7222\"}] }\n"
 #define NEAR STORE("") THREE GATEWAY("a")
 #define FAR  STORE("") MEMBER("b", ROUTE(4) ROUTE(5)) GATEWAY("b")
 
@@ -180,6 +181,9 @@ static void on_reading(struct fleet *f, struct device *d, const struct codec_mqt
 {
     unsigned n = (unsigned)strtoul((const char *)p->payload.ptr, NULL, 10) % MESSAGES_MAX;
     bool is_resent = f->got[n].id == p->packet_id;
+    if (f->log != NULL)
+        fprintf(f->log, "%.3f message %u arrives with QoS %u and id %u\n", (double)sched_now(f->sched) / 1e9,
+                n, p->qos, p->packet_id);
     if (n > f->arrived + 1 || (n <= f->arrived && f->qos == 2 && !is_resent))
         violate(f, "message %u came after %u", n, f->arrived);
     if (is_resent && f->got[n].connection == d->connections)

@@ -143,6 +143,16 @@ static void fleets_work_on_every_topology(void)
     CU_ASSERT_EQUAL(sim_seeds_run(MQTT_FLEET_CELLS / 5, mqtt_fleet_sim), 0);
 }
 
+static void a_refused_retained_message_is_delivered_once(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(100797, NULL));
+}
+
+static void a_full_disk_after_an_election_closes_no_publisher(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(101122, NULL));
+}
+
 /* Plays only the cells of a single server. */
 static const char *fleet_on_one_server(uint64_t seed, FILE *log)
 {
@@ -160,6 +170,8 @@ static void faults_of_fleets_are_found(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_histories),
     UNIT_TEST(fleets_work_on_every_topology),
+    UNIT_TEST(a_refused_retained_message_is_delivered_once),
+    UNIT_TEST(a_full_disk_after_an_election_closes_no_publisher),
     UNIT_TEST(faults_of_fleets_are_found),
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),
