@@ -28,6 +28,7 @@ enum {
     LAST_COUNTS = 8,   /* a late repeat would undo what follows it, so only the last attempt's reply counts */
     NEEDS_STREAM = 16, /* its stream is known to exist, though a server that has just started denies that */
     PIPELINED = 32,    /* the log does not name it */
+    PREFERS_LEADER = 64, /* in a brief request, a leaderless replica's reply counts only at the timeout */
 };
 
 static unsigned traits_of(const char *kind)
@@ -40,6 +41,7 @@ static unsigned traits_of(const char *kind)
                  {"MD", NEEDS_STREAM | PIPELINED},
                  {"QR", SLOW | LAST_COUNTS | PIPELINED},
                  {"QF", WRITES | PIPELINED},
+                 {"SL", PREFERS_LEADER},
                  {"SC", SLOW},
                  {"SG", SLOW | LAST_COUNTS | NEEDS_STREAM},
                  {"CC", SLOW | HEAVY | NEEDS_STREAM},
@@ -199,6 +201,14 @@ static void admit_waiting(struct mqtt_lane *lane)
 
 /* ---- the end of a request ---- */
 
+/* A replica that has lost its group answers STREAM.INFO with its old state, possibly before the leader. */
+static bool is_leaderless(slice info)
+{
+    const slice group = SLICE_LIT("\"raft_group\":"), leader = SLICE_LIT("\"leader\":");
+    return memmem(slice_ptr(info), info.len, group.ptr, group.len) != NULL &&
+           memmem(slice_ptr(info), info.len, leader.ptr, leader.len) == NULL;
+}
+
 /* Runs the callback unless `r` is NULL, and frees the request. */
 static void finish(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
@@ -311,6 +321,8 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
     struct mqtt_js_response answer;
     int64_t lasted = call->loop->now - call->asked;
+    if ((call->traits & PREFERS_LEADER) && call->patience <= MQTT_BRIEFLY && is_leaderless(r->data))
+        return true;
     if (!is_repeated_here(call) ||
         memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)
         return false;

@@ -153,6 +153,11 @@ static void a_full_disk_after_an_election_closes_no_publisher(void)
     CU_ASSERT_PTR_NULL(mqtt_fleet_sim(101122, NULL));
 }
 
+static void a_stale_replica_does_not_confirm_the_retained_index(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(400012, NULL));
+}
+
 /* Plays only the cells of a single server. */
 static const char *fleet_on_one_server(uint64_t seed, FILE *log)
 {
@@ -170,6 +175,7 @@ static void faults_of_fleets_are_found(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_histories),
     UNIT_TEST(fleets_work_on_every_topology),
+    UNIT_TEST(a_stale_replica_does_not_confirm_the_retained_index),
     UNIT_TEST(a_refused_retained_message_is_delivered_once),
     UNIT_TEST(a_full_disk_after_an_election_closes_no_publisher),
     UNIT_TEST(faults_of_fleets_are_found),
