@@ -181,12 +181,20 @@ await runAll({
         assert.match((await list([], { ...KEYS, ca_file: `${certs}/other-ca.pem` }, {}, true)).text, /certificate/);
     },
 
-    async 'a request that hangs times out, and does not hold up a shutdown'() {
+    async 'a request that hangs times out and does not hold up a shutdown, while an older one that moves goes on'() {
+        const slow = await mock([]);
+        const config = file('slow.conf', `jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: slow.url, ...KEYS })} }`);
+        const listing = midge({ port: await freePort() }, 'tier', 'ls', '-c', config);
+        const [, reply] = await once(slow.server, 'request');
+        const trickle = setInterval(() => reply.write(' '), 200);
         const { server, url } = await mock([]);
         const asked = once(server, 'request');
         const peer = await Peer.start(`jetstream { tier ${JSON.stringify({ url: 's3://bucket', endpoint: url, ...KEYS })} }`);
         await once((await asked)[0].socket, 'close');
         await peer.logs(/tier cannot be used: timeout/);
+        clearInterval(trickle);
+        reply.end(page()[1]);
+        assert.equal((await listing).code, 0);
         peer.child.kill('SIGHUP');
         await once(server, 'request');
         return peer;

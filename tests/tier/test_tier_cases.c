@@ -1,8 +1,11 @@
 /* Tiered streams on simulated servers: what the tier's simulation does not reach. */
+#include "jetstream/node/view.h"
+#include "server/server_private.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_bucket.h"
 #include "sim/sim_disk.h"
 #include "store/files.h"
+#include "tier/service_private.h"
 #include "unit.h"
 
 #define TIER      "tier { url: \"file:///tier\", deletion_grace: \"0s\" }"
@@ -980,6 +983,26 @@ static void removals_free_a_full_bucket(void)
     }
 }
 
+/* The server has two threads for its streams' requests, and room for one upload. */
+static void a_stuck_stream_holds_up_no_other(void)
+{
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"5s\"}");
+    struct tier_service *service = js_view_options(sim_server_core(r->servers[0])->jetstream)->tier;
+    ledger_set_limit(&service->uploads, 3 << 20);
+    ledger_set_limit(&service->jobs, 2);
+    NEED(rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+    bucket->faults.denied = "A/S/";
+    NEED(rig_publish(r, 0, 1, 25, 1, 100000) && rig_await(r, 0, INFO, "", "cannot upload"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M",
+                    "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}],\"metadata\":{\"midge.tier.upload_"
+                    "interval\":\"5s\"}}",
+                    "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"uploaded_seq\":25,"));
+    bucket->faults.denied = NULL;
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"uploaded_seq\":25,"));
+    rig_close(r);
+}
+
 static void the_cache_yields_to_writes(void)
 {
     open_with(1, "max_file: 400000, tier { url: \"file:///tier\", cache: 100000 }", TIERED);
@@ -1164,6 +1187,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_mistake_can_be_undone_for_the_grace_period),
     UNIT_TEST(an_erase_and_a_reclaim_do_not_wait),
     UNIT_TEST(removals_free_a_full_bucket),
+    UNIT_TEST(a_stuck_stream_holds_up_no_other),
     UNIT_TEST(the_cache_yields_to_writes),
     UNIT_TEST(a_clean_stop_uploads),
     UNIT_TEST(a_get_and_a_new_source_download_little),
