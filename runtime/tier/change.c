@@ -98,6 +98,14 @@ static bool has_left_the_disk(struct tier *t, uint64_t seq)
            tier_local_gaps(t, (struct store_range){seq, seq}, NULL, NULL) == 0;
 }
 
+/* A crash can keep a delete on the disk and lose it in the manifest. Its repetition gets the reply "not
+ * found", which waits for no watermark. */
+static enum store_rc complete_removal(struct tier *t)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
+    return tier_save_now(t);
+}
+
 static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_remove_how how, bool *removed)
 {
     struct tier *t = tier_of(store);
@@ -120,7 +128,7 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     buf_uv(&record, seq);
     buf_u8(&record, erase);
     save_removal(t, &record);
-    return rc;
+    return rc == STORE_OK && !*removed && !t->view.replicated ? complete_removal(t) : rc;
 }
 
 static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,

@@ -890,6 +890,25 @@ static void a_crash_does_not_undo_a_limit(void)
     rig_close(r);
 }
 
+/* The purge leaves the segment stale after a crash, so the start cannot see that the disk lacks a message. */
+static void a_repeated_delete_completes_one_that_a_crash_has_cut(void)
+{
+    const char *remove = "$JS.API.STREAM.MSG.DELETE.S", *tenth = "{\"seq\":10,\"no_erase\":true}";
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    struct sim_disk *disk = sim_server_disk(r->servers[0]);
+    NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    NEED(rig_expect(r, 0, PURGE, "{\"filter\":\"s.1\",\"seq\":4}", SUCCESS));
+    bucket->faults.down = true;
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    (void)rig_request(r, 0, false, remove, tenth, RIG_SECOND);
+    restart(0, SIM_END_KILL);
+    rig_run(r, RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_request(r, 0, false, remove, tenth, RIG_SECOND), "not found"));
+    sim_disk_heal(disk);
+    rig_close(r);
+}
+
 static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
 {
     open_with(3, TIER, TIERED ",\"num_replicas\":3,\"allow_rollup_hdrs\":true");
@@ -1199,6 +1218,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_take_over_replaces_a_lost_checkpoint),
     UNIT_TEST(a_follower_notices_that_it_has_lost_the_tier),
     UNIT_TEST(the_last_id_outlives_its_message_and_a_crash),
+    UNIT_TEST(a_repeated_delete_completes_one_that_a_crash_has_cut),
     UNIT_TEST(a_replica_repeats_a_rollup_that_its_manifest_lacks),
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(old_messages_expire_without_a_download),
