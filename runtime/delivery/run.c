@@ -72,6 +72,17 @@ static bool all_take_runs(const struct sublist_result *r)
     return possible;
 }
 
+/* A gateway may have to be notified that there is no interest. A leaf cluster's message must not return to
+ * its own subscriptions over a route. */
+static bool suits_origin(const struct origin *from, const struct sublist_result *r)
+{
+    for (uint32_t i = 0; from->cluster.len > 0 && i < r->plain_count; i++) {
+        if (r->plain[i]->flags & DELIVERY_SUB_LEAF_ORIGIN)
+            return false;
+    }
+    return from->from != FROM_GATEWAY || r->plain_count > 0;
+}
+
 static bool goes_alone(const struct delivery *d, const struct origin *from, slice subject)
 {
     return (delivery_screens(d, subject) && d->host->needs_screen(subject)) ||
@@ -87,8 +98,7 @@ enum run_scope delivery_run_begin(struct delivery *d, const struct origin *from,
     bool by_patterns = sublist_match_pattern_only(a->sublist, subject, d->scratch, r);
     if (!by_patterns)
         delivery_match(d, a, subject);
-    /* A gateway may have to be notified that there is no interest. */
-    if (!all_take_runs(r) || (from->from == FROM_GATEWAY && r->plain_count == 0))
+    if (!all_take_runs(r) || !suits_origin(from, r))
         return RUN_IMPOSSIBLE;
     return by_patterns ? RUN_MANY_SUBJECTS : RUN_ONE_SUBJECT;
 }
@@ -158,7 +168,7 @@ uint64_t delivery_run_publish(struct delivery *d, struct origin *from, struct ac
     const struct sublist_result *r = &d->levels[d->depth].result;
     struct account *before = d->account;
     uint64_t reached = 0;
-    assert(from->group_count == 0 && from->cluster.len == 0);
+    assert(from->group_count == 0);
     d->account = a;
     d->offers += run.count * delivery_cost(r);
     for (uint32_t i = 0; i < r->plain_count; i++)

@@ -1,11 +1,11 @@
-/* run.h: delivery of a *run*, which is a series of small messages from one client, route or gateway with the
+/* run.h: delivery of a *run*, which is a series of small messages from one connection with the
  * same receivers. They have one subject, or subjects that differ only where the subscriptions have wildcards,
  * as acks do. The receivers are matched once, and each one's outbox or mailbox is locked and counted once.
  *
  * Every receiver sees the order of publication. A run is therefore possible only if all receivers are
  * clients, streams, mailboxes or other servers, and none has two matching subscriptions. The members of a
  * queue group must be on this server. They get equal, consecutive parts of a client's run, beginning with a
- * random member. The frames of another server's run name no queue group and no origin cluster.
+ * random member. The frames of another server's run name no queue group.
  *
  * All calls run on the publisher's loop, which must be online. Nothing is allocated or kept. */
 #ifndef DELIVERY_RUN_H

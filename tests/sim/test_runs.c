@@ -354,7 +354,7 @@ static void runs_cross_each_kind_of_link(void)
         burst_with_headers("a inbox", "K: v");
         expect_burst(c, "a 1", true);
         expect_burst(c, "a 1 inbox", true);
-        CU_ASSERT(in_runs > (type == LEAF ? BURST : 2 * BURST)); /* A leaf node receives single messages. */
+        CU_ASSERT(in_runs > 2 * BURST);
         sim_client_send(publisher, "SUB traces 1\r\n");
         cross_the_link();
         burst_with_headers("a", "Nats-Trace-Dest: traces");
@@ -408,7 +408,55 @@ static void a_run_from_a_route_stays_in_its_account(void)
     sim_server_free(server);
 }
 
+/* Starts a hub, and returns a scripted leaf node that has subscribed to a.> and ignores its permissions. */
+static struct sim_client *scripted_leaf(const char *account)
+{
+    char config[400];
+    snprintf(config, sizeof config,
+             "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\nno_auth_user: u\n"
+             "accounts { A { %s\nusers: [{user: u, password: p}, {user: l, password: p,"
+             " permissions: {publish: {deny: \"a.denied.x\"}, subscribe: {deny: \"a.40.x\"}}}] } }",
+             account);
+    start(config);
+    struct sim_client *leaf = sim_peer_new(server, 7422);
+    sim_client_send(leaf,
+                    "CONNECT {\"name\":\"L\",\"user\":\"l\",\"pass\":\"p\",\"headers\":true}\r\nLS+ a.>\r\n");
+    sim_client_sync(leaf);
+    return leaf;
+}
+
+static void a_leaf_node_gets_only_the_allowed_subjects_of_a_run(void)
+{
+    struct sim_client *leaf = scripted_leaf("");
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB a.%u.x 3\r\n%03u\r\n", n % 50, n);
+    sim_client_sync(publisher);
+    CU_ASSERT(in_runs > BURST / 2);
+    CU_ASSERT_EQUAL(sim_client_count(leaf, "LMSG a."), BURST - BURST / 50);
+    sim_server_free(server);
+}
+
+static void a_run_from_a_leaf_node_passes_no_mapping_or_guard(void)
+{
+    static const char *const refused[] = {"a.denied.x 3\r\nbad", "a.1.x 4\r\nlong"};
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        struct sim_client *leaf = scripted_leaf("mappings { \"a.20.x\": b }, limits { max_payload: 3 }");
+        struct sim_client *c = subscriber("SUB a.> 1\r\n"), *mapped = subscriber("SUB b 1\r\n");
+        for (unsigned n = 1; n <= BURST; n++)
+            sim_client_send(leaf, "LMSG a.%u.x 3\r\n%03u\r\n", n % 50, n);
+        sim_client_send(leaf, "LMSG %s\r\n", refused[i]);
+        cross_the_link();
+        CU_ASSERT(in_runs > BURST / 2);
+        CU_ASSERT_EQUAL(sim_client_count(c, "MSG "), BURST - BURST / 50);
+        CU_ASSERT_EQUAL(sim_client_count(mapped, "MSG "), BURST / 50);
+        CU_ASSERT_PTR_NULL(strstr(sim_client_text(leaf), "LMSG"));
+        sim_server_free(server);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_leaf_node_gets_only_the_allowed_subjects_of_a_run),
+    UNIT_TEST(a_run_from_a_leaf_node_passes_no_mapping_or_guard),
     UNIT_TEST(mappings_apply_to_each_subject_of_a_run),
     UNIT_TEST(headers_reach_the_clients_that_take_them),
     UNIT_TEST(headers_keep_their_effect_in_a_burst),

@@ -158,9 +158,10 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
 
 /* ---- from the peer ---- */
 
-struct account *gateway_account_of_run(struct link *l, slice account)
+struct account *gateway_account_of_run(struct link *l, slice account, struct origin *from)
 {
     struct gateway *g = gateway_of(l);
+    *from = (struct origin){.from = FROM_GATEWAY, .self = &l->peer};
     return g->registered && !gateway_outbound(g) ? accounts_lookup(l->params->accounts, account) : NULL;
 }
 

@@ -1,5 +1,6 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
+#include "account/mapping.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "delivery/targets.h"
@@ -14,6 +15,13 @@
 static bool is_mqtt_delivery(const struct message *m)
 {
     return slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && m->shown.len > 0;
+}
+
+/* Every subject with rules of its own begins with $ or _: MQTT's, JetStream's, and the prefixes of replies.
+ * Only the lists decide about the others, so these may be part of a run. */
+static bool is_ordinary(slice subject)
+{
+    return subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
 }
 
 /* ---- to the peer ---- */
@@ -50,10 +58,15 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
     return allowed;
 }
 
+static int32_t peer_limit(const struct leaf *f)
+{
+    return f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
+}
+
 /* A peer closes the connection when it gets more than its max_payload, so such a message is dropped here. */
 static bool fits(const struct leaf *f, const struct message *m)
 {
-    int32_t most = f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
+    int32_t most = peer_limit(f);
     size_t size = m->hdr.len + m->data.len;
     size_t added = m->hdr.len < f->link.header_allowance ? m->hdr.len : f->link.header_allowance;
     if (most <= 0 || size - added <= (size_t)most)
@@ -110,7 +123,7 @@ static bool skip_delivery(struct delivery *d, struct origin *from, struct accoun
  * parts in which the peer gets such a reply, or 0 if it gets the message whole. */
 static size_t part_size(const struct leaf *f, const struct message *m)
 {
-    int32_t peer = f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
+    int32_t peer = peer_limit(f);
     bool splits = peer > 1 && m->data.len > (size_t)peer && m->hdr.len == 0 && f->link.header_allowance > 0 &&
                   codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.ML.*"), m->subject);
     return splits ? (size_t)peer / 2 : 0;
@@ -156,7 +169,28 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return allowed;
 }
 
-const struct delivery_ops leaf_delivery_ops = {.send = send_message, .accepts = accepts};
+/* A request is left to send_message, because it may grant the peer a reply. */
+static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
+                       struct message_run run)
+{
+    struct leaf *f = leaf_of(link_of_peer(to));
+    size_t count = 0, pending, most = peer_limit(f) > 0 ? (size_t)peer_limit(f) : SIZE_MAX;
+    (void)from;
+    for (; f->headers && count < run.count; count++) {
+        const struct run_item *m = &run.items[count];
+        bool known = count > 0 && slice_eq(m->subject, run.items[0].subject);
+        if (m->reply.len > 0 || m->payload.len > most ||
+            !(known || (is_ordinary(m->subject) &&
+                        leaf_may_get(f, m->subject, SLICE_EMPTY, SLICE_EMPTY, d->loop->now))))
+            break;
+    }
+    return count == 0
+               ? 0
+               : link_send_run(&f->link, d, a, SLICE_EMPTY, (struct message_run){run.items, count}, &pending);
+}
+
+const struct delivery_ops leaf_delivery_ops = {
+    .send = send_message, .send_run = send_run, .accepts = accepts};
 
 /* ---- from the peer ---- */
 
@@ -196,9 +230,14 @@ static bool allows(void *ctx, slice subject)
     return allowed;
 }
 
+static bool checks_targets(const struct leaf *f)
+{
+    return f->principal.perms != NULL && leaf_hardening(f)->check_targets;
+}
+
 static bool may_use_targets(const struct leaf *f, const struct message *m)
 {
-    if (f->principal.perms == NULL || !leaf_hardening(f)->check_targets)
+    if (!checks_targets(f))
         return true;
     struct targets_check check = {
         .permissions = f->principal.perms, .share = account_share(f->principal.account), .is_server = true};
@@ -242,14 +281,38 @@ static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
     return leaf_may_send(f, m);
 }
 
+static struct origin origin_of(struct link *l)
+{
+    return (struct origin){.from = l->peer.spoke ? FROM_SPOKE : FROM_LEAF,
+                           .self = &l->peer,
+                           .cluster = l->peer.cluster,
+                           .client = &leaf_of(l)->who};
+}
+
+struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from)
+{
+    struct leaf *f = leaf_of(l);
+    (void)account;
+    *from = origin_of(l);
+    return f->at != NULL && !checks_targets(f) ? f->principal.account : NULL;
+}
+
+bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
+{
+    const struct principal *p = &leaf_of(l)->principal;
+    const struct share *share = account_share(p->account);
+    return m->size <= p->max_payload &&
+           (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
+                              (share == NULL || share->mappings == NULL ||
+                               account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
+}
+
+/* A message that leaf_admits_to_run accepts may skip this function, so a new check belongs in both. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
     struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
-    struct origin from = {.from = l->peer.spoke ? FROM_SPOKE : FROM_LEAF,
-                          .self = &l->peer,
-                          .cluster = l->peer.cluster,
-                          .client = &f->who};
+    struct origin from = origin_of(l);
     struct frame_message m;
     struct placeholder room;
     struct traced t;

@@ -354,6 +354,9 @@ void leaf_drop_interest(struct leaf *f);
 
 /* The link_kind callback that authorizes, maps and publishes a message from the peer. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
+/* The link_kind callbacks for runs. */
+struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from);
+bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
 
 /* ---- leaf_alias.c ---- */
 

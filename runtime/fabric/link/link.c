@@ -652,12 +652,13 @@ size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slic
     struct outbox *o = &l->conn.out;
     struct account_peer_cell *cell = link_account_cell(l, d, a);
     struct codec_fabric_event e = {.kind = CODEC_FABRIC_MSG, .msg = {.account = name}};
+    const enum codec_fabric_verb plain = l->kind->dialect == CODEC_LEAF ? CODEC_VERB_LMSG : CODEC_VERB_RMSG;
     struct message m = {0};
     size_t sent = 0, bytes = 0;
     outbox_lock(o);
     for (; sent < run.count && o->state == OUTBOX_OPEN; sent++) {
         const struct run_item *item = &run.items[sent];
-        e.verb = item->hdr_size > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG;
+        e.verb = item->hdr_size > 0 ? CODEC_VERB_HMSG : plain;
         e.msg.subject = item->subject;
         e.msg.reply = item->reply;
         e.msg.has_reply = item->reply.len > 0;

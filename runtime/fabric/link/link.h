@@ -106,9 +106,12 @@ struct link_kind {
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-    /* Routes and gateways: returns the account of a run whose frames name `account`, or NULL if each message
-     * must pass on_message. */
-    struct account *(*account_of_run)(struct link *l, slice account);
+    /* Returns the account of a run whose frames name `account`, and sets its origin. Returns NULL if each
+     * message must pass on_message. */
+    struct account *(*account_of_run)(struct link *l, slice account, struct origin *from);
+    /* Optional: returns whether on_message would publish this message of a run unchanged. With
+     * `known_subject`, it has admitted that subject to the run before. */
+    bool (*admits_to_run)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
     void (*on_pong)(struct link *l); /* or NULL */
     /* Called after a received -ERR has been logged. If NULL, the link closes. */
     void (*on_err)(struct link *l, slice text);
@@ -236,7 +239,7 @@ void link_report_joined(const struct link *l);
  * if the outbox is no longer open or the frame cannot be encoded. */
 size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_event *e, struct message *m);
 
-/* ---- runs (delivery/run.h) on routes and gateways ---- */
+/* ---- runs (delivery/run.h) ---- */
 
 /* [any loop] Queues and counts the first messages of a run in account `a`, which the frames call `name`.
  * Returns their number, and in `pending` the bytes that now wait. */
@@ -251,7 +254,9 @@ void link_count_in(struct link *l, size_t messages, size_t bytes);
 static inline struct account_peer_cell *link_account_cell(const struct link *l, const struct delivery *d,
                                                           struct account *a)
 {
-    return &a->cells[d->slot].peers[l->peer.kind == DELIVERY_ROUTE ? ACCOUNT_ROUTES : ACCOUNT_GATEWAYS];
+    return &a->cells[d->slot].peers[l->peer.kind == DELIVERY_ROUTE  ? ACCOUNT_ROUTES
+                                    : l->peer.kind == DELIVERY_LEAF ? ACCOUNT_LEAFS
+                                                                    : ACCOUNT_GATEWAYS];
 }
 
 /* Returns whether a received message is above a payload limit. */

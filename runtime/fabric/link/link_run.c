@@ -1,4 +1,4 @@
-/* Runs of messages (delivery/run.h) that arrive on a route or gateway. */
+/* Runs of messages (delivery/run.h) that arrive from another server. */
 #include "fabric/link/link.h"
 
 #include "account/permissions.h"
@@ -8,12 +8,20 @@
 
 /* Parses the next event, and returns whether it is a whole message for plain subscriptions that is published
  * as it came. A reserved reply may have a gateway's prefix or a consumer's subject, or may be timed. */
-static bool next_is_plain(const struct link *l, struct codec_fabric *parser, slice *in, struct codec_fabric_event *e)
+static bool next_is_plain(const struct link *l, struct codec_fabric *parser, slice *in,
+                          struct codec_fabric_event *e)
 {
     const struct codec_fabric_msg *m = &e->msg;
     return codec_fabric_next(parser, in, e) == CODEC_EVENT && e->kind == CODEC_FABRIC_MSG &&
            m->payload_complete && m->queue_count == 0 && m->origin.len == 0 && !link_is_too_large(l, m) &&
            !is_mapped_reply(m->subject) && !(m->has_reply && permissions_reserved_reply(m->reply));
+}
+
+static bool is_admitted(struct link *l, struct account *a, const struct codec_fabric_msg *m,
+                        bool known_subject)
+{
+    return (m->hdr_size == 0 || delivery_run_allows_headers(a, slice_first(m->payload, m->hdr_size))) &&
+           (l->kind->admits_to_run == NULL || l->kind->admits_to_run(l, m, known_subject));
 }
 
 static void count(struct link *l, struct delivery *d, struct account *a, struct message_run run)
@@ -32,25 +40,29 @@ size_t link_receive_run(struct link *l, struct delivery *d, slice *in)
     struct codec_fabric_event e;
     const struct codec_fabric_msg *m = &e.msg;
     slice rest = slice_first(*in, in->len < RUN_BYTES_MAX ? in->len : RUN_BYTES_MAX);
-    if (l->kind->account_of_run == NULL || log_enabled(l->params->log, LOG_TRC) ||
-        !codec_fabric_at_verb(&parser) || !next_is_plain(l, &parser, &rest, &e))
+    if (l->rate_limited || log_enabled(l->params->log, LOG_TRC) || !codec_fabric_at_verb(&parser) ||
+        !next_is_plain(l, &parser, &rest, &e))
         return 0;
     const slice account = m->account, subject = m->subject;
-    struct account *a = l->kind->account_of_run(l, account);
-    struct origin from = {.from = l->peer.kind == DELIVERY_ROUTE ? FROM_ROUTE : FROM_GATEWAY, .self = &l->peer};
-    const enum run_scope scope = a == NULL ? RUN_IMPOSSIBLE : delivery_run_begin(d, &from, a, subject);
-    const uint8_t *end = in->ptr;
-    size_t n = 0;
-    bool joins = scope != RUN_IMPOSSIBLE;
-    while (joins && (m->hdr_size == 0 || delivery_run_allows_headers(a, slice_first(m->payload, m->hdr_size)))) {
-        items[n++] = (struct run_item){m->subject, m->reply, m->payload, m->size_text, m->hdr_text, m->hdr_size};
-        end = rest.ptr;
-        joins = n < RUN_MESSAGES_MAX && next_is_plain(l, &parser, &rest, &e) && bytes_equal(m->account, account) &&
-                (bytes_equal(m->subject, subject) ||
-                 (scope == RUN_MANY_SUBJECTS && delivery_run_admits(d, &from, a, m->subject)));
-    }
-    if (n == 0)
+    struct origin from;
+    struct account *a = l->kind->account_of_run(l, account, &from);
+    const enum run_scope scope =
+        a != NULL && is_admitted(l, a, m, false) ? delivery_run_begin(d, &from, a, subject) : RUN_IMPOSSIBLE;
+    if (scope == RUN_IMPOSSIBLE)
         return 0;
+    const uint8_t *end;
+    size_t n = 0;
+    bool known;
+    do {
+        items[n++] =
+            (struct run_item){m->subject, m->reply, m->payload, m->size_text, m->hdr_text, m->hdr_size};
+        end = rest.ptr;
+        if (n == RUN_MESSAGES_MAX || !next_is_plain(l, &parser, &rest, &e) ||
+            !bytes_equal(m->account, account))
+            break;
+        known = bytes_equal(m->subject, subject);
+    } while ((known || (scope == RUN_MANY_SUBJECTS && delivery_run_admits(d, &from, a, m->subject))) &&
+             is_admitted(l, a, m, known));
     codec_fabric_messages_taken(&l->parser, (size_t)(end - in->ptr));
     *in = slice_from(*in, (size_t)(end - in->ptr));
     count(l, d, a, (struct message_run){items, n});

@@ -184,9 +184,10 @@ static struct account *account_of(struct route *r, slice named)
                          r->account[0] != '\0' ? slice_str(r->account) : named);
 }
 
-struct account *route_account_of_run(struct link *l, slice account)
+struct account *route_account_of_run(struct link *l, slice account, struct origin *from)
 {
     struct route *r = route_of(l);
+    *from = (struct origin){.from = FROM_ROUTE, .self = &l->peer};
     return route_permissions_of(fabric_of(r))->import == NULL ? account_of(r, account) : NULL;
 }
 

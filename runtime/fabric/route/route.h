@@ -363,7 +363,7 @@ void route_leaf_interest(struct account_link *at, const struct epoch_reader *cal
 /* The link_kind callback that publishes a message from the peer. One for an unknown account is dropped. */
 void route_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
 /* The link_kind callback that admits a run. */
-struct account *route_account_of_run(struct link *l, slice account);
+struct account *route_account_of_run(struct link *l, slice account, struct origin *from);
 
 static inline struct route *route_of(struct link *l)
 {
