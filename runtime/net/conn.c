@@ -261,7 +261,9 @@ static bool read_once(struct net_conn *c)
     deliver(c, slice_make(l->rbuf, spilled + (size_t)n));
     if (began != 0)
         size_next_read(c, (size_t)n == room, env_mono_ns(l->env) - began);
-    return true;
+    /* More is likely to follow a full TLS record. After a short one, another read would mostly find nothing.
+     */
+    return n >= TLS_RECORD || c->layer != NULL || holds_more(c);
 }
 
 static void read_again(void *ctx)
@@ -325,7 +327,7 @@ static void on_readable(void *ctx)
     }
     /* Decrypted bytes inside OpenSSL raise no readiness: read until it has none, but not for ever. */
     for (int round = 0; round < READ_ROUNDS; round++) {
-        if (!read_once(c) || c->closing || c->parked > 0 || (c->layer == NULL && !holds_more(c)))
+        if (!read_once(c) || c->closing || c->parked > 0)
             break;
     }
     if (!c->closing && c->parked == 0 && holds_more(c))
