@@ -53,7 +53,7 @@ static struct queues_room nearer(struct queues_room a, struct queues_room b)
 static struct queues_room room_on_disk(const struct hosted_stream *h)
 {
     const struct js_node *n = h->shard->node;
-    uint64_t *size = &h->queues->disk_size, unused;
+    uint64_t uncached = 0, *size = h->queues != NULL ? &h->queues->disk_size : &uncached, unused;
     if (!storage_is_scarce(n->writer.storage) ||
         (*size == 0 && disk_space(n->options.env->disk, n->dir, &unused, size) < 0))
         return (struct queues_room){.limit = 0};
@@ -216,10 +216,30 @@ static bool is_foreign_record(const struct hosted_stream *h, slice subject)
            !slice_eq(domain, h->shard->node->options.domain);
 }
 
+/* Returns whether this is a retained value that would take the last hundredth of the store, which is kept for
+ * logins and removals. The queues stop earlier, so they cause no refusal here. A stream that is too small to
+ * use up the reserve may go on. */
+static bool takes_reserve(struct hosted_stream *h, const struct stream_message *m)
+{
+    if (m->data.len == 0 || strcmp(h->name, "$MQTT_rmsgs") != 0 || !hosted_stream_is_ready(h) ||
+        !hosted_stream_leads(h))
+        return false;
+    const struct queues_room left = room(h);
+    uint64_t reserve = left.limit / 100, size = m->subject.len + m->hdr.len + m->data.len;
+    return left.limit > 0 && left.free < reserve + size && (uint64_t)h->quota_bytes + size > reserve / 2;
+}
+
 bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p, int64_t now)
 {
     if (h->queues != NULL && hosted_stream_leads(h))
         return queues_publish(h->queues->engine, p, now);
+    if (takes_reserve(h, &p->message)) {
+        if (p->message.reply.len > 0)
+            reply(h, p->message.reply,
+                  SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10023,\"description\":"
+                            "\"insufficient resources\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
+        return true;
+    }
     return is_foreign_record(h, p->message.subject) || stream_publish(h->engine, p, now);
 }
 
