@@ -249,8 +249,9 @@ static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool o
            (!all.stored || !has_copy);
 }
 
-static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
-                                         struct message *m)
+/* A retained message is sent for each subscription, and any other once for the session. */
+static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
+                                         struct message *m, bool retained)
 {
     struct client *to = (struct client *)sub->target;
     struct outbox *o = &to->conn.out;
@@ -264,15 +265,16 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
                          .hdr = m->hdr,
                          .reply = m->reply,
                          .options = sub->max,
-                         .flags = mqtt_retain_flag(sub->max, m->hdr)};
+                         .flags = retained || mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(d, to, sub, p.subject);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;
     }
-    open = open && (s == NULL || speaks_for_all(s, sub, from->self == (const void *)sub->target,
-                                                mqtt_copy_exists(from, m), &p, &ids));
+    open = open && (s == NULL || retained ||
+                    speaks_for_all(s, sub, from->self == (const void *)sub->target, mqtt_copy_exists(from, m),
+                                   &p, &ids));
     bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
     bool sent = waits || (open && mqtt_put_publish(to, &p, shared, &d->loop->touched));
     if (sent) {
@@ -284,6 +286,18 @@ static enum delivery_verdict direct_take(struct delivery *d, struct origin *from
         sent = mqtt_order_post(s, &p);
     free(ids.ptr);
     return sent ? DELIVERY_YES : DELIVERY_NO;
+}
+
+void mqtt_deliver_retained(struct delivery *d, struct sub *sub, struct message *m)
+{
+    if (!(sub->max & MQTT_NO_RETAINED))
+        send_direct(d, &(struct origin){.from = FROM_INTERNAL}, sub, m, true);
+}
+
+static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
+                                         struct message *m)
+{
+    return send_direct(d, from, sub, m, false);
 }
 
 const struct delivery_ops mqtt_delivery_ops = {.take = direct_take};

@@ -64,7 +64,7 @@ bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
     }
     const struct sub *before = sid_map_find(&c->subs, key);
     if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
-        before->max == options)
+        ((before->max ^ options) & MQTT_OPTIONS_ALL) == 0)
         return listen_to_parent(c, key, flags, options);
     mqtt_unlisten(c, key);
     if (client_add_sub(c, subject, group, key, DELIVERY_MQTT, flags, options) != NULL &&

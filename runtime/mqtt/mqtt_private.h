@@ -57,6 +57,8 @@ enum mqtt_outcome {
 #define MQTT_NO_LOCAL     0x10000000u /* skip what the same session has published */
 #define MQTT_AS_PUBLISHED 0x20000000u /* keep the publisher's retain flag */
 #define MQTT_OPTIONS_ALL  0x3fffffffu
+/* The SUBSCRIBE that created the subscription had Retain Handling 2. This flag is not stored. */
+#define MQTT_NO_RETAINED 0x40000000u
 
 /* The header line of a message that was published with the retain flag. */
 #define MQTT_RETAIN_LINE "Nmqtt-Retain:1\r\n"
@@ -555,6 +557,10 @@ struct mqtt_out {
  * the payload, or NULL. Returns false if the packet is longer than the client accepts or the subject is no
  * valid topic. On allocation failure the outbox closes itself. */
 bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
+
+/* [within a delivery] Sends a retained message that has arrived after the subscription's SUBACK, with QoS 0.
+ */
+void mqtt_deliver_retained(struct delivery *d, struct sub *sub, struct message *m);
 
 /* Returns the retain bit of a live message for a subscription with these options. */
 uint8_t mqtt_retain_flag(uint32_t options, slice hdr);

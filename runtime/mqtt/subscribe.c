@@ -11,9 +11,8 @@
 #include "base/list.h"
 #include <stdlib.h>
 
-#define RECORD_MAX   ((size_t)1 << 20) /* or max_payload, if that is more */
-#define READER_POLL  (MQTT_SECOND / 10)
-#define HUB_WAIT_MAX (2 * MQTT_SECOND) /* Retained messages that come later are sent as live ones. */
+#define RECORD_MAX  ((size_t)1 << 20) /* or max_payload, if that is more */
+#define READER_POLL (MQTT_SECOND / 10)
 
 enum {
     FILTER_COST =
@@ -222,7 +221,7 @@ static void answer_subscribe(struct mqtt_session *s)
 
 static void await_hub(struct mqtt_session *s)
 {
-    if (waited(s) < HUB_WAIT_MAX && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
+    if (waited(s) < MQTT_HUB_WAIT && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
         mqtt_session_after(s, mqtt_backoff(waited(s)), await_hub);
         return;
     }
@@ -354,7 +353,8 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     /* A filter that goes up from QoS 0 gets messages directly until its consumer exists. */
     bool stored_now = lowered || (item->qos > 0 && (f == NULL || was_stored));
     if (slice_starts(subject, SLICE_LIT("$MQTT.")) ||
-        !mqtt_listen(s->client, item->key, stored_now, item->options))
+        !mqtt_listen(s->client, item->key, stored_now,
+                     item->options | (item->retain_handling == 2 ? MQTT_NO_RETAINED : 0)))
         return MQTT_NOT_AUTHORIZED;
     if (f == NULL && (f = mqtt_filter_add(s, item->key)) == NULL) {
         mqtt_unlisten(s->client, item->key);

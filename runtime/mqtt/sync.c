@@ -76,7 +76,11 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
     const struct sublist_result *r = delivery_match(d, y->account->account, subject);
     for (uint32_t i = 0; i < r->plain_count; i++) {
         struct sub *sub = r->plain[i];
-        if (delivery_kind(sub) == DELIVERY_MQTT && !mqtt_of((struct client *)sub->target)->awaits_retained)
+        if (delivery_kind(sub) != DELIVERY_MQTT || mqtt_of((struct client *)sub->target)->awaits_retained)
+            continue;
+        if (slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED)))
+            mqtt_deliver_retained(d, sub, &m);
+        else
             mqtt_delivery_ops.take(d, &(struct origin){.from = FROM_INTERNAL}, sub, &m);
     }
     d->depth--;

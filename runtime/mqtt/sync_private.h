@@ -18,6 +18,10 @@
 #include "mqtt/retained.h"
 #include "mqtt/sync.h"
 
+/* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
+ */
+#define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* It is an old value that a new filter has asked for. */
+
 enum { SYNC_PAGE = 256, SYNC_FILTERS = 256 };
 enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* the answer lists all that matches */ };
 

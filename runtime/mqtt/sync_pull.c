@@ -17,6 +17,7 @@ enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1 };
 struct import {
     struct sync_peer *peer;
     struct mqtt_message *message; /* with the stream's prefix */
+    const char *kind;             /* a header line of sync_private.h, or "" */
     bool follows_marker;          /* which may have left the stream */
 };
 
@@ -27,8 +28,8 @@ static bool write_import(struct import *i, uint64_t replaced)
 {
     const struct mqtt_message *m = i->message;
     struct byte_buf hdr = {0};
-    char head[2 * MQTT_NAME];
-    snprintf(head, sizeof head, MQTT_SYNCED_HEAD "Nats-Expected-Last-Subject-Sequence:%llu\r\n",
+    char head[3 * MQTT_NAME];
+    snprintf(head, sizeof head, MQTT_SYNCED_HEAD "%sNats-Expected-Last-Subject-Sequence:%llu\r\n", i->kind,
              (unsigned long long)replaced);
     buf_slice(&hdr, slice_str(head));
     sync_put_lines(m->hdr, (struct mqtt_stamp){mqtt_stamp_of(m->hdr).domain, m->time}, &hdr);
@@ -81,7 +82,10 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         p->pull.failed = true;
         return;
     }
-    *i = (struct import){p, m, old != NULL && is_removal(old)};
+    *i = (struct import){
+        .peer = p, .message = m, .kind = "", .follows_marker = old != NULL && is_removal(old)};
+    if (p->pull.is_first && !is_removal(m))
+        i->kind = SYNC_FETCHED;
     m->time = time;
     p->pull.writes++;
     if (!write_import(i, old != NULL ? old->seq : 0))
