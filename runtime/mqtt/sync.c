@@ -254,6 +254,8 @@ static void follow_hubs(struct mqtt_sync *y)
         if (p->link == 0 || p->retry_at != 0)
             continue;
         hubs++;
+        if (p->pull.state == PULL_ASKED && y->loop->now - p->pull.heard_at >= MQTT_HUB_WAIT)
+            continue; /* No further SUBSCRIBE waits for a silent hub. */
         uint64_t known = p->answers ? p->known : 0;
         fetched = known < fetched ? known : fetched;
     }
