@@ -68,7 +68,10 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
     /* A value that this domain could not store comes back. Its subscribers get it from the publisher. */
     if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain))
         return;
-    buf_slice(&hdr, SLICE_LIT("NATS/1.0\r\n" MQTT_RETAIN_LINE));
+    bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
+    struct origin from = {.from = FROM_INTERNAL, .mqtt_copy = MQTT_COPY_STORED}; /* if the header has a QoS */
+    buf_slice(&hdr, slice_str(is_queued ? "NATS/1.0\r\nNmqtt-Pub:1\r\n" : "NATS/1.0\r\n"));
+    buf_slice(&hdr, SLICE_LIT(MQTT_RETAIN_LINE));
     sync_put_lines(stored->hdr, mqtt_stamp_of(stored->hdr), &hdr);
     struct message m = {
         .subject = subject, .hdr = hdr.failed ? SLICE_EMPTY : buf_view(&hdr), .data = stored->data};
@@ -81,7 +84,7 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         if (slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED)))
             mqtt_deliver_retained(d, sub, &m);
         else
-            mqtt_delivery_ops.take(d, &(struct origin){.from = FROM_INTERNAL}, sub, &m);
+            mqtt_delivery_ops.take(d, &from, sub, &m);
     }
     d->depth--;
     body_drop(m.body);

@@ -21,6 +21,7 @@
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
  */
 #define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* It is an old value that a new filter has asked for. */
+#define SYNC_QUEUED  "Nmqtt-Synced-As:queued\r\n"  /* It is a change, and gets a copy in $MQTT_msgs. */
 
 enum { SYNC_PAGE = 256, SYNC_FILTERS = 256 };
 enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* the answer lists all that matches */ };

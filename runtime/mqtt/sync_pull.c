@@ -1,6 +1,7 @@
 /* Pulls a peer's retained messages, and stores those that are newer: sync_private.h. */
 #include "mqtt/sync_private.h"
 
+#include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,9 +53,9 @@ static void end_import(struct import *i, enum mqtt_outcome outcome)
     free(i);
 }
 
-static void on_stored(void *ctx, const struct mqtt_reply *r)
+/* Returns the outcome of a write, and logs a failure. */
+static enum mqtt_outcome outcome_of(const struct import *i, const struct mqtt_reply *r)
 {
-    struct import *i = ctx;
     struct mqtt_js_response answer;
     char why[MQTT_ERROR_MAX];
     if (!mqtt_parse_response(r, &answer) && answer.outcome != MQTT_CONFLICT)
@@ -62,15 +63,102 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
                         "Unable to store a retained message of another domain: %s",
                         mqtt_error_text(&answer.error, why));
     free(answer.memory);
-    bool again = answer.outcome == MQTT_CONFLICT && i->follows_marker;
+    return answer.outcome;
+}
+
+/* Sets *found to a reference to the value or removal that a write on this subject would replace, or to NULL.
+ * Returns false if the account's mappings take the write out of the stream. */
+static bool find_mapped(const struct mqtt_sync *y, slice subject, struct mqtt_message **found)
+{
+    struct mqtt_account *a = y->account;
+    struct message mapped = {.subject = subject};
+    delivery_map(delivery_on(a->host->clients->delivery, y->loop), a->account, &mapped);
+    bool stays = slice_starts(mapped.subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
+    *found = stays ? mqtt_retained_find(a->retained, slice_from(mapped.subject, PREFIX)) : NULL;
+    return stays;
+}
+
+/* Returns a reference to a value or removal that has replaced the import, or NULL. */
+static struct mqtt_message *find_successor(const struct import *i)
+{
+    struct mqtt_message *m;
+    if (find_mapped(i->peer->sync, i->message->subject, &m) && m != NULL && m->time > i->message->time)
+        return m;
+    mqtt_message_drop(m);
+    return NULL;
+}
+
+/* Stores `m` on the import's topic for the sessions of this domain. It has QoS 1, because they may have got
+ * the publisher's own copy too. */
+static bool write_copy(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
+{
+    struct byte_buf subject = {0}, hdr = {0};
+    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&subject, slice_from(i->message->subject, PREFIX));
+    buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD "Nmqtt-Pub:1\r\n" MQTT_RETAIN_LINE));
+    sync_put_lines(m->hdr, mqtt_stamp_of(m->hdr), &hdr);
+    const struct mqtt_request q = {
+        .kind = "MS", .subject = buf_view(&subject), .hdr = buf_view(&hdr), .body = m->payload};
+    bool sent = !subject.failed && !hdr.failed &&
+                mqtt_send_request(i->peer->sync->account, i->peer->sync->loop, &q, done, i);
+    buf_free(&subject);
+    buf_free(&hdr);
+    return sent;
+}
+
+static void on_successor_queued(void *ctx, const struct mqtt_reply *r)
+{
+    end_import(ctx, outcome_of(ctx, r));
+}
+
+/* A newer value may have overtaken the copy. It is then repeated, so that sessions end with it. */
+static void on_queued(void *ctx, const struct mqtt_reply *r)
+{
+    struct import *i = ctx;
+    enum mqtt_outcome outcome = outcome_of(i, r);
+    struct mqtt_message *next = outcome == MQTT_DONE ? find_successor(i) : NULL;
+    if (next == NULL || next->partial || !write_copy(i, next, on_successor_queued))
+        end_import(i, outcome);
+    mqtt_message_drop(next);
+}
+
+static void queue_import(struct import *i)
+{
+    struct mqtt_message *next = find_successor(i);
+    if (next != NULL)
+        end_import(i, MQTT_DONE);
+    else if (!write_copy(i, i->message, on_queued))
+        on_queued(i, &(struct mqtt_reply){.failed = "out of memory, or server shutdown"});
+    mqtt_message_drop(next);
+}
+
+static void on_stored(void *ctx, const struct mqtt_reply *r)
+{
+    struct import *i = ctx;
+    enum mqtt_outcome outcome = outcome_of(i, r);
+    /* A repeated write may have conflicted with its own first attempt. */
+    bool is_stored = outcome == MQTT_DONE || (outcome == MQTT_CONFLICT && r->repeated && !i->follows_marker);
+    if (is_stored && strcmp(i->kind, SYNC_QUEUED) == 0) {
+        queue_import(i);
+        return;
+    }
+    bool again = outcome == MQTT_CONFLICT && i->follows_marker;
     i->follows_marker = false;
     if (!again || !write_import(i, 0))
-        end_import(i, again ? MQTT_PASSING : answer.outcome);
+        end_import(i, again ? MQTT_PASSING : outcome);
 }
 
 static bool is_removal(const struct mqtt_message *m)
 {
     return m == NULL || (m->payload.len == 0 && !m->partial);
+}
+
+/* Returns whether the value or removal was published with QoS 1 or 2, by the last hex digit of its flags. */
+static bool has_qos(const struct mqtt_message *m)
+{
+    slice flags;
+    return codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RFlags"), &flags) && flags.len > 0 &&
+           memchr("35bd", flags.ptr[flags.len - 1], 4) != NULL;
 }
 
 /* Stores `m` with this time in place of `old`, which may be NULL. Takes the reference to `m`. */
@@ -86,6 +174,8 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         .peer = p, .message = m, .kind = "", .follows_marker = old != NULL && is_removal(old)};
     if (p->pull.is_first && !is_removal(m))
         i->kind = SYNC_FETCHED;
+    else if (!p->pull.is_first && has_qos(m) && mqtt_sync_is_foreign(p->sync, m->hdr))
+        i->kind = SYNC_QUEUED;
     m->time = time;
     p->pull.writes++;
     if (!write_import(i, old != NULL ? old->seq : 0))
@@ -95,16 +185,13 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
 /* The write will pass the account's mappings, as the live one would have. */
 void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
 {
-    struct mqtt_account *a = p->sync->account;
     const struct mqtt_stamp stamp = mqtt_stamp_of(m->hdr);
-    struct message mapped = {.subject = m->subject};
+    struct mqtt_message *old;
     if (p->pull.state != PULL_ASKED || stamp.domain.len == 0 || !codec_subject_is_literal(m->subject))
         return;
     p->pull.heard_at = p->sync->loop->now;
-    delivery_map(delivery_on(a->host->clients->delivery, p->sync->loop), a->account, &mapped);
-    if (!slice_starts(mapped.subject, SLICE_LIT(MQTT_RETAINED_PREFIX)))
+    if (!find_mapped(p->sync, m->subject, &old))
         return;
-    struct mqtt_message *old = mqtt_retained_find(a->retained, slice_from(mapped.subject, PREFIX));
     bool differs = is_removal(m) ? !is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
     if (old != NULL)
         old->seen = p->pull.id;

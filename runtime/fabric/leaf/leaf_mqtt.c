@@ -66,7 +66,9 @@ bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const stru
                !slice_starts(slice_from(m->subject, sizeof MQTT_SYNC - 1), slice_make(node, sizeof node));
     }
     return slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) &&
-           slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) && !leaf_rules_same_domain(leaf_rules_of(f));
+           (slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) ||
+            slice_starts(m->subject, SLICE_LIT("$MQTT.msgs."))) &&
+           !leaf_rules_same_domain(leaf_rules_of(f));
 }
 
 const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room)
