@@ -192,6 +192,11 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
     p->pull.heard_at = p->sync->loop->now;
     if (!find_mapped(p->sync, m->subject, &old))
         return;
+    /* The peer has stamped a value that this server published under an earlier release. That release kept no
+     * removals, so the absence of the value is the only sign of one. */
+    if (old == NULL && mqtt_retained_is_from_here(p->sync->account->host, m->hdr) &&
+        mqtt_sync_is_foreign(p->sync, m->hdr))
+        return;
     bool differs = is_removal(m) ? !is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
     if (old != NULL)
         old->seen = p->pull.id;
