@@ -199,6 +199,27 @@ static bool has_expired(const void *now_ms, const struct mqtt_node *n)
     return mqtt_has_expired(n->message->hdr, *(const int64_t *)now_ms);
 }
 
+static void set_removal(struct mqtt_retained *r, slice subject, struct mqtt_message *marker);
+
+/* Another domain may still have the value that `m` has replaced, so the expiry counts as a removal with the
+ * time of `m`. The marker has expired too, which keeps it from subscribers. The lock is held. */
+static void remember_expiry(struct mqtt_retained *r, const struct mqtt_message *m)
+{
+    const struct mqtt_stamp stamp = mqtt_stamp_of(m->hdr);
+    char hdr[2 * MQTT_NAME];
+    if (r->account->sync == NULL || stamp.domain.len == 0)
+        return;
+    snprintf(hdr, sizeof hdr,
+             "NATS/1.0\r\nNmqtt-RFlags:-1\r\nNmqtt-Expires:1\r\n" MQTT_STAMP ":%.*s.%lld\r\n\r\n",
+             LOG_SLICE(stamp.domain), (long long)stamp.time);
+    struct mqtt_message *marker = mqtt_message_new(m->subject, slice_str(hdr), SLICE_EMPTY, 0);
+    if (marker == NULL)
+        return;
+    marker->seq = m->seq;
+    marker->time = m->time;
+    set_removal(r, m->subject, marker);
+}
+
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
 {
     struct mqtt_retained *r = a->retained;
@@ -207,6 +228,8 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
     pthread_mutex_lock(&r->lock);
     if (r->first_expiry != 0 && r->first_expiry <= now_ms) {
         remove_if(r, has_expired, &now_ms, &removed);
+        for (size_t i = 0; i < removed.count; i++)
+            remember_expiry(r, removed.items[i]);
         r->first_expiry = 0;
         for (struct mqtt_node *n = r->root; (n = mqtt_tree_next(n)) != NULL;) {
             int64_t expiry = n->message == NULL ? 0 : mqtt_expiry_of(n->message->hdr);
