@@ -223,6 +223,26 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         s->abandoned = true;
 }
 
+/* A will of QoS 0 does not depend on the store, so it also follows a flush that has failed. */
+static void on_flushed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    (void)answer;
+    if (s->account->host->alone)
+        mqtt_will_settle(s);
+    else
+        mqtt_session_load(s, on_record, ctx);
+}
+
+/* Publishes the will after the deliveries of the messages that are being stored, as wait.c does for a
+ * PUBLISH. */
+static void publish_after_flush(struct mqtt_session *s)
+{
+    char subject[MQTT_NAME];
+    const struct mqtt_request flush = {
+        .kind = "QF", .patience = MQTT_BRIEFLY, .subject = mqtt_link_subject(s->account, "flush", subject)};
+    mqtt_session_request(s, &flush, on_flushed, NULL);
+}
+
 void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why)
 {
     struct mqtt *m = mqtt_of(c);
@@ -236,7 +256,9 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     bool outlasts = s->arms_will && mqtt_will_can_outlast(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))
         w->delay = 0;
-    if (w->delay == 0 && (m->host->alone || (why == CLOSE_SHUTDOWN && !s->abandoned))) {
+    bool overtakes =
+        w->qos == 0 && s->writer != NULL && why != CLOSE_SHUTDOWN && mqtt_uses_queues(s->account);
+    if (w->delay == 0 && !overtakes && (m->host->alone || (why == CLOSE_SHUTDOWN && !s->abandoned))) {
         publish_as(&publisher, w);
         return;
     }
@@ -244,6 +266,8 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     m->will = NULL;
     if (w->delay > 0)
         s->lifecycle.will_due = env_wall_ns(s->loop->env) + w->delay * MQTT_SECOND;
+    else if (overtakes)
+        publish_after_flush(s);
     else
         mqtt_session_load(s, on_record, NULL);
 }
