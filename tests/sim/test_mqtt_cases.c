@@ -2,6 +2,7 @@
 #include "sim/sim_alloc.h"
 #include "sim/sim_bytes.h"
 #include "sim/sim_disk.h"
+#include "store/format/hash.h"
 #include "unit.h"
 
 #include <midge/mqtt.h>
@@ -741,7 +742,157 @@ static void a_full_disk_neither_loses_nor_invents_a_will(void)
     end();
 }
 
+static void a_will_of_qos0_follows_the_last_stored_message(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *monitor = log_in(0, 's', false), *c = sim_peer_new(servers[0], MQTT_PORT);
+    NEED(exchange(monitor, SUBSCRIBE_T, SUBACK));
+    NEED(exchange(c, SLICE_LIT("\x10\x13\0\4MQTT\4\6\0\0\0\1p\0\1t\0\1w"), SLICE_LIT("\x20\2\0\0")));
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    sim_client_put(c, SLICE_LIT("\x32\6\0\1t\0\1m"));
+    sim_server_run(servers[0], SECOND / 10);
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND / 10);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    CU_ASSERT_TRUE(receives(monitor, "mw"));
+    end();
+}
+
+/* ---- retained messages in a full store and across an outage ---- */
+
+static void retained_values_leave_room_for_logins_and_removals(void)
+{
+    uint8_t packet[303] = {0x31, 0xac, 2, 0, 3};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 256K }");
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("t", 1, .retain = true), 'x', 100000);
+    for (unsigned i = 0; i < 500; i++) {
+        snprintf((char *)packet + 5, 4, "%03u", i);
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    }
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(has_logged("unable to store retained message"));
+    log_in(0, 'n', false);
+    publish(c, TO("t", 1, .retain = true), 0, 0);
+    publish(c, TO("u", 1, .retain = true), 'x', 1000);
+    end();
+}
+
+/* Starts a hub and an edge server, with a publisher on each. */
+static void open_hub_and_edge(struct sim_client *publishers[2])
+{
+    add_server("", PLAIN_HUB);
+    add_server("", EDGE);
+    for (unsigned i = 0; i < 2; i++)
+        publishers[i] = log_in(i, 'p', false);
+    sim_server_run(servers[0], 5 * SECOND);
+}
+
+static void silence_link(bool silent)
+{
+    for (unsigned i = 0; i < 2; i++)
+        sim_cut(sim_server_host(servers[i]), sim_server_host(servers[1 - i]), silent);
+}
+
+/* Discards what the silent link holds, and lets the edge server connect again. */
+static void replace_link(void)
+{
+    sim_reset(sim_server_host(servers[0]), sim_server_host(servers[1]));
+    silence_link(false);
+    sim_server_run(servers[0], 10 * SECOND);
+}
+
+static struct sim_client *log_in_v5(unsigned server)
+{
+    struct sim_client *c = sim_peer_new(servers[server], MQTT_PORT);
+    sim_client_put(c, SLICE_LIT("\x10\x0e\0\4MQTT\5\2\0\0\0\0\1v"));
+    NEED(receives(c, ""));
+    return c;
+}
+
+static void a_value_from_an_outage_is_queued_once_in_each_domain(void)
+{
+    for (unsigned from = 0; from < 2; from++) {
+        struct sim_client *publishers[2];
+        open_hub_and_edge(publishers);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        subscribe_and_leave(1, 's', SUBSCRIBE_T);
+        struct sim_client *awake = log_in(1 - from, 'a', false);
+        NEED(exchange(awake, SUBSCRIBE_T, SUBACK));
+        publish(publishers[from], TO("t", 1, .retain = true), '1', 1);
+        NEED(receives(awake, "1"));
+        silence_link(true);
+        publish(publishers[from], TO("t", 1, .retain = true), '2', 1);
+        replace_link();
+        CU_ASSERT_TRUE(receives(awake, "2"));
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12") && receives(log_in(1, 's', true), "12"));
+        end();
+    }
+}
+
+static void values_that_are_fetched_after_the_suback_arrive_as_retained(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[0], TO("t", 1, .retain = true), 'x', 1);
+    struct sim_client *c = log_in(1, 's', false), *declining = log_in_v5(1);
+    silence_link(true);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_client_put(declining, SLICE_LIT("\x82\7\0\1\0\0\1t\x21"));
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(declining).len,
+                    6); /* Only the first SUBACK waits for a silent hub. */
+    sim_server_run(servers[0], 2 * SECOND);
+    silence_link(false);
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x31\4\0\1tx")) && receives(c, ""));
+    CU_ASSERT_TRUE(receives(declining, ""));
+    end();
+}
+
+static void a_value_stays_replaced_after_its_successor_has_expired(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[1], TO("t", 1, .retain = true), '1', 1);
+    struct sim_client *c = log_in_v5(1);
+    NEED(exchange(publishers[0], SUBSCRIBE_T, SUBACK) && receives(publishers[0], "1"));
+    silence_link(true);
+    publish(c, TO("t", 1, .retain = true, .properties = SLICE_LIT("\2\0\0\0\1")), '2', 1);
+    sim_server_run(servers[0], 5 * SECOND);
+    replace_link();
+    for (unsigned i = 0; i < 2; i++)
+        CU_ASSERT_TRUE(exchange(publishers[i], SUBSCRIBE_T, SUBACK) && receives(publishers[i], ""));
+    end();
+}
+
+/* The hub has two values as release 0.3.0 stored them. The edge server has published and deleted the first.
+ */
+static void an_upgrade_brings_no_deleted_value_back_to_its_server(void)
+{
+    struct sim_client *publishers[2];
+    char node[8];
+    open_hub_and_edge(publishers);
+    struct sim_client *c = sim_client_new(servers[0], false);
+    sim_client_send(c, "CONNECT {\"headers\":true}\r\n");
+    for (const char *topic = "tu"; *topic != '\0'; topic++) {
+        hash_name8(slice_str(*topic == 't' ? "s2" : "s1"), node);
+        sim_client_send(
+            c, "HPUB $MQTT.rmsgs.%c 52 53\r\nNATS/1.0\r\nNmqtt-RFlags:1\r\nNmqtt-ROrigin:%.8s\r\n\r\n%c\r\n",
+            *topic, node, *topic);
+    }
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(exchange(publishers[1], SLICE_LIT("\x82\6\0\1\0\1+\1"), SUBACK) &&
+                   receives(publishers[1], "u"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_will_of_qos0_follows_the_last_stored_message),
+    UNIT_TEST(retained_values_leave_room_for_logins_and_removals),
+    UNIT_TEST(a_value_from_an_outage_is_queued_once_in_each_domain),
+    UNIT_TEST(values_that_are_fetched_after_the_suback_arrive_as_retained),
+    UNIT_TEST(a_value_stays_replaced_after_its_successor_has_expired),
+    UNIT_TEST(an_upgrade_brings_no_deleted_value_back_to_its_server),
     UNIT_TEST(a_wider_filter_inherits_only_the_backlog_of_the_old_one),
     UNIT_TEST(filters_that_arrive_together_share_a_save),
     UNIT_TEST(limits_and_purges_spare_the_entries_of_a_replicated_stream),
