@@ -118,17 +118,21 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
     if (erase && is_gone && manifest_erase_copies(&t->manifest, seq))
         save_removal(t, &(struct byte_buf){0});
-    if (s == NULL || !may_be_live(s, seq) || !is_gone)
+    /* An erase also takes a purged message out of its object. Without the index, a replica cannot tell. */
+    bool is_live = s != NULL && may_be_live(s, seq);
+    if (s == NULL || !is_gone || (!is_live && !(erase && segment_may_have(s, seq))))
         return rc;
     if (!manifest_remove(&t->manifest, s, seq))
         return STORE_NO_MEMORY;
     s->erased |= erase;
-    *removed |= seq <= t->manifest.split;
+    if (!is_live)
+        manifest_recount(&t->manifest, s);
+    *removed |= is_live && seq <= t->manifest.split;
     struct byte_buf record = tier_record_begin(&t->manifest, TIER_DELETE);
     buf_uv(&record, seq);
     buf_u8(&record, erase);
     save_removal(t, &record);
-    return rc == STORE_OK && !*removed && !t->view.replicated ? complete_removal(t) : rc;
+    return rc == STORE_OK && is_live && !*removed && !t->view.replicated ? complete_removal(t) : rc;
 }
 
 static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
