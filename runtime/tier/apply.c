@@ -233,11 +233,12 @@ static enum store_rc apply_to_manifest(struct tier *t, struct tier_record record
     return rc;
 }
 
-/* Without a log, a crash could otherwise keep the cut of the disk, and bring older remote messages back. */
-static void cut_remote_durably(struct tier *t)
+/* Without a log, a crash could otherwise keep the cut of the disk, and bring older remote messages back.
+ * That holds for all uploaded messages once the disk enforces the limits on those after them. */
+static void cut_remote_durably(struct tier *t, uint64_t below)
 {
     BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
-    if (t->view.replicated || !manifest_cut(&t->manifest, SLICE_EMPTY, t->manifest.split + 1))
+    if (t->view.replicated || !manifest_cut(&t->manifest, SLICE_EMPTY, below))
         return;
     tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     (void)tier_save_now(t); /* A full disk needs the cut all the more, and the save is repeated. */
@@ -252,7 +253,7 @@ static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice
     if (r.bad || filter.len > 0 || below == 0 || below > local_state(t).last + 1)
         return STORE_BAD_STATE;
     if (below > t->manifest.split)
-        cut_remote_durably(t);
+        cut_remote_durably(t, below > t->manifest.uploaded ? below : t->manifest.split + 1);
     enum store_rc rc = has_front(t, below - 1) ? store_compact(t->local, below, &dropped) : STORE_OK;
     return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
 }
