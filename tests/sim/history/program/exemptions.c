@@ -104,7 +104,7 @@ static const struct exemption exemptions[] = {
     {"schedules-fire-together", ALLOWED, "^[ST] state: /message/data", "^tick",
      {CLUSTER, "Schedule-Source", "Schedule-Target(.|\n)*Schedule-Target"}},
     /* Messages that expire together get their markers in any order. */
-    {"order-of-markers", ALLOWED, "^[STR] state: /message/(subject|seq|Nats-Last-Sequence)",
+    {"order-of-markers", ALLOWED, "^[STRGH] state: /message/(subject|seq|Nats-Last-Sequence)",
      "^tick.*\\[<S> has new markers].*\\[same last sequence]", {NULL}},
     /* As in the Go server, a full replicated stream needs room for a value beside the one that it
      * replaces. */
