@@ -160,6 +160,8 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack",
      {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null"}},
+    /* So long it also counts against the limit for a client's sourcing consumers. */
+    {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
