@@ -142,9 +142,9 @@ static const struct exemption exemptions[] = {
     /* Core NATS may drop one of several replies. */
     {"reply-dropped-without-memory", ALLOWED, " reply: ",
      "^(direct.*(batch|multi_last)|fetch).*during failed_allocation", {NULL}},
-    /* A progress report after the ack wait does not take back a redelivery that this leader has queued. */
+    /* A late progress report, or a longer ack wait, does not take back a redelivery that this leader has queued. */
     {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]", {"^tick",
-     "^ack <C> \\+WPI", EVENT}},
+     "^ack <C> \\+WPI|^edit <C> .*'ack_wait'", EVENT}},
     /* The hop of a trace is a header, which counts against max_bytes. */
     {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update)",
      {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':[1-9]"}},
