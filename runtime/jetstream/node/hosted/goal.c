@@ -193,6 +193,15 @@ static void open_stream(struct js_goal *g)
     stream_goal_reach(g);
 }
 
+/* The only copy of a stream may have lost its end. The consumer may be NULL. */
+static void rewind_to_stream(const struct hosted_stream *h, const struct hosted_consumer *c)
+{
+    uint64_t last = hosted_store_state(h).last;
+    if (c != NULL && c->replica == NULL && h->replica == NULL &&
+        consumer_store_state(c->instance.state)->delivered.stream > last)
+        consumer_rewound(c->engine, last, js_shard_now(h->shard));
+}
+
 /* Takes an open stream into the wanted Raft group, or out of any. Returns false if it cannot leave its old
  * group or found the new one yet. */
 static bool regroup_stream(const struct js_goal *g)
@@ -206,8 +215,11 @@ static bool regroup_stream(const struct js_goal *g)
         return true;
     }
     group_member_take_rest(replica_member(h));
-    if (h->replica != NULL && !replica_release(h))
+    bool leaves = h->replica != NULL;
+    if (leaves && !replica_release(h))
         return false;
+    for (size_t i = 0; leaves && i < h->consumers.count; i++) /* They may have left their groups first. */
+        rewind_to_stream(h, h->consumers.items[i].value);
     if (g->replica == NULL)
         return true;
     if (!h->lacks_memory && !replica_adopt(h, g->replica, &why)) {
@@ -369,14 +381,6 @@ static void reconcile_stream(struct js_goal *g)
 }
 
 /* ---- consumers ---- */
-
-/* The only copy of a stream may have lost its end. The consumer may be NULL. */
-static void rewind_to_stream(const struct hosted_stream *h, const struct hosted_consumer *c)
-{
-    uint64_t last = hosted_store_state(h).last;
-    if (c != NULL && h->replica == NULL && consumer_store_state(c->instance.state)->delivered.stream > last)
-        consumer_rewound(c->engine, last, js_shard_now(h->shard));
-}
 
 /* Takes the consumer out of a Raft group that is not the wanted one. Deletes its state unless it goes on as
  * R1, or this server founds the new group. */
