@@ -240,7 +240,7 @@ const struct production program_grammar[] = {
     {"update", 1, "markers", "(~markers|'subject_delete_marker_ttl':0)"},
     {"update", 2, "transform", "(~transform|'subject_transform':null)"},
     {"update", 2, "republish", "(~republish|'republish':null)"},
-    {"update", 4, "tier", "'metadata':({~tier}|null)"},
+    {"update", 4, "tier", "'metadata':({~tier}|{~tier,'midge.tier.reclaim':'%'}|null)"},
 
     {"dead_stream", 1, "", "stream D ~replicas {'subjects':['d.>'],'duplicate_window':" HOUR ",(|||'max_msg_size':2000)}"},
     {"mirror_stream", 1, "", "stream M ~replicas {'mirror':{'name':'S',&feed},&copy,(|||'mirror_direct':true)}"},
@@ -402,6 +402,7 @@ const struct production program_grammar[] = {
     {"bad_stream", 1, "", "('mirror':{'name':'S'},'subjects':['^.>']|'sources':[{'name':'a.b'}]|'republish':{'dest':'^.>'})"},
     {"bad_stream", 1, "", "('discard_new_per_subject':true|'allow_msg_counter':true|'subject_delete_marker_ttl':5)"},
     {"bad_stream", 1, "", "'metadata':{'midge.(tier.local_bytes|tier.recover|tier.take_over|tier.x|order_by|accept_loss)':'x'}"},
+    {"bad_stream", 1, "", "'metadata':{'midge.tier.(skip|read_only)':'x'}"},
     {"bad_consumer", 1, "", "('ack_policy':'x'|'opt_start_seq':3|'max_waiting':-1|'flow_control':true|'max_batch':-1)"},
     {"bad_consumer", 1, "", "('filter_subjects':['s.>','s.a.x']|'deliver_subject':'a.*'|'priority_groups':['a b'])"},
     {"bad_consumer", 1, "", "('direct':true|'sourcing':true,'max_batch':-1,'max_waiting':-1|'num_replicas':-1|'sample_freq':'x')"},
