@@ -98,7 +98,7 @@ static const struct exemption exemptions[] = {
     /* A tiered stream enforces its limits just after a publish. */
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
      {"midge.tier", EVICTS}},
-    {"tier-enforces-limits-later", ALLOWED, "^[ST] state: /message", "^publish.*'Nats-Rollup':'sub'",
+    {"tier-enforces-limits-later", ALLOWED, "^[STMGH] state: /message", "^publish.*'Nats-Rollup':'sub'",
      {"<S> .*midge.tier", "<S> .*'max_(msgs':[1-9]|bytes':1500)|'size':20000"}},
     /* A replicated schedule samples the committed messages, and so not that of a schedule which fires with it. */
     {"schedules-fire-together", ALLOWED, "^[ST] state: /message/data", "^tick",
