@@ -94,6 +94,7 @@ static const struct exemption exemptions[] = {
      "^publish.*('Nats-.*'Nats-|Nats-Expected)|^publish.*'Nats-TTL':'x'", {CLUSTER}},
     {"two-reasons-to-refuse", ALLOWED, "^. reply: [^}]*1016[56]", "^publish.*'Nats-TTL':'x'",
      {CLUSTER, "<S> .*'interest'"}},
+    {"all-subjects-need-one-replica", ALLOWED, " reply: .*capturing all subjects requires replicas", "", {CLUSTER}},
     {"consumer-replicas-match-the-stream", ALLOWED, " reply: .*10134", "", {"^consumer .*'num_replicas':1"}},
     /* A tiered stream enforces its limits just after a publish. */
     {"tier-enforces-limits-later", ALLOWED, "^R state: /message/Nats-Last-Sequence", "^publish",
