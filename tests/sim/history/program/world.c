@@ -220,8 +220,10 @@ static bool replica_differs(struct json *first, const char *name, const struct j
         json_put(first, name, json_copy(state));
     for (size_t i = 0; i < COUNT(paths); i++) {
         long long a = json_int_at(json_get(first, name), paths[i]), b = json_int_at(state, paths[i]);
-        /* With ack policy all, a follower keeps the record of a removed message until it leads. */
-        if (a != b && !(paths[i][0] == 'n' && json_is_at(state, "config.ack_policy", "all"))) {
+        /* With cumulative acks, a follower may keep the record of a removed message until it leads. */
+        bool cumulative = json_is_at(state, "config.ack_policy", "all") ||
+                          json_is_at(state, "config.ack_policy", "flow_control");
+        if (a != b && !(paths[i][0] == 'n' && cumulative)) {
             snprintf(f->target, sizeof f->target, "%s", name);
             snprintf(f->details, sizeof f->details, "%s is %lld and %lld", paths[i], a, b);
             return true;
