@@ -157,8 +157,10 @@ static bool is_removal(const struct mqtt_message *m)
 static bool has_qos(const struct mqtt_message *m)
 {
     slice flags;
-    return codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RFlags"), &flags) && flags.len > 0 &&
-           memchr("35bd", flags.ptr[flags.len - 1], 4) != NULL;
+    if (!codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RFlags"), &flags) || flags.len == 0)
+        return false;
+    uint8_t digit = flags.ptr[flags.len - 1];
+    return digit == '3' || digit == '5' || digit == 'b' || digit == 'd';
 }
 
 /* Stores `m` with this time in place of `old`, which may be NULL. Takes the reference to `m`. */

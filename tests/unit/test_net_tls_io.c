@@ -126,10 +126,21 @@ static void conn_ignore(struct net_conn *c)
 
 static void connect_client(void)
 {
-    static const struct env_ops ops = {.wall_ns = clock_ns, .mono_ns = clock_ns, .loop_new = loop_new, .loop_wake = loop_ignore,
-        .loop_arm = loop_arm, .loop_stop = loop_ignore, .loop_join = loop_ignore, .loop_free = loop_ignore,
-        .pipe_attach = pipe_attach, .pipe_want = pipe_want, .pipe_read = pipe_read, .pipe_writev = pipe_writev, .pipe_close = pipe_close};
-    static const struct net_conn_handler handler = {.bytes = on_bytes, .secured = on_secured, .closed = conn_ignore, .free = conn_ignore};
+    static const struct env_ops ops = {.wall_ns = clock_ns,
+                                       .mono_ns = clock_ns,
+                                       .loop_new = loop_new,
+                                       .loop_wake = loop_ignore,
+                                       .loop_arm = loop_arm,
+                                       .loop_stop = loop_ignore,
+                                       .loop_join = loop_ignore,
+                                       .loop_free = loop_ignore,
+                                       .pipe_attach = pipe_attach,
+                                       .pipe_want = pipe_want,
+                                       .pipe_read = pipe_read,
+                                       .pipe_writev = pipe_writev,
+                                       .pipe_close = pipe_close};
+    static const struct net_conn_handler handler = {
+        .bytes = on_bytes, .secured = on_secured, .closed = conn_ignore, .free = conn_ignore};
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
     X509 *cert = new_certificate("server", key, NULL, START + 1);
     X509_sign(cert, key, EVP_sha256());
