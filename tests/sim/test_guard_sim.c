@@ -82,6 +82,7 @@ slice __wrap_js_metadata_get(const struct codec_json_map *m, const char *key)
 static void test_the_servers_agree_with_the_oracle(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, guard_sim), 0);
+    CU_ASSERT_PTR_NULL(guard_sim(1101065, NULL)); /* MQTT at a leaf node that may receive nothing */
     for (size_t kind = 0; kind < 4; kind++) {
         printf("kind %zu: %u delivered, %u withheld\n", kind, guard_totals.delivered[kind],
                guard_totals.withheld[kind]);

@@ -29,6 +29,9 @@ static bool is_imported(const struct leaf *f, slice subject)
 
 bool leaf_mqtt_hides(const struct leaf *f, slice subject)
 {
+    /* A leaf node that sees the hub's mark waits for replies, which its lists may withhold. */
+    if (slice_eq_str(subject, MQTT_SYNC "hub"))
+        return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
     if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || leaf_rules_same_domain(leaf_rules_of(f)))
         return false;
     for (size_t i = 0; i < sizeof wide / sizeof wide[0]; i++) {
