@@ -266,7 +266,7 @@ static void ask_next(struct mqtt_account *a)
     int n =
         snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.%s", b->creating ? "CREATE" : "INFO", s->name);
     const struct mqtt_request q = {.kind = b->creating ? "SC" : "SL",
-                                   .patience = b->is_passive ? MQTT_BRIEFLY : MQTT_LOGIN_PATIENCE,
+                                   .retry_timeout = b->is_passive ? MQTT_BRIEFLY : MQTT_LOGIN_RETRY_TIMEOUT,
                                    .subject = slice_make(subject, (size_t)n),
                                    .body =
                                        b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};

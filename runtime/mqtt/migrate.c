@@ -46,7 +46,7 @@ static void ask(struct mqtt_migration *g, const char *kind, const char *call, sl
     const struct mqtt_reply none = {.failed = "out of memory"};
     int n = snprintf(subject, sizeof subject, "$JS.API.%s.%.255s", call, current(g));
     const struct mqtt_request q = {
-        .kind = kind, .patience = MQTT_BRIEFLY, .subject = slice_make(subject, (size_t)n), .body = body};
+        .kind = kind, .retry_timeout = MQTT_BRIEFLY, .subject = slice_make(subject, (size_t)n), .body = body};
     if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
 }

@@ -54,7 +54,7 @@ static const struct codec_json_table old_table =
 static void ask(struct mqtt_move *g, const char *kind, const char *subject, slice body, mqtt_reply_fn *answer)
 {
     const struct mqtt_request q = {
-        .kind = kind, .patience = MQTT_BRIEFLY, .subject = slice_str(subject), .body = body};
+        .kind = kind, .retry_timeout = MQTT_BRIEFLY, .subject = slice_str(subject), .body = body};
     const struct mqtt_reply none = {.failed = "out of memory"};
     if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);

@@ -81,8 +81,8 @@ struct mqtt_request {
     /* Above 0: the request is a probe. It is sent once, without admission, and fails after so many ns or at
      * once without responders. */
     int64_t timeout;
-    int64_t patience; /* any other is repeated for js_api_timeout, or for so many ns if that is less; 0: no
-                         less */
+    int64_t retry_timeout; /* any other is repeated for js_api_timeout, or for so many ns if that is less; 0:
+                         no less */
     /* If not NULL, this holds the pending request for mqtt_cancel, and NULL from its callback on. A request
      * with a handle and no timeout is repeated and ended by its caller alone, who repeats it by sending it
      * again. */
@@ -90,10 +90,10 @@ struct mqtt_request {
     bool unwatched; /* "SP": the record needs nothing from the reapers of other servers */
 };
 
-/* The patience for a request that has a retry of its own, or that a client would not wait for. */
-#define MQTT_BRIEFLY        (5 * MQTT_SECOND)
-#define MQTT_LOGIN_PATIENCE (15 * MQTT_SECOND)
-#define MQTT_NO_RESPONDERS  "no responders"
+/* The retry timeout for a request that has a retry of its own, or that a client would not wait for. */
+#define MQTT_BRIEFLY             (5 * MQTT_SECOND)
+#define MQTT_LOGIN_RETRY_TIMEOUT (15 * MQTT_SECOND)
+#define MQTT_NO_RESPONDERS       "no responders"
 
 /* The outcome of a request, valid during the callback. */
 struct mqtt_reply {
@@ -316,9 +316,10 @@ struct mqtt_account *mqtt_first_account(struct mqtt_host *h);
 
 /* ---- the link to the queues: link.c. Any loop, unless one is named. ---- */
 
-#define MQTT_LINK_LOOKUP    \
-    ((struct mqtt_request){ \
-        .kind = "SL", .patience = MQTT_BRIEFLY, .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
+#define MQTT_LINK_LOOKUP                                  \
+    ((struct mqtt_request){.kind = "SL",                  \
+                           .retry_timeout = MQTT_BRIEFLY, \
+                           .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
 
 /* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
 bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);

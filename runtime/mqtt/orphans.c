@@ -1,6 +1,6 @@
 /* Deletes the queues whose records are gone, as after a purge of $MQTT_sess. No client can resume such a
  * queue, and the reaper does not see it. A sweep reads the queues' entries and looks for the record of each.
- * Any failure ends it, and the next one starts anew. Owner thread: the first loop. */
+ * Any failure ends it, and the next one starts from the beginning. Owner thread: the first loop. */
 #include "mqtt/session_private.h"
 
 #include <stdio.h>

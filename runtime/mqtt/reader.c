@@ -23,7 +23,7 @@ static void ask(struct mqtt_feed *f, const char *verb, const struct byte_buf *bo
     char subject[MQTT_NAME];
     struct mqtt_request q = {.kind = "QR", .body = buf_view(body)};
     if (f->state != MQTT_FEED_DELETE) /* The feed repeats `open` itself, with its present filters. */
-        q.patience = MQTT_BRIEFLY;
+        q.retry_timeout = MQTT_BRIEFLY;
     if (!body->failed) /* A request without a subject fails. */
         q.subject = mqtt_link_subject(f->session->account, verb, subject);
     mqtt_session_request(f->session, &q, fn, f);

@@ -64,7 +64,7 @@ struct mqtt_pending_request {
     struct mqtt_pending_request **handle;
     int64_t asked; /* when it was first sent */
     int64_t full_until;
-    int64_t patience; /* 0: its caller ends it */
+    int64_t retry_timeout; /* 0: its caller ends it */
     struct net_timer timer;
     struct mqtt_lane *lane;                   /* NULL: it needs no admission, and is not repeated */
     struct mqtt_pending_request *prev, *next; /* in the lane, while it waits */
@@ -106,7 +106,7 @@ static bool is_kind(const struct mqtt_pending_request *call, const char *kind)
 
 static bool is_repeated_here(const struct mqtt_pending_request *call)
 {
-    return call->lane != NULL && call->patience > 0;
+    return call->lane != NULL && call->retry_timeout > 0;
 }
 
 static void put_hex(struct codec_out *out, uint64_t number, unsigned digits)
@@ -120,7 +120,7 @@ static void put_hex(struct codec_out *out, uint64_t number, unsigned digits)
 /* The timer is armed already or has just fired, or else the caller has a timer of its own. */
 static void wake_after(struct mqtt_pending_request *call, int64_t delay)
 {
-    int64_t at = env_mono_ns(call->loop->env) + delay, end = call->asked + call->patience;
+    int64_t at = env_mono_ns(call->loop->env) + delay, end = call->asked + call->retry_timeout;
     net_arm(call->loop, &call->timer, at < end ? at : end, on_timer, call);
 }
 
@@ -128,7 +128,7 @@ static void wake_after(struct mqtt_pending_request *call, int64_t delay)
 static int64_t silence_of(const struct mqtt_pending_request *call)
 {
     if (!is_repeated_here(call))
-        return call->patience;
+        return call->retry_timeout;
     return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_BRIEFLY
                                                                                     : 2 * MQTT_SECOND) +
            (int64_t)call->weight * SILENCE_PER_WEIGHT;
@@ -146,7 +146,7 @@ static void attempt(struct mqtt_pending_request *call, struct message *m)
     call->attempts += !call->unheard;
     if (call->unheard)
         pause_after_failure(call);
-    else if (call->patience > 0)
+    else if (call->retry_timeout > 0)
         wake_after(call, silence_of(call));
 }
 
@@ -246,7 +246,8 @@ static void time_out(struct mqtt_pending_request *call)
                  client_duration(call->loop->now - call->asked, after), call->kind, LOG_SLICE(call->subject),
                  LOG_SLICE(call->reply));
     else if (!call->unheard)
-        snprintf(text, sizeof text, "no JetStream ack within %s", client_duration(call->patience, after));
+        snprintf(text, sizeof text, "no JetStream ack within %s",
+                 client_duration(call->retry_timeout, after));
     finish(call,
            &(struct mqtt_reply){.failed = call->error.len > 0 ? NULL : text, .data = buf_view(&call->error)});
 }
@@ -259,11 +260,11 @@ static void on_timer(void *ctx)
     if (mqtt_admission_progress(call) > call->asked)
         call->asked = mqtt_admission_progress(call);
     int64_t lasted = call->loop->now - call->asked;
-    if (!is_repeated_here(call) || lasted >= call->patience ||
+    if (!is_repeated_here(call) || lasted >= call->retry_timeout ||
         (call->unheard && !mqtt_is_worth_retrying(call->account, &unheard, lasted, &call->full_until)))
         time_out(call);
     else if (call->waits)
-        wake_after(call, call->patience);
+        wake_after(call, call->retry_timeout);
     else
         attempt_copy(call);
 }
@@ -321,7 +322,7 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
     struct mqtt_js_response answer;
     int64_t lasted = call->loop->now - call->asked;
-    if ((call->traits & PREFERS_LEADER) && call->patience <= MQTT_BRIEFLY && is_leaderless(r->data))
+    if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_BRIEFLY && is_leaderless(r->data))
         return true;
     if (!is_repeated_here(call) ||
         memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)
@@ -587,8 +588,8 @@ static struct mqtt_pending_request *open_call(const struct mqtt_pending_request 
     call->hdr = bytes_keep(&at, keeps ? m->hdr : SLICE_EMPTY);
     call->data = bytes_keep(&at, keeps ? m->data : SLICE_EMPTY);
     call->asked = env_mono_ns(call->loop->env); /* The turn may have begun long ago. */
-    if (call->patience > 0 &&
-        !net_arm(call->loop, &call->timer, call->asked + call->patience, on_timer, call)) {
+    if (call->retry_timeout > 0 &&
+        !net_arm(call->loop, &call->timer, call->asked + call->retry_timeout, on_timer, call)) {
         free(call);
         return NULL;
     }
@@ -605,9 +606,9 @@ static bool submit(struct mqtt_pending_request *wanted, const struct mqtt_reques
     memcpy(wanted->kind, q->kind, sizeof wanted->kind);
     wanted->traits = traits_of(q->kind);
     wanted->handle = q->handle;
-    wanted->patience = q->timeout > 0 || q->handle != NULL     ? q->timeout
-                       : q->patience > 0 && q->patience < most ? q->patience
-                                                               : most;
+    wanted->retry_timeout = q->timeout > 0 || q->handle != NULL               ? q->timeout
+                            : q->retry_timeout > 0 && q->retry_timeout < most ? q->retry_timeout
+                                                                              : most;
     struct mqtt_lane *lane =
         &wanted->account
              ->lanes[wanted->loop->index][wanted->traits & WRITES ? MQTT_LANE_WRITES : MQTT_LANE_API];
@@ -668,7 +669,7 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
                                                 .answer = fn,
                                                 .ctx = ctx,
                                                 .handle = handle,
-                                                .patience = delay,
+                                                .retry_timeout = delay,
                                                 .traits = PIPELINED,
                                                 .unheard = true};
     return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;

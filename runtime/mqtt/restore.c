@@ -42,7 +42,7 @@ static bool ask_leader(struct pass *p, const char *verb, struct byte_buf *body, 
 {
     char subject[MQTT_NAME];
     const struct mqtt_request q = {.kind = "QR",
-                                   .patience = MQTT_BRIEFLY,
+                                   .retry_timeout = MQTT_BRIEFLY,
                                    .subject = mqtt_link_subject(p->account, verb, subject),
                                    .body = buf_view(body)};
     bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, ctx);

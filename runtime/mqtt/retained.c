@@ -572,7 +572,7 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end
              "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
              token, token);
     const struct mqtt_request q = {.kind = "CC",
-                                   .patience = done != NULL ? MQTT_LOGIN_PATIENCE : MQTT_BRIEFLY,
+                                   .retry_timeout = done != NULL ? MQTT_LOGIN_RETRY_TIMEOUT : MQTT_BRIEFLY,
                                    .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM),
                                    .body = slice_str(body)};
     struct load *load = malloc(sizeof *load);
@@ -663,7 +663,7 @@ static bool follow_check(struct mqtt_retained *r, int64_t now)
 bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket)
 {
     const struct mqtt_request q = {
-        .kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." STREAM), .patience = MQTT_BRIEFLY};
+        .kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." STREAM), .retry_timeout = MQTT_BRIEFLY};
     struct mqtt_retained *r = a->retained;
     pthread_mutex_lock(&r->lock);
     bool reloads = follow_check(r, l->now), passed = r->checked >= ticket,

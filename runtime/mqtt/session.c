@@ -199,8 +199,8 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
     const struct request wanted = {.session = s, .fn = fn, .ctx = ctx};
     struct request *r = q->subject.len == 0 ? NULL : malloc(sizeof *r);
     struct mqtt_request timed = *q;
-    if (timed.patience == 0 && !s->active)
-        timed.patience = MQTT_LOGIN_PATIENCE;
+    if (timed.retry_timeout == 0 && !s->active)
+        timed.retry_timeout = MQTT_LOGIN_RETRY_TIMEOUT;
     mqtt_session_hold(s);
     if (r != NULL) {
         *r = wanted;

@@ -129,8 +129,9 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
     if (p->qos > 0 || m->hurried || (!recent && m->acks == NULL) || !mqtt_uses_queues(m->account) ||
         (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
         return false;
-    const struct mqtt_request flush = {
-        .kind = "QF", .patience = MQTT_BRIEFLY, .subject = mqtt_link_subject(m->account, "flush", subject)};
+    const struct mqtt_request flush = {.kind = "QF",
+                                       .retry_timeout = MQTT_BRIEFLY,
+                                       .subject = mqtt_link_subject(m->account, "flush", subject)};
     /* A released QoS 2 message is loaded before it is stored, so a flush would come too early. */
     m->flushing =
         is_releasing(m) || retry_wait(m) > 0

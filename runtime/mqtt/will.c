@@ -238,8 +238,9 @@ static void on_flushed(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 static void publish_after_flush(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
-    const struct mqtt_request flush = {
-        .kind = "QF", .patience = MQTT_BRIEFLY, .subject = mqtt_link_subject(s->account, "flush", subject)};
+    const struct mqtt_request flush = {.kind = "QF",
+                                       .retry_timeout = MQTT_BRIEFLY,
+                                       .subject = mqtt_link_subject(s->account, "flush", subject)};
     mqtt_session_request(s, &flush, on_flushed, NULL);
 }
 

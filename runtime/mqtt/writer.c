@@ -15,12 +15,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SILENCE          (2 * MQTT_SECOND)
-#define SILENCE_PER_BYTE 6000 /* ns */
-#define REFUSAL_PAUSE    (MQTT_SECOND / 100)
-#define WILL_PATIENCE    (120 * MQTT_SECOND)
-#define BYTES_MAX        ((size_t)16 << 20)
-#define STALLED_MAX      ((size_t)256 << 10)
+#define SILENCE            (2 * MQTT_SECOND)
+#define SILENCE_PER_BYTE   6000 /* ns */
+#define REFUSAL_PAUSE      (MQTT_SECOND / 100)
+#define WILL_RETRY_TIMEOUT (120 * MQTT_SECOND)
+#define BYTES_MAX          ((size_t)16 << 20)
+#define STALLED_MAX        ((size_t)256 << 10)
 
 struct write {
     struct write *next;
@@ -60,9 +60,9 @@ static size_t size_of(const struct write *x)
     return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
 }
 
-static int64_t patience_of(const struct write *x)
+static int64_t retry_timeout_of(const struct write *x)
 {
-    return x->flags & MQTT_WRITE_WILL ? WILL_PATIENCE
+    return x->flags & MQTT_WRITE_WILL ? WILL_RETRY_TIMEOUT
                                       : atomic_load(&x->writer->session->account->host->api_timeout);
 }
 
@@ -209,7 +209,7 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
     int64_t pause = waits_for_room ? MQTT_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
     mqtt_cancel(&w->pause);
-    if (s->is_wanted || lasted >= patience_of(w->first) ||
+    if (s->is_wanted || lasted >= retry_timeout_of(w->first) ||
         !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &w->first->full_until)) ||
         !mqtt_pause(s->account, s->loop, pause, retry, w, &w->pause))
         give_up(w, failure);
@@ -254,9 +254,10 @@ static void on_timer(void *ctx)
     (void)arm_timer(w); /* A timer that has just fired needs no allocation. */
     if (mqtt_admission_progress(w->first->call) > w->progress_at)
         w->progress_at = w->tried_at = mqtt_admission_progress(w->first->call);
-    if (w->pause != NULL || (!is_silent(w) && now_of(w) - w->progress_at < patience_of(w->first)))
+    if (w->pause != NULL || (!is_silent(w) && now_of(w) - w->progress_at < retry_timeout_of(w->first)))
         return;
-    snprintf(text, sizeof text, "no JetStream ack within %s", client_duration(patience_of(w->first), after));
+    snprintf(text, sizeof text, "no JetStream ack within %s",
+             client_duration(retry_timeout_of(w->first), after));
     retry_later(w, &(struct mqtt_js_response){.outcome = MQTT_PASSING,
                                               .has_error = true,
                                               .error = {.description = slice_str(text)}});

@@ -374,16 +374,16 @@ static void update(const char *name, slice config)
     api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
 }
 
-/* Sets a key until `is_done` holds for the number. Fails once a problem has lasted, or after `patience`. */
+/* Sets a key until `is_done` holds for the number. Fails once a problem has lasted, or after `timeout`. */
 static void command(const char *name, const char *path, int64_t number,
-                    bool (*is_done)(const char *name, int64_t), int64_t patience)
+                    bool (*is_done)(const char *name, int64_t), int64_t timeout)
 {
     bool done;
     slice value = number > 0 ? cli_format("\"%lld\"", (long long)number) : SLICE_LIT("\"true\""),
           problem = SLICE_EMPTY;
     update(name, json_set(json_get(info_of(name), "config"), path, value));
     for (int64_t began = cli_now();
-         !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : patience);) {
+         !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
         cli_sleep(CLI_SECOND / 20 + (cli_now() - began) / 20);
         problem = json_get_text(tier_of(name), "problem");
     }
