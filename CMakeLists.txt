@@ -28,6 +28,7 @@ pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+pkg_check_modules(CURL REQUIRED libcurl>=7.66) # only its headers: server/http/libcurl.h
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack-c msgpack) # for the tools; version 6 renamed the module
 # Debian 13's msgpack-c.pc names the relative directory "include", which CMake refuses.
 list(FILTER MSGPACK_INCLUDE_DIRS INCLUDE REGEX "^/")
@@ -51,7 +52,8 @@ midge_module(fabric  DEPENDS midge-client midge-delivery midge-account midge-int
 midge_module(jetstream DEPENDS midge-delivery midge-account midge-raft midge-tier midge-store midge-interest midge-net midge-codec)
 midge_module(mqtt    DEPENDS midge-jetstream midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_program(midge server DEPENDS midge-mqtt midge-jetstream midge-fabric midge-client midge-websocket midge-delivery
-    midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB)
+    midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB ${CMAKE_DL_LIBS})
+target_include_directories(midge-server SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 
 pkg_check_modules(PCAP QUIET libpcap)
 option(MIDGE_DECODE "build midge decode and midge capture, which need libpcap" ${PCAP_FOUND})

@@ -14,7 +14,7 @@ COPY --from=build /files/root /
 COPY --from=build --chown=1000:1000 /files/writable /
 LABEL org.opencontainers.image.title="midge" \
       org.opencontainers.image.description="A NATS server in C, with JetStream" \
-      org.opencontainers.image.licenses="Apache-2.0 AND LGPL-2.1-or-later AND BSD-2-Clause AND BSD-3-Clause AND BSL-1.0 AND MIT AND MPL-2.0 AND Zlib AND GPL-3.0-or-later WITH GCC-exception-3.1"
+      org.opencontainers.image.licenses="Apache-2.0 AND LGPL-2.1-or-later AND BSD-2-Clause AND BSD-3-Clause AND BSL-1.0 AND curl AND MIT AND MPL-2.0 AND Zlib AND GPL-3.0-or-later WITH GCC-exception-3.1"
 ENV PATH=/usr/local/bin:/
 USER 1000:1000
 WORKDIR /

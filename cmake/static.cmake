@@ -61,6 +61,13 @@ static_tool(cli midge-cli midge-commands)
 
 get_target_property(linked midge LINK_LIBRARIES)
 static_collect(${linked} PkgConfig::MSGPACK)
+find_library(CURL_ARCHIVE libcurl-http.a) # from tools/static/curl.sh
+if(CURL_ARCHIVE)
+    set_property(SOURCE server/static/libcurl_linked.c APPEND PROPERTY COMPILE_DEFINITIONS MIDGE_HAS_CURL_ARCHIVE)
+    target_link_libraries(midge-static PRIVATE ${CURL_ARCHIVE})
+elseif(CMAKE_CROSSCOMPILING)
+    message(WARNING "midge-static will make no HTTP requests, because libcurl-http.a was not found")
+endif()
 target_link_libraries(midge-static PRIVATE -Wl,--start-group ${static_libraries} pcap -Wl,--end-group)
 # A position-independent file gets address space randomisation. glibc has no such start-up code for 32-bit ARM.
 target_link_options(midge-static PRIVATE $<IF:$<EQUAL:${CMAKE_SIZEOF_VOID_P},8>,-static-pie,-static>
@@ -83,6 +90,10 @@ if(CMAKE_CROSSCOMPILING AND NOT MIDGE_TESTS)
         target_link_libraries(${name} PRIVATE midge-sim cunit -s)
         set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/cross/tests)
     endforeach()
+    if(CURL_ARCHIVE)
+        target_sources(test_http_client PRIVATE server/static/libcurl_linked.c)
+        target_link_libraries(test_http_client PRIVATE ${CURL_ARCHIVE} PkgConfig::OPENSSL)
+    endif()
 endif()
 
 # The tests of a release build run the image, where this machine has the archives that the file needs.

@@ -32,7 +32,7 @@ target_sources(fuzz_member PRIVATE ../server/embed/no_stacks.c)
 target_sources(fuzz_commands PRIVATE script.c)
 target_link_libraries(fuzz_commands PRIVATE midge-commands)
 foreach(function settings_get cli_now cli_sleep cli_fail cli_note cli_scope_begin cli_scope_end
-    http_socket_connect http_socket_start_tls http_socket_write http_socket_read)
+    cli_socket_connect cli_socket_start_tls cli_socket_write cli_socket_read)
     target_link_options(fuzz_commands PRIVATE -Wl,--wrap=${function})
 endforeach()
 

@@ -78,10 +78,10 @@ WRAPPED(cli_fail);
 WRAPPED(cli_note);
 WRAPPED(cli_scope_begin);
 WRAPPED(cli_scope_end);
-WRAPPED(http_socket_connect);
-WRAPPED(http_socket_start_tls);
-WRAPPED(http_socket_write);
-WRAPPED(http_socket_read);
+WRAPPED(cli_socket_connect);
+WRAPPED(cli_socket_start_tls);
+WRAPPED(cli_socket_write);
+WRAPPED(cli_socket_read);
 
 const struct settings *__wrap_settings_get(void)
 {
@@ -127,21 +127,21 @@ void __wrap_cli_scope_end(struct arena *outer)
     __real_cli_scope_end(outer);
 }
 
-bool __wrap_http_socket_connect(struct http_socket *s, struct env *env, int64_t deadline, const char *host,
-                                uint16_t port)
+bool __wrap_cli_socket_connect(struct cli_socket *s, struct env *env, int64_t deadline, const char *host,
+                               uint16_t port)
 {
     fuzz_check(host[0] != '\0' && strpbrk(host, "@/ ") == NULL && port != 0);
-    *s = (struct http_socket){.env = env, .deadline = deadline, .fd = -1};
+    *s = (struct cli_socket){.env = env, .deadline = deadline, .fd = -1};
     return true;
 }
 
-bool __wrap_http_socket_start_tls(struct http_socket *s, struct net_tls_context *ctx, const char *host)
+bool __wrap_cli_socket_start_tls(struct cli_socket *s, struct net_tls_context *ctx, const char *host)
 {
     return s != NULL && ctx != NULL && host != NULL;
 }
 
 /* Whatever the server has sent, the command writes valid protocol. */
-bool __wrap_http_socket_write(struct http_socket *s, slice bytes)
+bool __wrap_cli_socket_write(struct cli_socket *s, slice bytes)
 {
     struct codec_client parser;
     struct codec_client_event event;
@@ -153,7 +153,7 @@ bool __wrap_http_socket_write(struct http_socket *s, slice bytes)
 }
 
 /* An empty step is a timeout. The end of the script interrupts the command. */
-ssize_t __wrap_http_socket_read(struct http_socket *s, void *buf, size_t size)
+ssize_t __wrap_cli_socket_read(struct cli_socket *s, void *buf, size_t size)
 {
     struct script_values values = {.server_id = ""};
     struct byte_buf bytes = {0};

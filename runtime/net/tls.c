@@ -204,10 +204,7 @@ void net_tls_free(struct net_tls *t)
 bool net_tls_is_pinned(struct net_tls_context *ctx, const struct net_tls *t)
 {
     struct net_tls_context *newest = net_tls_newest(ctx);
-    char pin[65];
-    bool pinned = newest->pin_count == 0, known = !pinned && t != NULL && net_tls_peer_pin(t, pin);
-    for (size_t i = 0; known && !pinned && i < newest->pin_count; i++)
-        pinned = strcmp(newest->pins[i], pin) == 0;
+    bool pinned = tls_pins_allow(newest, t != NULL ? SSL_get0_peer_certificate(t->ssl) : NULL);
     net_tls_context_drop(newest);
     return pinned;
 }
@@ -369,6 +366,15 @@ static bool pin_of(const X509 *cert, char hex[65])
     if (ok)
         write_hex(md, hex);
     return ok;
+}
+
+bool tls_pins_allow(const struct net_tls_context *ctx, const X509 *cert)
+{
+    char pin[65];
+    bool pinned = ctx->pin_count == 0, known = !pinned && pin_of(cert, pin);
+    for (size_t i = 0; known && !pinned && i < ctx->pin_count; i++)
+        pinned = strcmp(ctx->pins[i], pin) == 0;
+    return pinned;
 }
 
 bool net_tls_peer_pin(const struct net_tls *t, char hex[65])

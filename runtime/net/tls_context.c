@@ -40,7 +40,6 @@ static int judge_security(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, 
 
 static void set_security(struct net_tls_context *ctx, SSL_CTX *ssl)
 {
-    ctx->security = SSL_CTX_get_security_callback(ssl);
     SSL_CTX_set_security_level(ssl, 1);
     SSL_CTX_set0_security_ex_data(ssl, ctx);
     SSL_CTX_set_security_callback(ssl, judge_security);
@@ -177,11 +176,10 @@ static bool copy_pins(struct net_tls_context *ctx, const struct net_tls_config *
     return true;
 }
 
-static bool configure(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
+bool tls_set_protocol(struct net_tls_context *ctx, SSL_CTX *ssl, char *err, size_t size)
 {
-    SSL_CTX *ssl = ctx->ssl;
     set_security(ctx, ssl);
-    SSL_CTX_set_min_proto_version(ssl, c->min_version == 13 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    SSL_CTX_set_min_proto_version(ssl, ctx->min_version);
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                  SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
 #ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
@@ -192,15 +190,37 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                               SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    if (SSL_CTX_set_cipher_list(ssl, ctx->ciphers) != 1)
+        return fail(err, size, "setting ciphers", ctx->ciphers);
+    if (SSL_CTX_set_ciphersuites(ssl, ctx->ciphersuites) != 1)
+        return fail(err, size, "setting cipher suites", ctx->ciphersuites);
+    return SSL_CTX_set1_groups_list(ssl, ctx->curves) == 1 || fail(err, size, "setting curves", ctx->curves);
+}
+
+static bool copy_protocol(struct net_tls_context *ctx, const struct net_tls_config *c)
+{
+    ctx->security = SSL_CTX_get_security_callback(ctx->ssl);
+    ctx->min_version = c->min_version == 13 ? TLS1_3_VERSION : TLS1_2_VERSION;
+    ctx->ciphers = strdup(c->ciphers != NULL ? c->ciphers : CIPHERS);
+    ctx->ciphersuites = strdup(c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES);
+    ctx->curves = strdup(c->curves != NULL ? c->curves : net_tls_default_groups());
+    return ctx->ciphers != NULL && ctx->ciphersuites != NULL && ctx->curves != NULL;
+}
+
+static bool configure(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
+{
+    SSL_CTX *ssl = ctx->ssl;
     SSL_CTX_set_num_tickets(ssl, 1); /* as the Go server sends; OpenSSL would make and encrypt two */
     /* Clients go on with their sessions by tickets; without a name OpenSSL refuses those that had to show a
      * certificate. */
     static const unsigned char sessions[] = "midge";
     if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1 ||
-        (c->verify && !tls_ticket_check_expiry(ctx)) || !copy_pins(ctx, c)) {
+        (c->verify && !tls_ticket_check_expiry(ctx)) || !copy_pins(ctx, c) || !copy_protocol(ctx, c)) {
         net_tls_last_error(err, size, "out of memory");
         return false;
     }
+    if (!tls_set_protocol(ctx, ssl, err, size))
+        return false;
     if (c->pair_count == 1) {
         if (!load_pair(ssl, &c->pairs[0], err, size))
             return false;
@@ -216,15 +236,6 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     ctx->insecure = c->insecure;
     ctx->rate_limit = c->rate_limit;
     tls_staple_use(ctx);
-    const char *ciphers = c->ciphers != NULL ? c->ciphers : CIPHERS;
-    const char *suites = c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES;
-    const char *curves = c->curves != NULL ? c->curves : net_tls_default_groups();
-    if (SSL_CTX_set_cipher_list(ssl, ciphers) != 1)
-        return fail(err, size, "setting ciphers", ciphers);
-    if (SSL_CTX_set_ciphersuites(ssl, suites) != 1)
-        return fail(err, size, "setting cipher suites", suites);
-    if (SSL_CTX_set1_groups_list(ssl, curves) != 1)
-        return fail(err, size, "setting curves", curves);
     return true;
 }
 
@@ -289,6 +300,9 @@ void net_tls_context_drop(struct net_tls_context *ctx)
         SSL_CTX_free(ctx->pairs[i]);
     free(ctx->pairs);
     free(ctx->pins);
+    free(ctx->ciphers);
+    free(ctx->ciphersuites);
+    free(ctx->curves);
     if (ctx->judge.free != NULL)
         ctx->judge.free(ctx->judge.ctx);
     net_staple_drop(ctx->staple);

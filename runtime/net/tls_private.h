@@ -21,6 +21,8 @@ struct net_tls_context {
     bool has_roots; /* ... and has read the file of them; under `roots` */
     pthread_mutex_t roots;
     net_tls_security *security; /* OpenSSL's own */
+    int min_version;
+    char *ciphers, *ciphersuites, *curves;
     pthread_mutex_t renewing;
     struct net_tls_context *newer; /* under the lock; NULL: it is the newest */
     struct net_staple *staple;
@@ -55,6 +57,13 @@ struct net_tls_context *net_tls_newest(struct net_tls_context *ctx);
 
 /* The first that a context shows, or NULL. */
 X509 *net_tls_first_certificate(const struct net_tls_context *ctx);
+
+/* Gives `ssl` the context's versions, algorithms and options. Returns false with a sentence in `err`. */
+bool tls_set_protocol(struct net_tls_context *ctx, SSL_CTX *ssl, char *err, size_t size);
+/* Verifies the peer's chain and name. A refusal is kept in the session, and sets the error of `store`. */
+bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store);
+/* Returns whether the context has no pins, or the key of `cert`, which may be NULL. */
+bool tls_pins_allow(const struct net_tls_context *ctx, const X509 *cert);
 
 /* One step of OpenSSL's handshake. */
 enum net_tls_step net_tls_shake(struct net_tls *t, char *err, size_t err_size);

@@ -92,13 +92,6 @@ static void explain(struct net_tls *t, X509_STORE_CTX *store, int error)
 
 /* ---- the judgement ---- */
 
-/* NULL: nobody is judged, OpenSSL looks for what belongs to our own certificate. */
-static struct net_tls *session_of(const X509_STORE_CTX *store)
-{
-    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-    return ssl == NULL ? NULL : SSL_get_app_data(ssl);
-}
-
 static bool has_signed(X509 *issuer, X509 *x)
 {
     return X509_check_issued(issuer, x) == X509_V_OK && X509_verify(x, X509_get0_pubkey(issuer)) == 1;
@@ -212,7 +205,8 @@ static void read_roots(struct net_tls_context *ctx)
 
 static int find_issuer(X509 **issuer, X509_STORE_CTX *store, X509 *x)
 {
-    const struct net_tls *t = session_of(store);
+    /* There is no session while OpenSSL builds the chain of the server's own certificate. */
+    const struct net_tls *t = X509_STORE_CTX_get_app_data(store);
     *issuer = issuer_of(store, x);
     if (*issuer == NULL && t != NULL && t->ctx->of_system) {
         read_roots(t->ctx);
@@ -359,22 +353,28 @@ static int alerting(int error)
     }
 }
 
-/* OpenSSL calls it instead of its own verification. */
-static int judge(X509_STORE_CTX *store, void *arg)
+bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
 {
-    (void)arg;
-    struct net_tls *t = session_of(store);
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
     X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_S));
-    int error = judge_peer(store, t->server);
+    int error =
+        X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t->server) : X509_V_ERR_OUT_OF_MEM;
     bool later = t->ctx->judge.staples && t->server != NULL; /* when its answer has come, too */
     if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))
-        return 1;
+        return true;
     if (error != X509_V_OK)
         explain(t, store, error);
     X509_STORE_CTX_set_error(store, t->server != NULL ? X509_V_ERR_CERT_REJECTED : alerting(error));
-    return 0;
+    return false;
+}
+
+/* OpenSSL calls this instead of its own verification. */
+static int judge(X509_STORE_CTX *store, void *arg)
+{
+    (void)arg;
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    return tls_verify_peer(SSL_get_app_data(ssl), store);
 }
 
 /* ---- authorities ---- */

@@ -2,7 +2,7 @@
 
 #include "server/cli/dial_private.h"
 #include "server/cli/settings.h"
-#include "server/http/http_socket.h"
+#include "server/cli/socket.h"
 
 #include <midge/client.h>
 #include <midge/headers.h>
@@ -36,7 +36,7 @@ struct kept {
 };
 
 static struct {
-    struct http_socket socket;
+    struct cli_socket socket;
     bool open, logged_in, reconnects, expects_denial;
     int64_t attended; /* the last time at which the command read from the socket */
     struct codec_server parser;
@@ -107,7 +107,7 @@ static bool write_queued(void)
     slice bytes = codec_out_slice(&nc.out);
     nc.out.len = 0;
     nc.socket.deadline = connection_deadline();
-    return http_socket_write(&nc.socket, bytes);
+    return cli_socket_write(&nc.socket, bytes);
 }
 
 /* Reads more bytes. Returns GOT_MESSAGE if it did. */
@@ -120,7 +120,7 @@ static enum outcome fill(int64_t deadline)
     }
     uint8_t *to = codec_out_room(&nc.in, READ_SIZE);
     nc.socket.deadline = deadline;
-    ssize_t n = http_socket_read(&nc.socket, to, READ_SIZE);
+    ssize_t n = cli_socket_read(&nc.socket, to, READ_SIZE);
     nc.attended = cli_now();
     nc.in.len -= READ_SIZE - (n > 0 ? (size_t)n : 0);
     if (n < 0 && cli_now() >= deadline)
@@ -209,7 +209,7 @@ static const char *start_tls(const struct server_url *url, bool verifies)
     if (nc.at < nc.in.len)
         return "the server has sent more than its INFO before TLS";
     nc.socket.deadline = connection_deadline();
-    return http_socket_start_tls(&nc.socket, dial_tls(verifies), url->host) ? NULL : nc.socket.error;
+    return cli_socket_start_tls(&nc.socket, dial_tls(verifies), url->host) ? NULL : nc.socket.error;
 }
 
 /* Returns NULL, or why the server cannot be used. */
@@ -225,7 +225,7 @@ static const char *open_server(const struct server_url *url, bool login)
     nc.in.len = nc.out.len = nc.at = 0;
     nc.open = true;
     nc.refused = nc.logged_in = false;
-    if (!http_socket_connect(&nc.socket, cli_env(), deadline, url->host, url->port))
+    if (!cli_socket_connect(&nc.socket, cli_env(), deadline, url->host, url->port))
         return nc.socket.error;
     if (s->tls_first && (why = start_tls(url, true)) != NULL)
         return why;
@@ -266,7 +266,7 @@ bool connection_is_logged_in(void)
 void connection_close(void)
 {
     if (nc.open)
-        http_socket_close(&nc.socket);
+        cli_socket_close(&nc.socket);
     nc.open = false;
 }
 

@@ -1,5 +1,5 @@
 /* http_client.h: HTTP/1.1 requests: http_fetch for the URL resolver and for OCSP responders, and http_call
- * for S3.
+ * for S3 and its credentials. libcurl carries them.
  *
  * http_fetch blocks, so it runs in a job or before the loops start. The timeout covers the whole request with
  * its redirects, on the monotonic clock; only a name lookup can outlast it. Each request has a connection of
@@ -50,7 +50,7 @@ struct http_response {
     unsigned status;
     struct codec_out body;            /* the caller frees body.ptr, also after a failure */
     char date[40], bucket_region[64]; /* the fields Date and x-amz-bucket-region, or empty */
-    char location[2048];
+    char location[HTTP_URL_MAX + 1];  /* A longer one is cut to a length that no URL may have. */
 };
 
 /* Sends one request, and blocks like http_fetch. Any status is a success, and no redirect is followed. The

@@ -3,7 +3,7 @@
 //
 // covers: AA-13 AA-132 AA-136 AA-141 AA-142 MO-152 MO-153
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -107,6 +107,13 @@ async function resolverTlsIsAnOrdinaryTlsBlock() {
     await fails(server.config(`${login}, ca_file: "${certs}/other-ca.pem"`), /signed by unknown authority/);
     await fails(server.config(`${trusted}, min_version: "1.3"`), /protocol version/);
     await fails(server.config(trusted, 'plain'), onMidge ? /from https to http/ : /EOF/); // The Go server follows it.
+    if (onMidge) { // The Go server ignores these pins.
+        const key = new X509Certificate(readFileSync(join(certs, 'server.pem'))).publicKey.export({ type: 'spki', format: 'der' });
+        for (const trust of [trusted, `${login}, insecure: true`]) {
+            await fails(server.config(`${trust}, pinned_certs: ["${'a'.repeat(64)}"]`), /not pinned/);
+            await (await Peer.start(server.config(`${trust}, pinned_certs: ["${createHash('sha256').update(key).digest('hex')}"]`))).close();
+        }
+    }
     const peer = await Peer.start(server.config(trusted));
     await (await peer.connect(operator.creds('red'))).close();
     await peer.close();

@@ -70,8 +70,8 @@ export class Authority {
     }
 
     // `staples`: who shows it must show an answer, too. `url` null: nobody can be asked about it.
-    issue(name, { staples = false, url = this.url, use = 'clientAuth,serverAuth' } = {}) {
-        const extensions = ['basicConstraints=CA:FALSE', `extendedKeyUsage=${use}`, 'subjectAltName=DNS:localhost,IP:127.0.0.1'];
+    issue(name, { staples = false, url = this.url, use = 'clientAuth,serverAuth', names = 'DNS:localhost,IP:127.0.0.1' } = {}) {
+        const extensions = ['basicConstraints=CA:FALSE', `extendedKeyUsage=${use}`, `subjectAltName=${names}`];
         if (url)
             extensions.push(`authorityInfoAccess=OCSP;URI:${url}`);
         if (staples)

@@ -5,7 +5,9 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { Authority } from '../clients/authority.mjs';
 import { certs, freePort, Peer, runAll } from '../clients/peer.mjs';
 import { midge, scratch } from './servers.mjs';
 
@@ -20,10 +22,11 @@ function file(name, text) {
     return join(scratch, name);
 }
 
-// Gives the replies in order, and stays silent after them.
+// Gives the replies in order, and stays silent after them. `secure` is true, or names a certificate and its key.
 async function mock(replies, secure) {
     const requests = [];
-    const tls = secure ? { cert: readFileSync(`${certs}/server.pem`), key: readFileSync(`${certs}/server-key.pem`) } : {};
+    const { cert = `${certs}/server.pem`, key = `${certs}/server-key.pem` } = secure ?? {};
+    const tls = secure ? { cert: readFileSync(cert), key: readFileSync(key) } : {};
     const server = (secure ? https : http).createServer(tls, async (request, response) => {
         const [status, body, headers] = replies[requests.length] ?? [];
         requests.push(Object.assign(request, { body: '' }));
@@ -179,6 +182,38 @@ await runAll({
     async 'the certificate is checked'() {
         assert.equal((await list([page()], { ...KEYS, ca_file: `${certs}/ca.pem` }, {}, true)).code, 0);
         assert.match((await list([], { ...KEYS, ca_file: `${certs}/other-ca.pem` }, {}, true)).text, /certificate/);
+    },
+
+    async 'a proxy and the store behind it must each have their own name'() {
+        const authority = await Authority.start();
+        const [ofProxy, ofStore] = [authority.issue('proxy'), authority.issue('store', { names: 'DNS:store.localhost' })];
+        const settings = { ...KEYS, ca_file: ofStore.ca };
+        assert.match((await list([], settings, {}, ofStore)).text, /x509/);
+        for (const [proxyShows, storeShows, error] of [[false, ofStore], [ofProxy, ofStore], [false, ofProxy, /x509.*store.localhost/],
+            [ofProxy, ofProxy, /x509.*store.localhost/], [ofStore, ofStore, /proxy: .*x509/]]) {
+            const [proxy, store] = [await mock([], proxyShows), await mock([refusal(503, 'SlowDown', { Connection: 'close' }), page()], storeShows)];
+            const [{ port }, logins] = [store.server.address(), []];
+            proxy.server.on('connect', ({ headers }, near) => {
+                const far = connect(port, '127.0.0.1').on('error', () => near.destroy());
+                logins.push(headers['proxy-authorization']);
+                near.on('error', () => far.destroy()).write('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n');
+                near.pipe(far).pipe(near);
+            });
+            const { code, text } = await list([], { ...settings, endpoint: `https://store.localhost:${port}` },
+                { HTTPS_PROXY: proxy.url.replace('//', '//u:p@') });
+            assert(error ? error.test(text) : code === 0 && `${logins}` === 'Basic dTpw,Basic dTpw', text);
+            assert.equal(store.requests.length, error ? 0 : 2);
+            store.requests.forEach(assertAllSigned);
+        }
+        await authority.close();
+    },
+
+    async 'libcurl chooses no proxy by itself, and is loaded only for a request'() {
+        const proxy = await mock([page()]);
+        await signsWith('CONFIGURED', undefined, [], KEYS, { ALL_PROXY: proxy.url, http_proxy: proxy.url });
+        const peer = await Peer.start('jetstream {}');
+        assert.doesNotMatch(`${readFileSync(`/proc/${peer.child.pid}/maps`)}`, /libcurl/);
+        return peer;
     },
 
     async 'a request that hangs times out and does not hold up a shutdown, while an older one that moves goes on'() {

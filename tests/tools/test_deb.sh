@@ -2,7 +2,7 @@
 # test_deb.sh BUILD [ROOT]: the Debian packages of what lies built in BUILD: what is in them, and that lintian has nothing to
 # say where it is installed. With ROOT, the folder of a Debian made by debootstrap (as root), they are installed there; the
 # server starts, reloads, stops as a lame duck, and is purged.
-#     debootstrap --variant=minbase --include=iproute2,libcrypt1,libpcap0.8,libsodium23,libssl3,libuv1,systemd,zlib1g \
+#     debootstrap --variant=minbase --include=iproute2,libcrypt1,libcurl4,libpcap0.8,libsodium23,libssl3,libuv1,systemd,zlib1g \
 #         bookworm ROOT
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh

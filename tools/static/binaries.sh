@@ -16,6 +16,7 @@ describe_libraries() {
     local licence
     cat <<'END'
 midge is under the Apache License 2.0. This file is statically linked with the Debian 13 packages listed below, unchanged.
+Of these, curl is compiled from its source package, with HTTP and HTTPS only.
 The GNU C Library and libxcrypt are under the GNU LGPL 2.1. Debian's snapshot archive has the source of each package in this
 version. To link midge with a changed library, take its source at the commit that `midge --version` prints, run
 `./build.sh dist static`, replace the archive under build/static/sysroot-ARCH, and run that command again.

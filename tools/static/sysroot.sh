@@ -3,6 +3,7 @@
 #
 # They come from Debian 13 whatever this machine runs, because it has OpenSSL 3.5 and a 64-bit time_t on armhf. The packages
 # are downloaded with package lists of their own, from this machine's Debian mirror or DEBIAN_MIRROR; nothing is installed.
+# libcurl is compiled from Debian's source, because Debian's binary needs two dozen libraries for its other protocols.
 # DIR/packages.txt records their versions. A complete DIR is kept: remove it to get newer packages.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -14,10 +15,11 @@ dir=$(realpath -m "$2") suite=trixie
 # The libraries of the ordinary build, then the C library, what OpenSSL and the tests need, and the image's data files.
 # Debian 13 has msgpack-c under another name.
 mapfile -t packages < <(awk '/^\[/ { inside = $1 ~ /^.(build|memory).$/ } inside && $1 ~ /-dev$/ { print $1 }' cmake/packages.txt |
-    sed 's/^libmsgpack-dev$/libmsgpack-c-dev/')
+    sed 's/^libmsgpack-dev$/libmsgpack-c-dev/; /^libcurl/d')
 packages+=(libpcap0.8-dev gcc-14-base libgcc-14-dev libstdc++-14-dev libzstd-dev libcunit1-dev
     ca-certificates tzdata tzdata-legacy)
-[ "$(cat "$dir/wanted" 2>/dev/null)" != "$suite ${packages[*]}" ] || exit 0
+wanted="$suite ${packages[*]} $(cksum <tools/static/curl.sh)"
+[ "$(cat "$dir/wanted" 2>/dev/null)" != "$wanted" ] || exit 0
 
 command -v apt-get >/dev/null || die "the libraries of a static build are Debian packages, and apt-get is not installed"
 mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
@@ -26,7 +28,9 @@ work=$dir.new
 rm -rf "$work"
 mkdir -p "$work"/{lists/partial,cache/archives/partial,none,debs,root}
 trap 'rm -rf "$work"' EXIT
-echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" >"$work/sources.list"
+for kind in deb deb-src; do
+    echo "$kind [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
+done >"$work/sources.list"
 : >"$work/status"
 
 private_apt() {
@@ -38,7 +42,7 @@ private_apt() {
 
 say "downloading the libraries for $1"
 private_apt --error-on=any update
-(cd "$work/debs" && private_apt download "${packages[@]}")
+(cd "$work/debs" && private_apt download "${packages[@]}" && private_apt source --download-only curl)
 for deb in "$work"/debs/*.deb; do
     dpkg-deb -x "$deb" "$work/root"
     dpkg-deb -W "$deb" >>"$work/root/packages.txt"
@@ -46,6 +50,7 @@ done
 # Without the shared libraries, -lNAME and CMake's searches can only find the archives.
 find "$work/root/usr/lib" -name '*.so' -delete
 sed -i '/^Requires.private:.*dbus/d' "$work/root/usr/lib/$triple/pkgconfig/libpcap.pc" # see server/static/pcap_no_dbus.c
-echo "$suite ${packages[*]}" >"$work/root/wanted"
+tools/static/curl.sh "$1" "$work"/debs/curl_*.dsc "$work/root"
+echo "$wanted" >"$work/root/wanted"
 rm -rf "$dir"
 mv "$work/root" "$dir"

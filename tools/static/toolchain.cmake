@@ -19,7 +19,7 @@ file(GLOB runtime_libraries ${SYSROOT}/usr/lib/gcc/${TRIPLE}/*)
 set(CMAKE_C_FLAGS_INIT "-nostdinc -isystem ${compiler_headers} -isystem ${SYSROOT}/usr/include/${TRIPLE} \
 -isystem ${SYSROOT}/usr/include -fstack-protector-strong -D_FORTIFY_SOURCE=2 -fdata-sections")
 set(CMAKE_EXE_LINKER_FLAGS_INIT "-B${SYSROOT}/usr/lib/${TRIPLE} -L${SYSROOT}/usr/lib/${TRIPLE} -L${runtime_libraries}")
-set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY CACHE STRING "")
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "arm")
     # The sysroot's libraries have a 64-bit time_t. Stack traces need the unwind tables.
     string(APPEND CMAKE_C_FLAGS_INIT " -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64 -funwind-tables")

@@ -1,4 +1,4 @@
-#include "server/http/http_socket.h"
+#include "server/cli/socket.h"
 
 #include "base/errtext.h"
 #include "net/addr.h"
@@ -9,14 +9,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { ADDRESSES_MAX = 32, NS_PER_MS = 1000000, CANCEL_MS = 100 };
+enum { ADDRESSES_MAX = 32, NS_PER_MS = 1000000 };
 
 static const char *describe(int err, char buf[ERRTEXT_MAX])
 {
     return err == -ETIMEDOUT ? "timeout" : errtext(err, buf);
 }
 
-static bool fail(struct http_socket *s, int err)
+static bool fail(struct cli_socket *s, int err)
 {
     char text[ERRTEXT_MAX];
     snprintf(s->error, sizeof s->error, "%s", describe(err, text));
@@ -24,16 +24,13 @@ static bool fail(struct http_socket *s, int err)
 }
 
 /* Waits until the socket is ready for `events`. Returns 0 or -errno. */
-static int await(const struct http_socket *s, short events, int64_t deadline)
+static int await(const struct cli_socket *s, short events, int64_t deadline)
 {
     for (;;) {
         int64_t ms = (deadline - env_mono_ns(s->env) + NS_PER_MS - 1) / NS_PER_MS;
         if (ms <= 0)
             return -ETIMEDOUT;
-        if (s->cancelled != NULL && atomic_load(s->cancelled))
-            return -ECANCELED;
-        int most = s->cancelled != NULL ? CANCEL_MS : INT_MAX;
-        int n = poll(&(struct pollfd){.fd = s->fd, .events = events}, 1, ms < most ? (int)ms : most);
+        int n = poll(&(struct pollfd){.fd = s->fd, .events = events}, 1, ms < INT_MAX ? (int)ms : INT_MAX);
         if (n > 0)
             return 0;
         if (n < 0 && errno != EINTR)
@@ -43,7 +40,7 @@ static int await(const struct http_socket *s, short events, int64_t deadline)
 
 /* ---- connecting ---- */
 
-static int connect_to(struct http_socket *s, const struct env_addr *a, int64_t deadline)
+static int connect_to(struct cli_socket *s, const struct env_addr *a, int64_t deadline)
 {
     int err = 0, on = 1;
     socklen_t len = sizeof err;
@@ -57,18 +54,12 @@ static int connect_to(struct http_socket *s, const struct env_addr *a, int64_t d
     return getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &err, &len) != 0 ? -errno : -err;
 }
 
-bool http_socket_connect(struct http_socket *s, struct env *env, int64_t deadline, const char *host,
-                         uint16_t port)
-{
-    return http_socket_connect_unless(s, NULL, env, deadline, host, port);
-}
-
-bool http_socket_connect_unless(struct http_socket *s, const atomic_bool *cancelled, struct env *env,
-                                int64_t deadline, const char *host, uint16_t port)
+bool cli_socket_connect(struct cli_socket *s, struct env *env, int64_t deadline, const char *host,
+                        uint16_t port)
 {
     struct env_addr addresses[ADDRESSES_MAX];
     char text[ERRTEXT_MAX];
-    *s = (struct http_socket){.env = env, .deadline = deadline, .fd = -1, .cancelled = cancelled};
+    *s = (struct cli_socket){.env = env, .deadline = deadline, .fd = -1};
     int count = env_resolve(env, host, addresses, ADDRESSES_MAX);
     if (count <= 0)
         snprintf(s->error, sizeof s->error, "lookup %s: %s", host,
@@ -81,7 +72,7 @@ bool http_socket_connect_unless(struct http_socket *s, const atomic_bool *cancel
         int rc = connect_to(s, &addresses[i], now + (deadline - now) / (count - i));
         if (rc == 0)
             return true;
-        http_socket_close(s);
+        cli_socket_close(s);
         net_addr_text(&addresses[i], address);
         snprintf(s->error, sizeof s->error, "dial tcp %s%s%s:%u: %s", ipv6 ? "[" : "", address,
                  ipv6 ? "]" : "", port, describe(rc, text));
@@ -89,7 +80,7 @@ bool http_socket_connect_unless(struct http_socket *s, const atomic_bool *cancel
     return false;
 }
 
-void http_socket_close(struct http_socket *s)
+void cli_socket_close(struct cli_socket *s)
 {
     net_tls_free(s->tls);
     s->tls = NULL;
@@ -100,37 +91,35 @@ void http_socket_close(struct http_socket *s)
 
 /* ---- bytes ---- */
 
-static ssize_t transferred(struct http_socket *s, ssize_t n)
+static ssize_t transferred(ssize_t n)
 {
-    if (n > 0 && s->renewal > 0)
-        s->deadline = env_mono_ns(s->env) + s->renewal;
     return n < 0 ? -errno : n;
 }
 
 static ssize_t plain_read(void *ctx, void *buf, size_t len)
 {
-    struct http_socket *s = ctx;
+    struct cli_socket *s = ctx;
     s->blocked = POLLIN;
     if (env_mono_ns(s->env) >= s->deadline) /* A peer that never pauses must not outlast the deadline. */
         return -ETIMEDOUT;
-    return transferred(s, recv(s->fd, buf, len, 0));
+    return transferred(recv(s->fd, buf, len, 0));
 }
 
 static ssize_t plain_write(void *ctx, const void *buf, size_t len)
 {
-    struct http_socket *s = ctx;
+    struct cli_socket *s = ctx;
     s->blocked = POLLOUT;
-    return transferred(s, send(s->fd, buf, len, MSG_NOSIGNAL));
+    return transferred(send(s->fd, buf, len, MSG_NOSIGNAL));
 }
 
 /* Handles the -errno of a read or write. Returns true if the caller should try again. */
-static bool may_retry(struct http_socket *s, ssize_t err)
+static bool may_retry(struct cli_socket *s, ssize_t err)
 {
     int rc = err == -EAGAIN ? await(s, s->blocked, s->deadline) : (int)err;
     return rc == 0 || fail(s, rc);
 }
 
-bool http_socket_start_tls(struct http_socket *s, struct net_tls_context *ctx, const char *host)
+bool cli_socket_start_tls(struct cli_socket *s, struct net_tls_context *ctx, const char *host)
 {
     const struct net_tls_transport transport = {s->env, plain_read, plain_write, s};
     struct net_tls *tls = net_tls_new_on(&transport, s->tls, ctx, host);
@@ -146,7 +135,7 @@ bool http_socket_start_tls(struct http_socket *s, struct net_tls_context *ctx, c
     }
 }
 
-bool http_socket_write(struct http_socket *s, slice bytes)
+bool cli_socket_write(struct cli_socket *s, slice bytes)
 {
     while (bytes.len > 0) {
         ssize_t n = s->tls != NULL ? net_tls_write(s->tls, bytes.ptr, bytes.len)
@@ -159,7 +148,7 @@ bool http_socket_write(struct http_socket *s, slice bytes)
     return true;
 }
 
-ssize_t http_socket_read(struct http_socket *s, void *buf, size_t size)
+ssize_t cli_socket_read(struct cli_socket *s, void *buf, size_t size)
 {
     for (;;) {
         ssize_t n = s->tls != NULL ? net_tls_read(s->tls, buf, size) : plain_read(s, buf, size);
