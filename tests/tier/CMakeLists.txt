@@ -1,12 +1,18 @@
 # Tiered storage: its simulation, scripted cases on simulated servers, and real servers with real clients.
-file(GLOB sources CONFIGURE_DEPENDS *.c)
+file(GLOB sources CONFIGURE_DEPENDS *.c cases/*.c)
 midge_warnings_for(${sources})
 add_library(midge-tier-sim STATIC tier_sim.c tier_model.c tier_world.c tier_copies.c)
 target_link_libraries(midge-tier-sim PUBLIC midge-sim)
+add_library(midge-tier-cases OBJECT cases/cases.c)
+target_include_directories(midge-tier-cases PRIVATE ../unit)
+target_link_libraries(midge-tier-cases PRIVATE midge-sim PkgConfig::CUNIT)
 
 midge_test(test_s3 test_s3.c)
 midge_test(test_tier_manifest test_tier_manifest.c)
-midge_test(test_tier_cases test_tier_cases.c)
+foreach(job crashes ownership reads recovery settings space)
+    midge_test(test_tier_${job} cases/test_tier_${job}.c)
+    target_link_libraries(test_tier_${job} PRIVATE midge-tier-cases)
+endforeach()
 midge_test(test_tier_sim test_tier_sim.c)
 target_link_libraries(test_tier_sim PRIVATE midge-tier-sim)
 foreach(function segment_finish segment_part_is_intact tier_want_index tier_save_record tier_local_gaps service_remove

@@ -1,0 +1,146 @@
+/* Disks that fail or lose files, and a manifest that lags behind its disk. */
+#include "cases.h"
+#include "store/files.h"
+
+static void a_damaged_manifest_is_replaced_or_named(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
+        evict(1, 20, 2);
+        rig_stop(r, 0);
+        NEED(sim_disk_flip(sim_server_disk(r->servers[0]), RIG_STREAM_DIR "/tier.db", 40, 1) == 0);
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(servers == 1 ? rig_await_monitor(r, 0, "HEALTHZ", "could not be recovered")
+                                    : rig_await_copy(r, 0, 20) && rig_lead(r, 0) && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void the_tier_serves_what_a_disk_has_lost(void)
+{
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    rig_stop(r, 0);
+    NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])), RIG_STREAM_DIR "/msgs") ==
+         STORE_OK);
+    rig_start(r, 0);
+    CU_ASSERT_TRUE(has_first(0) && rig_expect(r, 0, "s.1", "", "\"seq\":21}"));
+    rig_close(r);
+}
+
+static void a_rollup_that_fails_removes_nothing(void)
+{
+    open_with(1, TIER, TIERED ",\"allow_rollup_hdrs\":true");
+    evict(1, 5, 1);
+    struct sim_disk *disk = sim_server_disk(r->servers[0]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -ENOSPC});
+    CU_ASSERT_TRUE(publish_with("Nats-Rollup: sub", "no space"));
+    sim_disk_heal(disk);
+    CU_ASSERT_TRUE(rig_await_copy(r, 0, 5) && has_first(0));
+    CU_ASSERT_TRUE(publish_with("Nats-Rollup: sub", "\"seq\":6}") && rig_await_copy(r, 0, 1));
+    rig_close(r);
+}
+
+/* Five messages come back from the tier, and tier.db cannot be written. */
+static void recall_without_saving(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    bucket->faults.down = true;
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"max_msgs\":6,\"allow_rollup_hdrs\":true}", "\"config\""));
+    rig_run(r, 2 * RIG_SECOND);
+    sim_disk_fail(sim_server_disk(r->servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    bucket->faults.down = false;
+    rig_run(r, 20 * RIG_SECOND);
+    NEED(sim_disk_counts(sim_server_disk(r->servers[0]))->faults > 0);
+}
+
+static void limits_hold_after_a_recall_that_was_not_saved(void)
+{
+    recall_without_saving();
+    sim_disk_heal(sim_server_disk(r->servers[0]));
+    rig_run(r, 40 * RIG_SECOND);
+    NEED(rig_publish(r, 0, 6, 9, 1, 100));
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":6,"));
+    rig_close(r);
+}
+
+static void a_rollup_of_recalled_messages_waits_for_the_manifest(void)
+{
+    recall_without_saving();
+    struct sim_client *c = rig_client(r, 0, false);
+    sim_client_send(c, "HPUB s.0 _A.1 30 30\r\nNATS/1.0\r\nNats-Rollup: sub\r\n\r\n\r\n");
+    rig_run(r, RIG_SECOND);
+    NEED(strstr(sim_client_text(c), "\"seq\":6") == NULL);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 0, "HEALTHZ"), "\"status\":\"ok\""));
+    sim_disk_heal(sim_server_disk(r->servers[0]));
+    sim_client_expect(c, "\"seq\":6");
+    restart(0, SIM_END_POWER);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":1,"));
+    rig_close(r);
+}
+
+/* The limit removes all remote messages. A confirmed delete then makes room for one of them. */
+static void a_crash_does_not_undo_a_limit(void)
+{
+    open_with(1, TIER, "\"max_msgs\":5,\"metadata\":{" KEYS "}");
+    evict(1, 5, 1);
+    sim_hold_jobs(sim_server_host(r->servers[0]), true); /* No job saves the manifest. */
+    NEED(rig_publish(r, 0, 6, 10, 1, 10) && rig_await(r, 0, INFO, "", "\"first_seq\":6,"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":8,\"no_erase\":true}", SUCCESS));
+    sim_disk_kill(sim_server_disk(r->servers[0]));
+    sim_hold_jobs(sim_server_host(r->servers[0]), false);
+    restart(0, SIM_END_KILL);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":4,"));
+    rig_close(r);
+}
+
+/* The purge leaves the segment stale after a crash, so the start cannot see that the disk lacks a message. */
+static void a_repeated_delete_completes_one_that_a_crash_has_cut(void)
+{
+    const char *remove = "$JS.API.STREAM.MSG.DELETE.S", *tenth = "{\"seq\":10,\"no_erase\":true}";
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    struct sim_disk *disk = sim_server_disk(r->servers[0]);
+    NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    NEED(rig_expect(r, 0, PURGE, "{\"filter\":\"s.1\",\"seq\":4}", SUCCESS));
+    bucket->faults.down = true;
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    (void)rig_request(r, 0, false, remove, tenth, RIG_SECOND);
+    restart(0, SIM_END_KILL);
+    rig_run(r, RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_request(r, 0, false, remove, tenth, RIG_SECOND), "not found"));
+    sim_disk_heal(disk);
+    rig_close(r);
+}
+
+static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3,\"allow_rollup_hdrs\":true");
+    NEED(rig_lead(r, 0));
+    evict(1, 5, 2);
+    bucket->faults.down = true;
+    sim_disk_fail(sim_server_disk(r->servers[1]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    NEED(publish_with("Nats-Rollup: sub", "\"seq\":6}") && rig_publish(r, 0, 7, 8, 1, 10));
+    rig_run(r, 3 * RIG_SECOND);
+    rig_kill(r, 1);
+    sim_disk_heal(sim_server_disk(r->servers[1]));
+    rig_start(r, 1);
+    NEED(rig_await_monitor(r, 1, "HEALTHZ", "\"status\":\"ok\""));
+    CU_ASSERT_TRUE(rig_await_copy(r, 1, 6));
+    rig_close(r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_damaged_manifest_is_replaced_or_named),
+    UNIT_TEST(the_tier_serves_what_a_disk_has_lost),
+    UNIT_TEST(a_rollup_that_fails_removes_nothing),
+    UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),
+    UNIT_TEST(a_rollup_of_recalled_messages_waits_for_the_manifest),
+    UNIT_TEST(a_crash_does_not_undo_a_limit),
+    UNIT_TEST(a_repeated_delete_completes_one_that_a_crash_has_cut),
+    UNIT_TEST(a_replica_repeats_a_rollup_that_its_manifest_lacks),
+};
+UNIT_MAIN("tiered streams: crashes", tests)

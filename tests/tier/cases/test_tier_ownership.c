@@ -1,0 +1,274 @@
+/* Who may write and delete: copies, clones, rehearsals and wrong buckets. A second installation is server 1.
+ */
+#include "cases.h"
+#include "store/files.h"
+
+static void misplace(unsigned server)
+{
+    bucket->stray = sim_server_host(r->servers[server]);
+    bucket->elsewhere = sim_bucket_new(bucket->sched);
+}
+
+static void put_back(void)
+{
+    bucket->stray = NULL;
+    sim_bucket_free(bucket->elsewhere);
+}
+
+static void nothing_is_evicted_until_all_replicas_share_the_bucket(void)
+{
+    for (unsigned leader = 0; leader < 2; leader++) {
+        open_with(3, "", NULL);
+        misplace(0);
+        r->jetstream = TIER;
+        NEED(rig_reload(r, 0) && rig_reload(r, 1) && rig_reload(r, 2));
+        NEED(create("\"num_replicas\":3") && rig_lead(r, leader));
+        NEED(rig_await(r, 0, UPDATE, STREAM TIERED ",\"num_replicas\":3}", "\"config\""));
+        for (unsigned i = 0; i < r->count; i++)
+            CU_ASSERT_TRUE(rig_await_monitor(r, i, "HEALTHZ", "not shared with peer"));
+        NEED(rig_publish(r, 0, 1, 5, 1, 100));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"remote_messages\":0,"));
+        for (const struct sim_object *o = bucket->elsewhere->objects; o != NULL; o = o->next)
+            sim_bucket_store(bucket, o->key, buf_view(&o->bytes));
+        put_back();
+        rig_stop(r, 2);
+        CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", EVICTED) && has_first(0));
+        rig_start(r, 2);
+        rig_close(r);
+    }
+}
+
+/* A server starts without its volume, or a new leader has a directory of its own. */
+static void a_leader_leaves_another_bucket_alone(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
+        NEED(servers == 1 || rig_lead(r, 1));
+        evict(1, 5, 1);
+        misplace(0);
+        if (servers == 1)
+            restart(0, SIM_END_STOP);
+        NEED((servers == 1 || rig_lead(r, 0)) && rig_publish(r, 0, 6, 10, 1, 100));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", MISSING));
+        NEED(rig_expect(r, 0, INFO, "", "\"remote_messages\":5,") &&
+             sim_bucket_count(bucket->elsewhere, "A/") == 0);
+        put_back();
+        rig_run(r, 10 * RIG_SECOND);
+        evict(11, 15, 1);
+        CU_ASSERT_TRUE(has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
+        rig_close(r);
+    }
+}
+
+static void an_old_copy_neither_writes_nor_deletes(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    char *version = strrchr(object_with(".ckpt")->key, '/') + 1;
+    *version = '1'; /* The original has replaced the checkpoint. */
+    unsigned before = objects();
+    NEED(rig_publish(r, 0, 6, 10, 1, 100) && rig_await(r, 0, INFO, "", MISSING));
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    NEED(objects() == before);
+    *version = '0';
+    rig_run(r, 40 * RIG_SECOND);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
+static struct disk *disk_of(unsigned server)
+{
+    return sim_disk_base(sim_server_disk(r->servers[server]));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void copy_tree(const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list l;
+    NEED(files_list_dir(disk_of(0), dir, &l) == STORE_OK &&
+         files_make_dirs(disk_of(1), dir, true) == STORE_OK);
+    for (size_t i = 0; i < l.count && files_path(path, dir, l.names[i]); i++) {
+        struct byte_buf bytes = {0};
+        if (l.is_dir[i])
+            copy_tree(path);
+        else
+            NEED(files_read(disk_of(0), path, UINT32_MAX, &bytes) == STORE_OK &&
+                 files_write(disk_of(1), path, buf_view(&bytes), dir) == STORE_OK);
+        buf_free(&bytes);
+    }
+    files_free_list(&l);
+}
+
+static void open_two(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    rig_grow(r);
+}
+
+static void copy_server(void)
+{
+    sim_server_end(r->servers[1], SIM_END_STOP);
+    sim_server_wipe(r->servers[1]);
+    copy_tree("/data");
+}
+
+static void a_copy_spares_the_running_original(void)
+{
+    static const char *const removals[][3] = {{DELETE, "", SUCCESS},
+                                              {"$JS.API.STREAM.PURGE.S", "", SUCCESS},
+                                              {UPDATE, STREAM "\"num_replicas\":1}", "\"config\""},
+                                              {"$JS.API.ACCOUNT.PURGE.A", "", "true"}};
+    for (size_t i = 0; i < 4; i++) {
+        open_two();
+        copy_server();
+        rig_start(r, 1);
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "files are a copy"));
+        NEED((i < 3 ? rig_await : rig_await_system)(r, 1, removals[i][0], removals[i][1], removals[i][2]));
+        rig_run(r, 20 * RIG_SECOND);
+        rig_stop(r, 0);
+        sim_server_end(r->servers[1], SIM_END_KILL);
+        rig_start(r, 1);
+        rig_run(r, 20 * RIG_SECOND);
+        rig_start(r, 0);
+        NEED(has_first(0));
+        evict(6, 10, 1);
+        NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+        rig_close(r);
+    }
+}
+
+/* Nothing but the bucket tells such a clone from its original. */
+static void start_clone(void)
+{
+    NEED(files_write_plain(disk_of(1), "/data/jetstream-tier/identity",
+                           SLICE_LIT("as long as one of 0.3.0.")) == STORE_OK &&
+         disk_unlink(disk_of(1), RIG_STREAM_DIR "/tier.place") == 0);
+    rig_start(r, 1);
+}
+
+static void two_running_clones_keep_everything_until_a_take_over(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        open_with(1, GRACEFUL, TIERED);
+        bucket->ignores_conditions = i == 1;
+        evict(1, 5, 1);
+        rig_grow(r);
+        copy_server();
+        start_clone();
+        NEED(rig_await(r, 1, i < 2 ? PURGE : DELETE, "", SUCCESS));
+        wait_minutes(8);
+        NEED(has_first(0));
+        if (i < 2) {
+            CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", READ_ONLY) &&
+                           rig_await(r, 1, INFO, "", "at the same time"));
+            NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        }
+        evict(6, 10, 1);
+        wait_minutes(8);
+        CU_ASSERT_TRUE(has_first(0) && (i == 2 || rig_await(r, 1, INFO, "", READ_ONLY)));
+        rig_close(r);
+    }
+}
+
+static void a_rehearsed_recovery_spares_the_original(void)
+{
+    open_two();
+    unsigned before = objects();
+    NEED(rig_await(r, 1, CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(1));
+    NEED(rig_expect(r, 1, "$JS.API.STREAM.PURGE.S", "", SUCCESS) && rig_publish(r, 1, 6, 9, 1, 100));
+    sim_server_end(r->servers[1], SIM_END_STOP);
+    rig_start(r, 1);
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "midge tier take-over"));
+    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    NEED(objects() == before && has_first(0));
+    evict(6, 10, 1);
+    rig_close(r);
+}
+
+/* Server 1 gets only the directory `jetstream`. The original is stopped. */
+static void open_with_foreign_streams(void)
+{
+    open_two();
+    rig_run(r, 5 * RIG_SECOND);
+    rig_stop(r, 0);
+    rig_stop(r, 1);
+    sim_server_wipe(r->servers[1]);
+    copy_tree("/data/jetstream");
+    rig_start(r, 1);
+}
+
+static void a_copy_spares_the_stopped_original(void)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        open_with_foreign_streams();
+        CU_ASSERT_TRUE(rig_await(r, 1, INFO, "", READ_ONLY));
+        unsigned before = objects();
+        NEED(rig_await(r, 1, i == 0 ? DELETE : PURGE, "", SUCCESS));
+        rig_run(r, 20 * RIG_SECOND);
+        restart(1, SIM_END_POWER);
+        rig_run(r, 20 * RIG_SECOND);
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(objects() == before && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void the_operator_accepts_streams_that_have_moved(void)
+{
+    open_with_foreign_streams();
+    NEED(has_first(1) && rig_expect(r, 1, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+    rig_run(r, 25 * RIG_SECOND);
+    CU_ASSERT_PTR_NULL(strstr(rig_monitor(r, 1, "HEALTHZ"), "copy"));
+    restart(1, SIM_END_POWER);
+    NEED(rig_await(r, 1, DELETE, "", SUCCESS));
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
+static void a_take_over_replaces_a_lost_checkpoint(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    sim_bucket_lose(bucket, ".ckpt");
+    NEED(rig_publish(r, 0, 6, 9, 1, 100) && rig_await(r, 0, INFO, "", MISSING));
+    NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+    evict(10, 10, 1);
+    CU_ASSERT_TRUE(has_first(0));
+    rig_close(r);
+}
+
+static void a_follower_notices_that_it_has_lost_the_tier(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3");
+    NEED(rig_lead(r, 1));
+    evict(1, 5, 1);
+    misplace(0);
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "not mounted"));
+    put_back();
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "\"status_code\":200}"));
+    rig_close(r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(nothing_is_evicted_until_all_replicas_share_the_bucket),
+    UNIT_TEST(a_leader_leaves_another_bucket_alone),
+    UNIT_TEST(an_old_copy_neither_writes_nor_deletes),
+    UNIT_TEST(a_copy_spares_the_running_original),
+    UNIT_TEST(two_running_clones_keep_everything_until_a_take_over),
+    UNIT_TEST(a_rehearsed_recovery_spares_the_original),
+    UNIT_TEST(a_copy_spares_the_stopped_original),
+    UNIT_TEST(the_operator_accepts_streams_that_have_moved),
+    UNIT_TEST(a_take_over_replaces_a_lost_checkpoint),
+    UNIT_TEST(a_follower_notices_that_it_has_lost_the_tier),
+};
+UNIT_MAIN("tiered streams: ownership", tests)

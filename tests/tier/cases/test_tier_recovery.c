@@ -1,0 +1,249 @@
+/* Checkpoints, and streams that are recovered from them. */
+#include "cases.h"
+#include "store/files.h"
+
+/* The server that returns learns that its stream was deleted. */
+static void a_lost_server_spares_its_successor(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with(3, TIER, TIERED);
+    evict(1, 5, 1);
+    NEED(rig_replicas(r, 0, order) == 1);
+    rig_stop(r, order[0]);
+    NEED(rig_await(r, order[1], DELETE, "", "stream not found"));
+    NEED(rig_await(r, order[1], CREATE, recovering(STREAM, "A/S/", 5), "\"config\"") && has_first(order[1]));
+    rig_start(r, order[0]);
+    NEED(rig_await(r, order[1], UPDATE, TAKE_OVER, "\"config\""));
+    rig_run(r, 30 * RIG_SECOND);
+    CU_ASSERT_TRUE(sim_bucket_count(bucket, ".seg") == 1 && has_first(order[1]));
+    NEED(rig_await(r, order[1], DELETE, "", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
+static void copies_read_the_tier_and_continue_after_a_recovery(void)
+{
+    static const char *const heads[] = {"{\"name\":\"M\",\"mirror\":{\"name\":\"S\"},",
+                                        "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}],"};
+    char config[256];
+    for (size_t i = 0; i < 2; i++) {
+        open_with(1, TIER, TIERED);
+        evict(1, 20, 2);
+        snprintf(config, sizeof config, "%s" TIERED "}", heads[i]);
+        NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", config, "\"config\""));
+        NEED(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"remote_messages\":20,"));
+        rig_run(r, 3 * RIG_SECOND);
+        rig_stop(r, 0);
+        NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])),
+                               "/data/jetstream/A/streams/M") == STORE_OK);
+        rig_start(r, 0);
+        NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", recovering(heads[i], "A/M/", 20), "\"config\""));
+        evict(21, 25, 2);
+        CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":25,"));
+        rig_close(r);
+    }
+}
+
+/* Replaces S by a stream that waits for its checkpoint, because the bucket is down. */
+static void open_recovering(unsigned servers)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 20, 4);
+    struct sim_object *kept = bucket->objects;
+    bucket->objects = NULL;
+    rig_close(r);
+    rig_open(r, 2, servers, TIER);
+    bucket = sim_server_bucket(r->servers[0]);
+    struct sim_object **end = &bucket->objects;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = kept;
+    bucket->faults.down = true;
+    NEED(rig_await(r, 0, CREATE, recovering(servers == 1 ? STREAM : STREAM "\"num_replicas\":3,", "A/S/", 20),
+                   "\"config\""));
+}
+
+static void consumers_from_during_a_recovery_skip_nothing(void)
+{
+    static const char *const cases[][2] = {
+        {"\"deliver_policy\":\"all\"", "message-1-"},
+        {"\"deliver_policy\":\"last\"", "message-20-"},
+        {"\"deliver_policy\":\"last\",\"filter_subject\":\"s.2\"", "message-18-"},
+        {"\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\"", "message-17-"},
+        {"\"deliver_policy\":\"by_start_sequence\",\"opt_start_seq\":5", "message-5-"},
+        {"\"deliver_policy\":\"by_start_time\",\"opt_start_time\":\"1990-01-01T00:00:00Z\"", "message-1-"},
+    };
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        open_recovering(i % 2 == 0 ? 1 : 3);
+        const char *body = consumer_with("c", cases[i / 2][0]);
+        NEED(rig_await(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}]}",
+                       "\"config\""));
+        CU_ASSERT_FALSE(rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.c", body, "num_pending"));
+        bucket->faults.down = false;
+        NEED(rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", body, "num_pending"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", cases[i / 2][1]));
+        CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":20,"));
+        rig_close(r);
+    }
+}
+
+static void checkpointed_covers_the_configuration(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    bucket->faults.down = true;
+    NEED(rig_expect(r, 0, UPDATE, STREAM TIERED ",\"sealed\":true}", "\"config\""));
+    rig_run(r, RIG_SECOND);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"checkpointed\":false"));
+    bucket->faults.down = false;
+    NEED(rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+    CU_ASSERT_TRUE(sim_bucket_contains(bucket, "\"sealed\":true"));
+    rig_close(r);
+}
+
+static void replicas_adopt_a_large_manifest(void)
+{
+    open_with(3, TIER, TIERED ",\"num_replicas\":3");
+    evict(1, 1, 1);
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned i = 0; i < 2000; i++)
+        sim_client_send(c, "PUB s.%u.%0600d 0\r\n\r\n", i, 0);
+    NEED(rig_await(r, 0, INFO, "", "\"remote_messages\":2001,"));
+    rig_run(r, 20 * RIG_SECOND);
+    for (unsigned i = 0; i < r->count; i++) {
+        rig_stop(r, i);
+        sim_server_wipe(r->servers[i]);
+    }
+    for (unsigned i = 0; i < r->count; i++)
+        rig_start(r, i);
+    NEED(rig_await(r, 0, CREATE, recovering(STREAM "\"num_replicas\":3,", "A/S/", 2001), "\"config\""));
+    CU_ASSERT_TRUE(has_first(0));
+    rig_stop(r, 2);
+    sim_server_wipe(r->servers[2]);
+    rig_start(r, 2);
+    CU_ASSERT_TRUE(rig_await_copy(r, 2, 2001));
+    rig_close(r);
+}
+
+static void wipe(void)
+{
+    sim_server_end(r->servers[0], SIM_END_KILL);
+    sim_server_wipe(r->servers[0]);
+    rig_start(r, 0);
+}
+
+/* Returns a configuration that recovers the newest checkpoint. */
+static const char *recovering_newest(unsigned last)
+{
+    struct sim_object *all = bucket->objects;
+    for (struct sim_object *o = all; o != NULL; o = o->next)
+        bucket->objects = strstr(o->key, ".ckpt") != NULL ? o : bucket->objects;
+    const char *config = recovering(STREAM, "A/S/", last);
+    bucket->objects = all;
+    return config;
+}
+
+static void a_mistake_can_be_undone_for_the_grace_period(void)
+{
+    static const char *const mistakes[][2] = {
+        {PURGE, ""}, {DELETE, ""}, {UPDATE, STREAM TIERED ",\"max_age\":1000000000}"}};
+    for (unsigned i = 0; i < 6; i++) {
+        open_with(1, GRACEFUL, TIERED);
+        evict(1, 5, 1);
+        const char *before = recovering_newest(5);
+        NEED(rig_expect(r, 0, mistakes[i / 2][0], mistakes[i / 2][1], "_response"));
+        wait_minutes(2);
+        restart(0, SIM_END_POWER);
+        wait_minutes(2);
+        if (i % 2 == 1)
+            NEED(rig_expect(r, 0, DELETE, "", "_response") && rig_expect(r, 0, CREATE, before, "\"config\""));
+        wait_minutes(i % 2 == 1 ? 6 : 2);
+        CU_ASSERT_TRUE(i % 2 == 1 ? has_first(0) : sim_bucket_count(bucket, ".seg") == 0);
+        rig_close(r);
+    }
+}
+
+static void a_clean_stop_uploads(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with(servers, TIER,
+                  servers == 1 ? "\"metadata\":{\"midge.tier.local_age\":\"1h\"}"
+                               : "\"num_replicas\":3,\"metadata\":{\"midge.tier.local_age\":\"1h\"}");
+        NEED((servers == 1 || rig_lead(r, 0)) && rig_publish(r, 0, 1, 20, 2, 100));
+        for (unsigned i = 0; i < servers; i++) {
+            rig_stop(r, i);
+            sim_server_wipe(r->servers[i]);
+        }
+        for (unsigned i = 0; i < servers; i++)
+            rig_start(r, i);
+        CU_ASSERT_TRUE(rig_await(r, 0, CREATE, recovering_newest(20), "\"config\"") && has_first(0));
+        rig_close(r);
+    }
+}
+
+static void a_recovery_ends_at_a_commit(void)
+{
+    open_with(1, TIER, "\"allow_atomic\":true");
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned n = 0; n < 6; n++) {
+        char head[128];
+        int len =
+            snprintf(head, sizeof head, "NATS/1.0\r\nNats-Batch-Id: %u\r\nNats-Batch-Sequence: %u\r\n%s\r\n",
+                     n / 3, n % 3 + 1, n % 3 == 2 ? "Nats-Batch-Commit: 1\r\n" : "");
+        sim_client_send(c, "HPUB s.0 _A.1 %d %d\r\n%s%01000d\r\n", len, len + 1000, head, 0);
+    }
+    sim_client_expect(c, "\"seq\":6");
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"20000\"}}",
+                    "\"config\""));
+    rig_run(r, 5 * RIG_SECOND);
+    wipe();
+    NEED(rig_expect(r, 0, CREATE, recovering_newest(5), "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"messages\":3,"));
+    rig_close(r);
+}
+
+static void a_source_resumes_after_its_origin_is_recovered(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}]}",
+                    "\"config\""));
+    evict(1, 20, 2);
+    bucket->faults.denied = ".seg";
+    NEED(rig_publish(r, 0, 21, 25, 2, 100) &&
+         rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":25,"));
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS) &&
+         rig_expect(r, 0, CREATE, recovering_newest(20), "\"config\""));
+    NEED(has_first(0) && rig_publish(r, 0, 21, 22, 2, 100));
+    wait_minutes(2);
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":27,"));
+    rig_close(r);
+}
+
+static void only_a_lost_segment_is_skipped(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    evict(6, 10, 1);
+    NEED(rig_expect(r, 0, UPDATE, WITH("skip\":\"7\""), "\"config\""));
+    rig_run(r, 5 * RIG_SECOND);
+    NEED(rig_expect(r, 0, INFO, "", "\"messages\":10,"));
+    object_with(".seg")->key[0] = 'X';
+    NEED(rig_expect(r, 0, UPDATE, WITH("skip\":\"2\""), "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"first_seq\":6,"));
+    rig_close(r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_lost_server_spares_its_successor),
+    UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
+    UNIT_TEST(consumers_from_during_a_recovery_skip_nothing),
+    UNIT_TEST(checkpointed_covers_the_configuration),
+    UNIT_TEST(replicas_adopt_a_large_manifest),
+    UNIT_TEST(a_mistake_can_be_undone_for_the_grace_period),
+    UNIT_TEST(a_clean_stop_uploads),
+    UNIT_TEST(a_recovery_ends_at_a_commit),
+    UNIT_TEST(a_source_resumes_after_its_origin_is_recovered),
+    UNIT_TEST(only_a_lost_segment_is_skipped),
+};
+UNIT_MAIN("tiered streams: recovery", tests)

@@ -1,0 +1,147 @@
+/* Deleting objects, and scarce space and bandwidth. */
+#include "jetstream/node/view.h"
+#include "server/server_private.h"
+#include "tier/service_private.h"
+
+#include "cases.h"
+
+static void old_messages_expire_without_a_download(void)
+{
+    open_with(3, TIER,
+              "\"num_replicas\":3,\"max_age\":60000000000,\"metadata\":{\"midge.tier.local_age\":\"5s\"}");
+    evict(1, 1, 1);
+    rig_run(r, 20 * RIG_SECOND);
+    evict(2, 50, 3);
+    uint64_t gets = bucket->segment_gets;
+    NEED(rig_await(r, 0, INFO, "", "\"messages\":49,"));
+    CU_ASSERT_EQUAL(bucket->segment_gets, gets);
+    bucket->faults.down = true;
+    NEED(rig_publish(r, 0, 51, 60, 1, 100));
+    NEED(rig_await(r, 0, INFO, "", "\"messages\":10,") && rig_await(r, 0, INFO, "", "\"messages\":0,"));
+    bucket->faults.down = false;
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+    rig_close(r);
+}
+
+static void a_name_can_be_used_again(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS) && create(TIERED));
+    evict(1, 7, 1);
+    restart(0, SIM_END_POWER);
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_TRUE(rig_await_copy(r, 0, 7) && has_first(0) && sim_bucket_count(bucket, ".ckpt") == 1);
+    NEED(rig_await_system(r, 0, "$JS.API.ACCOUNT.PURGE.A", "", "true"));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
+/* Returns true as soon as the bucket has two segments and the manifest none. That depends on the delays. */
+static bool uploads_overtake(void)
+{
+    NEED(create("\"num_replicas\":1") && rig_publish(r, 0, 1, 400, 2, 1000));
+    bucket->faults.delay = 5 * RIG_SECOND;
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"400000\"}}",
+                    "\"config\""));
+    for (int i = 0; i < 6000 && sim_bucket_count(bucket, ".seg") < 2; i++)
+        rig_run(r, 10 * RIG_MS);
+    bucket->faults.delay = 0;
+    return sim_bucket_count(bucket, ".seg") == 2 &&
+           strstr(rig_request(r, 0, false, INFO, "", RIG_SECOND), "\"segments\":0,") != NULL;
+}
+
+static void parallel_uploads_leave_no_orphans(void)
+{
+    unsigned seen = 0;
+    open_with(1, TIER, NULL);
+    for (int round = 0; round < 60 && seen < 2; round++) {
+        if (uploads_overtake() && ++seen == 2) {
+            restart(0, SIM_END_POWER);
+            NEED(rig_await(r, 0, INFO, "", "\"segments\":4,") && has_first(0));
+        }
+        NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+        rig_run(r, 10 * RIG_SECOND);
+        NEED(objects() == 0);
+    }
+    CU_ASSERT_EQUAL(seen, 2);
+    rig_close(r);
+}
+
+/* The erased message is also in a segment that a merge has replaced. */
+static void an_erase_and_a_reclaim_do_not_wait(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    for (uint64_t n = 1; n < 20; n += 2)
+        evict(n, n + 1, 1);
+    NEED(sim_bucket_count(bucket, ".seg") > 10 &&
+         rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":3}", SUCCESS));
+    rig_run(r, 8 * RIG_SECOND);
+    CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-3-"));
+    NEED(rig_expect(r, 0, PURGE, "", SUCCESS));
+    rig_run(r, 8 * RIG_SECOND);
+    NEED(sim_bucket_contains(bucket, "message-4-") &&
+         rig_expect(r, 0, UPDATE, WITH("reclaim\":\"9999\""), "\"config\""));
+    rig_run(r, 2 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 0);
+    rig_close(r);
+}
+
+static void removals_free_a_full_bucket(void)
+{
+    for (uint64_t room = 0; room <= 3000; room += 3000) { /* A checkpoint fits only the second time. */
+        open_with(1, GRACEFUL, TIERED);
+        evict(1, 50, 1);
+        bucket->faults.quota = sim_bucket_size(bucket) + room;
+        NEED(rig_publish(r, 0, 51, 60, 1, 1000) && rig_await(r, 0, INFO, "", "cannot upload"));
+        NEED(rig_expect(r, 0, PURGE, "{\"keep\":10}", SUCCESS));
+        CU_ASSERT_TRUE(
+            rig_await(r, 0, INFO, "", "\"uploaded_seq\":60,\"pending_bytes\":0,\"checkpointed\":true"));
+        rig_close(r);
+    }
+}
+
+/* The server has two threads for its streams' requests, and room for one upload. */
+static void a_stuck_stream_holds_up_no_other(void)
+{
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"5s\"}");
+    struct tier_service *service = js_view_options(sim_server_core(r->servers[0])->jetstream)->tier;
+    ledger_set_limit(&service->uploads, 3 << 20);
+    ledger_set_limit(&service->jobs, 2);
+    NEED(rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+    bucket->faults.denied = "A/S/";
+    NEED(rig_publish(r, 0, 1, 25, 1, 100000) && rig_await(r, 0, INFO, "", "cannot upload"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M",
+                    "{\"name\":\"M\",\"sources\":[{\"name\":\"S\"}],\"metadata\":{\"midge.tier.upload_"
+                    "interval\":\"5s\"}}",
+                    "\"config\""));
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", "\"uploaded_seq\":25,"));
+    bucket->faults.denied = NULL;
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"uploaded_seq\":25,"));
+    rig_close(r);
+}
+
+static void the_cache_yields_to_writes(void)
+{
+    open_with(1, "max_file: 400000, tier { url: \"file:///tier\", cache: 100000 }", TIERED);
+    evict(1, 30, 1);
+    NEED(has_first(0) &&
+         rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.upload_interval\":\"1h\"}}",
+                    "\"config\""));
+    CU_ASSERT_TRUE(rig_publish(r, 0, 31, 415, 1, 1000) && has_first(0));
+    CU_ASSERT_TRUE(rig_await_monitor(r, 0, "JSZ", "\"storage\":397705,"));
+    rig_close(r);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(old_messages_expire_without_a_download),
+    UNIT_TEST(a_name_can_be_used_again),
+    UNIT_TEST(parallel_uploads_leave_no_orphans),
+    UNIT_TEST(an_erase_and_a_reclaim_do_not_wait),
+    UNIT_TEST(removals_free_a_full_bucket),
+    UNIT_TEST(a_stuck_stream_holds_up_no_other),
+    UNIT_TEST(the_cache_yields_to_writes),
+};
+UNIT_MAIN("tiered streams: space", tests)
