@@ -8,9 +8,9 @@
 
 struct ssl_ctx_st;
 
-/* Makes the one client session of `ssl` use the versions, ciphers, certificate, authorities and pins of `ctx`,
- * and verify its peer as `server`. The result carries no bytes. The caller frees it with net_tls_free when it no
- * longer uses that session. Returns NULL on failure, with a sentence in `err`. */
+/* Makes the one client session of `ssl` use the versions, ciphers, certificate, authorities and pins of
+ * `ctx`, and verify its peer as `server`. The result carries no bytes. The caller frees it with net_tls_free
+ * when it no longer uses that session. Returns NULL on failure, with a sentence in `err`. */
 struct net_tls *net_tls_apply(struct net_tls_context *ctx, struct ssl_ctx_st *ssl, struct env *env,
                               const char *server, char *err, size_t err_size);
 

@@ -149,12 +149,15 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
     uint64_t before = m->remote_msgs;
     filter = slice_eq_str(filter, ">") ? SLICE_EMPTY : filter;
     below = below == 0 ? m->uploaded + 1 : min_u64(below, m->uploaded + 1);
-    if (manifest_cut(m, filter, below)) {
+    tier_before_purge(t);
+    bool changes = manifest_cut(m, filter, below);
+    if (changes || tier_may_be_torn(t)) /* The purge may take the replacements of an earlier one. */
+        t->purged_after = local_state(t).last;
+    if (changes) {
         struct byte_buf record = tier_record_begin(m, TIER_CUT);
         buf_counted(&record, filter);
         buf_uv(&record, below);
         c->count += before - m->remote_msgs;
-        t->purged_after = local_state(t).last;
         save_removal(t, &record);
     }
     return rc;
@@ -165,10 +168,11 @@ static enum store_rc op_compact(struct store *s, uint64_t first, uint64_t *purge
     return store_purge(s, SLICE_EMPTY, first, 0, purged);
 }
 
-/* Only committed messages are uploaded, so no rollback reaches them. */
+/* Only committed messages are uploaded, so no rollback reaches them. It can reach gathered ones. */
 static enum store_rc op_truncate(struct store *s, uint64_t last, int64_t now, size_t budget,
                                  struct store_cursor *c)
 {
+    upload_abandon(tier_of(s));
     return last < tier_of(s)->manifest.evicted ? STORE_INVALID
                                                : store_truncate_piece(local_of(s), last, now, budget, c);
 }

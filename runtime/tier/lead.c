@@ -10,7 +10,6 @@ enum {
     SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
     CHECKPOINT_RATE = 512 << 10, /* bytes a second */
     PROPOSAL_MAX = 23 << 20,     /* in base64, this still fits a Raft entry */
-    EARLY_UPLOADS_MAX = 3,
     MERGE_COUNT = 8,
     MERGE_COUNT_MAX = 64,
     DOUBLE_BYTES = 2 * SEGMENT_BYTES + (4 << 20), /* two full segments */
@@ -166,11 +165,14 @@ static bool is_upload_due(struct tier *t)
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
 }
 
-/* The part of a backlog that will leave the disk at once may go into larger segments. */
+/* The part of a backlog that will leave the disk at once may go into larger segments. With a torn manifest,
+ * the run has room for what arrives meanwhile, so that it can reach the stream's end. */
 static void start_upload(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
     uint64_t pending = tier_pending_bytes(t), excess = pending - min_u64(pending, (uint64_t)c->local_bytes);
+    if (tier_may_be_torn(t))
+        pending = excess = 2 * pending + SMALL_UPLOAD;
     uint64_t size = min_u64(max_u64(excess, segment_size(c)), SEGMENT_BYTES);
     uint64_t likely = t->leading.full_size > 0 ? min_u64(t->leading.full_size, size) : size;
     unsigned run = t->troubles[TIER_UPLOADING].backoff.failures > 0
@@ -266,25 +268,56 @@ static void review_segments(struct tier *t, bool may_merge)
 
 /* ---- choosing the next upload ---- */
 
-/* A rollup or an object store's purge removes what newer messages replace. A checkpoint with the removal but
- * without those messages would have neither version, so this function uploads them first. Returns whether the
- * checkpoint must wait. The bounds keep constant purges from starving checkpoints or filling the manifest. */
-static bool upload_replacements(struct tier *t)
+static bool shows_purges(const struct manifest *m)
+{
+    bool any = m->folding.cuts_size > 0 || (m->count > 0 && m->msgs == 0);
+    for (size_t i = 0; i < m->garbage_count; i++)
+        any |= m->garbage[i].since > m->checkpoint_of && !m->garbage[i].replaced;
+    return any;
+}
+
+/* A restart or a snapshot hides when the removals since the last checkpoint have happened. */
+static bool is_torn(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
+    if (!t->leading.knows_purges && shows_purges(m) && !upload_is_up_to_date(t))
+        t->purged_after = local_state(t).last;
+    t->leading.knows_purges = true;
+    return tier_may_be_torn(t) &&
+           tier_local_gaps(t, (struct store_range){m->uploaded + 1, t->purged_after}, NULL, NULL) > 0;
+}
+
+void tier_before_purge(struct tier *t)
+{
     struct tier_leading *l = &t->leading;
-    if (l->checkpoint_at == 0 && m->folding.cuts_size > 0 && t->purged_after == 0)
-        t->purged_after = local_state(t).last; /* The server may have restarted just after a purge. */
-    const struct store_range needed = {m->uploaded + 1, t->purged_after};
-    if (needed.first > needed.last || !m->modern || l->early_uploads == EARLY_UPLOADS_MAX ||
-        !t->settings.on || manifest_size(m) >= MANIFEST_SIZE_MAX || service_is_full(t->service) ||
-        tier_local_gaps(t, needed, NULL, NULL) == 0)
-        return false;
+    if (l->knows_purges && l->frozen == NULL && !tier_may_be_torn(t) && t->manifest.count > 0 &&
+        local_state(t).last > t->manifest.uploaded && t->manifest.modern && !l->checkpoint_is_stuck)
+        l->frozen = frozen_new(&t->manifest);
+}
+
+/* Only a checkpoint frees the space that uploads may be waiting for, or cancels the deletion by a copy. */
+static bool checkpoint_cannot_wait(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    return !m->modern || !t->settings.on || t->leading.revives || manifest_size(m) >= MANIFEST_SIZE_MAX ||
+           service_is_full(t->service) ||
+           (t->settings.reclaim != 0 && t->troubles[TIER_UPLOADING].backoff.failures > 0);
+}
+
+/* Starts a checkpoint, or the upload that has to precede it. */
+static void approach_checkpoint(struct tier *t, bool needed)
+{
+    struct tier_leading *l = &t->leading;
+    bool is_live = !is_torn(t) || checkpoint_cannot_wait(t);
+    if (is_live || (l->frozen != NULL && l->frozen->of < t->manifest.checkpoint_of))
+        frozen_drop(&l->frozen);
+    if (is_live || (l->frozen != NULL && l->frozen->is_news)) {
+        upload_start_checkpoint(t, needed);
+        return;
+    }
     if (l->waiting_seq != 0) /* Otherwise the messages are not committed or not loaded yet. */
         start_upload(t);
-    l->early_uploads += l->upload != NULL;
     tier_turn_in(t, TIER_SECOND);
-    return true;
 }
 
 /* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one. */
@@ -298,15 +331,13 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
          (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || !m->modern || l->revives));
     if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < TIER_SECOND))
         return;
-    uint64_t pause = min_u64(needed && !upload_is_due ? TIER_SECOND : CHECKPOINT_LATEST,
-                             (uint64_t)t->settings.upload_interval);
+    bool is_busy = upload_is_due || (l->frozen != NULL && l->frozen->of == m->checkpoint_of);
+    uint64_t pause =
+        min_u64(needed && !is_busy ? TIER_SECOND : CHECKPOINT_LATEST, (uint64_t)t->settings.upload_interval);
     pause = t->flushes ? 0 : max_u64(pause, manifest_size(m) / CHECKPOINT_RATE * TIER_SECOND);
     if ((needed || l->checkpointed != t->changes) &&
-        (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)) &&
-        !upload_replacements(t)) {
-        l->early_uploads = 0;
-        upload_start_checkpoint(t, needed);
-    }
+        (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)))
+        approach_checkpoint(t, needed);
 }
 
 static void choose_upload(struct tier *t)

@@ -393,6 +393,7 @@ void tier_step_down(struct tier *t)
     end_flush(t);
     upload_abandon(t);
     tier_recall_abandon(t);
+    frozen_drop(&t->leading.frozen);
     t->view.leads = false;
     t->leading = (struct tier_leading){0};
     t->troubles[TIER_CLAIMING].backoff = t->troubles[TIER_UPLOADING].backoff =

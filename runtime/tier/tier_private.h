@@ -16,6 +16,7 @@
 #include "store/listing.h"
 #include "tier/claim.h"
 #include "tier/fold.h"
+#include "tier/frozen.h"
 #include "tier/record.h"
 #include "tier/service_private.h"
 #include "tier/stored.h"
@@ -89,7 +90,8 @@ struct tier_leading {
     struct upload *upload; /* the oldest of its run */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
-    unsigned early_uploads;          /* that have delayed the next checkpoint */
+    struct frozen *frozen;           /* or NULL */
+    bool knows_purges;               /* tier.purged_after also covers those from before this server started */
     bool rewrote;                    /* the last segment that was uploaded replaced others */
     bool no_erase;                   /* nothing was erased since the last run of uploads began */
     uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
@@ -125,7 +127,7 @@ struct tier {
     struct tier_settings settings;
     struct manifest manifest;
     uint64_t changes;      /* counts what may outdate the checkpoint, from 1 */
-    uint64_t purged_after; /* the stream's last sequence when a purge or rollup last changed the manifest */
+    uint64_t purged_after; /* the manifest is torn (frozen.h) until it has the messages up to here */
     struct store_limits limits;
     bool limits_are_local;
     struct tier_view view;
@@ -178,6 +180,10 @@ static inline struct tier_segment *remote_at(const struct tier *t, size_t i)
 {
     const struct manifest *m = &t->manifest;
     return i < m->count && m->segments[i]->last <= m->split ? m->segments[i] : NULL;
+}
+static inline bool tier_may_be_torn(const struct tier *t)
+{
+    return t->purged_after > t->manifest.uploaded;
 }
 /* Returns true if the time has come, and otherwise asks for a turn then. */
 static inline bool tier_is_time(struct tier *t, int64_t at)
@@ -393,13 +399,18 @@ bool tier_may_propose(struct tier *);
 /* Proposes a record, or applies it if there is no log. Frees the buffer. */
 void tier_propose(struct tier *, struct byte_buf *record);
 uint64_t tier_pending_bytes(const struct tier *);
+/* Freezes the manifest if the purge or rollup that follows could tear it. */
+void tier_before_purge(struct tier *);
 void tier_trim(struct tier *);
 
 /* Starts a segment of about `bytes` at most. If the range is uploaded already, the segment replaces the
  * others. Otherwise up to `more` segments of that size follow it. */
 void upload_start_segment(struct tier *, struct store_range, uint64_t bytes, unsigned more);
-/* Starts a checkpoint, unless the last one says the same and `always` is false. */
+/* Starts a checkpoint, unless the last one says the same and `always` is false. It describes
+ * tier_leading.frozen if there is one. */
 void upload_start_checkpoint(struct tier *, bool always);
+/* Returns whether the last checkpoint has the manifest's segments and removals. */
+bool upload_is_up_to_date(struct tier *);
 void upload_step(struct tier *);
 /* Ends the upload if the manifest has recorded it. */
 void upload_check_recorded(struct tier *);

@@ -46,6 +46,8 @@ struct upload {
 
     struct store_range range;
     uint64_t next, size;
+    bool has_end;          /* It has gathered the stream's last message. */
+    struct frozen *frozen; /* of that moment, or NULL */
     struct segment_builder builder;
     struct segment_index index; /* as it was read back */
 };
@@ -59,6 +61,7 @@ static void upload_free(struct tier *t, struct upload *u)
     buf_free(&u->fields);
     buf_free(&u->checkpoint);
     index_free(&u->index);
+    frozen_drop(&u->frozen);
     free(u);
 }
 
@@ -169,6 +172,8 @@ static void job_done(struct tier_job *job)
         return;
     if (was_put && u->kind == TIER_CHECKPOINT)
         t->leading.checkpoint_is_stuck = !job->ok && job->error.full;
+    if (t->leading.checkpoint_is_stuck) /* Segments may now go before their release. */
+        frozen_drop(&t->leading.frozen);
     if (was_put || !job->ok)
         tier_note(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
     if (u->stage == RECORDING)
@@ -236,7 +241,7 @@ void upload_start_segment(struct tier *t, struct store_range range, uint64_t byt
 }
 
 /* Returns a checksum of what a recovery needs, and of the key that would open it. */
-static uint32_t digest_of(struct tier *t, slice config)
+static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
 {
     struct byte_buf all = {0};
     uint8_t key[32] = {0};
@@ -245,10 +250,19 @@ static uint32_t digest_of(struct tier *t, slice config)
     buf_bytes(&all, key, sizeof key);
     buf_counted(&all, t->options.account);
     buf_slice(&all, config);
-    manifest_encode_segments(&t->manifest, &all);
-    uint32_t digest = crc32c(buf_view(&all)) + fold_digest(&t->manifest);
+    manifest_encode_segments(m, &all);
+    uint32_t digest = crc32c(buf_view(&all)) + fold_digest(m);
     buf_free(&all);
     return digest;
+}
+
+bool upload_is_up_to_date(struct tier *t)
+{
+    struct byte_buf config = {0};
+    t->options.put_config(t->options.hooks.ctx, &config);
+    bool same = digest_of(t, &t->manifest, buf_view(&config)) == t->manifest.checkpoint_digest;
+    buf_free(&config);
+    return same;
 }
 
 static void announce(struct tier *t, const struct upload *u)
@@ -287,23 +301,27 @@ static bool keeps_previous(struct tier *t)
 
 void upload_start_checkpoint(struct tier *t, bool always)
 {
-    struct manifest *m = &t->manifest;
+    struct frozen *frozen = t->leading.frozen;
+    struct manifest *m = frozen != NULL ? &frozen->manifest : &t->manifest;
     struct byte_buf config = {0}, facts = {0};
     t->options.put_config(t->options.hooks.ctx, &config);
-    uint32_t digest = digest_of(t, buf_view(&config));
-    bool needed = always || digest != m->checkpoint_digest;
+    uint32_t digest = digest_of(t, m, buf_view(&config));
+    bool needed = always || digest != t->manifest.checkpoint_digest;
     assert(t->leading.upload == NULL);
     struct upload *u = t->leading.upload = needed ? upload_new(t, TIER_CHECKPOINT, 0) : NULL;
     t->leading.checkpoint_at = t->view.now;
     if (u != NULL || !needed)
-        t->leading.checkpointed = t->changes;
+        t->leading.checkpointed = frozen != NULL ? 0 : t->changes;
+    if (frozen != NULL)
+        frozen->is_news = false;
     if (u != NULL) {
         t->options.put_facts(t->options.hooks.ctx, m->uploaded - m->open_batch, &facts);
         const struct checkpoint c = {t->options.account, t->options.stream, buf_view(&config),
                                      .time = t->view.wall, .facts = buf_view(&facts)};
+        u->checkpoint.failed = frozen != NULL && !frozen_take_lineage(frozen, &t->manifest);
         checkpoint_encode(&c, m, &u->checkpoint);
         u->checkpoint.failed |= config.failed || facts.failed;
-        buf_uv(&u->fields, m->version);
+        buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
         buf_sv(&u->fields, t->view.wall | 1);
         buf_u8(&u->fields, keeps_previous(t));
@@ -315,19 +333,21 @@ void upload_start_checkpoint(struct tier *t, bool always)
 
 /* ---- gathering ---- */
 
-/* Both functions add some messages, and return STORE_EOF when the segment is complete. */
+/* Both functions add some messages, and return STORE_EOF when the segment is complete. With a torn manifest
+ * the first one also takes messages that are not committed yet, and the put waits for them. */
 static enum store_rc gather_local(struct tier *t, struct upload *u)
 {
     struct store_msg batch[BATCH];
     size_t count = 0;
     enum store_rc rc = store_batch(t->local, STORE_ALL, u->next, batch, BATCH, &count, &u->next);
     for (size_t i = 0; i < count; i++) {
-        if (batch[i].seq > u->range.last || segment_is_full(&u->builder, u->size)) {
+        if ((batch[i].seq > u->range.last && !tier_may_be_torn(t)) || segment_is_full(&u->builder, u->size)) {
             u->open_batch = segment_open_batch(&u->builder, &batch[i]);
             return STORE_EOF;
         }
         segment_add(&u->builder, &batch[i]);
     }
+    u->has_end = rc == STORE_EOF;
     return rc;
 }
 
@@ -365,6 +385,8 @@ static void gather(struct tier *t, struct upload *u)
             buf_sv(&u->fields, b->last_ts);
         else
             b->range = u->range;
+        if (u->has_end && tier_may_be_torn(t))
+            u->frozen = frozen_new(&t->manifest);
         start_job(t, u, ENCODING);
         return;
     }
@@ -387,6 +409,10 @@ static bool is_pending(const struct tier *t, const struct upload *u)
 static void put_when_announced(struct tier *t, struct upload *u)
 {
     const struct manifest *m = &t->manifest;
+    if (u->kind == TIER_ADD && u->builder.range.last > t->view.visible) {
+        tier_turn_in(t, ROOM_AGAIN);
+        return;
+    }
     if (!is_pending(t, u) || t->saving.saved_version < m->pending.version ||
         !tier_is_time(t, t->troubles[TIER_UPLOADING].backoff.retry_at))
         return;
@@ -421,8 +447,8 @@ static void extend_run(struct tier *t)
     for (; last->after != NULL; last = last->after)
         count++;
     const struct store_range rest = {last->builder.range.last + 1, t->view.visible};
-    if (last->more == 0 || last->stage == GATHERING || count == IN_FLIGHT_MAX || rest.first > rest.last ||
-        t->troubles[TIER_UPLOADING].backoff.failures > 0 ||
+    if (last->more == 0 || last->frozen != NULL || last->stage == GATHERING || count == IN_FLIGHT_MAX ||
+        rest.first > rest.last || t->troubles[TIER_UPLOADING].backoff.failures > 0 ||
         manifest_size(&t->manifest) >= MANIFEST_SIZE_MAX || t->flushes ||
         t->view.now - last->run_began > RUN_LONGEST ||
         t->view.now < atomic_load(&t->service->crowded_until) ||
@@ -460,6 +486,20 @@ static bool is_overtaken(const struct tier *t, const struct upload *u)
     return overtaken;
 }
 
+/* The copy that an upload has frozen is whole once it has that upload's segment. */
+static void add_to_frozen(struct tier *t, struct upload *u)
+{
+    size_t budget = atomic_load(&t->service->subject_bytes);
+    if (u->frozen != NULL) {
+        frozen_drop(&t->leading.frozen);
+        t->leading.frozen = u->frozen;
+        u->frozen = NULL;
+    }
+    frozen_add(&t->leading.frozen, u->name, u->range.first, buf_view(&u->fields), budget);
+    for (struct upload *later = u->after; later != NULL; later = later->after)
+        frozen_add(&later->frozen, u->name, u->range.first, buf_view(&u->fields), budget);
+}
+
 void upload_check_recorded(struct tier *t)
 {
     struct upload *u = t->leading.upload;
@@ -478,6 +518,8 @@ void upload_check_recorded(struct tier *t)
         upload_abandon(t);
         return;
     }
+    if (u->kind == TIER_ADD)
+        add_to_frozen(t, u);
     t->leading.upload = u->after;
     if (s->rows_size < SEGMENT_ROWS_SIZE / 16) /* A larger index would fill the memory during a backlog. */
         tier_take_index(t, s, &u->index);

@@ -44,7 +44,8 @@ static CURLcode before_handshake(CURL *easy, void *ssl, void *ctx)
     const char *host = with_proxy ? t->proxy->host : t->url->host;
     struct net_tls **session = with_proxy ? &c->proxy_tls : &c->server_tls;
     net_tls_free(*session);
-    *session = settings != NULL ? net_tls_apply(settings, ssl, t->request->env, host, reason, sizeof reason) : NULL;
+    *session =
+        settings != NULL ? net_tls_apply(settings, ssl, t->request->env, host, reason, sizeof reason) : NULL;
     return *session != NULL || http_fail(t, "%s", reason) ? CURLE_OK : CURLE_SSL_CONNECT_ERROR;
 }
 
@@ -54,9 +55,10 @@ static bool set_tls(struct http_transfer *t)
 {
     const char *none = NULL;
     return SET(t, CURLOPT_SSL_CTX_FUNCTION, before_handshake) && SET(t, CURLOPT_SSL_CTX_DATA, t) &&
-           SET(t, CURLOPT_CAINFO, none) && SET(t, CURLOPT_CAPATH, none) && SET(t, CURLOPT_SSL_VERIFYHOST, 0L) &&
-           SET(t, CURLOPT_PROXY_CAINFO, none) && SET(t, CURLOPT_PROXY_CAPATH, none) &&
-           SET(t, CURLOPT_PROXY_SSL_VERIFYHOST, 0L) && SET(t, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+           SET(t, CURLOPT_CAINFO, none) && SET(t, CURLOPT_CAPATH, none) &&
+           SET(t, CURLOPT_SSL_VERIFYHOST, 0L) && SET(t, CURLOPT_PROXY_CAINFO, none) &&
+           SET(t, CURLOPT_PROXY_CAPATH, none) && SET(t, CURLOPT_PROXY_SSL_VERIFYHOST, 0L) &&
+           SET(t, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 }
 
 static void format_url(const struct http_url *url, uint16_t port, const char *target, char to[URL_TEXT_MAX])
@@ -79,7 +81,10 @@ static bool set_route(struct http_transfer *t)
     return SET(t, CURLOPT_URL, url) && SET(t, CURLOPT_PATH_AS_IS, 1L) && SET(t, CURLOPT_PROXY, proxy) &&
            SET(t, CURLOPT_NOPROXY, "") && SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
            SET(t, CURLOPT_OPENSOCKETFUNCTION, open_socket) && SET(t, CURLOPT_NOSIGNAL, 1L) &&
-           SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)(ms < 1 ? 1 : ms > INT32_MAX ? INT32_MAX : ms)) &&
+           SET(t, CURLOPT_CONNECTTIMEOUT_MS,
+               (long)(ms < 1           ? 1
+                      : ms > INT32_MAX ? INT32_MAX
+                                       : ms)) &&
            SET(t, CURLOPT_DNS_CACHE_TIMEOUT, 0L) && SET(t, CURLOPT_MAXAGE_CONN, (long)IDLE_MAX_S);
 }
 
@@ -108,7 +113,9 @@ static bool set_headers(struct http_transfer *t)
     codec_out_put(&out, SLICE_LIT("Host: "));
     http_put_authority(&out, slice_str(t->url->host), t->url->port_given ? t->url->port : 0);
     codec_out_put(&out, SLICE_LIT("\r\nAccept:\r\nExpect:\r\n"));
-    codec_out_put(&out, r->method != NULL ? r->headers
+    codec_out_put(&out,
+                  r->method != NULL
+                      ? r->headers
                       : SLICE_LIT("User-Agent: midge\r\nAccept-Encoding: identity\r\nConnection: close\r\n"));
     if (t->url->has_login)
         http_put_basic(&out, "Authorization", http_url_user(t->url), http_url_password(t->url));
@@ -127,7 +134,8 @@ static bool set_proxy_headers(struct http_transfer *t)
     if (t->proxy->has_login)
         http_put_basic(&out, "Proxy-Authorization", http_url_user(t->proxy), http_url_password(t->proxy));
     return list_lines(t->connection->curl, &out, &t->proxy_headers) &&
-           SET(t, CURLOPT_HEADEROPT, (long)CURLHEADER_SEPARATE) && SET(t, CURLOPT_PROXYHEADER, t->proxy_headers);
+           SET(t, CURLOPT_HEADEROPT, (long)CURLHEADER_SEPARATE) &&
+           SET(t, CURLOPT_PROXYHEADER, t->proxy_headers);
 }
 
 static bool set_body(struct http_transfer *t)
@@ -150,6 +158,7 @@ static bool set_receivers(struct http_transfer *t)
 bool http_set_options(struct http_transfer *t)
 {
     bool ok = set_route(t) && set_tls(t) && set_headers(t) && (t->proxy == NULL || set_proxy_headers(t)) &&
-              (!t->has_body || set_body(t)) && SET(t, CURLOPT_CUSTOMREQUEST, t->request->method) && set_receivers(t);
+              (!t->has_body || set_body(t)) && SET(t, CURLOPT_CUSTOMREQUEST, t->request->method) &&
+              set_receivers(t);
     return ok || http_fail(t, "libcurl lacks a feature, or is out of memory");
 }

@@ -179,6 +179,7 @@ bool http_conclude(struct http_transfer *t, CURLcode code)
 {
     /* A server that refuses a request may reply and close before it has read the body. */
     bool refused_early = code == CURLE_SEND_ERROR && t->response->status >= 300;
-    bool whole = t->complete || refused_early || (code == CURLE_OK && t->response->status != 0 && !t->length_is_ours);
+    bool whole =
+        t->complete || refused_early || (code == CURLE_OK && t->response->status != 0 && !t->length_is_ours);
     return t->failure[0] == '\0' && (whole || explain(t, code));
 }

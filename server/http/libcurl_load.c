@@ -24,7 +24,8 @@ static bool shares_openssl(void *library)
     if (!find(library, "curl_version_info", &version) || !find(library, "TLS_method", &method))
         return false;
     const char *backend = version(CURLVERSION_NOW)->ssl_version;
-    return backend != NULL && strncmp(backend, "OpenSSL/", strlen("OpenSSL/")) == 0 && method() == TLS_method();
+    return backend != NULL && strncmp(backend, "OpenSSL/", strlen("OpenSSL/")) == 0 &&
+           method() == TLS_method();
 }
 
 /* Returns NULL, or what has failed. */

@@ -1,6 +1,8 @@
 /* Checkpoints, and streams that are recovered from them. */
-#include "cases.h"
 #include "store/files.h"
+#include "tier/stored.h"
+
+#include "cases.h"
 
 /* The server that returns learns that its stream was deleted. */
 static void a_lost_server_spares_its_successor(void)
@@ -234,7 +236,76 @@ static void only_a_lost_segment_is_skipped(void)
     rig_close(r);
 }
 
+/* Replaces an object as an object store does. Version n has the sequences 2n - 1 and 2n. */
+static void replace_object(struct sim_client *c, unsigned n)
+{
+    sim_client_send(
+        c, "PUB s.chunk.%05u 1\r\nx\r\nHPUB s.meta 30 30\r\nNATS/1.0\r\nNats-Rollup: sub\r\n\r\n\r\n", n);
+    rig_run(r, 15 * RIG_MS);
+    sim_client_send(c, "PONG\r\nPUB " PURGE " nobody 26\r\n{\"filter\":\"s.chunk.%05u\"}\r\n", n - 1);
+    rig_run(r, 15 * RIG_MS);
+}
+
+/* Returns the version of the object that the newest checkpoint has whole, or 0. Sets its last sequence. */
+static unsigned recoverable_version(unsigned *last)
+{
+    char key[BUCKET_KEY_MAX];
+    struct checkpoint c = {0};
+    const struct manifest *m = &c.manifest;
+    slice newest = SLICE_EMPTY;
+    uint64_t meta = 0;
+    for (const struct sim_object *o = bucket->objects; o != NULL; o = o->next)
+        newest = strstr(o->key, ".ckpt") != NULL ? buf_view(&o->bytes) : newest;
+    NEED(checkpoint_decode(&(struct store_keys){0}, newest, &c) == STORE_OK);
+    for (size_t i = 0; i < m->count; i++) {
+        const struct tier_row *row = segment_row(m->segments[i], SLICE_LIT("s.meta"));
+        meta = row != NULL && segment_may_have(m->segments[i], row->last) ? row->last : meta;
+        tier_key(m->prefix, m->segments[i]->object, key);
+        NEED(sim_bucket_count(bucket, key) == 1);
+    }
+    const struct tier_segment *s = manifest_find(m, meta - 1);
+    snprintf(key, sizeof key, "s.chunk.%05u", (unsigned)meta / 2);
+    bool whole = s != NULL && segment_is_live(s, segment_row(s, slice_str(key)), meta - 1);
+    *last = (unsigned)m->uploaded;
+    checkpoint_free(&c);
+    return whole ? (unsigned)meta / 2 : 0;
+}
+
+/* An upload takes longer than several replacements. In the middle, the leader crashes during an outage. */
+static void every_checkpoint_has_an_object_that_is_replaced_without_a_pause(void)
+{
+    for (unsigned servers = 1, last; servers <= 3; servers += 2) {
+        open_with(servers, TIER,
+                  servers == 1 ? TIERED ",\"allow_rollup_hdrs\":true"
+                               : TIERED ",\"allow_rollup_hdrs\":true,\"num_replicas\":3");
+        NEED(servers == 1 || rig_lead(r, 0));
+        struct sim_client *c = rig_client(r, 0, false);
+        replace_object(c, 1);
+        rig_run(r, 3 * RIG_SECOND);
+        bucket->faults.delay = 60 * RIG_MS;
+        for (unsigned n = 2; n <= 900; n++) {
+            bucket->faults.down = n > 290 && n <= 300;
+            if (n == 300) {
+                restart(0, SIM_END_KILL);
+                NEED(rig_await(r, 0, INFO, "", "\"last_seq\":598,") && (servers == 1 || rig_lead(r, 0)));
+                c = rig_client(r, 0, false);
+            }
+            replace_object(c, n);
+            NEED(recoverable_version(&last) > 0);
+        }
+        CU_ASSERT_TRUE(recoverable_version(&last) > 800 && sim_bucket_count(bucket, ".seg") < 8);
+        if (servers == 1) {
+            wipe();
+            (void)recoverable_version(&last);
+            NEED(rig_await(r, 0, CREATE, recovering_newest(last), "\"config\""));
+            CU_ASSERT_TRUE(rig_await(r, 0, GET, "{\"last_by_subj\":\"s.meta\"}", "\"seq\":"));
+        }
+        rig_close(r);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(every_checkpoint_has_an_object_that_is_replaced_without_a_pause),
     UNIT_TEST(a_lost_server_spares_its_successor),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
     UNIT_TEST(consumers_from_during_a_recovery_skip_nothing),
