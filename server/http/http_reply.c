@@ -170,6 +170,10 @@ static bool explain(struct http_transfer *t, CURLcode code)
     case CURLE_UNSUPPORTED_PROTOCOL:
     case CURLE_WEIRD_SERVER_REPLY:
         return http_fail(t, "invalid response: malformed head");
+#if CURL_AT_LEAST_VERSION(8, 6, 0)
+    case CURLE_TOO_LARGE:
+        return http_fail(t, "invalid response: head longer than libcurl allows");
+#endif
     default: /* Callers take a text that starts with a digit for a status. */
         return http_fail(t, "libcurl: %s", detail);
     }
