@@ -337,6 +337,12 @@ static void put_server(void *ctx, struct codec_json_writer *w)
     server_info_put(ctx, w);
 }
 
+static bool allows_dead_letter(struct delivery_host *h, slice account, slice subject)
+{
+    struct server *s = CONTAINER_OF(h, struct server, delivery);
+    return options_allow_dead_letter(client_settings(&s->host)->owner, account, subject);
+}
+
 /* The server's own certificate does not hold any more, and it shall not go on without. */
 static void on_revoked(void *ctx)
 {
@@ -400,6 +406,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_SERVICE_IMPORT] = &import_service_ops;
     s->delivery.ops[DELIVERY_STREAM_IMPORT] = &import_stream_ops;
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
+    s->delivery.allows_dead_letter = allows_dead_letter;
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;
     if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))

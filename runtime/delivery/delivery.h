@@ -231,6 +231,8 @@ struct delivery_host {
                    const struct delivery_publisher *, uint32_t *takers);
     /* [any loop] Returns false if `screen` passes every message on this subject. Set together with it. */
     bool (*needs_screen)(slice subject);
+    /* [any loop] Returns whether the configuration allows the account a dead letter on this subject. */
+    bool (*allows_dead_letter)(struct delivery_host *, slice account, slice subject);
     /* Writes the `"server": {...}` field of the server's own messages. May be NULL. */
     void (*put_server)(void *ctx, struct codec_json_writer *w);
     void *put_server_ctx;

@@ -386,6 +386,8 @@ struct options {
     const struct callout_config *callout; /* auth_callout; NULL: none */
     bool has_default_permissions;         /* in any block */
     struct hardening hardening;
+    struct opt_list
+        dead_letter_subjects; /* pairs of an account and a pattern, which may be empty; none: all */
 
     struct opt_cluster cluster;
     struct opt_leafnodes leafnodes;
@@ -427,6 +429,8 @@ const char *options_advice(const struct options *o, size_t i);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_asks_less(const struct options *o, const struct opt_tls *own);
+/* Returns whether dead_letter_subjects allows the account this subject. */
+bool options_allow_dead_letter(const struct options *, slice account, slice subject);
 
 /* client_advertise taken apart: "host", "host:port" or "[v6]:port"; port 0, -1 or none is default_port. The
  * host points into the options. NULL, or what Go says is wrong with it, in the arena of the options. */

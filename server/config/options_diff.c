@@ -344,12 +344,22 @@ static void compare_proxies(struct compare *c)
         changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: proxies trusted keys [%.*s] were removed", S(removed));
     if (added.len > 0)
         changed(c, OPTIONS_AREA_ACCOUNTS, "Reloaded: proxies trusted keys [%.*s] were added", S(added));
-    const struct opt_list *from = &c->a->proxy_senders, *to = &c->b->proxy_senders;
+}
+
+static void compare_list(struct compare *c, const char *key, const struct opt_list *from,
+                         const struct opt_list *to)
+{
     bool same = from->count == to->count;
     for (size_t i = 0; same && i < to->count; i++)
         same = slice_eq(from->items[i], to->items[i]);
     if (!same)
-        changed(c, OPTIONS_AREA_LABELS, "Reloaded: proxy_protocol_from");
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: %s", key);
+}
+
+static void compare_guards(struct compare *c)
+{
+    compare_list(c, "proxy_protocol_from", &c->a->proxy_senders, &c->b->proxy_senders);
+    compare_list(c, "dead_letter_subjects", &c->a->dead_letter_subjects, &c->b->dead_letter_subjects);
 }
 
 static void compare_monitoring(struct compare *c)
@@ -893,5 +903,6 @@ void options_compare(const struct options *before, const struct options *after, 
     compare_last(&c);
     compare_labels(&c);
     compare_monitoring(&c);
+    compare_guards(&c);
     compare_rows(&c);
 }

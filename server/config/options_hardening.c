@@ -59,6 +59,53 @@ bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_e
     return true;
 }
 
+bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_map *accounts;
+    const struct cfg_list *list;
+    size_t pairs = 1, n = 0;
+    if (!opt_map(r, e->value, &accounts))
+        return false;
+    for (const struct cfg_entry *a = accounts->first; a != NULL; a = a->next) {
+        if (!opt_list(r, a->value, &list))
+            return false;
+        pairs += 1 + list->count;
+    }
+    slice *items = arena_array(r->arena, 2 * pairs, sizeof *items);
+    if (items == NULL)
+        return false;
+    items[n++] = SLICE_LIT("*"); /* An empty map or list allows nothing. */
+    items[n++] = SLICE_EMPTY;
+    for (const struct cfg_entry *a = accounts->first; a != NULL && opt_list(r, a->value, &list);
+         a = a->next) {
+        items[n++] = a->key;
+        items[n++] = SLICE_EMPTY;
+        for (size_t i = 0; i < list->count; i++, n += 2) {
+            items[n] = a->key;
+            if (!opt_string(r, list->items[i], &items[n + 1]))
+                return false;
+            if (!codec_subject_is_valid(items[n + 1]))
+                opt_error(r, list->items[i], "dead_letter_subjects: %s is no valid subject",
+                          opt_quote(r, items[n + 1]));
+        }
+    }
+    ((struct options *)into)->dead_letter_subjects = (struct opt_list){items, n};
+    return true;
+}
+
+bool options_allow_dead_letter(const struct options *o, slice account, slice subject)
+{
+    const struct opt_list *pairs = &o->dead_letter_subjects;
+    slice entry = SLICE_LIT("*");
+    for (size_t i = 0; i < pairs->count; i += 2)
+        entry = slice_eq(pairs->items[i], account) ? account : entry;
+    bool allowed = pairs->count == 0;
+    for (size_t i = 0; !allowed && i < pairs->count; i += 2)
+        allowed = slice_eq(pairs->items[i], entry) && pairs->items[i + 1].len > 0 &&
+                  codec_subject_matches(pairs->items[i + 1], subject);
+    return allowed;
+}
+
 /* ---- what a configuration leaves open ---- */
 
 static bool has_empty_allow(const struct permission_rules *r)
@@ -192,6 +239,10 @@ const char *opt_open_guard(const struct options *o, size_t i)
         {!h->check_targets && o->jetstream.enabled && (jwts || any_user(o, reaches_past_its_list)),
          "a user of the JetStream API can make the server publish where that user may not: set "
          "hardening.check_targets"},
+        {o->dead_letter_subjects.count == 0 && o->jetstream.enabled &&
+             (jwts || any_user(o, reaches_past_its_list)),
+         "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
+         "dead_letter_subjects"},
         {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions,
          "default_permissions do not apply to the users of the auth callout: set "
          "hardening.require_callout_permissions"},

@@ -146,9 +146,10 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
 void opt_add_users(struct opt_reader *r, const struct opt_users *users, slice account,
                    const struct permissions_config *defaults, const struct cfg_value *at);
 
-/* options_hardening.c: the setters of `hardening` and `proxy_protocol_from`, and a part of options_check. */
+/* options_hardening.c: the setters of its keys, and a part of options_check. */
 bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e);
 const char *opt_check_hardening(const struct options *o);
 /* Returns the i-th warning about a guard that the options leave open, or NULL after the last. */
 const char *opt_open_guard(const struct options *o, size_t i);

@@ -294,6 +294,9 @@ static const struct opt_key keys[] = {
             "address from it."),
     OPT_KEY("proxy_protocol_from", OPT_SET("list", opt_read_proxy_senders), OPT_UNSET("all"), OPT_LIVE,
             "midge only. The networks, such as `10.0.0.0/24`, from which a PROXY header is accepted."),
+    OPT_KEY("dead_letter_subjects", OPT_SET("map", opt_read_dead_letter_subjects), OPT_UNSET("all"), OPT_LIVE,
+            "midge only. For each account, the list of subjects that its [dead "
+            "letters](ordering.md#permissions-and-loops) may have."),
     OPT_KEY("hardening", OPT_BLOCK("block", opt_read_hardening, opt_hardening_block), OPT_NONE, OPT_PARTLY,
             "midge only. [Closes ways past a guard](security.md#a-hardened-server) that the Go server leaves "
             "open."),

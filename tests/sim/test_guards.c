@@ -127,7 +127,10 @@ static const char *example(bool hardened)
     at = strchr(at + 1, '\n');
     const char *text =
         replaced(token_format("HASH: p%.*s", (int)strcspn(at, "`"), at), "127.0.0.1:", "10.0.0.1:");
-    return hardened ? text : replaced(replaced(text, ": true\n", ": false\n"), "proxy_protocol_from", "#");
+    if (hardened)
+        return text;
+    text = replaced(replaced(text, ": true\n", ": false\n"), "proxy_protocol_from", "#");
+    return replaced(text, "dead_letter_subjects", "#");
 }
 
 static const char *warnings_of(const char *config)
@@ -153,8 +156,8 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 
 static void test_each_open_guard_gets_a_warning(void)
 {
-    static const char *const keys[] = {"check_targets", "confine_leaf_mqtt", "map_wills", "charge_wills",
-                                       "proxy_protocol_from"};
+    static const char *const keys[] = {"check_targets", "confine_leaf_mqtt",   "map_wills",
+                                       "charge_wills",  "proxy_protocol_from", "dead_letter_subjects"};
     for (size_t i = 0; i < COUNT(keys); i++)
         CU_ASSERT_EQUAL(occurrences(warnings_of(example(false)), keys[i]), 1);
     const char *all = warnings_of(
@@ -319,6 +322,41 @@ static void test_a_dead_letter_cannot_be_forged(void)
     request(log_in("u"), "dead", "", token_format("%sown\r\n", claim), "");
     CU_ASSERT_EQUAL(messages_of(admin), 1);
     end();
+}
+
+static void test_a_reload_withdraws_a_dead_letter_subject(void)
+{
+    static const struct {
+        const char *map;
+        bool allowed;
+    } rows[] = {{"A: [\"dead.*\"]", true},    {"A: [old]", false},
+                {"\"*\": [x, dead.a]", true}, {"A: [], \"*\": [\">\"]", false},
+                {"B: [\">\"]", false},        {"", false},
+                {"A: [\">\"]", true}};
+    const char *config = LISTEN JETSTREAM ACCOUNT("jetstream: on, mappings { old: dead.a }", "");
+    start(config);
+    struct sim_client *c = log_in("u");
+    struct guest *admin = join(0, GUEST_NATS, "admin", "dead.a");
+    request(c, "$JS.API.STREAM.CREATE.D", "_INBOX.r", "", "{\"name\":\"D\",\"subjects\":[\"dead.a\"]}");
+    request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "", "{\"name\":\"S\"}");
+    request(c, "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", "",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\",\"ack_"
+            "wait\":100000000,"
+            "\"max_deliver\":1,\"metadata\":{\"midge.dead_letter\":\"old\"}}}");
+    for (unsigned i = 0, kept = 0; i < COUNT(rows); i++) {
+        CU_ASSERT(
+            sim_server_reload(server, token_format("%sdead_letter_subjects { %s }\n", config, rows[i].map)));
+        request(c, "S", "", "", "job");
+        request(c, "$JS.API.CONSUMER.MSG.NEXT.S.w", "_INBOX.r", "", "");
+        CU_ASSERT_EQUAL(messages_of(admin), rows[i].allowed ? kept + 1 : 0);
+        kept = rows[i].allowed ? 0 : kept + 1;
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "$JS.API.CONSUMER.INFO.S.w", "_INBOX.r", "", ""), "dead_letter_subjects"),
+            kept > 0);
+    }
+    end();
+    CU_ASSERT_FALSE(sim_config_is_good("dead_letter_subjects { A: [\"a..b\"] }"));
+    CU_ASSERT_FALSE(sim_config_is_good("dead_letter_subjects: [dead]"));
 }
 
 static void test_withheld_messages_are_counted_and_logged_once(void)
@@ -697,6 +735,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_wills_are_mapped_and_charged),
     UNIT_TEST(test_a_callout_user_can_be_made_to_need_permissions),
     UNIT_TEST(test_a_dead_letter_cannot_be_forged),
+    UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),
     UNIT_TEST(test_the_log_escapes_what_a_terminal_obeys),

@@ -76,6 +76,7 @@ enum consumer_verdict {
     CONSUMER_TAKEN,
     CONSUMER_NO_INTEREST,  /* `to` has no subscriber: the message was not delivered */
     CONSUMER_BACKPRESSURE, /* backpressure: the message is offered again after consumer_resume */
+    CONSUMER_FORBIDDEN,    /* of a dead letter: the configuration does not allow its subject */
 };
 
 struct consumer_request;

@@ -392,6 +392,8 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
     enum consumer_verdict v =
         codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
+    if (v == CONSUMER_FORBIDDEN)
+        return "the server's dead_letter_subjects does not allow the subject";
     if (v == CONSUMER_NO_INTEREST)
         note_not_sent(c, copy.seq);
     if (v != CONSUMER_TAKEN)

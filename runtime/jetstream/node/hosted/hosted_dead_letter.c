@@ -65,6 +65,11 @@ static enum consumer_verdict send_now(struct hosted_consumer *c, const struct co
         .client = m->how == CONSUMER_SEND_REQUEST ? &h->requester : NULL,
         /* The API replies in the system account, so a request must not overtake that account's interest. */
         .after = m->how == CONSUMER_SEND_REQUEST ? NULL : h->account};
+    struct delivery_host *host = h->shard->delivery->host;
+    bool is_copy =
+        (m->how & ~(unsigned)(CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_OVERDRAW)) == CONSUMER_SEND_COPY;
+    if (is_copy && out.to.len > 0 && !host->allows_dead_letter(host, h->account->name, out.to))
+        return CONSUMER_FORBIDDEN;
     bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
                                         ? js_reply_has_interest(c, out.to)
                                         : js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
