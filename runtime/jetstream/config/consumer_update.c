@@ -95,6 +95,14 @@ uint64_t consumer_config_filter_digest(const struct consumer_config *c)
     return digest | 1;
 }
 
+uint64_t consumer_config_rules_digest(const struct consumer_config *c)
+{
+    const struct hash_key key = {{consumer_config_filter_digest(c),
+                                  c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0,
+                                  js_metadata_settings_digest(&c->metadata), 0}};
+    return hash64(&key, slice_ptr(SLICE_EMPTY), 0) >> 16 | 1; /* A remark holds no more than a sequence. */
+}
+
 bool consumer_config_same_filters(const struct consumer_config *a, const struct consumer_config *b)
 {
     size_t count, other;

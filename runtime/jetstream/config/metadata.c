@@ -1,4 +1,5 @@
 #include "jetstream/config/metadata.h"
+#include "store/format/hash.h"
 #include "jetstream/config/limits.h"
 #include <stdlib.h>
 
@@ -111,6 +112,19 @@ static int compare_key(const void *key, const void *pair)
 static bool has_key(const struct codec_json_map *map, slice key)
 {
     return map->count > 0 && bsearch(&key, map->items, map->count, sizeof map->items[0], compare_key) != NULL;
+}
+
+uint64_t js_metadata_settings_digest(const struct codec_json_map *map)
+{
+    uint64_t digest = 0;
+    for (size_t i = 0; i < map->count; i++) {
+        const struct codec_json_pair *p = &map->items[i];
+        if (!slice_starts(p->key, SLICE_LIT("midge.")))
+            continue;
+        const struct hash_key key = hash_key_of(p->key);
+        digest ^= hash64(&key, slice_ptr(p->value), p->value.len);
+    }
+    return digest;
 }
 
 bool js_metadata_pin_is_valid(const struct codec_json_map *map)

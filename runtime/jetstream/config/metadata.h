@@ -30,6 +30,8 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
 /* With the value "true", the keys that begin with "midge." outlast each update that does not name this key.
  */
 #define JS_PIN_KEY "midge.pin"
+/* Returns a hash of the midge.* keys and their values, which is the same in every release. */
+uint64_t js_metadata_settings_digest(const struct codec_json_map *);
 /* Returns false if the metadata gives that key another value than "true" or "false". */
 bool js_metadata_pin_is_valid(const struct codec_json_map *);
 /* Adds the pinned keys of `old` that the request's `map` omits. The map then points into `old` and *merged,

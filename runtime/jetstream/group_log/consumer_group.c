@@ -22,13 +22,21 @@ struct consumer_group *consumer_group_new(const struct consumer_group_options *o
     return g;
 }
 
-void consumer_group_update(struct consumer_group *g, const struct consumer_policy *policy,
-                           bool keeps_interest, bool at_once)
+void consumer_group_update(struct consumer_group *g, const struct consumer_group_options *o)
 {
-    g->options.policy = *policy;
-    g->options.keeps_interest = keeps_interest;
-    g->options.at_once = at_once;
-    consumer_store_set_policy(g->options.state, policy);
+    g->options.policy = o->policy;
+    g->options.keeps_interest = o->keeps_interest;
+    g->options.at_once = o->at_once;
+    g->options.rules = o->rules;
+    consumer_store_set_policy(g->options.state, &o->policy);
+    consumer_group_record_rules(g);
+}
+
+bool consumer_group_has_other_rules(const struct consumer_group *g)
+{
+    uint64_t rules =
+        remarks_get(&consumer_store_state(g->options.state)->remarks, REMARK_RULES, REMARK_ONLY).a;
+    return rules != 0 && rules != g->options.rules;
 }
 
 /* The consumer that works on it is gone. */
@@ -174,6 +182,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
         consumer_group_skip(g, consumer_store_state(g->ahead)->delivered.stream + 1);
     else if (!g->has_state)
         found(g, now);
+    consumer_group_record_rules(g);
     consumer_group_reject_old_pulls(g);
 }
 

@@ -65,15 +65,17 @@ struct consumer_group_options {
     struct consumer_policy policy;
     bool keeps_interest; /* the stream has interest or work queue retention */
     bool at_once;        /* deliveries are not held: ack policy none, or flow control */
+    uint64_t rules;      /* A leader records it as REMARK_RULES. */
 };
 
 /* Creates a group as a follower. Returns NULL on allocation failure. */
 struct consumer_group *consumer_group_new(const struct consumer_group_options *);
 /* Calls consumer_group_leave and frees the group. */
 void consumer_group_free(struct consumer_group *);
-/* Replaces these options after an update of the consumer or its stream. */
-void consumer_group_update(struct consumer_group *, const struct consumer_policy *, bool keeps_interest,
-                           bool at_once);
+/* Replaces the options from `policy` on, after an update of the consumer or its stream. */
+void consumer_group_update(struct consumer_group *, const struct consumer_group_options *);
+/* Returns whether the last leader has recorded other rules than those of the options. */
+bool consumer_group_has_other_rules(const struct consumer_group *);
 
 /* ---- inputs from the Raft group (struct raft_upper) ---- */
 

@@ -82,6 +82,17 @@ void consumer_group_skip(struct consumer_group *g, uint64_t seq)
         on_remarked(g, &epoch);
 }
 
+void consumer_group_record_rules(struct consumer_group *g)
+{
+    const struct remark r = {REMARK_RULES, REMARK_ONLY, .a = g->options.rules};
+    if (!group_leads(g) || remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, r.key).a == r.a)
+        return;
+    if (consumer_store_remark(g->ahead, &r) == STORE_OK)
+        on_remarked(g, &r);
+    else
+        g->sink.step_down(g->sink.ctx);
+}
+
 static void on_waits(void *ctx, slice reply, bool waits)
 {
     struct consumer_group *g = ctx;

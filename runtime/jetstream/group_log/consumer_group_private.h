@@ -82,5 +82,7 @@ void consumer_group_forget(struct consumer_group *);
 void consumer_group_reject_old_pulls(struct consumer_group *);
 /* Queues an entry that makes the consumer start at `seq`. */
 void consumer_group_skip(struct consumer_group *, uint64_t seq);
+/* Has a leader propose its rules, unless the state names them. */
+void consumer_group_record_rules(struct consumer_group *);
 
 #endif

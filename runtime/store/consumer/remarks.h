@@ -35,6 +35,7 @@ enum remark_kind {
                           delivery, if that is not the one that it borrowed while it waited */
     REMARK_NOT_LAST,   /* by message that is the last of its subject only since a removal (lasts.c) */
     REMARK_EPOCH,      /* see jetstream/consumer/epochs.h */
+    REMARK_RULES,      /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
     REMARK_KINDS
 };
 

@@ -1,3 +1,4 @@
+#include "jetstream/config/metadata.h"
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/backup/backup.h"
@@ -123,14 +124,40 @@ static bool was_in_group(const struct js_clustered *c, const struct stored_strea
            (s->config.num_replicas > 1 && js_clustered_runs_here(c, &s->old->group));
 }
 
-/* The table may lack the last update, and its older limits would remove acknowledged messages. The stream
- * also waits after that update has arrived, because only review_all starts it with its consumers. */
+static bool keeps_other_messages(const struct stream_config *a, const struct stream_config *b)
+{
+    return a->max_msgs != b->max_msgs || a->max_bytes != b->max_bytes || a->max_age != b->max_age ||
+           a->max_msgs_per_subject != b->max_msgs_per_subject || a->retention != b->retention ||
+           a->discard != b->discard || a->sealed != b->sealed || a->has_mirror != b->has_mirror ||
+           a->sources.count != b->sources.count ||
+           js_metadata_settings_digest(&a->metadata) != js_metadata_settings_digest(&b->metadata);
+}
+
+/* A replicated consumer compares its rules with those in its log instead (config_watch.c). */
+static bool has_consumer_with_other_rules(const struct js_clustered *c, const struct asset_name *name)
+{
+    struct js_account *a = js_account_find(c->node, name->account);
+    const struct asset_stream *s = meta_engine_stream(c->table, name->account, name->stream);
+    struct found_consumer *all = a == NULL ? NULL : stored_read_consumers(js_stored(a), name->stream);
+    bool found = false;
+    for (const struct found_consumer *f = all; f != NULL && !found; f = f->next) {
+        const struct consumer_assignment *k = meta_engine_consumer(s, f->name);
+        found = k != NULL && !group_has_log(&k->group) &&
+                consumer_config_rules_digest(&k->config) != consumer_config_rules_digest(&f->config);
+    }
+    stored_free_consumers(all);
+    return found;
+}
+
+/* The table may lack the last update of the stream or a consumer, and the older configuration would give up
+ * acknowledged messages. The stream also waits after that update has arrived, because only review_all starts
+ * it with its consumers. */
 static bool may_be_ahead(const struct js_clustered *c, const struct stored_stream *s)
 {
-    const struct stream_config *a = &s->config, *b = &s->assigned->config;
-    bool differs = a->max_msgs != b->max_msgs || a->max_bytes != b->max_bytes || a->max_age != b->max_age ||
-                   a->max_msgs_per_subject != b->max_msgs_per_subject || a->retention != b->retention;
-    return !c->stored->current && !group_has_log(&s->assigned->group) && (is_stream(s->old, s) || differs);
+    return !c->stored->current &&
+           (is_stream(s->old, s) ||
+            (!group_has_log(&s->assigned->group) && keeps_other_messages(&s->config, &s->assigned->config)) ||
+            has_consumer_with_other_rules(c, s->name));
 }
 
 /* A client that has deleted the empty stream on a stand-in volume has not seen this copy. */

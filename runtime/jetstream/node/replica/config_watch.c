@@ -6,8 +6,8 @@
 #define SILENCE   (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
 #define LAG_RETRY (5 * RAFT_S) /* paces what an elected replica does about its lag, and decides nothing */
 
-#define LAG_TEXT                                                                                     \
-    "stream waits for its configuration from the meta group; if that has lost its quorum for good, " \
+#define LAG_TEXT                                                                              \
+    "waits for its configuration from the meta group; if that has lost its quorum for good, " \
     "run `midge cluster rescue`"
 
 void config_watch_before(struct config_watch *w, struct hosted_stream *h, struct stream_group *g)
@@ -28,7 +28,32 @@ static bool lacks_configuration(const struct stream_group *g)
 
 const char *config_watch_health_error(const struct stream_group *g)
 {
-    return lacks_configuration(g) ? LAG_TEXT : NULL;
+    return lacks_configuration(g) ? "stream " LAG_TEXT : NULL;
+}
+
+static bool has_passed_barrier(const struct config_wait *w, const struct hosted_stream *h)
+{
+    const struct js_mark *mark = js_marks_reached(h);
+    return w->barrier != 0 && mark != NULL && mark->barrier >= w->barrier;
+}
+
+bool config_watch_confirms_consumer(struct consumer_replica *r)
+{
+    const struct hosted_stream *h = r->member.stream;
+    int64_t now = h->shard->loop->now;
+    if (has_passed_barrier(&r->wait, h))
+        return true;
+    if (r->wait.due == 0)
+        r->wait.due = now + LAG_RETRY;
+    if (atomic_load(&h->shard->node->clustered->is_led)) {
+        js_marks_request_barrier(h, &r->wait.barrier);
+    } else if (now >= r->wait.due) { /* Another replica may know more. */
+        log_limited_key(h->shard->node->options.log, LOG_WRN, slice_str(h->name),
+                        "JetStream cluster '%.*s > %s > %s': consumer " LAG_TEXT, LOG_SLICE(h->account->name),
+                        h->name, r->name);
+        group_member_step_down(r);
+    }
+    return false;
 }
 
 /* An elected replica serves no client while its log names a meta index that this server lacks. If the index
@@ -37,26 +62,25 @@ const char *config_watch_health_error(const struct stream_group *g)
  * until the next check, or 0. */
 static int64_t watch_lag(struct config_watch *w, struct hosted_stream *h, struct stream_group *g, int64_t now)
 {
-    const struct js_mark *mark = js_marks_reached(h);
     if (!lacks_configuration(g)) {
-        w->lag_due = 0;
-        w->barrier = 0;
+        w->wait = (struct config_wait){0};
         return 0;
     }
-    if (w->barrier != 0 && mark != NULL && mark->barrier >= w->barrier) {
-        w->barrier = 0;
+    if (has_passed_barrier(&w->wait, h)) {
+        w->wait.barrier = 0;
         stream_group_reset_meta(g);
     }
-    if (now < w->lag_due)
-        return w->lag_due - now;
-    if (w->lag_due != 0 && atomic_load(&h->shard->node->clustered->is_led)) {
-        js_marks_request_barrier(h, &w->barrier);
-    } else if (w->lag_due != 0) {
+    if (now < w->wait.due)
+        return w->wait.due - now;
+    if (w->wait.due != 0 && atomic_load(&h->shard->node->clustered->is_led)) {
+        js_marks_request_barrier(h, &w->wait.barrier);
+    } else if (w->wait.due != 0) {
         log_limited_key(h->shard->node->options.log, LOG_WRN, slice_str(h->name),
-                        "JetStream cluster '%.*s > %s': " LAG_TEXT, LOG_SLICE(h->account->name), h->name);
+                        "JetStream cluster '%.*s > %s': stream " LAG_TEXT, LOG_SLICE(h->account->name),
+                        h->name);
         group_member_step_down(replica_member(h));
     }
-    w->lag_due = now + LAG_RETRY;
+    w->wait.due = now + LAG_RETRY;
     return LAG_RETRY;
 }
 

@@ -3,7 +3,8 @@
 #include "jetstream/stream/consumer_registry.h"
 #include "jetstream/node/replica/replica_private.h"
 
-#define TIMEOUT (5 * NS_PER_SECOND) /* for the first election */
+#define TIMEOUT     (5 * NS_PER_SECOND) /* for the first election */
+#define CONFIG_POLL (50 * NS_PER_MS)    /* while it waits for its configuration */
 
 /* A replica that fails to open has no group to wait for, and is freed while it is CLOSING. */
 static const struct js_state states[] = {
@@ -86,10 +87,12 @@ static bool on_lead(void *ctx, struct consumer_store *state)
     return true;
 }
 
+/* A leader with an outdated configuration would give up messages that the valid one delivers. */
 static bool may_lead(void *ctx)
 {
-    const struct consumer_replica *r = ctx;
-    return r->retired == NULL && !handover_delays_lead(&r->member.handover);
+    struct consumer_replica *r = ctx;
+    return r->retired == NULL && !handover_delays_lead(&r->member.handover) &&
+           (!consumer_group_has_other_rules(r->engine) || config_watch_confirms_consumer(r));
 }
 
 void consumer_replica_stop_listening(struct consumer_replica *r)
@@ -149,8 +152,10 @@ static void on_state(void *ctx, uint64_t index, slice data)
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct consumer_replica *r = ctx;
-    if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER)
+    if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER) {
+        r->wait = (struct config_wait){0};
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
+    }
     if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0) { /* The leader replies. */
         js_waiters_drop(&r->clients);
         leader_wait_drop(&r->member.unled);
@@ -211,7 +216,10 @@ static void run_turn(struct net_task *task, struct net_loop *l)
     } else if (r->state == CONSUMER_REPLICA_JOINED && hosted_stream_is_ready(r->member.stream)) {
         /* A stream that is not ready wakes its consumers later. */
         consumer_group_turn(r->engine, js_shard_now(r->shard));
-        js_shard_arm(r->shard, &r->timer, consumer_group_deadline(r->engine), consumer_replica_wake, r);
+        bool waits = r->wait.due != 0 && group_lead_is_due(consumer_group_lead(r->engine));
+        js_shard_arm(r->shard, &r->timer,
+                     waits ? js_shard_now(r->shard) + CONFIG_POLL : consumer_group_deadline(r->engine),
+                     consumer_replica_wake, r);
         handover_wake(&r->member.handover);
         if (r->shard->checked)
             check_role(r);
@@ -252,6 +260,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
         .state = r->instance.state,
         .policy = consumer_policy_of(c, stream_config(r->member.stream->engine)),
         .keeps_interest = stream_config(r->member.stream->engine)->retention != RETENTION_LIMITS,
+        .rules = consumer_config_rules_digest(c),
         .at_once = c->ack_policy == CONSUMER_ACK_NONE || (c->flow_control && !consumer_needs_midge(c))};
 }
 
@@ -334,7 +343,7 @@ void consumer_replica_stream_updated(struct consumer_replica *r)
 {
     JS_ASSERT_OWNER(r->shard);
     const struct consumer_group_options o = options_of(r);
-    consumer_group_update(r->engine, &o.policy, o.keeps_interest, o.at_once);
+    consumer_group_update(r->engine, &o);
 }
 
 static bool change(struct consumer_replica *r, const struct consumer_config *config, struct js_failure *why)

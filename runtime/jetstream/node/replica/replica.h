@@ -207,6 +207,12 @@ enum consumer_replica_state {
     CONSUMER_REPLICA_CLOSED,  /* Its group has closed. It is freed as soon as no turn is queued. */
 };
 
+/* The wait of an elected replica whose server may lack its configuration. Zeroed memory does not wait. */
+struct config_wait {
+    int64_t due; /* monotonic: when it next acts */
+    uint64_t barrier;
+};
+
 struct consumer_replica {
     struct group_member member; /* must be first */
     struct js_shard *shard;
@@ -227,6 +233,7 @@ struct consumer_replica {
     uint64_t meta_index;       /* of its creation, or the last update that a client waits for */
     uint64_t stored_index;     /* the end of its log when it was opened */
     struct js_waiters clients; /* that wait for its creation or update */
+    struct config_wait wait;
     struct net_timer timer;
     char name[JS_NAME_MAX + 1];
     raft_id room[]; /* for group_member_init */

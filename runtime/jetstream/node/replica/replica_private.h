@@ -200,10 +200,7 @@ struct config_watch {
     uint64_t informed_mark;  /* hosted_stream.mark when the group was last informed; 0: never */
     uint64_t tracked_mark;   /* the same for the sources */
     uint64_t interest_index; /* stream_group_interest_index, when consumers last heard of it */
-    /* While this elected replica lags in the meta group: when (monotonic) it next acts on that, and its
-     * barrier. */
-    int64_t lag_due;
-    uint64_t barrier;
+    struct config_wait wait;
     /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
      */
     uint64_t silent_term;
@@ -216,6 +213,9 @@ void config_watch_before(struct config_watch *, struct hosted_stream *, struct s
  * latest, or STORE_TIME_NONE. */
 int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
                            struct raft_group *, int64_t now);
+/* Takes a step for an elected consumer whose log names other rules than its configuration. Returns true once
+ * a barrier has shown that this server's configuration is the valid one. */
+bool config_watch_confirms_consumer(struct consumer_replica *);
 /* Returns a static text for the health check if an elected replica lacks the configuration, or else NULL. */
 const char *config_watch_health_error(const struct stream_group *);
 
