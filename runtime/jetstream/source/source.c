@@ -359,15 +359,17 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     if (!ok || !changed)
         return ok;
     s->search.begun = false;
-    s->losses = stream_losses(s->options.stream);
     s->locating = true;
     sourcing_wake(s, now);
     return track(s);
 }
 
-/* Where all are is to be found anew; then they ask. */
-static void restart(struct sourcing *s, int64_t now)
+/* After the stream has lost its last copies, every upstream finds its position again before it stores more.
+ */
+static void restart_after_loss(struct sourcing *s, int64_t now)
 {
+    if (s->losses == stream_losses(s->options.stream))
+        return;
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] == NULL)
             continue;
@@ -390,6 +392,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     if (s == NULL)
         return NULL;
     s->options = *o;
+    s->losses = stream_losses(o->stream);
     s->wake_requested = STORE_TIME_NONE;
     s->account = s->domain = s->hdr[0] = s->hdr[1] = s->subject = s->text = js_out();
     codec_out_put(&s->account, o->account);
@@ -524,8 +527,7 @@ void sourcing_run(struct sourcing *s, int64_t now)
     unsigned asks = 0;
     if (s->wake_requested != STORE_TIME_NONE && s->wake_requested <= now)
         s->wake_requested = STORE_TIME_NONE;
-    if (s->losses != stream_losses(s->options.stream))
-        restart(s, now);
+    restart_after_loss(s, now);
     if (s->locating)
         locate(s, now);
     if (s->handing_over)
@@ -554,6 +556,8 @@ bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t 
 {
     if (l->tag >= DELETE_TAGS)
         handovers_on_reply(s, l);
+    restart_after_loss(s,
+                       now); /* A publish or a request may have rolled the stream back since the last turn. */
     size_t slot = l->tag >> 16;
     struct upstream *in = slot < s->count ? s->slots[slot] : NULL;
     if (in == NULL || !in->placed)

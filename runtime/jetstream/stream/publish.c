@@ -117,6 +117,12 @@ enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e
         .s = s, .entry = e, .now = now, .ts = stream_wall(s, now), .why = e->why != NULL ? e->why : &why};
     if (!s->leads)
         return STREAM_LATER;
+    if (s->rewound && !is_replicated(s) &&
+        (e->sourced || e->kind == STREAM_SKIP)) { /* The copies before this one may be lost. */
+        (void)refuse_text(&d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
+        (void)stream_roll_back(s, now);
+        return STREAM_REFUSED;
+    }
     if (e->kind != STREAM_STORE && rule_sealed(&d) != VERDICT_PASS)
         return STREAM_REFUSED;
     if (e->kind == STREAM_STORE && e->mirrored && admit_mirrored(&d) != VERDICT_PASS)
