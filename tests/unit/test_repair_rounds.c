@@ -13,6 +13,7 @@ static struct world {
     unsigned slots;
     char subject[CATCHUP_SUBJECT_MAX], reply[CATCHUP_SUBJECT_MAX]; /* of the open request */
     uint8_t flags;
+    uint64_t served_through; /* by its last reply */
 } w;
 
 static void on_subscribe(void *ctx, slice subject, bool on)
@@ -30,6 +31,8 @@ static void on_event(void *ctx)
 static bool on_send(void *ctx, slice subject, slice reply, slice body)
 {
     (void)ctx;
+    if (slice_eq_str(subject, "inbox"))
+        w.served_through = get_u64(body.ptr + 2);
     if (!slice_eq_str(subject, SYNC) &&
         (w.follower_is_go || !slice_eq_str(subject, "$JSC.REPAIR.abcdefgh.follower")))
         return false;
@@ -149,9 +152,30 @@ static void a_round_waits_for_a_slot(void)
     stop();
 }
 
+static void an_unconfirmed_replica_serves_only_a_damaged_one(void)
+{
+    start();
+    for (unsigned i = 0; i < 4; i++) {
+        struct byte_buf request = {0};
+        buf_u8(&request, REPAIR_VERSION);
+        buf_u8(&request, i % 2 == 1 ? REQUEST_DAMAGED : 0);
+        buf_u64(&request, w.members[2]);
+        buf_u64(&request, 0);
+        buf_u64(&request, 3);
+        buf_u64(&request, 3);
+        w.served_through = UINT64_MAX;
+        repair_serve(w.engine, &(struct repair_view){.complete = true, .current = i >= 2}, SLICE_LIT("inbox"),
+                     buf_view(&request));
+        CU_ASSERT_EQUAL(w.served_through, i == 0 ? 0 : 3);
+        buf_free(&request);
+    }
+    stop();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_inherited_store_is_compared_with_a_go_leader),
     UNIT_TEST(a_go_leader_with_the_same_hole_does_not_end_the_repair),
     UNIT_TEST(a_round_waits_for_a_slot),
+    UNIT_TEST(an_unconfirmed_replica_serves_only_a_damaged_one),
 };
 UNIT_MAIN("repair rounds", tests)

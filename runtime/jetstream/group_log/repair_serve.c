@@ -129,7 +129,10 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
     if ((q.flags & REQUEST_DAMAGED) != 0)
         note_damaged_peer(r, q.peer, v->now);
     store_state(r->store, &st);
-    bool applied = v->complete && v->processed >= q.min_processed;
+    /* Until a leader has confirmed this log, it may be of another history, as after a restore of volume
+     * snapshots. Its messages then show no hole in a replica without damage. */
+    bool applied =
+        v->complete && v->processed >= q.min_processed && (v->current || (q.flags & REQUEST_DAMAGED) != 0);
     bool able = applied && st.last >= q.ranges[q.count - 1].last;
     out.len = REPLY_HEAD;
     uint64_t through = 0;
