@@ -237,10 +237,11 @@ bool consumer_takes_acks(const struct consumer_config *);
 /* Handles a flow control reply on $JS.FC.<stream>.<consumer>.*. */
 void consumer_flow(struct consumer *, const struct consumer_request *, int64_t now);
 
-/* Handles a reply to the dead letter of message `seq`. A NULL request reports that sink->dead_letter
- * accepted the copy but later found no subscriber. */
+/* Handles a reply to the dead letter of message `seq`. */
 void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
                                 int64_t now);
+/* Reports that sink->dead_letter has accepted the copy, and could not send it later. */
+void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);
 
 /* Handles a request on $JS.API.CONSUMER.REDRIVE.<stream>.<consumer> or, with `release`, on
  * $JS.API.CONSUMER.RELEASE. The reply follows in a later turn. */

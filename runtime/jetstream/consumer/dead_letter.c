@@ -305,22 +305,39 @@ static void succeed(struct consumer *c, uint64_t seq, int64_t now)
 void consumer_dead_letter_reply(struct consumer *c, uint64_t seq, const struct consumer_request *r,
                                 int64_t now)
 {
-    char error[DEAD_ERROR_MAX] = "no stream listens on the subject";
+    char error[DEAD_ERROR_MAX] = "";
     if (redrive_reply(c, seq, r, now) || c->dead == NULL ||
         !is_marked(seqmap_get(&state_of(c)->pending, seq)))
         return;
-    enum dead_reply reply = r == NULL ? DEAD_REFUSED : dead_copy_read_reply(r->hdr, r->data, error);
+    enum dead_reply reply = dead_copy_read_reply(r->hdr, r->data, error);
     if (reply == DEAD_STORED) {
         succeed(c, seq, now);
     } else if (reply != DEAD_NOT_A_PUBACK && find_flight(c->dead, seq) != NULL) {
         if (reply == DEAD_TOO_LARGE)
             note_too_large(c->dead, seq, true);
-        else if (r == NULL)
-            note_not_sent(c, seq);
         c->dead->overdraw |= reply == DEAD_OVER_QUOTA && keeps_interest(c);
         fail(c, seq, error, now);
         run_at(c, CONSUMER_NOW);
     }
+}
+
+static const char *why_not_sent(struct consumer *c, uint64_t seq, enum consumer_verdict v)
+{
+    if (v == CONSUMER_FORBIDDEN)
+        return "the server's dead_letter_subjects does not allow the subject";
+    if (v != CONSUMER_NO_INTEREST)
+        return "out of memory";
+    note_not_sent(c, seq);
+    return "no stream listens on the subject";
+}
+
+void consumer_dead_letter_not_sent(struct consumer *c, uint64_t seq, enum consumer_verdict v, int64_t now)
+{
+    if (redrive_reply(c, seq, NULL, now) || c->dead == NULL ||
+        !is_marked(seqmap_get(&state_of(c)->pending, seq)) || find_flight(c->dead, seq) == NULL)
+        return;
+    fail(c, seq, why_not_sent(c, seq, v), now);
+    run_at(c, CONSUMER_NOW);
 }
 
 /* ---- sending ---- */
@@ -392,12 +409,8 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
     enum consumer_verdict v =
         codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
-    if (v == CONSUMER_FORBIDDEN)
-        return "the server's dead_letter_subjects does not allow the subject";
-    if (v == CONSUMER_NO_INTEREST)
-        note_not_sent(c, copy.seq);
     if (v != CONSUMER_TAKEN)
-        return v == CONSUMER_NO_INTEREST ? "no stream listens on the subject" : "out of memory";
+        return why_not_sent(c, copy.seq, v);
     seq_queue_remove(&d->fresh, copy.seq);
     seq_queue_remove(&d->failed, copy.seq);
     d->flights[d->flight_count++] =

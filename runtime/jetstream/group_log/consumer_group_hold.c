@@ -189,10 +189,12 @@ static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
     case HELD_CALL:
         h->fn(h->ctx, false);
         return true;
-    case HELD_DEAD_LETTER:
-        if (g->real->dead_letter(g->real_ctx, &m) != CONSUMER_TAKEN && g->engine != NULL)
-            consumer_dead_letter_reply(g->engine, m.seq, NULL, now);
+    case HELD_DEAD_LETTER: {
+        enum consumer_verdict v = g->real->dead_letter(g->real_ctx, &m);
+        if (v != CONSUMER_TAKEN && g->engine != NULL)
+            consumer_dead_letter_not_sent(g->engine, m.seq, v, now);
         return true;
+    }
     }
     return true;
 }

@@ -50,6 +50,11 @@ static bool store_again(struct hosted_stream *h, const struct consumer_message *
 
 /* ---- sending ---- */
 
+static bool is_copy(const struct consumer_message *m)
+{
+    return (m->how & ~(unsigned)(CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_OVERDRAW)) == CONSUMER_SEND_COPY;
+}
+
 static enum consumer_verdict send_now(struct hosted_consumer *c, const struct consumer_message *m,
                                       const char *reply)
 {
@@ -66,9 +71,7 @@ static enum consumer_verdict send_now(struct hosted_consumer *c, const struct co
         /* The API replies in the system account, so a request must not overtake that account's interest. */
         .after = m->how == CONSUMER_SEND_REQUEST ? NULL : h->account};
     struct delivery_host *host = h->shard->delivery->host;
-    bool is_copy =
-        (m->how & ~(unsigned)(CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_OVERDRAW)) == CONSUMER_SEND_COPY;
-    if (is_copy && out.to.len > 0 && !host->allows_dead_letter(host, h->account->name, out.to))
+    if (is_copy(m) && out.to.len > 0 && !host->allows_dead_letter(host, h->account->name, out.to))
         return CONSUMER_FORBIDDEN;
     bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
                                         ? js_reply_has_interest(c, out.to)
@@ -76,20 +79,24 @@ static enum consumer_verdict send_now(struct hosted_consumer *c, const struct co
     return taken ? CONSUMER_TAKEN : CONSUMER_NO_INTEREST;
 }
 
-struct redrive_step {
+struct held_step {
     struct hosted_stream *stream;
     struct consumer_message message;
     slice consumer, reply;
     uint8_t bytes[];
 };
 
-/* A step that is not sent ends its redrive by a timeout. */
+/* A copy goes even if the state could not be written, so that a full work queue drains. Any other step that
+ * is not sent ends its redrive by a timeout. */
 static void send_step(void *ctx, enum store_rc rc)
 {
-    struct redrive_step *s = ctx;
-    struct hosted_consumer *c = rc == STORE_OK ? hosted_consumer_find(s->stream, s->consumer) : NULL;
-    if (c != NULL)
-        (void)send_now(c, &s->message, (const char *)s->reply.ptr);
+    struct held_step *s = ctx;
+    bool sends = rc == STORE_OK || (is_copy(&s->message) && store_rc_is_io(rc));
+    struct hosted_consumer *c = sends ? hosted_consumer_find(s->stream, s->consumer) : NULL;
+    enum consumer_verdict v =
+        c != NULL ? send_now(c, &s->message, (const char *)s->reply.ptr) : CONSUMER_TAKEN;
+    if (v != CONSUMER_TAKEN && is_copy(&s->message))
+        consumer_dead_letter_not_sent(c->engine, s->message.seq, v, js_shard_now(s->stream->shard));
     free(s);
 }
 
@@ -99,22 +106,24 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
     char reply[96] = "";
     if (inbox.len > 0)
         snprintf(reply, sizeof reply, "%.*s%" PRIu64, (int)inbox.len - 1, (const char *)inbox.ptr, m->seq);
-    if (c->replica != NULL || m->how < CONSUMER_SEND_REQUEST || consumer_store_is_saved(c->instance.state))
+    if (c->replica != NULL || (m->how & CONSUMER_SEND_CHECK) != 0 ||
+        consumer_store_is_saved(c->instance.state))
         return send_now(c, m, reply);
-    /* A dead letter must not be deleted before the mark of its message is durable. */
+    /* A dead letter is neither stored nor deleted before the mark of its message, which has its ID, is
+     * durable. */
     slice name = consumer_name(c->engine);
-    struct redrive_step *s =
-        malloc(sizeof *s + name.len + sizeof reply + m->to.len + m->hdr.len + m->data.len);
+    struct held_step *s = malloc(sizeof *s + name.len + sizeof reply + m->to.len + m->hdr.len + m->data.len);
     if (s == NULL)
         return CONSUMER_BACKPRESSURE;
     uint8_t *at = s->bytes;
-    *s = (struct redrive_step){.stream = c->stream, .message.how = m->how};
+    *s = (struct held_step){.stream = c->stream, .message = {.how = m->how, .seq = m->seq}};
     s->consumer = bytes_keep(&at, name);
     s->reply = bytes_keep(&at, slice_make(reply, sizeof reply));
     s->message.to = bytes_keep(&at, m->to);
     s->message.hdr = bytes_keep(&at, m->hdr);
     s->message.data = bytes_keep(&at, m->data);
-    consumer_store_require_sync(c->instance.state);
+    if (!is_copy(m))
+        consumer_store_require_sync(c->instance.state);
     js_when_saved(c->stream, name, send_step, s);
     return CONSUMER_TAKEN;
 }
