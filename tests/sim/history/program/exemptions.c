@@ -40,6 +40,8 @@ static const struct exemption exemptions[] = {
     /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
     {"timer-during-an-event", ALLOWED, " state: ", "^tick",
      {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
+    {"timer-during-an-event", ALLOWED, "^[GH] state: /message", "^publish.*Msg-Id.*inconclusive.*has changed",
+     {"^tick(.|\n)*tick"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
@@ -47,6 +49,8 @@ static const struct exemption exemptions[] = {
      {"<S> .*('max_msg_size':1|'discard':'new')", "'max_age':[1-9]|TTL"}},
     {"removed-before-it-is-copied", ALLOWED, "^[MG] state: /(message|state)", "^update S .*'interest'",
      {"<S> .*'discard':'new'"}},
+    {"removed-before-it-is-copied", ALLOWED, "^S state: /message", "^update S .*'interest'",
+     {"^(stream|update) [MG] .*'discard':'new'"}},
     /* The messages of two origins have no order among each other. */
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
@@ -160,7 +164,7 @@ static const struct exemption exemptions[] = {
      "\\[subject has more]",
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack",
-     {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null"}},
+     {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null|^update G .*'sources':"}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
     {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
@@ -181,8 +185,10 @@ static const struct exemption exemptions[] = {
     {"job-waits-for-a-deleted-worker", ALLOWED, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
      {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
     /* A new filter goes on at the old one's start, unless a probe has shown that the origin ends before that. */
-    {"start-beyond-a-new-origin", ALLOWED, "^G state: /message", "\\[subject has more]",
+    {"start-beyond-the-origin", DEFECT, "^G state: /message", "\\[subject has more]",
      {"^stream G .*opt_start_seq", "event S recreate(.|\n)*update G .*'sources'"}},
+    {"start-beyond-the-origin", DEFECT, "^S state: /message", EVENT,
+     {"S .*'workqueue'", "^stream G .*opt_start_seq(.|\n)*update G .*'sources'"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
