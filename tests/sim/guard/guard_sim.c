@@ -234,6 +234,10 @@ static void exchange(struct run *g)
     if (u->kind != GUEST_MQTT && rng_chance(&g->rng, 0.7))
         snprintf(inbox, sizeof inbox, "in.%u", g->number);
     begin_flights(g, sender, subject, false);
+    /* A reply subject that no line between servers can carry may cost its own message, but not the next one.
+     */
+    if (u->kind == GUEST_NATS && rng_chance(&g->rng, 0.1))
+        transmit(g, sender, subject, "in.\rx", 0);
     transmit(g, sender, subject, inbox, stored ? GUEST_QOS_1 : 0);
     for (unsigned n = 0; n < g->flight_count; n++) {
         for (unsigned i = 0; i < PLAN_USERS * PLAN_SUBS; i++)
