@@ -165,6 +165,8 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack",
      {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null|^update G .*'sources':"}},
+    {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", EVENT,
+     {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
     {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
