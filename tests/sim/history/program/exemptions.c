@@ -60,6 +60,10 @@ static const struct exemption exemptions[] = {
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "Msg-Id", {"\\[<S> removed (an ID|a new)",
      "^event <S> restore"}},
+    /* A stream gets the default duplicate window when it loses its last source. As in the Go server, that window
+     * covers the earlier messages only after their IDs are read again. */
+    {"new-window-covers-earlier-ids", ALLOWED, "^G" DIFFERS, "^publish G .*Msg-Id",
+     {"Msg-Id(.|\n)*update G .*'sources':\\[]", EVENT}},
     /* As in the Go server, one replica checks a publish's other headers first, and several check its ID
      * first. */
     {"order-of-publish-checks", ALLOWED, "^. reply: .*'duplicate':true.*not .*err_code", "^publish.*Msg-Id",
