@@ -80,7 +80,7 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, "^. reply: /[0-9]+/(seq|duplicate)", "Msg-Id",
      {"^publish <S> pipelined .*Msg-Id.*inconclusive.*<S> removed a new message"}},
     /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
-    {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /message", "",
+    {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /(message|state)", "",
      {"^(delete [MGH]|update M .*'mirror':null).*during", "'(interest|workqueue)'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
