@@ -52,9 +52,11 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (msgs < 0 && s->schedules != NULL && seq != 0)
         schedule_table_removed(s->schedules, subject, seq);
     s->schedules_stale |= msgs < 0 && s->schedules != NULL && seq == 0;
+    /* An eviction brings back what only the bucket had. Consumers count again, as after a bulk removal. */
+    bool is_back = msgs > 0 && seq == 0 && s->tier != NULL;
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
-    else if (msgs < 0)
+    else if (msgs < 0 || is_back)
         registry_removed(&s->consumer_registry, seq, subject);
     if (msgs > 0) {
         bytes -= s->reserved;
