@@ -483,6 +483,29 @@ static void test_reading_again_hits_the_cache(void)
     }
 }
 
+/* Two streams that write together share the journal, which then has an entry for each message. */
+static void test_a_replay_reads_each_block_once(void)
+{
+    enum { MESSAGES = 400, SIZE = 2000 };
+    start_stream(1, "");
+    write_text("{\"name\":\"T\"}");
+    request("STREAM.CREATE.T", "did_create");
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        sim_client_send(client, "PUB T 0\r\n\r\nPUB s.a reply %d\r\n%*s\r\n", SIZE, SIZE, "");
+        sim_client_expect(client, "\"seq\":");
+    }
+    sim_server_end(server, SIM_END_KILL);
+    sim_server_again(server, JETSTREAM);
+    client = sim_client_new(server, true);
+    sim_client_send(client, "SUB reply 1\r\n");
+    write_text("{}");
+    request("STREAM.INFO.S", "\"messages\":400,");
+    uint64_t read = sim_disk_counts(sim_server_disk(server))->bytes_read;
+    printf("a start after a kill: %llu bytes read\n", (unsigned long long)read);
+    CU_ASSERT(read < (uint64_t)20 * MESSAGES * SIZE);
+    sim_server_free(server);
+}
+
 /* Returns the program's exit code. */
 static int run_under_callgrind(char *self, char *name)
 {
@@ -508,11 +531,12 @@ int main(int argc, char **argv)
 {
 #define AS_TEST(shape, n, job_grows) UNIT_TEST(test_##shape),
     static const struct unit_test counted[] = {SHAPES(AS_TEST)};
-    static const struct unit_test plain[] = {UNIT_TEST(test_reading_again_hits_the_cache)};
+    static const struct unit_test plain[] = {UNIT_TEST(test_reading_again_hits_the_cache),
+                                             UNIT_TEST(test_a_replay_reads_each_block_once)};
     directory = getenv("GROWTH_COUNTS");
     if (directory != NULL)
         return unit_run("growth", counted, sizeof counted / sizeof counted[0], argc, argv);
-    if (argc > 1 && strcmp(argv[1], plain[0].name) == 0)
-        return unit_run("growth", plain, 1, argc, argv);
+    if (argc > 1 && strcmp(argv[1], "reads") == 0)
+        return unit_run("growth", plain, sizeof plain / sizeof plain[0], 1, argv);
     return run_under_callgrind(argv[0], argv[1]);
 }

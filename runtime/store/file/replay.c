@@ -142,8 +142,8 @@ static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, co
         ssize_t written = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = written < 0 ? (int)written : 0;
         rp->bytes += len - at;
-        if (rc == 0)
-            rc = note_run(rp, run, len, e->offset);
+        if (rc == 0 && at < len) /* After a kill the block has most runs, and is not read again for them. */
+            rc = note_run(rp, run + at, len - at, e->offset + at);
     }
     free(run);
     return rc;
