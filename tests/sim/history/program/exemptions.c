@@ -182,9 +182,9 @@ static const struct exemption exemptions[] = {
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]"}},
-    /* A copy attaches again after the restore of its origin, which then takes it for a new one. */
+    /* A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /message", "^api S.*REDRIVE.*\\[subject has more]",
-     {"S .*'workqueue'", "^event S restore"}},
+     {"S .*'workqueue'", "^event (S|<S>) restore"}},
     /* A copy keeps its durable consumer after a change of retention only until it attaches again. */
     {"list-counts-a-copier", ALLOWED, "^. reply: /0/offset", "CONSUMER.(NAMES|LIST)", {COPIED, "^update <S> .*'retention'"}},
     /* A restored copy reads its last job again. The queue then keeps that job for the worker that was deleted. */
