@@ -40,6 +40,8 @@ static const struct exemption exemptions[] = {
     /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
     {"timer-during-an-event", ALLOWED, " state: ", "^tick",
      {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
+    {"timer-during-an-event", ALLOWED, " state: /message/", "^tick.*\\[same last sequence]",
+     {"^publish.*@every .*inconclusive"}},
     {"timer-during-an-event", ALLOWED, "^[GH] state: /message", "^publish.*Msg-Id.*inconclusive.*has changed",
      {"^tick(.|\n)*tick"}},
     /* A mirror or source skips what its origin removes before it is copied. */
