@@ -118,13 +118,14 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
     if (erase && is_gone && manifest_erase_copies(&t->manifest, seq))
         save_removal(t, &(struct byte_buf){0});
-    /* An erase also takes a purged message out of its object. Without the index, a replica cannot tell. */
+    /* An erase also takes a removed message out of its object. Without the index, a replica cannot tell. */
     bool is_live = s != NULL && may_be_live(s, seq);
-    if (s == NULL || !is_gone || (!is_live && !(erase && segment_may_have(s, seq))))
+    if (s == NULL || !is_gone || (!is_live && !erase))
         return rc;
     if (!manifest_remove(&t->manifest, s, seq))
         return STORE_NO_MEMORY;
-    s->erased |= erase;
+    if (erase)
+        segment_note_erase(s, seq);
     if (!is_live)
         manifest_recount(&t->manifest, s);
     *removed |= is_live && seq <= t->manifest.split;

@@ -145,11 +145,27 @@ static void recount_row(struct manifest *m, struct tier_segment *s, const struct
     set_counts(m, s, row, found.msgs, found.bytes, 0);
 }
 
-/* Without the index, an erase also marks a segment whose object no longer has the message. */
-static bool holds_deleted(const struct tier_segment *s)
+void segment_note_erase(struct tier_segment *s, uint64_t seq)
+{
+    enum { ERASURES_SIZE_MAX = 128 };
+    if (!s->erased || s->erasures.len > 0)
+        buf_uv(&s->erasures, seq);
+    if (seq == 0 || s->erasures.failed || s->erasures.len > ERASURES_SIZE_MAX)
+        buf_free(&s->erasures);
+    s->erased = true;
+}
+
+/* Without the index, an erase also marks a segment whose object no longer has the message, as when the log is
+ * replayed after a rewrite. */
+static bool holds_erased(const struct tier_segment *s)
 {
     const struct segment_index *x = s->index;
-    for (size_t i = 0; i < s->dead_count; i++) {
+    for (struct byte_reader r = byte_reader_of(buf_view(&s->erasures)); reader_left(&r) > 0;) {
+        uint64_t seq = take_uv(&r);
+        if (r.bad || index_position(x, seq) < index_position(x, seq + 1))
+            return true;
+    }
+    for (size_t i = 0; s->erasures.len == 0 && i < s->dead_count; i++) {
         if (index_position(x, s->dead[i].first) < index_position(x, s->dead[i].last + 1))
             return true;
     }
@@ -165,7 +181,9 @@ void manifest_recount(struct manifest *m, struct tier_segment *s)
             recount_row(m, s, &s->index->subjects[i]);
     }
     manifest_set_stale(m, s, s->index == NULL);
-    s->erased = s->erased && (s->index == NULL || holds_deleted(s));
+    s->erased = s->erased && (s->index == NULL || holds_erased(s));
+    if (!s->erased)
+        buf_free(&s->erasures);
     review(m, s);
 }
 
@@ -240,6 +258,7 @@ void manifest_free_segment(struct manifest *m, struct tier_segment *s)
         return;
     manifest_free_rows(m, s);
     free(s->dead);
+    buf_free(&s->erasures);
     free(s);
 }
 

@@ -76,6 +76,8 @@ struct tier_segment {
     size_t row_count;
     struct store_range *dead; /* ascending and disjoint */
     size_t dead_count, dead_cap;
+    /* The sequences, as varints, for which `erased` is set. Empty: any dead range may be one. */
+    struct byte_buf erasures;
 
     /* These follow from the rows, unless it is folded. */
     uint64_t msgs, bytes;
@@ -242,6 +244,8 @@ void manifest_discard(struct manifest *, struct tier_object *, bool urgent);
 void manifest_discard_pending(struct manifest *);
 /* Begins the history of the n-th recovery, whose versions are above those of all earlier ones. */
 void manifest_branch(struct manifest *, uint32_t recovery, uint64_t owner);
+/* Notes that a message must leave the bucket, if the object holds it. 0 stands for any deleted one. */
+void segment_note_erase(struct tier_segment *, uint64_t seq);
 /* Marks the objects besides its live segment that may hold an erased message. Returns whether there is one.
  */
 bool manifest_erase_copies(struct manifest *, uint64_t seq);

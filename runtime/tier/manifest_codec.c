@@ -4,7 +4,8 @@
 
 #include <assert.h>
 
-enum { STALE = 1, ERASED = 2, SHORTENED = 4, HIDES = 8, FOLDED = 16, SUMMARY = 32, ALL_FLAGS = 63 };
+enum { STALE = 1, ERASED = 2, SHORTENED = 4, HIDES = 8, FOLDED = 16, SUMMARY = 32, ERASURES = 64 };
+enum { ALL_FLAGS = 127 };
 enum { URGENT = 1, REPLACED = 2 };
 enum { FORMAT_OF_0_3 = 2, FORMAT = 3, ROW_BYTES_MIN = 5, GARBAGE_BYTES_MIN = 11 };
 
@@ -46,7 +47,8 @@ static unsigned flags_of(const struct encoder *e, const struct tier_segment *s)
                      (s->layout.summary_len > 0 ? SUMMARY : 0);
     if (!e->modern)
         return flags | (s->shortened ? ERASED : 0);
-    return flags | (s->shortened ? SHORTENED : 0) | (s->hides ? HIDES : 0);
+    return flags | (s->shortened ? SHORTENED : 0) | (s->hides ? HIDES : 0) |
+           (s->erasures.len > 0 ? ERASURES : 0);
 }
 
 /* The differences are 0 in a segment without removals. */
@@ -77,6 +79,8 @@ static void put_segment(struct encoder *e, const struct tier_segment *s)
     buf_uv(out, flags_of(e, s));
     if (s->layout.summary_len > 0)
         buf_uv(out, s->layout.summary_len);
+    if ((flags_of(e, s) & ERASURES) != 0)
+        buf_counted(out, buf_view(&s->erasures));
     buf_uv(out, s->dead_count);
     for (size_t i = 0; i < s->dead_count; i++) {
         buf_uv(out, s->dead[i].first - s->first);
@@ -235,6 +239,10 @@ static bool take_segment(struct decoder *d, struct tier_segment *s)
     r->bad |= s->folded && !d->may_be_folded;
     s->stale = (flags & STALE) != 0;
     s->erased = (flags & ERASED) != 0;
+    if ((flags & ERASURES) != 0)
+        buf_slice(&s->erasures, take_counted(r));
+    if (s->erasures.failed)
+        return false;
     r->bad |= s->first == 0;
     size_t dead = (size_t)take_at_most(r, reader_left(r) / 2);
     if (dead > 0 && (s->dead = calloc(dead, sizeof *s->dead)) == NULL)

@@ -58,7 +58,8 @@ static enum store_rc apply_delete(struct manifest *m, struct byte_reader *r)
         (void)manifest_erase_copies(m, seq);
     if (r->bad || s == NULL)
         return r->bad ? STORE_BAD_STATE : STORE_OK;
-    s->erased |= erase;
+    if (erase)
+        segment_note_erase(s, seq);
     return manifest_remove(m, s, seq) ? STORE_OK : STORE_NO_MEMORY;
 }
 
@@ -130,10 +131,10 @@ static enum store_rc apply_confirm(struct manifest *m, struct byte_reader *r)
              : segment_add_dead(s, (struct store_range){first, last})     ? STORE_OK
                                                                           : STORE_NO_MEMORY;
     }
-    if (any) {
-        s->erased |= erased;
+    if (any && erased)
+        segment_note_erase(s, 0);
+    if (any)
         manifest_recount(m, s);
-    }
     if (rc == STORE_OK)
         m->confirmed = m->uploaded;
     return rc;
@@ -204,22 +205,29 @@ static void inherit_cuts(const struct manifest *m, struct tier_row *row, struct 
         row->first = first;
 }
 
+static void inherit_erases(struct tier_segment *s, const struct tier_segment *old)
+{
+    if (old->erased && old->erasures.len == 0)
+        segment_note_erase(s, 0);
+    for (struct byte_reader r = byte_reader_of(buf_view(&old->erasures)); !r.bad && reader_left(&r) > 0;)
+        segment_note_erase(s, take_uv(&r));
+}
+
 /* Repeats on the new segment the removals that the old ones have had since the leader read them. */
 static bool inherit_removals(const struct manifest *m, struct tier_segment *s,
                              struct tier_segment *const *old, size_t count)
 {
     uint64_t written = 0, live = 0;
-    bool erased = false;
     for (size_t i = 0; i < s->row_count; i++)
         written += s->rows[i].msgs;
     for (size_t i = 0; i < count; i++) {
         live += old[i]->msgs;
         s->stale |= old[i]->stale;
-        erased |= old[i]->erased;
         s->hides |= old[i]->hides;
     }
     s->stale |= live != written;
-    s->erased = erased && s->stale;
+    for (size_t i = 0; s->stale && i < count; i++)
+        inherit_erases(s, old[i]);
     s->hides &= s->stale;
     for (size_t i = 0; s->stale && i < s->row_count; i++)
         inherit_cuts(m, &s->rows[i], old, count);

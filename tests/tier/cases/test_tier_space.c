@@ -135,7 +135,48 @@ static void the_cache_yields_to_writes(void)
     rig_close(r);
 }
 
+#define REMOVE "$JS.API.STREAM.MSG.DELETE.S"
+
+/* A follower replays an erase, and gets a plain delete before it can load the rewritten segment's index. */
+static void a_replayed_erase_causes_no_second_rewrite(void)
+{
+    char key[BUCKET_KEY_MAX];
+    open_with(3, TIER, "\"num_replicas\":3,\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_lead(r, 0) && rig_publish(r, 0, 1, 20, 1, 100) &&
+         rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    NEED(rig_expect(r, 0, REMOVE, "{\"seq\":5}", SUCCESS));
+    rig_run(r, 5 * RIG_SECOND);
+    NEED(!sim_bucket_contains(bucket, "message-5-"));
+    memcpy(key, object_with(".seg")->key, sizeof key);
+    bucket->faults.down = true;
+    restart(1, SIM_END_KILL);
+    NEED(rig_await(r, 0, REMOVE, "{\"seq\":9,\"no_erase\":true}", SUCCESS) && rig_await_copy(r, 1, 18));
+    restart(1, SIM_END_STOP);
+    bucket->faults.down = false;
+    NEED(rig_lead(r, 1));
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, key), 1);
+    rig_close(r);
+}
+
+static void an_erase_reaches_a_message_that_was_removed_before(void)
+{
+    static const char *const removals[][2] = {
+        {PURGE, "{\"filter\":\"s.2\"}"}, {PURGE, "{\"seq\":4}"}, {REMOVE, "{\"seq\":2,\"no_erase\":true}"}};
+    for (unsigned i = 0; i < 6; i++) {
+        open_with(i < 3 ? 1 : 3, GRACEFUL, i < 3 ? TIERED : TIERED ",\"num_replicas\":3");
+        evict(1, 20, 4);
+        NEED(rig_expect(r, 0, removals[i % 3][0], removals[i % 3][1], SUCCESS));
+        NEED(rig_expect(r, 0, REMOVE, "{\"seq\":2}", "found"));
+        rig_run(r, 8 * RIG_SECOND);
+        CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-2-"));
+        rig_close(r);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_replayed_erase_causes_no_second_rewrite),
+    UNIT_TEST(an_erase_reaches_a_message_that_was_removed_before),
     UNIT_TEST(old_messages_expire_without_a_download),
     UNIT_TEST(a_name_can_be_used_again),
     UNIT_TEST(parallel_uploads_leave_no_orphans),
