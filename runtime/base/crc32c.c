@@ -2,6 +2,7 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#include <wmmintrin.h>
 #endif
 
 /* The remainder of each byte value followed by 32 zero bits. */
@@ -49,15 +50,38 @@ uint32_t crc32c_portable(slice bytes)
 }
 
 #if defined(__x86_64__)
+#define LANE ((size_t)2048)
+
+static uint64_t word_at(const uint8_t *bytes)
+{
+    uint64_t word;
+    memcpy(&word, bytes, sizeof word);
+    return word;
+}
+
+/* Returns the remainder after LANE more zero bytes. The factor is x^(8 LANE - 33) modulo the polynomial. */
+__attribute__((target("sse4.2,pclmul"))) static uint64_t skip_lane(uint64_t crc)
+{
+    __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128((int64_t)crc), _mm_cvtsi64_si128(0xa51b6135), 0);
+    return _mm_crc32_u64(0, (uint64_t)_mm_cvtsi128_si64(product));
+}
+
+/* The instruction takes three cycles, and one can start in each. So long inputs go in three lanes. */
 __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(slice bytes)
 {
     uint64_t crc = UINT32_MAX;
     size_t i = 0;
-    for (; i + 8 <= bytes.len; i += 8) {
-        uint64_t word;
-        memcpy(&word, bytes.ptr + i, 8);
-        crc = _mm_crc32_u64(crc, word);
+    for (; i + 3 * LANE <= bytes.len && __builtin_cpu_supports("pclmul"); i += 3 * LANE) {
+        uint64_t second = 0, third = 0;
+        for (const uint8_t *p = bytes.ptr + i; p < bytes.ptr + i + LANE; p += 8) {
+            crc = _mm_crc32_u64(crc, word_at(p));
+            second = _mm_crc32_u64(second, word_at(p + LANE));
+            third = _mm_crc32_u64(third, word_at(p + 2 * LANE));
+        }
+        crc = skip_lane(skip_lane(crc) ^ second) ^ third;
     }
+    for (; i + 8 <= bytes.len; i += 8)
+        crc = _mm_crc32_u64(crc, word_at(bytes.ptr + i));
     uint32_t tail = (uint32_t)crc;
     for (; i < bytes.len; i++)
         tail = _mm_crc32_u8(tail, bytes.ptr[i]);

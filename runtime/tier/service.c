@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/mman.h>
 
 #define DIRECTORY   "/" TIER_DIRECTORY
 #define SPARE_KEPT  (2 * TIER_SECOND)
@@ -46,6 +47,14 @@ static void swap_spare(struct tier_service *s, struct byte_buf *b)
     *b = spare;
 }
 
+/* A new buffer of a full segment would otherwise take 8,000 page faults on its shard. */
+static void advise_huge_pages(const struct byte_buf *b)
+{
+    const size_t huge = 2 << 20, skipped = -(uintptr_t)b->ptr % huge;
+    if (b->cap >= 4 * huge)
+        (void)madvise(b->ptr + skipped, (b->cap - skipped) / huge * huge, MADV_HUGEPAGE);
+}
+
 static struct byte_buf take_buffer(struct tier_service *s, size_t size)
 {
     struct byte_buf b = {0};
@@ -53,7 +62,8 @@ static struct byte_buf take_buffer(struct tier_service *s, size_t size)
     if (s->spare.cap >= size && s->spare.cap / 2 <= size)
         swap_spare(s, &b);
     pthread_mutex_unlock(&s->lock);
-    (void)buf_room(&b, size);
+    if (b.ptr == NULL && buf_room(&b, size) != NULL)
+        advise_huge_pages(&b);
     return b;
 }
 

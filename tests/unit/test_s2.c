@@ -44,11 +44,11 @@ static uint8_t *read_file(const char *path, size_t *len)
 
 static void test_crc(void)
 {
-    uint8_t buf[300];
+    uint8_t buf[20000];
     make_up(buf, sizeof buf, 7);
     CU_ASSERT_EQUAL(crc32c(SLICE_LIT("")), 0);
     CU_ASSERT_EQUAL(crc32c(SLICE_LIT("123456789")), 0xe3069283u);
-    for (size_t n = 0; n < sizeof buf; n++)
+    for (size_t n = 0; n < sizeof buf; n += n % 2048 < 300 ? 1 : 19)
         CU_ASSERT_EQUAL(crc32c(slice_make(buf + n % 8, n - n % 8)),
                         crc32c_portable(slice_make(buf + n % 8, n - n % 8)));
 }
