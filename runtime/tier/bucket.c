@@ -2,6 +2,7 @@
 #include "tier/bucket.h"
 
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "store/files.h"
 
 #include <stdarg.h>
@@ -10,6 +11,7 @@
 struct directory {
     struct bucket base;
     struct disk *disk;
+    struct log *log;             /* or NULL */
     char witness[DISK_PATH_MAX]; /* exists once the root has had its marker; or empty */
     char root[];
 };
@@ -69,6 +71,9 @@ static bool prepare(const struct directory *d, const char *key, char path[DISK_P
     enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
     if (rc == STORE_OK && !marked && (rc = files_write_plain(d->disk, path, SLICE_EMPTY)) == STORE_OK)
         rc = files_rc(disk_sync_dir(d->disk, d->root));
+    if (rc == STORE_OK && !marked && d->log != NULL)
+        log_wrn(d->log, "JetStream has marked \"%s\" as its tier; check that this is on the right volume",
+                d->root);
     if (rc == STORE_OK && d->witness[0] != '\0' && disk_stat(d->disk, d->witness, &st) != 0)
         (void)files_make_dirs(d->disk, d->witness, true); /* A full disk needs the put all the more. */
     if (!path_of(d, key, path, e))
@@ -198,7 +203,7 @@ static void dir_free(struct bucket *b)
     free(b);
 }
 
-struct bucket *bucket_directory(struct disk *disk, const char *dir, const char *witness)
+struct bucket *bucket_directory(struct disk *disk, const char *dir, const char *witness, struct log *log)
 {
     static const struct bucket_ops ops = {dir_put, dir_get, dir_remove, dir_list, NULL, dir_free, dir_create};
     size_t len = strlen(dir);
@@ -209,6 +214,7 @@ struct bucket *bucket_directory(struct disk *disk, const char *dir, const char *
         return NULL;
     d->base.ops = &ops;
     d->disk = disk;
+    d->log = log;
     snprintf(d->root, len + 1, "%s", dir);
     if (witness != NULL)
         snprintf(d->witness, sizeof d->witness, "%s/seen/%08x", witness,

@@ -27,7 +27,7 @@ struct tier_listing *tier_connect(const char *config_file)
     if (!js->tier.given)
         cli_fail(CLI_FAILED, "%s has no tier in its jetstream block", config_file);
     l->keys = (struct store_keys){.key = cli_copy(js->key), .prev_key = cli_copy(js->prev_key)};
-    l->bucket = tier_open_bucket(cli_env(), &js->tier, NULL);
+    l->bucket = tier_open_bucket(cli_env(), &js->tier, NULL, NULL);
     l->read_only = js->tier.read_only;
     l->is_directory = slice_starts(js->tier.url, SLICE_LIT("file:"));
     if (l->bucket == NULL)

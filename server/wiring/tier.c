@@ -55,7 +55,8 @@ const char *tier_check_options(const struct opt_tier *o)
                : "url must be \"s3://BUCKET/PREFIX\" or \"file:///DIRECTORY\"";
 }
 
-struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const char *store_dir)
+struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const char *store_dir,
+                                struct log *log)
 {
     char own[DISK_PATH_MAX];
     const char *witness = store_dir != NULL && files_path(own, store_dir, TIER_DIRECTORY) ? own : NULL;
@@ -63,7 +64,7 @@ struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const
     if (env->bucket != NULL)
         return env->bucket;
     return is_directory(o)
-               ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(FILE_SCHEME), witness)
+               ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(FILE_SCHEME), witness, log)
                : s3_open(&s3);
 }
 
@@ -81,7 +82,7 @@ static uint64_t cache_of(const struct opt_tier *o, int64_t max_file_store, struc
 
 void tier_follow_options(const struct js_node_options *node, const struct opt_tier *o, int64_t max_file_store)
 {
-    struct bucket *bucket = o->given ? tier_open_bucket(node->env, o, node->dir) : NULL;
+    struct bucket *bucket = o->given ? tier_open_bucket(node->env, o, node->dir, node->log) : NULL;
     const struct tier_service_settings settings = {cache_of(o, max_file_store, node->log),
                                                    o->given ? (size_t)o->subject_cache : TIER_SUBJECT_CACHE,
                                                    o->deletion_grace_ns, o->read_only};
