@@ -1,7 +1,9 @@
 // operations.mjs: repairs, moves, restores and recoveries of streams whose tier is a directory.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { until } from '../clients/cluster.mjs';
 import { load, Peer, runAll } from '../clients/peer.mjs';
@@ -21,9 +23,9 @@ const recover = (peer, stream, ...more) => midge(peer, 'tier', 'recover', stream
 const files = (folder, end = '') => readdirSync(folder, { recursive: true }).filter((name) => name.endsWith(end)).sort();
 const configure = (peer, change) => writeFileSync(peer.config, change(`${readFileSync(peer.config)}`));
 
-async function start(more = '') {
+async function start(more = '', settings = {}) {
     const tier = await tiers.directory();
-    const block = tier.block();
+    const block = tier.block(settings);
     const peer = await Peer.start(`jetstream { ${block}\n${more} }\n`);
     await command(peer, 'stream', 'add', 'S', '--subjects', 'S.*', ...FLAGS);
     await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE));
@@ -40,6 +42,27 @@ async function publish(peer, text) {
     const nc = await peer.connect();
     await nc.request('S.0', text, { timeout: 10000 });
     await nc.close();
+}
+
+// Returns a configuration with which a command reads the directory through S3. The first download of a key with that
+// ending gets the reply that `delay` returns.
+async function slowView(folder, ending, delay) {
+    const read = (key) => (existsSync(join(folder, key)) ? readFileSync(join(folder, key)) : undefined);
+    const server = createServer(async ({ url, headers }, response) => {
+        const key = decodeURIComponent(url.slice('/bucket/'.length));
+        if (key.startsWith('?')) {
+            const entries = files(folder).map((name) => `<Contents><Key>${name}</Key><Size>1</Size></Contents>`);
+            return response.end(`<ListBucketResult><IsTruncated>false</IsTruncated>${entries.join('')}</ListBucketResult>`);
+        }
+        const isFirst = key.endsWith(ending);
+        ending = isFirst ? '\n' : ending;
+        const bytes = isFirst ? await delay(read(key), () => until('the object goes', async () => !read(key))) : read(key);
+        response.writeHead(bytes ? 206 : 404).end(bytes?.subarray(/\d+/.exec(headers.range)[0]) ?? '<Error><Code>NoSuchKey</Code></Error>');
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const tier = { url: 's3://bucket', endpoint: `http://127.0.0.1:${server.address().port}`, access_key: 'a', secret_key: 'b' };
+    writeFileSync(`${folder}.conf`, `jetstream { tier ${JSON.stringify(tier)} }`);
+    return `${folder}.conf`;
 }
 
 // tests/golden/store/README.md describes the stream.
@@ -145,6 +168,7 @@ await runAll({
 
     async 'a directory that is not mounted is left alone'() {
         const { peer, tier } = await start();
+        await peer.logs(/WRN.*check that this is on the right volume/);
         await peer.stop();
         renameSync(tier.folder, `${tier.folder}.away`);
         mkdirSync(tier.folder);
@@ -167,6 +191,58 @@ await runAll({
         await settled(small, 'S', 0);
         await hasEverything(small);
         await small.close();
+        return peer;
+    },
+
+    async 'an uploading restore takes the removals that happened during its backup'() {
+        const { peer, block } = await start();
+        const small = await Peer.start(`jetstream { max_file_store: 4MB, ${block} }`);
+        const [from, to, chunks] = [await peer.connect(), await small.connect(), []];
+        const request = (nc, subject, body) => nc.request(subject, body, { timeout: 30000 });
+        const api = async (nc, verb, body) => (await request(nc, `$JS.API.STREAM.${verb}.S`, JSON.stringify(body))).json();
+        await succeeds(libnats([peer], 'S', 'publish', 9 * COUNT, SIZE));
+        const inbox = from.subscribe('chunks');
+        const { config, state } = await api(from, 'SNAPSHOT', { deliver_subject: 'chunks', window_size: MB });
+        for await (const chunk of inbox) {
+            if (chunk.data.length === 0)
+                break;
+            if (chunks.push(chunk.data) === 8) {
+                for (const [verb, body] of [['PURGE', { seq: 4 }], ['MSG.DELETE', { seq: 9 }], ['PURGE', { filter: 'S.5' }]])
+                    assert((await api(from, verb, body)).success);
+            }
+            chunk.respond();
+        }
+        const { deliver_subject: subject } = await api(to, 'RESTORE', { config, state });
+        for (const chunk of [...chunks, ''])
+            assert.doesNotMatch((await request(to, subject, chunk)).string(), /"error"|ERR/);
+        const contents = async (nc) => {
+            const { messages, bytes, deleted, subjects } = (await api(nc, 'INFO', { deleted_details: true, subjects_filter: '>' })).state;
+            return JSON.stringify([messages, bytes, deleted, subjects]);
+        };
+        for (const seq of [3, 5, 9])
+            assert.equal((await api(to, 'MSG.GET', { seq })).error?.err_code, 10037);
+        await until('the counts are exact', async () => (await contents(to)) === (await contents(from)));
+        await Promise.all([from.close(), to.close()]);
+        await small.close();
+        return peer;
+    },
+
+    async 'verify and recover follow a stream that changes under them'() {
+        const { peer, block, tier } = await start('', { deletion_grace: '0s' });
+        const purging = await slowView(tier.folder, '.seg', async (_, gone) => {
+            await command(peer, 'stream', 'purge', 'S', '--force');
+            await gone();
+        });
+        assert.match(await command(peer, 'tier', 'verify', '-c', purging), /0 of 0 segments/);
+        await settled(peer, 'S', 0);
+        const publishing = await slowView(tier.folder, '.ckpt', async (bytes, gone) => {
+            await publish(peer, 'later');
+            await gone();
+            return bytes;
+        });
+        const other = await Peer.start(`jetstream { ${block} }`);
+        assert.match(await command(other, 'tier', 'recover', 'S', '-c', publishing, '--force'), /up to sequence 101/);
+        await other.close();
         return peer;
     },
 

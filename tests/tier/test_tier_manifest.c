@@ -1,47 +1,12 @@
 /* The size of a manifest, from which docs/tiered-storage.md derives the bound of an archive. The segments are
  * only described. With DAYS=365 the fleet reports for a year. */
-#include "tier/fold.h"
+#include "described.h"
 #include "tier/record.h"
 #include "unit.h"
 
 #include <stdio.h>
 
-#define INTERVAL INT64_C(300000000000)
-
-enum { BUDGET = 4 << 20, MESSAGE = 128 };
-
-/* Adds and folds a segment in which each of so many subjects has `each` messages. */
-static void add(struct manifest *m, size_t subjects, uint32_t each, uint8_t flags, size_t budget)
-{
-    char name[40];
-    struct tier_segment *s = calloc(1, sizeof *s);
-    struct tier_row *rows = calloc(subjects, sizeof *rows);
-    if (s == NULL || rows == NULL || !manifest_reserve(m, 0))
-        abort();
-    uint32_t bytes = (uint32_t)subjects * each * MESSAGE;
-    int64_t time = INT64_C(1800000000000000000) + (int64_t)m->count * INTERVAL;
-    *s = (struct tier_segment){.object = {.version = m->version += 8, .nonce = UINT64_MAX},
-                               .layout = {bytes, bytes / 17, UINT32_MAX, bytes / 40, .flags = flags},
-                               .first = m->uploaded + 1,
-                               .last = m->uploaded + subjects * each,
-                               .newest_ts = time,
-                               .written_bytes = bytes,
-                               .rows = rows,
-                               .row_count = subjects};
-    for (size_t i = 0; i < subjects; i++) {
-        snprintf(name, sizeof name, "device.%05zu.temperature", i);
-        rows[i] = (struct tier_row){manifest_intern(m, slice_str(name)),
-                                    s->first + i,
-                                    s->last - subjects + 1 + i,
-                                    time - INTERVAL,
-                                    each,
-                                    each * MESSAGE};
-    }
-    m->uploaded = m->confirmed = m->evicted = s->last;
-    manifest_insert(m, s);
-    while (fold_next(m, budget, &s) == STORE_OK)
-        continue;
-}
+enum { BUDGET = 4 << 20 };
 
 /* Frees the manifest, after it has checked that the encoding can be read. */
 static size_t encoded_size(struct manifest *m)
@@ -67,7 +32,7 @@ static void a_fleet_stays_within_its_budget(void)
     const char *days = getenv("DAYS");
     size_t segments = (days != NULL ? strtoul(days, NULL, 10) : 2) * 288 / 8;
     while (m.count < segments)
-        add(&m, 5000, 8, 0, BUDGET);
+        describe_segment(&m, 5000, 8, 0, BUDGET);
     CU_ASSERT_TRUE(m.folding.shift == 0 && m.folding.ends.count == 5000);
     CU_ASSERT_TRUE(encoded_size(&m) < 300000 + SEGMENT_COST * segments + min_u64(BUDGET, 2048 * segments));
 }
@@ -77,7 +42,7 @@ static void a_folded_segment_costs_no_more_than_its_estimate(void)
     for (int flags = 0; flags <= SEGMENT_SEALED; flags++) {
         struct manifest m = {.modern = true, .version = 1 << 22, .uploaded = UINT64_C(1) << 34};
         while (m.count < 1000)
-            add(&m, 4, SEGMENT_MSGS_MAX / 4, (uint8_t)flags, 0);
+            describe_segment(&m, 4, SEGMENT_MSGS_MAX / 4, (uint8_t)flags, 0);
         size_t estimate = manifest_size(&m);
         CU_ASSERT_TRUE(encoded_size(&m) <= estimate + estimate / 32);
     }

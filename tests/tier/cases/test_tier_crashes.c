@@ -133,7 +133,25 @@ static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
     rig_close(r);
 }
 
+/* The limit passes all uploaded messages, none of which is evicted. The disk then enforces it on later ones.
+ */
+static void a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed(void)
+{
+    open_with(1, TIER, "\"max_msgs\":5,\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 5, 1, 10) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":5,"));
+    rig_run(r, 3 * RIG_SECOND);
+    sim_hold_jobs(sim_server_host(r->servers[0]), true);
+    NEED(rig_publish(r, 0, 6, 12, 1, 10) && rig_await(r, 0, INFO, "", "\"first_seq\":8,"));
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":9,\"no_erase\":true}", SUCCESS));
+    sim_disk_kill(sim_server_disk(r->servers[0]));
+    sim_hold_jobs(sim_server_host(r->servers[0]), false);
+    restart(0, SIM_END_KILL);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":4,"));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed),
     UNIT_TEST(a_damaged_manifest_is_replaced_or_named),
     UNIT_TEST(the_tier_serves_what_a_disk_has_lost),
     UNIT_TEST(a_rollup_that_fails_removes_nothing),
