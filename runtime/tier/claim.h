@@ -17,11 +17,12 @@
 
 #include "tier/manifest.h"
 
-#define CLAIM_NEXT     ".next"
-#define CLAIM_DELETED  ".deleted"
-#define CLAIM_DISPUTED ".disputed"
-#define CLAIM_DELETING ".deleting"
-#define CLAIM_REMEDY   "if no other server has the stream, run `midge tier take-over`"
+#define CLAIM_NEXT           ".next"
+#define CLAIM_DELETED        ".deleted"
+#define CLAIM_DISPUTED       ".disputed"
+#define CLAIM_DELETING       ".deleting"
+#define CLAIM_REMEDY         "if no other server has the stream, run `midge tier take-over`"
+#define TIER_INSPECTING_TEXT "checks its segments for a take-over"
 
 struct tier_service;
 

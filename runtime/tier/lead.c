@@ -3,6 +3,7 @@
 #include "tier/tier_private.h"
 
 #define CHECKPOINT_LATEST (10 * TIER_SECOND)
+#define INSPECTION_VALID  (10 * TIER_SECOND)
 #define AGE_MAX           (INT64_MAX / 4)
 
 enum {
@@ -87,22 +88,42 @@ static int64_t age_of(const struct tier *t, int64_t ts)
     return ts >= t->view.wall ? 0 : (int64_t)min_u64((uint64_t)wrap_sub(t->view.wall, ts), AGE_MAX);
 }
 
-static void evict(struct tier *t)
+/* The local limits of a server's streams may add up to more than max_file_store. */
+static bool is_disk_tight(struct tier *t)
+{
+    int64_t limit = atomic_load(t->service->disk_limit);
+    return limit > 0 &&
+           atomic_load(t->service->disk_used) - tier_service_cached(t->service) > limit - limit / 10;
+}
+
+/* Returns the position after the last segment that should leave the disks. */
+static size_t end_of_excess(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     const struct tier_settings *c = &t->settings;
-    uint64_t bytes = local_state(t).bytes, through = 0;
-    for (size_t i = manifest_position(m, m->split + 1); i < m->count && m->segments[i]->last <= m->confirmed;
-         i++) {
+    uint64_t bytes = local_state(t).bytes;
+    size_t first = manifest_position(m, m->split + 1), i = first;
+    for (; i < m->count && m->segments[i]->last <= m->confirmed; i++) {
         const struct tier_segment *s = m->segments[i];
         bool goes =
             s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
-            (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts)));
-        if (!goes || s->stale)
+            (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts))) ||
+            (i == first && (c->local_bytes >= 0 || c->local_age > 0) && is_disk_tight(t));
+        if (!goes)
             break;
         bytes -= min_u64(bytes, s->bytes);
-        through = s->last;
     }
+    return i;
+}
+
+static void evict(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    size_t i = manifest_position(m, m->evicted + 1);
+    size_t end = tier_inspect(t, i, (size_t)max_u64(i, end_of_excess(t)), t->view.now - INSPECTION_VALID);
+    uint64_t through = 0;
+    for (; i < end && !m->segments[i]->stale && !tier_can_repair(t, m->segments[i]); i++)
+        through = m->segments[i]->last;
     if (through <= m->evicted || !tier_may_propose(t))
         return;
     struct byte_buf record = tier_record_begin(m, TIER_EVICT);
@@ -222,7 +243,8 @@ static size_t mergeable(const struct tier *t, size_t from)
         rows_size += s->rows_size;
         largest = max_u64(largest, s->bytes);
         if (bytes > room || msgs > SEGMENT_MSGS_MAX || rows_size > SEGMENT_ROWS_SIZE || s->stale ||
-            (s->last <= m->evicted) != remote || wrap_sub(s->newest_ts, m->segments[from]->oldest_ts) > span)
+            (s->lost && !remote) || (s->last <= m->evicted) != remote ||
+            wrap_sub(s->newest_ts, m->segments[from]->oldest_ts) > span)
             break;
         if (pairs ? n > 1 && 2 * bytes >= 3 * largest : n >= MERGE_COUNT && bytes >= 2 * largest)
             best = n;
@@ -247,16 +269,19 @@ static void review_segments(struct tier *t, bool may_merge)
     if (l->reviewed == t->changes || !tier_is_time(t, l->reviewed_at))
         return;
     bool may_rewrite = tier_is_time(t, l->rewrite_at);
-    for (size_t i = 0; i < m->count; i++) {
+    for (size_t n = 0, first = manifest_position(m, l->review_from); n < m->count; n++) {
+        size_t i = (first + n) % m->count;
         const struct tier_segment *s = m->segments[i];
         if (s->msgs == 0) {
             drop_from(t, i);
             return;
         }
-        size_t count = !may_rewrite || s->stale ? 0
-                       : needs_rewrite(t, s)    ? 1
-                       : may_merge              ? mergeable(t, i)
-                                                : 0;
+        size_t count = !may_rewrite            ? 0
+                       : tier_can_repair(t, s) ? 1
+                       : s->stale              ? 0
+                       : needs_rewrite(t, s)   ? 1
+                       : may_merge             ? mergeable(t, i)
+                                               : 0;
         if (count > 0) {
             start_rewrite(t, &m->segments[i], count);
             return;

@@ -85,6 +85,10 @@ struct tier_segment {
     int64_t oldest_ts;
     struct segment_index *index; /* borrowed; NULL if it is not in memory */
 
+    /* When this server, as the leader, last looked for the object, or 0; and whether that was absent. */
+    int64_t inspected_at;
+    bool lost;
+
     /* For probe.c. */
     uint32_t removals; /* changes whenever the folded segment may have lost a message */
     uint32_t probes;

@@ -218,11 +218,20 @@ static void propose_standing(struct tier *t)
     tier_propose(t, &record);
 }
 
-static void skip_lost(struct tier *t)
+/* Returns the segment that the operator wants to give up, or NULL. */
+static const struct tier_segment *segment_to_skip(const struct tier *t)
+{
+    const struct tier_leading *l = &t->leading;
+    uint64_t seq = t->settings.skip;
+    bool is_due = seq != 0 && seq != l->skipped && seq <= t->manifest.evicted &&
+                  (l->proven || l->refused || !tier_is_writer(t));
+    return is_due ? manifest_find(&t->manifest, seq) : NULL;
+}
+
+static void skip_lost(struct tier *t, const struct tier_segment *s)
 {
     const struct manifest *m = &t->manifest;
-    const struct tier_segment *s = t->settings.skip <= m->evicted ? manifest_find(m, t->settings.skip) : NULL;
-    if (s == NULL || t->leading.skipped == t->settings.skip || !tier_may_propose(t))
+    if (!tier_may_propose(t))
         return;
     if (!tier_object_eq(s->object, t->leading.lost)) {
         start(t, (struct tier_job){.work = is_lost, .done = found_lost}, s);
@@ -236,6 +245,34 @@ static void skip_lost(struct tier *t)
     tier_propose(t, &record);
 }
 
+/* An outdated store may name segments that its successor has merged and deleted. It must not end that
+ * history. */
+static bool may_take_over(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    struct tier_leading *l = &t->leading;
+    struct store_range lost = {0};
+    struct bucket_error e;
+    size_t local = manifest_position(m, m->evicted + 1), from = l->proven ? local : 0;
+    l->seizing_since = l->seizing_since != 0 ? l->seizing_since : t->view.now;
+    if (tier_inspect(t, from, m->count, l->seizing_since) < m->count)
+        return false;
+    for (size_t i = from; i < local; i++) {
+        const struct tier_segment *s = m->segments[i];
+        if (s->lost && s->msgs > 0)
+            lost = (struct store_range){lost.first != 0 ? lost.first : s->oldest, s->last};
+    }
+    if (lost.first == 0)
+        return true;
+    bucket_fail(&e,
+                "the take-over is refused, because segments are missing between the sequences %llu and %llu; "
+                "recover a "
+                "newer checkpoint, or first give them up by a purge or `midge tier skip`",
+                (unsigned long long)lost.first, (unsigned long long)lost.last);
+    tier_note(t, TIER_CLAIMING, e.text);
+    return false;
+}
+
 bool tier_standing_step(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -246,17 +283,18 @@ bool tier_standing_step(struct tier *t)
         return tier_is_writer(t);
     if (t->settings.seize == m->recoveries + 1) {
         upload_abandon(t);
-        if (is_free && tier_may_propose(t))
+        if (is_free && tier_may_propose(t) && may_take_over(t))
             start(t, (struct tier_job){.work = seize, .done = seized}, NULL);
         return false;
     }
     propose_standing(t);
-    if (is_free && m->standing == TIER_DISPUTED && tier_is_time(t, l->audit_at))
+    const struct tier_segment *skipped = t->auditing ? NULL : segment_to_skip(t);
+    if (skipped != NULL)
+        skip_lost(t, skipped);
+    else if (is_free && m->standing == TIER_DISPUTED && tier_is_time(t, l->audit_at))
         start(t, (struct tier_job){.work = dispute, .done = disputed}, NULL);
     else if (is_free && tier_is_writer(t) && tier_is_time(t, l->audit_at))
         start(t, (struct tier_job){.work = prove, .done = proved}, NULL);
-    else if (is_free && t->settings.skip != 0 && (l->proven || !tier_is_writer(t)))
-        skip_lost(t);
     if (!tier_is_writer(t))
         upload_abandon(t);
     if (atomic_load(&t->service->read_only)) /* A reload may end that. */

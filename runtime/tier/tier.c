@@ -121,7 +121,8 @@ void tier_note(struct tier *t, enum tier_activity activity, const char *error)
                                                        "read from its tier",
                                                        "delete from its tier",
                                                        "update its files for its tier",
-                                                       "free its disks"};
+                                                       "free its disks",
+                                                       "check the objects in its tier"};
     struct tier_trouble *trouble = &t->troubles[activity];
     if (error == NULL) {
         if (trouble->backoff.failures > 0)
@@ -346,7 +347,7 @@ void tier_configure(struct tier *t, const struct tier_settings *settings)
         !t->settings.on) /* The recall's problem is over. A failing save reports itself again. */
         t->troubles[TIER_SAVING].backoff = (struct backoff){0};
     if (settings->seize != t->settings.seize)
-        t->troubles[TIER_CLAIMING].backoff.retry_at = 0;
+        t->troubles[TIER_CLAIMING].backoff.retry_at = t->leading.seizing_since = t->leading.audit_at = 0;
     t->settings = *settings;
     t->leading.skipped = 0;
     t->leading.collect_at = 0;
@@ -397,7 +398,7 @@ void tier_step_down(struct tier *t)
     t->view.leads = false;
     t->leading = (struct tier_leading){0};
     t->troubles[TIER_CLAIMING].backoff = t->troubles[TIER_UPLOADING].backoff =
-        t->troubles[TIER_DELETING].backoff = (struct backoff){0};
+        t->troubles[TIER_DELETING].backoff = t->troubles[TIER_INSPECTING].backoff = (struct backoff){0};
 }
 
 int64_t tier_turn(struct tier *t, const struct tier_view *view)
@@ -522,4 +523,6 @@ void tier_status(struct tier *t, struct tier_status *out)
         if (t->troubles[i].backoff.failures > 0)
             out->error = t->troubles[i].error.text;
     }
+    if (t->leading.seizing_since != 0 && t->inspecting && t->troubles[TIER_INSPECTING].backoff.failures == 0)
+        out->error = TIER_INSPECTING_TEXT;
 }

@@ -8,7 +8,7 @@
  *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off
  *     members.c   whether the replicas share the bucket
  *     standing.c  whether the leader may write          probe.c    matches in folded segments
- *     census.c    lists of their subjects */
+ *     census.c    lists of their subjects               inspect.c  whether objects still exist */
 #ifndef TIER_TIER_PRIVATE_H
 #define TIER_TIER_PRIVATE_H
 
@@ -42,6 +42,7 @@ enum tier_activity {
     TIER_DELETING,
     TIER_SAVING,
     TIER_SHARING,
+    TIER_INSPECTING,
     TIER_ACTIVITIES
 };
 
@@ -92,11 +93,12 @@ struct tier_leading {
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
     struct frozen *frozen;           /* or NULL */
     bool knows_purges;               /* tier.purged_after also covers those from before this server started */
-    bool rewrote;                    /* the last segment that was uploaded replaced others */
-    bool no_erase;                   /* nothing was erased since the last run of uploads began */
-    uint64_t waiting_seq;            /* the first message that is not uploaded, or 0 */
-    int64_t waiting_since;           /* on the monotonic clock */
-    uint64_t collected; /* the checkpoint at the last look at the garbage; the next look is at: */
+    uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
+    bool rewrote;          /* the last segment that was uploaded replaced others */
+    bool no_erase;         /* nothing was erased since the last run of uploads began */
+    uint64_t waiting_seq;  /* the first message that is not uploaded, or 0 */
+    int64_t waiting_since; /* on the monotonic clock */
+    uint64_t collected;    /* the checkpoint at the last look at the garbage; the next look is at: */
     int64_t collect_at;
     struct recall *recall;
     uint64_t full_size; /* of the last segment if its messages or subjects have ended it, and otherwise 0 */
@@ -109,6 +111,7 @@ struct tier_leading {
     bool disputes;
     bool revives; /* a new checkpoint has to cancel the deletion by a copy */
     int64_t audit_at;
+    int64_t seizing_since;     /* while a take-over inspects the segments; otherwise 0 */
     struct tier_object parent; /* as in tier_claim */
     uint64_t skipped;          /* the skip that was refused */
     struct tier_object lost;   /* the segment of a skip that was confirmed */
@@ -133,7 +136,7 @@ struct tier {
     struct tier_view view;
     int64_t due;
     unsigned jobs;
-    bool closed, held, stalled, deleting, adopting, auditing;
+    bool closed, held, stalled, deleting, adopting, auditing, inspecting;
     struct tier_job *queued; /* oldest first */
     uint64_t requests;       /* counts the clients' removals and updates */
     enum place_finding place;
@@ -324,6 +327,14 @@ struct tier_claim tier_claim(const struct tier *);
 bool tier_heed(struct tier *, enum claim_verdict);
 /* Returns the token for a recovery or take-over, which is the same on all replicas. */
 uint64_t tier_owner_token(const struct tier *);
+
+/* ---- inspect.c ---- */
+
+/* Returns the first of the positions from..to-1 whose segment has not been inspected since that time, or
+ * `to`. Starts to inspect the segments from there on. */
+size_t tier_inspect(struct tier *, size_t from, size_t to, int64_t since);
+/* Returns whether the segment's object is lost, and the disk has its messages. */
+bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* ---- members.c ---- */
 

@@ -46,6 +46,7 @@ struct upload {
 
     struct store_range range;
     uint64_t next, size;
+    bool repairs;          /* It replaces a lost object from the disk. */
     bool has_end;          /* It has gathered the stream's last message. */
     struct frozen *frozen; /* of that moment, or NULL */
     struct segment_builder builder;
@@ -225,6 +226,7 @@ static struct upload *segment_new(struct tier *t, struct store_range range, uint
     if (u == NULL)
         return NULL;
     struct segment_builder *b = &u->builder;
+    u->repairs = u->kind == TIER_REPLACE && tier_can_repair(t, manifest_find(&t->manifest, range.first));
     u->more = more;
     u->range = range;
     u->next = range.first;
@@ -351,14 +353,23 @@ static enum store_rc gather_local(struct tier *t, struct upload *u)
     return rc;
 }
 
-/* A rewrite reads the bucket even if the disk has a copy, so that damage to the disk cannot spread. */
-static enum store_rc gather_uploaded(struct tier *t, struct upload *u)
+/* A rewrite reads the bucket even if the disk has a copy, so that damage to the disk cannot spread. Only a
+ * lost object is an exception. */
+static enum store_rc next_uploaded(struct tier *t, const struct upload *u, struct store_msg *m)
 {
     struct tier_hit hit;
-    struct store_msg m;
+    if (u->repairs && u->range.first > t->manifest.evicted) {
+        enum store_rc rc = store_next(t->local, STORE_ALL, u->next, m, NULL);
+        return rc == STORE_OK && m->seq > u->range.last ? STORE_EOF : rc;
+    }
     enum store_rc rc = tier_find_first(t, STORE_ALL, (struct store_range){u->next, u->range.last}, &hit);
-    if (rc == STORE_OK)
-        rc = tier_want_message(t, hit.segment, hit.entry, &STORE_ALL, &m);
+    return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, &STORE_ALL, m) : rc;
+}
+
+static enum store_rc gather_uploaded(struct tier *t, struct upload *u)
+{
+    struct store_msg m;
+    enum store_rc rc = next_uploaded(t, u, &m);
     if (rc != STORE_OK)
         return rc;
     if (u->builder.bytes >= u->size || u->builder.msgs == SEGMENT_MSGS_MAX)
@@ -392,8 +403,10 @@ static void gather(struct tier *t, struct upload *u)
     }
     if (rc != STORE_EOF && rc != STORE_AGAIN)
         tier_note(t, TIER_UPLOADING, store_rc_text(rc));
-    if (u->kind == TIER_REPLACE)
+    if (u->kind == TIER_REPLACE) {
         t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? TIER_SECOND : REWRITE_AGAIN);
+        t->leading.review_from = u->range.last + 1;
+    }
     t->leading.waiting_seq = 0;
     abandon_from(t, u);
 }
@@ -520,6 +533,7 @@ void upload_check_recorded(struct tier *t)
     }
     if (u->kind == TIER_ADD)
         add_to_frozen(t, u);
+    s->inspected_at = t->view.now;
     t->leading.upload = u->after;
     if (s->rows_size < SEGMENT_ROWS_SIZE / 16) /* A larger index would fill the memory during a backlog. */
         tier_take_index(t, s, &u->index);

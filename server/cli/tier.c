@@ -386,6 +386,7 @@ static void command(const char *name, const char *path, int64_t number,
          !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
         cli_sleep(CLI_SECOND / 20 + (cli_now() - began) / 20);
         problem = json_get_text(tier_of(name), "problem");
+        began = slice_eq_str(problem, TIER_INSPECTING_TEXT) ? cli_now() : began;
     }
     update(name, json_set(json_get(info_of(name), "config"), path, SLICE_EMPTY));
     if (!done)

@@ -259,7 +259,56 @@ static void a_follower_notices_that_it_has_lost_the_tier(void)
     rig_close(r);
 }
 
+static void a_take_over_needs_its_segments(void)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        open_with(1, TIER, TIERED);
+        evict(1, 5, 1);
+        evict(6, 10, 1);
+        object_with(".seg")->key[0] = 'X';
+        sim_bucket_lose(bucket, ".ckpt");
+        restart(0, SIM_END_STOP);
+        NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        NEED(rig_await(r, 0, INFO, "", "missing between the sequences 1 and 5"));
+        CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".owner"), 0);
+        NEED(i == 0 ? rig_expect(r, 0, UPDATE, WITH("skip\":\"1\""), "\"config\"")
+                    : rig_expect(r, 0, PURGE, "{\"seq\":6}", SUCCESS));
+        NEED(rig_await(r, 0, INFO, "", "\"first_seq\":6,") &&
+             rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        evict(11, 12, 1);
+        rig_close(r);
+    }
+}
+
+/* The bucket loses a segment, or everything. A purge then leaves the segment stale. */
+static void a_lost_segment_is_uploaded_again_from_the_disk(void)
+{
+    char config[256];
+    for (unsigned i = 0; i < 8; i++) {
+        unsigned servers = i % 2 == 0 ? 1 : 3;
+        bool all = i >= 4, purges = i % 4 >= 2;
+        snprintf(config, sizeof config,
+                 "\"num_replicas\":%u,\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}", servers);
+        open_with(servers, TIER, config);
+        NEED(rig_publish(r, 0, 1, 20, 2, 100));
+        rig_run(r, 20 * RIG_SECOND);
+        sim_bucket_lose(bucket, all ? "A/" : ".seg");
+        NEED(!purges || rig_expect(r, 0, PURGE, "{\"filter\":\"s.0\",\"seq\":5}", SUCCESS));
+        snprintf(config, sizeof config, STREAM "\"num_replicas\":%u,\"metadata\":{%s}}", servers,
+                 all ? "\"midge.tier.local_age\":\"1h\",\"midge.tier.take_over\":\"1\"" : KEYS);
+        NEED(rig_await(r, 0, UPDATE, config, "\"config\""));
+        rig_run(r, 10 * RIG_SECOND);
+        NEED(sim_bucket_contains(bucket, "message-20-") && (all || rig_await(r, 0, INFO, "", EVICTED)) &&
+             has_first(0));
+        for (unsigned server = 0; server < servers; server++)
+            CU_ASSERT_TRUE(rig_await_copy(r, server, purges ? 18 : 20));
+        rig_close(r);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_take_over_needs_its_segments),
+    UNIT_TEST(a_lost_segment_is_uploaded_again_from_the_disk),
     UNIT_TEST(nothing_is_evicted_until_all_replicas_share_the_bucket),
     UNIT_TEST(a_leader_leaves_another_bucket_alone),
     UNIT_TEST(an_old_copy_neither_writes_nor_deletes),

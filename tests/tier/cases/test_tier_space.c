@@ -174,7 +174,34 @@ static void an_erase_reaches_a_message_that_was_removed_before(void)
     }
 }
 
+static void a_damaged_segment_holds_up_no_other_erase(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    evict(6, 10, 1);
+    object_with(".seg")->bytes.ptr[0] ^= 1;
+    NEED(rig_expect(r, 0, REMOVE, "{\"seq\":1}", SUCCESS) &&
+         rig_expect(r, 0, REMOVE, "{\"seq\":7}", SUCCESS));
+    wait_minutes(1);
+    CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-7-"));
+    rig_close(r);
+}
+
+static void uploaded_messages_yield_to_writes(void)
+{
+    open_with(1, "max_file: 400000, " TIER,
+              "\"metadata\":{\"midge.tier.local_age\":\"1h\",\"midge.tier.upload_interval\":\"200ms\"}");
+    for (uint64_t n = 1; n < 600; n += 20) {
+        NEED(rig_publish(r, 0, n, n + 19, 1, 1000));
+        rig_run(r, RIG_SECOND);
+    }
+    CU_ASSERT_TRUE(has_first(0));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_damaged_segment_holds_up_no_other_erase),
+    UNIT_TEST(uploaded_messages_yield_to_writes),
     UNIT_TEST(a_replayed_erase_causes_no_second_rewrite),
     UNIT_TEST(an_erase_reaches_a_message_that_was_removed_before),
     UNIT_TEST(old_messages_expire_without_a_download),
