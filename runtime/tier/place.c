@@ -48,6 +48,13 @@ void tier_service_locate(struct tier_service *s, const char *volume_file, slice 
     buf_free(&id);
 }
 
+enum place_finding place_compare(const struct tier_place *p, uint64_t volume, uint64_t location)
+{
+    if (volume == p->volume && location == p->location)
+        return PLACE_RECORDED;
+    return location == p->location || (volume == p->volume && volume != 0) ? PLACE_OWN : PLACE_FOREIGN;
+}
+
 enum store_rc place_examine(struct tier_service *s, const char *dir, enum place_finding *finding)
 {
     char path[DISK_PATH_MAX];
@@ -56,11 +63,9 @@ enum store_rc place_examine(struct tier_service *s, const char *dir, enum place_
                            ? files_read(s->env->disk, path, FILE_SIZE, &bytes)
                            : STORE_INVALID;
     struct byte_reader r = byte_reader_of(buf_view(&bytes));
-    bool same_volume = take_u64(&r) == s->place.volume, same_location = take_u64(&r) == s->place.location;
+    uint64_t volume = take_u64(&r), location = take_u64(&r);
     buf_free(&bytes);
-    *finding = same_volume && same_location                             ? PLACE_RECORDED
-               : same_location || (same_volume && s->place.volume != 0) ? PLACE_OWN
-                                                                        : PLACE_FOREIGN;
+    *finding = place_compare(&s->place, volume, location);
     if (rc == STORE_NOT_FOUND) /* Release 0.3.0 wrote only an identity. */
         *finding = s->place.is_upgraded ? PLACE_OWN : PLACE_FOREIGN;
     return rc == STORE_NOT_FOUND || rc == STORE_CORRUPT ? STORE_OK : rc;

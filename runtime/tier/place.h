@@ -30,6 +30,8 @@ enum place_finding {
     PLACE_OWN,     /* the file has to be written */
     PLACE_FOREIGN, /* the directory is a copy */
 };
+/* Compares the store's place with a recorded one. It does not block. */
+enum place_finding place_compare(const struct tier_place *, uint64_t volume, uint64_t location);
 /* Examines the directory of a stream that has a manifest. */
 enum store_rc place_examine(struct tier_service *, const char *dir, enum place_finding *);
 enum store_rc place_record(struct tier_service *, const char *dir);

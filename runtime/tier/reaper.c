@@ -30,7 +30,9 @@ enum tag {
     TAG_BORROWED = '<', /* the stream was recovered, and has not taken the objects over */
     TAG_SHARED = '#',   /* other replicas may have a note too */
     TAG_INTAKE = '*',   /* a restore has written the note */
-    TAG_PROVEN = '$',   /* the deletion has begun, so the checkpoint may be gone */
+    TAG_VOLUME = '%',   /* this and the next: the place (place.h) where the note was written */
+    TAG_LOCATION = '&',
+    TAG_PROVEN = '$', /* the deletion has begun, so the checkpoint may be gone */
 };
 
 static bool note_path(const struct tier_service *s, const struct manifest *m, char dir[DISK_PATH_MAX],
@@ -106,6 +108,8 @@ static enum store_rc write_note(struct tier_service *s, const struct manifest *m
         put_key(&note, m, pending);
     buf_bytes(&note, slice_ptr(kept), kept.len);
     buf_slice(&note, buf_view(texts));
+    put_number(&note, TAG_VOLUME, s->place.volume);
+    put_number(&note, TAG_LOCATION, s->place.location);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
         rc = note.failed || texts->failed ? STORE_NO_MEMORY : files_make_dirs(s->env->disk, dir, true);
     if (rc == STORE_OK)
@@ -231,6 +235,7 @@ struct reaping {
     const char *dir;
     slice texts;
     bool has[UINT8_MAX + 1]; /* by tag */
+    uint64_t volume, location;
     struct tier_claim claim;
     struct bucket_error error;
 };
@@ -258,6 +263,10 @@ static bool parse(struct reaping *r)
             buf_u64(&r->claim.own, strtoull(text + 1, NULL, 16));
         else if (text[0] == TAG_OWNER)
             r->claim.owner = strtoull(text + 1, NULL, 16);
+        else if (text[0] == TAG_VOLUME)
+            r->volume = strtoull(text + 1, NULL, 16);
+        else if (text[0] == TAG_LOCATION)
+            r->location = strtoull(text + 1, NULL, 16);
         else if (text[0] == TAG_TIP && tier_object_parse(slice_str(name_in(text)), &o) &&
                  o.version > r->claim.tip.version)
             r->claim.tip = o;
@@ -340,6 +349,13 @@ static int64_t carry_out(struct reaping *r, int64_t grace)
 {
     struct tier_service *s = r->service;
     char deleted[BUCKET_KEY_MAX];
+    if (r->has[TAG_LOCATION] && place_compare(&s->place, r->volume, r->location) == PLACE_FOREIGN) {
+        log_wrn(s->log,
+                "JetStream tier leaves the deleted stream %s alone, because this store is a copy; after a "
+                "move, run `midge tier prune`",
+                r->claim.prefix);
+        return drop_note(r);
+    }
     if ((r->has[TAG_INTAKE] && atomic_load(&s->intakes) > 0) || !is_gone(s, r->dir, r->claim.prefix))
         return r->stage == '+' ? drop_note(r) : RETRY;
     enum claim_verdict v = prove(r);

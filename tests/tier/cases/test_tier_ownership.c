@@ -306,7 +306,25 @@ static void a_lost_segment_is_uploaded_again_from_the_disk(void)
     }
 }
 
+static void a_copy_does_not_complete_a_deletion(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    evict(1, 5, 1);
+    NEED(rig_expect(r, 0, DELETE, "", SUCCESS));
+    rig_grow(r);
+    rig_run(r, 5 * RIG_SECOND);
+    copy_server();
+    r->jetstream = TIER;
+    rig_start(r, 1);
+    wait_minutes(1);
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".seg"), 1);
+    wait_minutes(5);
+    CU_ASSERT_EQUAL(objects(), 0);
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_copy_does_not_complete_a_deletion),
     UNIT_TEST(a_take_over_needs_its_segments),
     UNIT_TEST(a_lost_segment_is_uploaded_again_from_the_disk),
     UNIT_TEST(nothing_is_evicted_until_all_replicas_share_the_bucket),
