@@ -104,8 +104,9 @@ struct tier_leading {
     uint64_t full_size; /* of the last segment if its messages or subjects have ended it, and otherwise 0 */
     bool checkpoint_is_stuck; /* its put has found the bucket full */
     /* For the choice of the checkpoints that stay for the grace period. */
-    uint64_t checkpoint_msgs, checkpoint_requests;
-    int64_t keep_at;
+    uint64_t checkpoint_msgs, checkpoint_requests, checkpoint_last;
+    uint64_t kept_through; /* the last sequence of the newest one that stays */
+    int64_t keep_at, keep_large_at;
     /* standing.c */
     bool proven, was_proven, refused; /* by the last audit, by any, and the opposite of the first */
     bool disputes;

@@ -21,7 +21,9 @@ enum {
     IN_FLIGHT_MAX = 3,
     SMALL_BYTES = 2 << 20,
     KEPT_A_GRACE = 24,
-    KEPT_MAX = 64
+    KEPT_MAX = 64,
+    KEPT_BYTES = 4 << 20, /* beyond the size of the stream */
+    LARGE_KEPT_A_GRACE = 288,
 };
 
 enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
@@ -282,21 +284,42 @@ static void announce(struct tier *t, const struct upload *u)
     tier_propose(t, &record);
 }
 
-/* Returns whether the present checkpoint should outlast its successor by the grace period. That holds for the
- * last one before a client's removal or update, before a large loss of messages or a new leader, and for one
- * in each 24th of the period. */
-static bool keeps_previous(struct tier *t)
+static uint64_t first_uploaded(const struct manifest *m)
+{
+    size_t i = 0;
+    while (i < m->count && m->segments[i]->msgs == 0)
+        i++;
+    return i < m->count ? m->segments[i]->oldest : m->uploaded + 1;
+}
+
+/* Returns whether the present checkpoint should outlast its successor, which describes `next`, by the grace
+ * period. That holds for one in each 24th of the period, and for the last one before:
+ *
+ * - a new leader, or a large loss of messages;
+ * - a limit removes a message that no kept checkpoint has;
+ * - a client's removal or update. Once the checkpoints outweigh the stream, a series of those keeps only a
+ * few. */
+static bool keeps_previous(struct tier *t, const struct manifest *next)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
-    size_t kept = 0;
+    int64_t now = t->view.now, grace = atomic_load(&t->service->grace);
+    uint64_t kept = 0;
     for (size_t i = 0; i < m->garbage_count; i++)
         kept += m->garbage[i].object.is_checkpoint && !m->garbage[i].urgent && m->garbage[i].deletions == 0;
-    bool keeps = t->view.now >= l->keep_at || (l->checkpoint_requests != t->requests && kept < KEPT_MAX) ||
-                 (m->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10 && kept < (size_t)4 * KEPT_MAX);
-    if (keeps)
-        l->keep_at = t->view.now + atomic_load(&t->service->grace) / KEPT_A_GRACE;
-    l->checkpoint_msgs = m->msgs;
+    bool for_request = l->checkpoint_requests != t->requests && kept < KEPT_MAX &&
+                       (kept * manifest_size(m) < m->bytes + KEPT_BYTES || now >= l->keep_large_at);
+    bool for_limit = l->checkpoint_last > l->kept_through && first_uploaded(next) > l->kept_through + 1;
+    bool keeps = now >= l->keep_at || for_request || for_limit ||
+                 (next->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10 && kept < UINT64_C(4) * KEPT_MAX);
+    if (keeps) {
+        l->keep_at = now + grace / KEPT_A_GRACE;
+        l->kept_through = l->checkpoint_last;
+    }
+    if (for_request)
+        l->keep_large_at = now + grace / LARGE_KEPT_A_GRACE;
+    l->checkpoint_msgs = next->msgs;
+    l->checkpoint_last = next->uploaded;
     l->checkpoint_requests = t->requests;
     return keeps;
 }
@@ -326,7 +349,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
         buf_sv(&u->fields, t->view.wall | 1);
-        buf_u8(&u->fields, keeps_previous(t));
+        buf_u8(&u->fields, keeps_previous(t, m));
         start_job(t, u, ENCODING);
     }
     buf_free(&config);

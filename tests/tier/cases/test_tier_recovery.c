@@ -304,7 +304,45 @@ static void every_checkpoint_has_an_object_that_is_replaced_without_a_pause(void
     }
 }
 
+#define FOR_A_DAY "tier { url: \"file:///tier\" }"
+
+static void some_checkpoint_has_each_message_that_a_limit_has_pushed_out(void)
+{
+    uint64_t covered = 0;
+    open_with(1, FOR_A_DAY, TIERED ",\"max_msgs\":20");
+    for (uint64_t n = 1; n < 70; n += 2)
+        evict(n, n + 1, 1);
+    for (const struct sim_object *o = bucket->objects; o != NULL; o = o->next) {
+        struct checkpoint c = {0};
+        if (checkpoint_decode(&(struct store_keys){0}, buf_view(&o->bytes), &c) == STORE_OK &&
+            c.manifest.uploaded - c.manifest.msgs <= covered)
+            covered = c.manifest.uploaded;
+        checkpoint_free(&c);
+    }
+    CU_ASSERT_TRUE(covered == 70 && sim_bucket_count(bucket, ".next") < 8);
+    rig_close(r);
+}
+
+static void a_series_of_small_purges_keeps_few_large_checkpoints(void)
+{
+    char body[64];
+    open_with(1, FOR_A_DAY, TIERED);
+    evict(1, 30, 30);
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned i = 0; i < 1500; i++)
+        sim_client_send(c, "PUB s.%u.%0600d 0\r\n\r\n", i, 0);
+    for (unsigned i = 0; i < 14; i++) {
+        rig_run(r, 3 * RIG_SECOND);
+        snprintf(body, sizeof body, "{\"filter\":\"s.%u\"}", i);
+        NEED(rig_expect(r, 0, PURGE, body, SUCCESS));
+    }
+    CU_ASSERT_TRUE(sim_bucket_size(bucket) < 10 << 20);
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(some_checkpoint_has_each_message_that_a_limit_has_pushed_out),
+    UNIT_TEST(a_series_of_small_purges_keeps_few_large_checkpoints),
     UNIT_TEST(every_checkpoint_has_an_object_that_is_replaced_without_a_pause),
     UNIT_TEST(a_lost_server_spares_its_successor),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
