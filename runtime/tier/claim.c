@@ -6,8 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define OWNER_OF_0_3 "recovered\n"
-
 /* A link or an owner's marker holds two numbers, which stand in a tier_object, and their checksum. */
 enum { MARKER_BODY = 16, MARKER_SIZE = MARKER_BODY + 4 };
 
@@ -21,7 +19,7 @@ static bool read_marker(struct tier_service *s, const char *key, struct tier_obj
     if (ok && bytes.len == MARKER_SIZE &&
         get_u32(bytes.ptr + MARKER_BODY) == crc32c(slice_make(bytes.ptr, MARKER_BODY)))
         *out = (struct tier_object){get_u64(bytes.ptr), get_u64(bytes.ptr + 8), true};
-    else if (ok && slice_eq_str(buf_view(&bytes), OWNER_OF_0_3))
+    else if (ok && slice_eq_str(buf_view(&bytes), CLAIM_ANONYMOUS))
         out->version = 1;
     else if (ok && found)
         ok = bucket_fail(e, "%s is damaged", key);

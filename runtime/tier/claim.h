@@ -23,6 +23,8 @@
 #define CLAIM_DELETING       ".deleting"
 #define CLAIM_REMEDY         "if no other server has the stream, run `midge tier take-over`"
 #define TIER_INSPECTING_TEXT "checks its segments for a take-over"
+/* An owner's marker without a token, as release 0.3.0 and `recover --replace` write it. */
+#define CLAIM_ANONYMOUS "recovered\n"
 
 struct tier_service;
 

@@ -35,6 +35,10 @@ static const struct flag recover_flags[] = {
     {"read-only", FLAG_SWITCH, NULL, NULL,
      "change nothing in the tier, as for a rehearsal or a staging system"},
     {"checkpoint", FLAG_TEXT, "NAME", NULL, "an older checkpoint, or one of several histories"},
+    {"replace", FLAG_SWITCH, NULL, NULL, "first delete the existing stream, but none of its objects"},
+    {"max-age", FLAG_DURATION, "DURATION", "max_age", "the age at which a message is removed (as before)"},
+    {"max-bytes", FLAG_SIZE, "SIZE", "max_bytes", "bytes of all messages (as before)"},
+    {"max-msgs", FLAG_NUMBER, "N", "max_msgs", "number of messages (as before)"},
     {"incomplete", FLAG_SWITCH, NULL, NULL, "give up the messages of segments that the tier lacks"},
     FLAG_FORCE,
     FLAGS_END,
@@ -422,7 +426,8 @@ static void run_take_over(void)
             json_get(tier, "recoveries").len > 0 ? json_get_int(tier, "recoveries") + 1 : 0, has_taken_over,
             WAIT);
     await_checkpoint(name);
-    output_line("Stream %s owns its objects in the tier", name);
+    output_line("Stream %s owns its objects in the tier. `midge tier prune` deletes those of other histories",
+                name);
 }
 
 static bool has_reclaimed(const char *name, int64_t version)
@@ -440,7 +445,7 @@ static void run_reclaim(void)
     output_confirm("delete the removed data of stream %s for good", name);
     await_checkpoint(name);
     command(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1, has_reclaimed, 60 * WAIT);
-    output_line("The tier has no removed data of stream %s", name);
+    output_line("Stream %s has no objects that wait for their deletion", name);
 }
 
 static bool has_skipped(const char *name, int64_t seq)
@@ -503,6 +508,19 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
     return (struct choice){s, s->current};
 }
 
+static bool mentions(slice text, const char *part)
+{
+    return memmem(slice_ptr(text), text.len, part, strlen(part)) != NULL;
+}
+
+/* The last checkpoint of a tier that was turned off has no messages. */
+static bool is_turned_off(const struct listed_checkpoint *k)
+{
+    slice metadata = json_get(k->c.config, "metadata");
+    return k->problem == NULL && !mentions(metadata, "midge.tier.local_") &&
+           !mentions(metadata, "midge.tier.upload_interval") && k->c.manifest.count == 0;
+}
+
 static void offer_older(const struct tier_listing *l, struct choice c)
 {
     for (size_t i = c.stream->count; i-- > 0;) {
@@ -510,7 +528,7 @@ static void offer_older(const struct tier_listing *l, struct choice c)
         if (!o.is_checkpoint || o.version >= c.checkpoint->object.version)
             continue;
         struct listed_checkpoint *k = tier_read_checkpoint(l, c.stream, o);
-        if (k->problem == NULL && tier_count_lacking(c.stream, k) == 0) {
+        if (k->problem == NULL && tier_count_lacking(c.stream, k) == 0 && !is_turned_off(k)) {
             output_line("This older checkpoint is complete, and --checkpoint takes it:");
             print_checkpoint(c.stream, k);
             output_flush();
@@ -526,8 +544,11 @@ static struct choice choose(const char *name)
     const struct choice c =
         flag_given("checkpoint") ? choose_named(l, flag_text("checkpoint")) : choose_current(l, name);
     size_t lacking = flag_on("incomplete") ? 0 : tier_count_lacking(c.stream, c.checkpoint);
-    if (lacking > 0 || c.checkpoint->problem != NULL)
+    if (lacking > 0 || c.checkpoint->problem != NULL || is_turned_off(c.checkpoint))
         offer_older(l, c);
+    if (is_turned_off(c.checkpoint))
+        cli_fail(CLI_FAILED, "the tier of stream %s was turned off, so this checkpoint has no messages",
+                 name);
     if (c.checkpoint->problem != NULL)
         cli_fail(CLI_FAILED, "stream %s: %s", name, c.checkpoint->problem);
     if (lacking > 0)
@@ -589,13 +610,8 @@ static bool has_begun(struct choice c, const char *name)
     slice metadata = json_get(api_check(info, cli_format("stream %s", name)), "config.metadata");
     if (!slice_starts(json_get_text(json_get_key(metadata, SLICE_LIT(TIER_RECOVER_KEY)), ""),
                       slice_str(location_of(c))))
-        cli_fail(CLI_FAILED, "stream %s exists already", name);
+        cli_fail(CLI_FAILED, "stream %s exists already; see --replace", name);
     return !withdraw(name, info);
-}
-
-static bool mentions(slice text, const char *part)
-{
-    return memmem(slice_ptr(text), text.len, part, strlen(part)) != NULL;
 }
 
 /* Returns true once the stream has read the checkpoint, and false after it has deleted a stream whose
@@ -626,14 +642,53 @@ static bool await_adoption(struct choice c, const char *name, bool may_repeat)
     }
 }
 
+/* The marker of an owner ends the stream's claim. So its deletion removes no object, even from a full bucket
+ * or without a grace period. */
+static void remove_existing(struct choice c, const char *name)
+{
+    char key[BUCKET_KEY_MAX];
+    struct bucket_error e;
+    const struct tier_listing *l = tier_connect(config_file());
+    slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY), state = json_get(info, "state");
+    if (flag_on("read-only"))
+        cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
+    require_writable(l);
+    if (api_error(info) == API_STREAM_NOT_FOUND)
+        return;
+    if (json_get_int(state, "messages") > 0 &&
+        !slice_eq_str(json_get_text(json_get(state, "midge_tier"), "prefix"), c.stream->prefix))
+        cli_fail(CLI_FAILED, "the existing stream %s has messages, and is not the one of this checkpoint",
+                 name);
+    output_confirm("delete stream %s with its consumers and the messages that its tier lacks", name);
+    uint32_t next = c.checkpoint->c.manifest.recoveries + 1;
+    while (tier_has_owner(c.stream, next))
+        next++;
+    tier_owner_key(c.stream->prefix, next, key);
+    if (!l->bucket->ops->create(l->bucket, key, SLICE_LIT(CLAIM_ANONYMOUS), &e))
+        cli_fail(CLI_FAILED, "%s", e.text);
+    (void)choose(name); /* The checkpoint may have gone before the marker came. */
+    api_call(cli_format("stream %s", name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+}
+
+static void warn_of_expiry(const struct checkpoint *c)
+{
+    int64_t age = json_get_int(flags_apply(c->config), "max_age");
+    if (age > 0 && c->manifest.count > 0 && c->manifest.segments[0]->oldest_ts < env_wall_ns(cli_env()) - age)
+        cli_note("warning: messages of this checkpoint are older than max_age, and expire at once; --max-age "
+                 "keeps them");
+}
+
 static void run_recover(void)
 {
     enum { ATTEMPTS = 3 };
     const char *name = operand_name(0, "stream");
     struct choice c = choose(name);
+    warn_of_expiry(&c.checkpoint->c);
+    if (flag_on("replace"))
+        remove_existing(c, name);
     bool exists = has_begun(c, name);
     print_histories(c.stream);
-    if (!exists && !flag_on("read-only") && !flag_on("force")) {
+    if (!exists && !flag_on("read-only") && !flag_on("replace") && !flag_on("force")) {
         output_confirm("recover stream %s, which stops the uploads of the old stream", name);
         c = choose(name);
     }

@@ -160,8 +160,7 @@ await runAll({
         await peer.stop();
         writeFileSync(join(peer.folder, 'jetstream/$G/streams/S/tier.db'), 'damaged');
         await peer.restart();
-        await command(peer, 'stream', 'rm', 'S', '--force');
-        await succeeds(recover(peer, 'S'));
+        await succeeds(recover(peer, 'S', '--replace'));
         await hasEverything(peer);
         return peer;
     },
@@ -243,6 +242,31 @@ await runAll({
         const other = await Peer.start(`jetstream { ${block} }`);
         assert.match(await command(other, 'tier', 'recover', 'S', '-c', publishing, '--force'), /up to sequence 101/);
         await other.close();
+        return peer;
+    },
+
+    async 'a recovery replaces a stream without a grace period'() {
+        const { peer } = await start('', { deletion_grace: '0s' });
+        assert.match((await recover(peer, 'S')).text, /exists already/);
+        await succeeds(recover(peer, 'S', '--replace'));
+        await peer.logs(/keeps the objects of the deleted stream/);
+        await command(peer, 'tier', 'take-over', 'S', '--force');
+        await command(peer, 'tier', 'verify', '-c', peer.config);
+        await hasEverything(peer);
+        return peer;
+    },
+
+    async 'a recovery can lift the limit that has removed its messages, and passes over a tier that was turned off'() {
+        const { peer } = await start();
+        const older = ['--replace', '--checkpoint', (await listed(peer, 'S')).checkpoint_name];
+        await command(peer, 'stream', 'edit', 'S', '--force', '--no-tier');
+        await until('the recall has its checkpoint', async () => (await listed(peer, 'S')).messages === 0);
+        assert.match((await recover(peer, 'S', '--replace')).text, /^(?=.*turned off).* 100 messages/s);
+        await succeeds(recover(peer, 'S', ...older, '--max-msgs', 1));
+        await until('the limit holds', async () => (await stateOf(peer)).messages === 1);
+        await succeeds(recover(peer, 'S', ...older, '--max-age', '1h'));
+        assert.equal(JSON.parse(await command(peer, 'stream', 'info', 'S', '--json')).config.max_age, 3600e9);
+        await hasEverything(peer);
         return peer;
     },
 
