@@ -16,6 +16,7 @@ struct audit {
     /* For a skip. */
     struct tier_object segment;
     struct segment_part index;
+    bool is_writer;
 };
 
 bool tier_is_writer(const struct tier *t)
@@ -77,6 +78,7 @@ static void start(struct tier *t, struct tier_job job, const struct tier_segment
                         .pending = t->manifest.pending};
     if (s != NULL) {
         a->segment = s->object;
+        a->is_writer = tier_is_writer(t);
         a->index = segment_index_part(&s->layout);
     }
     if (t->settings.seize == t->manifest.recoveries + 1)
@@ -153,12 +155,16 @@ static void disputed(struct tier_job *job)
         tier_note(t, TIER_CLAIMING, a.job.error.text);
 }
 
-/* Returns true if the bucket has shown that the segment or its index is lost. */
+/* Returns true if the bucket has shown that the segment or its index is lost. A bucket without the checkpoint
+ * may be the wrong one. */
 static bool is_lost(struct tier_job *job)
 {
     struct audit *a = (struct audit *)job;
     char key[BUCKET_KEY_MAX];
     struct byte_buf bytes = {0};
+    a->verdict = a->is_writer ? claim_prove(job->tier->service, &a->claim, &job->error) : CLAIM_HOLDS;
+    if (a->verdict == CLAIM_UNKNOWN || a->verdict == CLAIM_MISSING)
+        return false;
     tier_key(a->claim.prefix, a->segment, key);
     bool found = service_get(job->tier->service, key, a->index.at, a->index.len, &bytes, &job->error);
     bool lost = found ? !segment_part_is_intact(a->index, buf_view(&bytes)) ||
@@ -246,14 +252,14 @@ static void skip_lost(struct tier *t, const struct tier_segment *s)
 }
 
 /* An outdated store may name segments that its successor has merged and deleted. It must not end that
- * history. */
+ * history. A recovery has checked the remote ones already. */
 static bool may_take_over(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
     struct store_range lost = {0};
     struct bucket_error e;
-    size_t local = manifest_position(m, m->evicted + 1), from = l->proven ? local : 0;
+    size_t local = manifest_position(m, m->evicted + 1), from = l->proven && m->borrowed > 0 ? local : 0;
     l->seizing_since = l->seizing_since != 0 ? l->seizing_since : t->view.now;
     if (tier_inspect(t, from, m->count, l->seizing_since) < m->count)
         return false;
@@ -266,8 +272,7 @@ static bool may_take_over(struct tier *t)
         return true;
     bucket_fail(&e,
                 "the take-over is refused, because segments are missing between the sequences %llu and %llu; "
-                "recover a "
-                "newer checkpoint, or first give them up by a purge or `midge tier skip`",
+                "correct the url, recover a newer checkpoint, or first purge them",
                 (unsigned long long)lost.first, (unsigned long long)lost.last);
     tier_note(t, TIER_CLAIMING, e.text);
     return false;

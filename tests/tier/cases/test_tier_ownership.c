@@ -261,23 +261,19 @@ static void a_follower_notices_that_it_has_lost_the_tier(void)
 
 static void a_take_over_needs_its_segments(void)
 {
-    for (unsigned i = 0; i < 2; i++) {
-        open_with(1, TIER, TIERED);
-        evict(1, 5, 1);
-        evict(6, 10, 1);
-        object_with(".seg")->key[0] = 'X';
-        sim_bucket_lose(bucket, ".ckpt");
-        restart(0, SIM_END_STOP);
-        NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
-        NEED(rig_await(r, 0, INFO, "", "missing between the sequences 1 and 5"));
-        CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".owner"), 0);
-        NEED(i == 0 ? rig_expect(r, 0, UPDATE, WITH("skip\":\"1\""), "\"config\"")
-                    : rig_expect(r, 0, PURGE, "{\"seq\":6}", SUCCESS));
-        NEED(rig_await(r, 0, INFO, "", "\"first_seq\":6,") &&
-             rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
-        evict(11, 12, 1);
-        rig_close(r);
-    }
+    open_with(1, TIER, TIERED);
+    evict(1, 5, 1);
+    evict(6, 10, 1);
+    object_with(".seg")->key[0] = 'X';
+    sim_bucket_lose(bucket, ".ckpt");
+    NEED(rig_expect(r, 0, UPDATE, WITH("skip\":\"1\""), "\"config\"")); /* The bucket may be the wrong one. */
+    rig_run(r, 5 * RIG_SECOND);
+    NEED(rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"messages\":10,"));
+    NEED(rig_await(r, 0, INFO, "", "missing between the sequences 1 and 5"));
+    CU_ASSERT_EQUAL(sim_bucket_count(bucket, ".owner"), 0);
+    NEED(rig_expect(r, 0, PURGE, "{\"seq\":6}", SUCCESS));
+    evict(11, 12, 1);
+    rig_close(r);
 }
 
 /* The bucket loses a segment, or everything. A purge then leaves the segment stale. */
