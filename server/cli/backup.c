@@ -2,6 +2,7 @@
 #include "server/cli/backup.h"
 
 #include "base/make_path.h"
+#include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/files.h"
@@ -310,6 +311,9 @@ slice backup_config(const struct stream_backup *b)
     slice config = flags_apply(config_from_file(b->config));
     if (json_get_text(config, "placement.cluster").len + json_get_list(config, "placement.tags").len == 0)
         config = json_set(config, "placement", SLICE_EMPTY);
+    config =
+        without_members(config, "metadata", SLICE_LIT(TIER_RECOVER_KEY)); /* of an interrupted recovery */
+    config = without_members(config, "metadata", SLICE_LIT(TIER_READ_ONLY_KEY));
     return flag_number("tier", 1) != 0 ? config
                                        : without_members(config, "metadata", SLICE_LIT("midge.tier."));
 }

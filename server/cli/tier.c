@@ -1,6 +1,7 @@
 /* midge tier: lists, verifies, recovers and cleans up the streams in a tier. `ls`, `verify`, `prune` and
  * `init` need no server. */
 #include "base/time_text.h"
+#include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
@@ -14,6 +15,7 @@
 #define READ_ONLY_PATH "metadata." TIER_READ_ONLY_KEY
 #define RECLAIM_PATH   "metadata." TIER_RECLAIM_KEY
 #define SKIP_PATH      "metadata." TIER_SKIP_KEY
+#define PIN_PATH       "metadata." JS_PIN_KEY
 #define WAIT           (60 * CLI_SECOND)
 #define WAIT_FAILING   (3 * CLI_SECOND)
 
@@ -378,6 +380,30 @@ static void update(const char *name, slice config)
     api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
 }
 
+static slice without_commands(slice config)
+{
+    static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
+                                        SKIP_PATH};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        config = json_set(config, paths[i], SLICE_EMPTY);
+    return config;
+}
+
+static slice metadata_of(slice config, const char *key)
+{
+    return json_get_key(json_get(config, "metadata"), slice_str(key));
+}
+
+/* A recovery pins its keys, so that no application's update ends it. Only an update that unpins removes them.
+ * `former` is the configuration with the pin and the seal that the stream should have afterwards. */
+static void end_recovery(const char *name, slice former)
+{
+    slice config = without_commands(json_get(info_of(name), "config"));
+    update(name, json_set(config, PIN_PATH, SLICE_LIT("\"false\"")));
+    update(name, json_set(json_set(config, PIN_PATH, metadata_of(former, JS_PIN_KEY)), "sealed",
+                          json_get(former, "sealed")));
+}
+
 /* Sets a key until `is_done` holds for the number. Fails once a problem has lasted, or after `timeout`. */
 static void command(const char *name, const char *path, int64_t number,
                     bool (*is_done)(const char *name, int64_t), int64_t timeout)
@@ -422,6 +448,9 @@ static void run_take_over(void)
     slice tier = running_tier(name);
     output_confirm("make stream %s the only owner of its objects, and give up what any other copy has added",
                    name);
+    slice config = json_get(info_of(name), "config");
+    if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
+        end_recovery(name, config);
     command(name, TAKE_OVER_PATH,
             json_get(tier, "recoveries").len > 0 ? json_get_int(tier, "recoveries") + 1 : 0, has_taken_over,
             WAIT);
@@ -568,21 +597,13 @@ static const char *location_of(struct choice c)
                                                                               : c.stream->prefix;
 }
 
-static slice without_commands(slice config)
-{
-    static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
-                                        SKIP_PATH};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
-        config = json_set(config, paths[i], SLICE_EMPTY);
-    return config;
-}
-
 static void create(struct choice c, const char *name)
 {
     const struct listed_checkpoint *k = c.checkpoint;
     slice origin =
         cli_format("%s/%s/%016llx", location_of(c), k->name, (unsigned long long)k->c.manifest.uploaded);
     slice config = without_commands(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
+    config = json_set(config, PIN_PATH, SLICE_LIT("\"true\""));
     config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
     config = flag_on("read-only") ? json_set(config, READ_ONLY_PATH, SLICE_LIT("\"true\"")) : config;
     api_call(cli_format("stream %s", name), cli_format("STREAM.CREATE.%s", name),
@@ -653,8 +674,6 @@ static void remove_existing(struct choice c, const char *name)
     if (flag_on("read-only"))
         cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
     require_writable(l);
-    if (api_error(info) == API_STREAM_NOT_FOUND)
-        return;
     if (json_get_int(state, "messages") > 0 &&
         !slice_eq_str(json_get_text(json_get(state, "midge_tier"), "prefix"), c.stream->prefix))
         cli_fail(CLI_FAILED, "the existing stream %s has messages, and is not the one of this checkpoint",
@@ -667,7 +686,9 @@ static void remove_existing(struct choice c, const char *name)
     if (!l->bucket->ops->create(l->bucket, key, SLICE_LIT(CLAIM_ANONYMOUS), &e))
         cli_fail(CLI_FAILED, "%s", e.text);
     (void)choose(name); /* The checkpoint may have gone before the marker came. */
-    api_call(cli_format("stream %s", name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+    slice reply = api_try(cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+    if (api_error(reply) != API_STREAM_NOT_FOUND) /* The info of a damaged stream says that too. */
+        api_check(reply, cli_format("stream %s", name));
 }
 
 static void warn_of_expiry(const struct checkpoint *c)
@@ -702,8 +723,7 @@ static void run_recover(void)
             command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, has_skipped, WAIT);
     }
     slice info = info_of(name);
-    update(name, json_set(without_commands(json_get(info, "config")), "sealed",
-                          json_get(c.checkpoint->c.config, "sealed")));
+    end_recovery(name, c.checkpoint->c.config);
     output_line(
         "Stream %s was recovered with %lld messages, up to sequence %llu, from this checkpoint:", name,
         (long long)json_get_int(info, "state.messages"), (unsigned long long)(m->uploaded - m->open_batch));

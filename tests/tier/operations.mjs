@@ -270,6 +270,30 @@ await runAll({
         return peer;
     },
 
+    async 'an interrupted recovery outlasts updates, and leaves no trace in a backup or after a take-over'() {
+        const { peer, block } = await start('key: old');
+        await peer.stop();
+        const next = await Peer.start(`jetstream { ${block}\nkey: other }`);
+        assert.match((await midge(next, 'tier', 'recover', 'S', '-c', peer.config, '--force')).text, /keeps trying/);
+        const nc = await next.connect();
+        for (const pin of [undefined, 'true']) {
+            const config = { name: 'S', subjects: ['S.*'], metadata: { 'midge.tier.local_bytes': '0', 'midge.pin': pin } };
+            assert.match((await nc.request('$JS.API.STREAM.UPDATE.S', JSON.stringify(config), { timeout: 10000 })).string(), /"recovering"/);
+        }
+        await nc.close();
+        await next.stop();
+        configure(next, (text) => text.replace('key: other', 'key: other, prev_key: old'));
+        await next.restart();
+        await settled(next, 'S', 0);
+        await command(next, 'stream', 'backup', 'S', join(scratch, 'interrupted'));
+        await command(next, 'tier', 'take-over', 'S', '--force');
+        assert.doesNotMatch(await command(next, 'stream', 'info', 'S', '--json'), /tier\.recover/);
+        await command(next, 'stream', 'rm', 'S', '--force');
+        await command(next, 'stream', 'restore', join(scratch, 'interrupted'));
+        await hasEverything(next);
+        return next;
+    },
+
     async 'a repair keeps the messages in the tier'() {
         const { peer } = await start('key: secret');
         await until('the store has an identity', async () => existsSync(join(peer.folder, 'jetstream-tier/identity')));

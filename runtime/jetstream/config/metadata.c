@@ -1,6 +1,7 @@
 #include "jetstream/config/metadata.h"
 #include "store/format/hash.h"
 #include "jetstream/config/limits.h"
+#include "jetstream/config/tier_settings.h"
 #include <stdlib.h>
 
 #define KEY_LEVEL    SLICE_LIT("_nats.level")
@@ -145,19 +146,30 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
+/* An application that pins its own settings knows nothing of a recovery from a tier, and must not end it. */
+static bool stays(const struct codec_json_map *request, slice key)
+{
+    return !has_key(request, SLICE_LIT(JS_PIN_KEY)) ||
+           (slice_eq_str(js_metadata_get(request, JS_PIN_KEY), "true") &&
+            (slice_eq_str(key, TIER_RECOVER_KEY) || slice_eq_str(key, TIER_READ_ONLY_KEY)));
+}
+
 bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
                              struct codec_json_pair **merged)
 {
     size_t at = 0, count = 0;
     *merged = NULL;
-    if (!slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true") || has_key(map, SLICE_LIT(JS_PIN_KEY)))
+    if (!slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true"))
         return true;
     struct codec_json_pair *kept = calloc(old->count + 1, sizeof *kept);
     for (const struct codec_json_pair *p;
-         kept != NULL && (p = js_metadata_next_omitted(map, old, &at)) != NULL;)
-        kept[count++] = *p;
+         kept != NULL && (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
+        if (stays(map, p->key))
+            kept[count++] = *p;
+    }
     if (count > 0)
         *merged = merge(map, kept, count);
+    bool ok = kept != NULL && (count == 0 || *merged != NULL);
     free(kept);
-    return *merged != NULL;
+    return ok;
 }
