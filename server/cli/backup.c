@@ -18,7 +18,7 @@
 enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
 enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 /* The server may have to read or write the whole stream before its first or last reply. */
-#define PATIENCE (600 * CLI_SECOND)
+#define LONG_TIMEOUT (600 * CLI_SECOND)
 /* A server gives an interrupted restore up after five seconds, and a cluster may have to elect a leader. */
 #define SETTLE_TIME (20 * CLI_SECOND)
 #define POLL_PAUSE  (CLI_SECOND / 10)
@@ -210,8 +210,8 @@ static void receive_archive(struct stream_backup *b, FILE *f)
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        int64_t deadline =
-            connection_deadline() + (b->totals.bytes == 0 && flag_on("check") ? PATIENCE : 10 * CLI_SECOND);
+        int64_t deadline = connection_deadline() +
+                           (b->totals.bytes == 0 && flag_on("check") ? LONG_TIMEOUT : 10 * CLI_SECOND);
         if (!connection_next(&m, deadline))
             cli_fail(CLI_NO_REPLY, "stream %.*s: the backup has failed: the server has stopped sending",
                      CLI_S(b->name));
@@ -284,11 +284,11 @@ void run_backup(void)
 /* ---- restoring ---- */
 
 /* Returns the reply, which is empty for a chunk that was taken. An empty chunk ends the upload. */
-static slice send_chunk(slice subject, slice chunk, slice what)
+static slice send_chunk(slice subject, slice chunk, bool is_slow, slice what)
 {
     struct nats_message m;
     if (!connection_request(subject, SLICE_EMPTY, chunk, &m,
-                            connection_deadline() + (chunk.len == 0 ? PATIENCE : 0)) ||
+                            connection_deadline() + (is_slow ? LONG_TIMEOUT : 0)) ||
         m.status != 0)
         cli_fail(CLI_NO_REPLY, "%.*s: the server has given up the restore; " CHUNK_ADVICE, CLI_S(what));
     if (m.payload.len > 0 && !json_is_object(m.payload))
@@ -383,8 +383,8 @@ static slice begin_restore(const struct stream_backup *b, slice config, slice wh
 }
 
 /* Returns the last reply. A server waits five seconds for a chunk, also on a slow or rate-limited connection,
- * so the chunks are sized to take about one. */
-static slice upload(const struct stream_backup *b, slice subject, slice what)
+ * so the chunks are sized to take about one. With a tier, the reply to any chunk can wait for an upload. */
+static slice upload(const struct stream_backup *b, slice subject, bool has_tier, slice what)
 {
     FILE *f = fopen(b->archive, "rbe");
     path_check(f != NULL, "read", b->archive);
@@ -394,7 +394,7 @@ static slice upload(const struct stream_backup *b, slice subject, slice what)
          sent += chunk.len) {
         struct arena *outer = cli_scope_begin();
         int64_t began = cli_now();
-        api_check(send_chunk(subject, chunk, what), what);
+        api_check(send_chunk(subject, chunk, has_tier, what), what);
         int64_t took = cli_now() - began;
         size = took < CLI_SECOND       ? 2 * chunk.len
                : took > 2 * CLI_SECOND ? (chunk.len + CHUNK_FIRST) / 2
@@ -403,15 +403,16 @@ static slice upload(const struct stream_backup *b, slice subject, slice what)
         cli_scope_end(outer);
     }
     fclose(f);
-    return send_chunk(subject, SLICE_EMPTY, what);
+    return send_chunk(subject, SLICE_EMPTY, true, what);
 }
 
 int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
 {
     slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name)), info;
+    bool has_tier = !slice_eq(config, without_members(config, "metadata", SLICE_LIT("midge.tier.")));
     for (;; connection_sleep(CLI_SECOND)) {
         bool may_repeat = cli_now() < b->room_expected_until;
-        info = upload(b, begin_restore(b, config, what, waits), what);
+        info = upload(b, begin_restore(b, config, what, waits), has_tier, what);
         if (!may_repeat || !backup_lacks_room(info))
             break;
     }

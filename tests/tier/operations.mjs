@@ -6,7 +6,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, r
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { until } from '../clients/cluster.mjs';
-import { load, Peer, runAll } from '../clients/peer.mjs';
+import { load, Peer, runAll, sleep } from '../clients/peer.mjs';
 import { libnats, MB, midge, scratch, settled, succeeds, tiers } from './servers.mjs';
 
 const { Objm } = load('@nats-io/obj');
@@ -44,6 +44,13 @@ async function publish(peer, text) {
     await nc.close();
 }
 
+const NO_SUCH_KEY = '<Error><Code>NoSuchKey</Code></Error>';
+
+async function blockOf(server) {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return `tier { url: "s3://bucket", endpoint: "http://127.0.0.1:${server.address().port}", access_key: a, secret_key: b }`;
+}
+
 // Returns a configuration with which a command reads the directory through S3. The first download of a key with that
 // ending gets the reply that `delay` returns.
 async function slowView(folder, ending, delay) {
@@ -57,11 +64,9 @@ async function slowView(folder, ending, delay) {
         const isFirst = key.endsWith(ending);
         ending = isFirst ? '\n' : ending;
         const bytes = isFirst ? await delay(read(key), () => until('the object goes', async () => !read(key))) : read(key);
-        response.writeHead(bytes ? 206 : 404).end(bytes?.subarray(/\d+/.exec(headers.range)[0]) ?? '<Error><Code>NoSuchKey</Code></Error>');
+        response.writeHead(bytes ? 206 : 404).end(bytes?.subarray(/\d+/.exec(headers.range)[0]) ?? NO_SUCH_KEY);
     });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    const tier = { url: 's3://bucket', endpoint: `http://127.0.0.1:${server.address().port}`, access_key: 'a', secret_key: 'b' };
-    writeFileSync(`${folder}.conf`, `jetstream { tier ${JSON.stringify(tier)} }`);
+    writeFileSync(`${folder}.conf`, `jetstream { ${await blockOf(server)} }`);
     return `${folder}.conf`;
 }
 
@@ -292,6 +297,26 @@ await runAll({
         await command(next, 'stream', 'restore', join(scratch, 'interrupted'));
         await hasEverything(next);
         return next;
+    },
+
+    async 'a restore waits for an upload that takes longer than its timeout'() {
+        const { peer } = await start();
+        await succeeds(libnats([peer], 'S', 'publish', 5 * COUNT, SIZE));
+        await command(peer, 'stream', 'backup', 'S', join(scratch, 'slow'));
+        const objects = new Map();
+        const server = createServer(async (request, response) => {
+            const body = Buffer.concat(await request.toArray());
+            const [first, last] = request.headers.range?.match(/\d+/g).map(Number) ?? [];
+            await sleep(body.length > 7 * MB ? 4000 : 0);
+            if (request.method === 'PUT')
+                objects.set(request.url, body);
+            const bytes = request.method === 'GET' ? objects.get(request.url)?.subarray(first, last + 1) : '';
+            response.writeHead(bytes === undefined ? 404 : 206).end(bytes ?? NO_SUCH_KEY);
+        });
+        const small = await Peer.start(`jetstream { max_file_store: 4MB, ${await blockOf(server)} }`);
+        assert.match(await command(small, 'stream', 'restore', join(scratch, 'slow'), '--timeout', '3s'), /600 messages/);
+        await small.close();
+        return peer;
     },
 
     async 'a repair keeps the messages in the tier'() {

@@ -99,7 +99,8 @@ function run(program, args) {
 
 const urls = (peers) => peers.map((peer) => `nats://127.0.0.1:${peer.port}`).join();
 
-export const midge = (peer, ...args) => run(process.env.SERVER_UNDER_TEST, [...args, '--server', urls([peer]), '--timeout', '30s']);
+export const midge = (peer, ...args) => run(process.env.SERVER_UNDER_TEST, [...args, '--server', urls([peer]),
+    ...(args.includes('--timeout') ? [] : ['--timeout', '30s'])]);
 export const libnats = (peers, ...args) => run(join(dirname(process.env.SERVER_UNDER_TEST), 'tier-libnats'), [urls(peers), ...args]);
 
 export async function succeeds(running) {
