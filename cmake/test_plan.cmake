@@ -9,7 +9,7 @@ set(MIDGE_SOAK_TESTS
     "test_(consumer_go|config_parity|monitor_parity|raft_interop|raft_process)"
     "differential_(client_lines|json_texts|permissions)"
     "client_js_(faults|faults_large|replace|rolling|monitoring|dashboard|system_replies)" "client_browser"
-    "client_tier_(garage|crowded|subjects|cluster_.*)"
+    "client_tier_(garage|archive|subjects|cluster_.*)"
     "deb" "dist" "image" "install_from_git" "portable" "codec_alone")
 
 # Tests of the gate that get the pinned Go server.

@@ -1,15 +1,18 @@
-/* tier-checkpoint SEGMENTS: writes to stdout a checkpoint of the stream "A > S" with so many full segments,
- * which have no objects. */
+/* tier-checkpoint SEGMENTS SUBJECTS EACH: writes to stdout a checkpoint of the stream "A > S". In each
+ * segment, every subject has EACH messages. The segments have no objects. */
 #include "described.h"
 #include "tier/stored.h"
 
 #include <stdio.h>
 
+/* So many of the newest segments fill the budget for rows. */
+enum { DESCRIBED = 100, BUDGET = 4 << 20 };
+
 /* Folding each segment would search all the others. */
 static void repeat_last(struct manifest *m)
 {
     struct tier_segment *s = malloc(sizeof *s);
-    if (s == NULL || !manifest_reserve(m, 0))
+    if (s == NULL || !m->segments[m->count - 1]->folded || !manifest_reserve(m, 0))
         abort();
     *s = *m->segments[m->count - 1];
     s->object.version = ++m->version;
@@ -23,11 +26,15 @@ int main(int argc, char **argv)
     struct manifest m = {.modern = true};
     struct byte_buf plain = {0}, frame = {0};
     const struct checkpoint c = {SLICE_LIT("A"), SLICE_LIT("S"), .config = SLICE_LIT("{}")};
-    if (argc != 2)
+    if (argc != 4)
         return 2;
-    describe_segment(&m, 1, SEGMENT_MSGS_MAX, 0, 0);
-    for (size_t count = strtoul(argv[1], NULL, 10); m.count < count;)
-        repeat_last(&m);
+    size_t count = strtoul(argv[1], NULL, 10), subjects = strtoul(argv[2], NULL, 10);
+    while (m.count < count) {
+        if (m.count == 0 || m.count + DESCRIBED >= count)
+            describe_segment(&m, subjects, (uint32_t)strtoul(argv[3], NULL, 10), 0, BUDGET);
+        else
+            repeat_last(&m);
+    }
     tier_prefix(c.account, c.stream, 1, m.prefix);
     checkpoint_encode(&c, &m, &plain);
     tier_frame_write(&(struct store_keys){0}, NULL, buf_view(&plain), &frame);

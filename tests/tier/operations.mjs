@@ -251,10 +251,10 @@ await runAll({
     },
 
     async 'a recovery replaces a stream without a grace period'() {
-        const { peer } = await start('', { deletion_grace: '0s' });
+        const { peer, tier } = await start('', { deletion_grace: '0s' });
         assert.match((await recover(peer, 'S')).text, /exists already/);
         await succeeds(recover(peer, 'S', '--replace'));
-        await peer.logs(/keeps the objects of the deleted stream/);
+        assert.equal(files(tier.folder, '.owner').length, 2); // The first has ended the old stream's claim.
         await command(peer, 'tier', 'take-over', 'S', '--force');
         await command(peer, 'tier', 'verify', '-c', peer.config);
         await hasEverything(peer);
