@@ -64,23 +64,42 @@ static void write_tree(struct sim_server *s, slice snapshot)
 
 /* ---- the bucket ---- */
 
-const char *recovery_metadata(struct tier_run *r)
+/* Returns the key of the newest checkpoint, or NULL after a violation. The caller frees *c. */
+static const char *read_newest(struct tier_run *r, struct checkpoint *c)
 {
     const struct sim_object *newest = NULL;
-    struct checkpoint c = {0};
     for (const struct sim_object *o = r->bucket->objects; o != NULL; o = o->next) {
         if (strstr(o->key, ".ckpt") != NULL && (newest == NULL || strcmp(o->key, newest->key) > 0))
             newest = o;
     }
     bool ok = newest != NULL &&
-              checkpoint_decode(&(struct store_keys){.key = SLICE_LIT(KEY)}, buf_view(&newest->bytes), &c) ==
+              checkpoint_decode(&(struct store_keys){.key = SLICE_LIT(KEY)}, buf_view(&newest->bytes), c) ==
                   STORE_OK &&
-              slice_eq_str(c.stream, "S");
-    unsigned last = (unsigned)c.manifest.uploaded;
-    checkpoint_free(&c);
+              slice_eq_str(c->stream, "S");
     if (!ok)
         violation(r, "9: the checkpoint does not describe the stream");
-    return ok ? text(",\"midge.tier.recover\":\"%s/%016x\"", newest->key + strlen("A/S/"), last) : "";
+    return ok ? newest->key : NULL;
+}
+
+const char *recovery_metadata(struct tier_run *r)
+{
+    struct checkpoint c = {0};
+    const char *key = read_newest(r, &c);
+    unsigned last = (unsigned)c.manifest.uploaded;
+    checkpoint_free(&c);
+    return key != NULL ? text(",\"midge.tier.recover\":\"%s/%016x\"", key + strlen("A/S/"), last) : "";
+}
+
+void lose_newest_segment(struct tier_run *r)
+{
+    char key[BUCKET_KEY_MAX];
+    struct checkpoint c = {0};
+    if (read_newest(r, &c) != NULL && c.manifest.count > 0) {
+        tier_key(c.manifest.prefix, c.manifest.segments[c.manifest.count - 1]->object, key);
+        trace(r, "the bucket loses %s", key);
+        sim_bucket_lose(r->bucket, key);
+    }
+    checkpoint_free(&c);
 }
 
 /* ---- removals ---- */
@@ -181,6 +200,17 @@ void run_twin(struct tier_run *r)
     sim_client_close(c);
     sim_server_end(r->twin, SIM_END_STOP);
     check_replay(r, ">", 1);
+}
+
+void run_copy_of_deleted(struct tier_run *r)
+{
+    buf_free(&r->snapshots[0]);
+    read_tree(sim_disk_base(sim_server_disk(r->rig.servers[0])), "/data", &r->snapshots[0]);
+    end_all(r, EVENT_STOP);
+    sim_client_close(start_twin(r, "twin", buf_view(&r->snapshots[0])));
+    pass_time(r, (4 + r->grace) * RIG_SECOND);
+    sim_server_end(r->twin, SIM_END_STOP);
+    heal_servers(r);
 }
 
 void run_restored(struct tier_run *r)

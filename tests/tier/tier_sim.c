@@ -301,10 +301,28 @@ static void end_with_recovery(struct tier_run *r)
         take_step(r);
 }
 
+/* The disks still have the messages of the lost object, and are then asked to drop them. */
+static void end_with_lost_object(struct tier_run *r)
+{
+    r->local_bytes = 1 << 30;
+    configure(r, "UPDATE", "");
+    publish_some(r);
+    advance_checkpoint(r);
+    settle_limits(r);
+    pass_time(r, 45 * RIG_SECOND);
+    lose_newest_segment(r);
+    (draw(r, 2) == 0 ? delete_one : purge)(r);
+    r->local_bytes = 0;
+    configure(r, "UPDATE", "");
+    eventually(r, unsettled);
+    check_replay(r, ">", 1);
+}
+
 static void finish(struct tier_run *r)
 {
-    static void (*const endings[])(struct tier_run *) = {end_with_restart_and_purge, end_with_recall,
-                                                         end_with_recovery, end_with_recovery, publish_some};
+    static void (*const endings[])(struct tier_run *) = {
+        end_with_restart_and_purge, end_with_recall, end_with_recovery,
+        end_with_recovery,          publish_some,    end_with_lost_object};
     heal_servers(r);
     heal_bucket(r);
     r->tier_on = true;
@@ -317,13 +335,15 @@ static void finish(struct tier_run *r)
         (sim_bucket_contains(r->bucket, "message-") || sim_bucket_contains(r->bucket, "s.a.1")))
         violation(r, "9: the bucket has plain text");
     if (!r->failed)
-        endings[draw(r, 5)](r);
+        endings[draw(r, 6)](r);
     inject_fault(r);
     (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
     if (draw(r, 2) == 0)
         end_all(r, EVENT_POWER_CUT);
     heal_servers(r);
     heal_bucket(r);
+    if (r->rig.count == 1 && !r->failed && draw(r, 3) == 0)
+        run_copy_of_deleted(r);
     eventually(r, objects_remain);
     if (sim_bucket_count(r->bucket, FOREIGN) != 1)
         violation(r, "8: another cluster's object is gone");

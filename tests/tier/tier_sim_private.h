@@ -101,6 +101,10 @@ void take_snapshots(struct tier_run *);
 void run_twin(struct tier_run *);
 /* Starts the stopped servers from their snapshots, lets them remove what they can, and stops them. */
 void run_restored(struct tier_run *);
+/* Runs a copy of the one server, which has deleted the stream, in its place. */
+void run_copy_of_deleted(struct tier_run *);
+/* Deletes the object of the newest checkpoint's last segment. */
+void lose_newest_segment(struct tier_run *);
 /* Returns the metadata, after a comma, that recovers the newest checkpoint. */
 const char *recovery_metadata(struct tier_run *);
 
