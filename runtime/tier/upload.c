@@ -310,8 +310,8 @@ static bool keeps_previous(struct tier *t, const struct manifest *next)
     bool for_request = l->checkpoint_requests != t->requests && kept < KEPT_MAX &&
                        (kept * manifest_size(m) < m->bytes + KEPT_BYTES || now >= l->keep_large_at);
     bool for_limit = l->checkpoint_last > l->kept_through && first_uploaded(next) > l->kept_through + 1;
-    bool keeps = now >= l->keep_at || for_request || for_limit ||
-                 (next->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10 && kept < UINT64_C(4) * KEPT_MAX);
+    bool for_loss = for_limit || next->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10;
+    bool keeps = now >= l->keep_at || for_request || (for_loss && kept < UINT64_C(4) * KEPT_MAX);
     if (keeps) {
         l->keep_at = now + grace / KEPT_A_GRACE;
         l->kept_through = l->checkpoint_last;
