@@ -42,8 +42,6 @@ static const struct exemption exemptions[] = {
      {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
     {"timer-during-an-event", ALLOWED, " state: /message/", "^tick.*\\[same last sequence]",
      {"^publish.*@every .*inconclusive"}},
-    {"timer-during-an-event", ALLOWED, "^[GH] state: /message", "^publish.*Msg-Id.*inconclusive.*has changed",
-     {"^tick(.|\n)*tick"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},

@@ -137,7 +137,7 @@ const struct production program_grammar[] = {
     {"step", 4, "tier", "sleep S - {'ms':700}"},
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
-    {"step", 2, "second_origin !own_feeder", "delete G - {};stream G ~replicas {'subjects':['g.>'],&copy,&listener};~event;"
+    {"step", 2, "second_origin !own_feeder", "delete G - {};stream G ~replicas {'subjects':['g.>'],~window,&copy,&listener};~event;"
                                              "update G - {'sources':[{'name':'S',~past},{'name':'T',~past}]}"},
     {"past", 1, "", "(|'opt_start_time':'2020-01-01T00:00:00Z')"},
     {"step", 3, "", "~trouble;~change"},
