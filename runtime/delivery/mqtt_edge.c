@@ -12,17 +12,24 @@ static enum delivery_verdict ignore(struct delivery_service *s, struct delivery 
     return DELIVERY_NO;
 }
 
-static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice subject)
+static struct sub *insert(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags)
 {
-    static const struct delivery_service service = {.take = ignore};
-    struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&service);
     if (sub == NULL)
         return NULL;
     delivery_set_kind(sub, DELIVERY_SERVICE);
+    sub->flags |= flags;
     if (sublist_insert(a->sublist, r, sub) == 0)
         return sub;
     sub_free(sub);
     return NULL;
+}
+
+static const struct delivery_service want_service = {.take = ignore};
+
+static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice subject)
+{
+    return insert(
+        a, r, sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&want_service), 0);
 }
 
 static void end_want(struct mqtt_want *w, struct account *a, struct epoch_reader *r)
@@ -72,4 +79,27 @@ static bool keep_used(void *ctx, struct table_link *link)
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before)
 {
     table_sweep(wants, keep_used, &(struct expiry){a, r, before});
+}
+
+#define RELAY_SID SLICE_LIT("mqtt relay")
+
+bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct epoch_reader *r)
+{
+    hook->service.take = ignore;
+    return insert(a, r, sub_new(SLICE_LIT("$MQTT.msgs.>"), SLICE_EMPTY, RELAY_SID, (struct sub_target *)hook),
+                  SUB_REMOTE) != NULL;
+}
+
+char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
+                       const struct message *m)
+{
+    if (!slice_starts(m->subject, SLICE_LIT("$MQTT.msgs.")) || d->trace != NULL)
+        return NULL;
+    const struct sublist_result *r = delivery_match(d, a, m->subject);
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        struct mqtt_relay_hook *hook = (struct mqtt_relay_hook *)r->plain[i]->target;
+        if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE && slice_eq(sub_sid(r->plain[i]), RELAY_SID))
+            return hook->offer(hook, from, subject, m);
+    }
+    return NULL;
 }

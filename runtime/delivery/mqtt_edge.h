@@ -34,4 +34,20 @@ struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch
 /* Ends and frees the wants that were last used before this time. */
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
 
+/* Takes over stored messages that arrive on leaf connections: mqtt/relay.h. */
+struct mqtt_relay_hook {
+    struct delivery_service service; /* first */
+    /* [any loop] Returns NULL, or the message's new reply subject for the caller to free. `subject` is not
+     * mapped. */
+    char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
+                   const struct message *m);
+};
+
+/* Adds the hook for the lifetime of the account. Its subscription draws the stored messages from leaf nodes,
+ * also while their stream has no leader, and from no other server. Returns false on allocation failure. */
+bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
+/* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
+char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
+                       const struct message *m);
+
 #endif

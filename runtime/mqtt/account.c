@@ -2,6 +2,7 @@
  */
 #include "base/container_of.h"
 #include "mqtt/reaper.h"
+#include "mqtt/relay.h"
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sync.h"
@@ -395,6 +396,7 @@ void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct accou
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r)
 {
     mqtt_migration_free(a);
+    mqtt_relay_free(a->relay);
     mqtt_sync_free(a->sync);
     mqtt_reaper_free(a->reaper);
     mqtt_retained_free(a->retained);

@@ -1,4 +1,5 @@
 #include "mqtt/reaper.h"
+#include "mqtt/relay.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sync.h"
 
@@ -128,7 +129,7 @@ static void check_end(void *ctx)
     unsigned open = atomic_load(&h->open_sessions);
     /* On other loops a will only passes from its session to the reaper, so this order misses none. */
     for (const struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
-        open += mqtt_reaper_wills(a->reaper);
+        open += mqtt_reaper_wills(a->reaper) + mqtt_relay_pending(a->relay);
     if (open < e->open) {
         e->open = open;
         e->deadline = e->loop->now + END_TIMEOUT;

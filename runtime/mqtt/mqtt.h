@@ -22,8 +22,9 @@ struct mqtt_settings {
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
-    uint32_t max_filters;    /* per session */
-    bool alone;              /* there is no cluster, gateway or leaf node */
+    uint32_t max_filters; /* per session */
+    bool alone;           /* there is no cluster, gateway or leaf node */
+    bool is_clustered;
     size_t hubs;             /* the leaf connections that it dials */
     bool is_hub;             /* it accepts leaf connections */
     bool is_edge;            /* delivery/mqtt_edge.h */

@@ -279,7 +279,8 @@ struct mqtt_account {
     struct mqtt_retained *retained; /* retained.h */
     struct mqtt_reaper *reaper;     /* reaper.h */
     struct mqtt_link link;
-    struct mqtt_sync *sync; /* sync.h; NULL without leaf connections */
+    struct mqtt_sync *sync;   /* sync.h; NULL without leaf connections */
+    struct mqtt_relay *relay; /* [first loop] relay.h; NULL likewise */
     atomic_bool was_ready, has_logins;
     int64_t open_at, open_pause; /* [first loop] of the next attempt to open it without a login */
     bool sweeping;               /* [first loop] orphans.c */

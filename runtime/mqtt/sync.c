@@ -1,6 +1,7 @@
 /* The peers of sync.h, the messages between them, and the wants of an edge server. */
 #include "mqtt/sync_private.h"
 
+#include "mqtt/relay.h"
 #include "mqtt/session_private.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -296,6 +297,7 @@ static bool listen_to_peers(struct mqtt_sync *y)
     char subject[MQTT_NAME];
     if (a->store_is_remote)
         return false;
+    mqtt_relay_start(a, y->loop);
     if (y->subs[0] == NULL) {
         snprintf(subject, sizeof subject, MQTT_SYNC "%s.>", a->host->node);
         y->subs[0] = mqtt_subscribe(a, &y->loop->reader, slice_str(subject), &y->service);

@@ -196,7 +196,7 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
     (void)unused;
     q.timeout = SILENCE;
     q.handle = &w->pause;
-    if (s->account->host->alone)
+    if (s->account->host->alone || !s->claimed) /* The relay has no record. */
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
         give_up(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));

@@ -74,6 +74,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
         .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
         .alone = alone,
+        .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
         .hubs = o->leafnodes.remote_count,
         .is_hub = o->leafnodes.port != 0,

@@ -81,6 +81,7 @@ struct fleet {
     unsigned size; /* of the meter's payloads */
     int64_t pace;  /* at which the historian handles messages; 0: at once */
     bool is_metering;
+    bool meter_is_far;                                   /* it is in another domain, and retains nothing */
     unsigned wanted, sent, released, confirmed, arrived; /* the meter's numbers, which are its packet ids */
     struct {
         uint16_t id;
@@ -140,12 +141,13 @@ static void put_reading(struct fleet *f, unsigned number, bool dup)
     if (number <= f->released)
         put_ack(&f->devices[METER], CODEC_MQTT_PUBREL, number);
     else
-        put_publish(&f->devices[METER], (struct codec_mqtt_publish){.dup = dup,
-                                                                    .qos = f->qos,
-                                                                    .retain = f->size < LARGE,
-                                                                    .packet_id = (uint16_t)number,
-                                                                    .topic = SLICE_LIT("r/meter"),
-                                                                    .payload = slice_str(text)});
+        put_publish(&f->devices[METER],
+                    (struct codec_mqtt_publish){.dup = dup,
+                                                .qos = f->qos,
+                                                .retain = f->size < LARGE && !f->meter_is_far,
+                                                .packet_id = (uint16_t)number,
+                                                .topic = SLICE_LIT("r/meter"),
+                                                .payload = slice_str(text)});
 }
 
 static void drop(struct device *d)
@@ -435,7 +437,16 @@ static void play(struct fleet *f)
     retain(f, (unsigned)sched_below(f->sched, f->count), "open,", "on");
     arrive(f, HISTORIAN, f->fault == REFUSALS ? f->victim : neighbour(f), SLICE_LIT("\0\3r/+\2"));
     arrive(f, MONITOR, neighbour(f), SLICE_LIT("\0\4will\2"));
-    arrive(f, METER, f->fault == REFUSALS ? f->victim : neighbour(f), SLICE_EMPTY);
+    /* The last server may be an edge server, whose link ends at the first. */
+    bool link_stays = f->fault == FULL_DISK || (f->victim > 0 && f->fault != REFUSALS);
+    f->meter_is_far = link_stays && !share_domain(f, f->victim, f->count - 1) &&
+                      (f->fault == FULL_DISK || f->topology->domains[f->victim] >= 'a') &&
+                      sched_chance(f->sched, 0.5);
+    arrive(f, METER,
+           f->meter_is_far        ? f->count - 1
+           : f->fault == REFUSALS ? f->victim
+                                  : neighbour(f),
+           SLICE_EMPTY);
     arrive(f, LOST_PUMP, f->victim, SLICE_EMPTY);
     arrive(f, PUMP, f->victim, SLICE_EMPTY);
     if (sched_chance(f->sched, 0.3))
@@ -457,7 +468,7 @@ static void play(struct fleet *f)
     snprintf(last, sizeof last, "%-5u", f->wanted);
     for (unsigned i = 0; i < f->count; i++) {
         expect_retained(f, i, STATES, states);
-        expect_retained(f, i, SLICE_LIT("\0\3r/+\0"), last);
+        expect_retained(f, i, SLICE_LIT("\0\3r/+\0"), f->meter_is_far ? "" : last);
     }
     if (f->wills[LOST_PUMP] != (f->fault <= CRASH) || f->wills[PUMP] != (f->fault == STOP))
         violate(f, "the lost pump has %u wills, and the other %u", f->wills[LOST_PUMP], f->wills[PUMP]);

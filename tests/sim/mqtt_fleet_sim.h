@@ -3,8 +3,8 @@
  *
  * The seed selects the topology, the server and the fault: a stop, a crash, a full disk, a cut, or refused
  * and dropped requests. Any MQTT_FLEET_CELLS seeds in a row cover all combinations. A meter pipelines
- * numbered messages to a historian, which is slow in some seeds. Two pumps with wills use the faulty server,
- * and one of them comes back.
+ * numbered messages to a historian, which is slow or in another domain in some seeds. Two pumps with wills
+ * use the faulty server, and one of them comes back.
  *
  * - All messages arrive, for the first time in their order, and with QoS 2 only once.
  * - No connection gets a packet twice, and a passing fault closes none on another server.

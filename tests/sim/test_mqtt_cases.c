@@ -886,7 +886,40 @@ static void an_upgrade_brings_no_deleted_value_back_to_its_server(void)
     end();
 }
 
+/* ---- failures beside a healthy link ---- */
+
+static void move_leader(const char *stream, unsigned server)
+{
+    char subject[64], body[64];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.LEADER.STEPDOWN.%s", stream);
+    snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"s%u\"}}", server + 1);
+    NEED(api_says(subject, body, "stepdown_response")); /* It is an error if that server leads already. */
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.INFO.%s", stream);
+    snprintf(body, sizeof body, "\"leader\":\"s%u\"", server + 1);
+    NEED(api_says(subject, "", body));
+}
+
+static void messages_of_an_edge_server_outlast_an_election_at_the_hub(void)
+{
+    grow_to(3);
+    add_server("", EDGE);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(3, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(3, 'p', false);
+    move_leader("$MQTT_msgs", 1);
+    for (const char *byte = "12345678"; *byte != '\0'; byte++) {
+        sim_server_run(servers[0], SECOND / 10);
+        if (*byte == '3')
+            sim_server_end(servers[1], SIM_END_KILL);
+        publish(c, TO("t", 1), *byte, 1);
+    }
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12345678") && receives(log_in(3, 's', true), "12345678"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(messages_of_an_edge_server_outlast_an_election_at_the_hub),
     UNIT_TEST(a_will_of_qos0_follows_the_last_stored_message),
     UNIT_TEST(retained_values_leave_room_for_logins_and_removals),
     UNIT_TEST(a_value_from_an_outage_is_queued_once_in_each_domain),

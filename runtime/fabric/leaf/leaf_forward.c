@@ -253,8 +253,14 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     struct requester requester = {f, sent, m->subject};
     const struct delivery_publisher p = {f->principal.perms, allows, &requester};
     uint32_t takers;
+    slice reply = m->reply;
+    char *relayed = mqtt_relay_offer(d, from, f->principal.account, sent, m);
+    if (relayed != NULL)
+        m->reply = slice_str(relayed);
     if (!delivery_screens(d, m->subject) || !d->host->screen(d, from, f->principal.account, m, &p, &takers))
         delivery_publish(d, from, f->principal.account, m);
+    m->reply = reply;
+    free(relayed);
 }
 
 /* The peer does not know the account's or user's limit, so a larger message is dropped and the connection

@@ -5,48 +5,19 @@
  * whenever a write may be lost, so the publisher's oldest unconfirmed message is always stored first.
  *
  * The stream of another domain or account gets only some of the messages, and no retry. It skips repeats, and
- * takes all others. */
+ * takes all others, unless a relay writes them (mqtt/relay.h). */
+#include "delivery/mqtt_edge.h"
+#include "jetstream/mqtt_queues/numbers.h"
 #include "jetstream/mqtt_queues/queues_private.h"
 
-#define FORGET_AFTER (30 * QUEUES_TICK)
-
-enum { PUBLISHERS_MAX = 1 << 20, STORE_FAILED = 10077 };
-
-struct publisher {
-    struct table_link link; /* first; its hash is the whole key */
-    uint32_t last;
-    bool is_active; /* since the last sweep */
-};
-
-static bool keep_active(void *ctx, struct table_link *link)
-{
-    struct publisher *p = CONTAINER_OF(link, struct publisher, link);
-    bool keeps = p->is_active;
-    (void)ctx;
-    p->is_active = false;
-    if (!keeps)
-        free(p);
-    return keeps;
-}
+enum { STORE_FAILED = 10077 };
 
 void queues_forget_publishers(struct queues *t)
 {
     if (t->now < t->term.forget_at)
         return;
-    t->term.forget_at = t->now + FORGET_AFTER;
-    table_sweep(&t->term.publishers, keep_active, NULL);
-}
-
-/* A publisher that cannot be remembered stores one message at a time. */
-static void remember(struct queues *t, struct publisher *p, uint64_t key, uint32_t number)
-{
-    if (p == NULL) {
-        if (t->term.publishers.count >= PUBLISHERS_MAX || (p = malloc(sizeof *p)) == NULL)
-            return;
-        table_add(&t->term.publishers, &p->link, key);
-    }
-    p->last = number;
-    p->is_active = true;
+    t->term.forget_at = t->now + QUEUE_NUMBERS_SWEEP;
+    queue_numbers_sweep(&t->term.publishers);
 }
 
 static bool store(struct queues *t, const struct stream_publish *publish, bool can_wait)
@@ -70,22 +41,25 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
     t->now = now;
     if (!queue_order_read(reply, &o))
         return store(t, publish, false);
-    uint64_t key = table_hash_u64(&t->term.publishers, o.publisher ^ o.store);
-    struct publisher *p =
-        t->state == QUEUES_STALE ? NULL : (struct publisher *)table_first(&t->term.publishers, key);
-    bool is_home = o.store == t->store, is_known = p != NULL && p->last - o.number <= INT32_MAX;
-    if (is_known && !(is_home && o.was_refused)) {
+    bool is_home = o.store == t->store;
+    /* An account that imports the messages gets both the publisher's write and the relay's. */
+    if (!is_home && (queue_order_is_relayed(reply, t->store) ||
+                     slice_starts(publish->message.hdr, SLICE_LIT(MQTT_SYNCED_HEAD))))
+        return true;
+    enum queue_number number =
+        t->state == QUEUES_STALE ? QUEUE_NUMBER_OTHER : queue_numbers_check(&t->term.publishers, &o);
+    if (number == QUEUE_NUMBER_REPEATED && !(is_home && o.was_refused)) {
         if (is_home)
             queues_confirm_repeat(t, reply);
         return true;
     }
-    if (is_home && !o.is_first && (p == NULL || p->last + 1 != o.number)) {
+    if (is_home && !o.is_first && number != QUEUE_NUMBER_NEXT) {
         queues_refuse(t, reply, QUEUE_UNAVAILABLE, QUEUE_OUT_OF_ORDER);
         return true;
     }
     uint64_t before = stream_last_proposed(t->stream);
     bool taken = store(t, publish, is_home);
     if (stream_last_proposed(t->stream) > before && t->state != QUEUES_STALE)
-        remember(t, p, key, o.number);
+        queue_numbers_note(&t->term.publishers, &o);
     return taken;
 }

@@ -148,9 +148,10 @@ slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEX
     return slice_make(out, QUEUE_ORDER_TEXT);
 }
 
+enum { KIND = sizeof ".MS." - 1, TAIL = KIND + QUEUE_ORDER_TEXT + 23 /* the last token and its dot */ };
+
 bool queue_order_read(slice reply, struct queue_order *o)
 {
-    enum { KIND = sizeof ".MS." - 1, TAIL = KIND + QUEUE_ORDER_TEXT + 23 /* the last token and its dot */ };
     uint64_t words[3] = {0};
     if (reply.len < TAIL || !slice_starts(slice_from(reply, reply.len - TAIL), SLICE_LIT(".MS.")))
         return false;
@@ -163,4 +164,30 @@ bool queue_order_read(slice reply, struct queue_order *o)
     *o = (struct queue_order){(uint32_t)(words[1] >> 32), words[0], (uint32_t)words[1], words[2] & 1,
                               words[2] & 2};
     return true;
+}
+
+enum { MARK = 10 };
+
+static slice mark_of(uint32_t store, uint8_t out[MARK])
+{
+    out[0] = '.';
+    out[1] = '_';
+    for (unsigned i = 2; i < MARK; i++, store >>= 4)
+        out[i] = (uint8_t)('a' + (store & 15));
+    return slice_make(out, MARK);
+}
+
+void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out)
+{
+    uint8_t mark[MARK];
+    buf_slice(out, slice_first(reply, reply.len - TAIL));
+    buf_slice(out, mark_of(store, mark));
+    buf_slice(out, slice_from(reply, reply.len - TAIL));
+}
+
+bool queue_order_is_relayed(slice reply, uint32_t store)
+{
+    uint8_t mark[MARK];
+    return reply.len >= TAIL + MARK &&
+           slice_starts(slice_from(reply, reply.len - TAIL - MARK), mark_of(store, mark));
 }

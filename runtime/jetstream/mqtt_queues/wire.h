@@ -97,6 +97,10 @@ struct queue_order {
 slice queue_order_write(const struct queue_order *, uint8_t out[QUEUE_ORDER_TEXT]);
 /* Returns false if the reply subject has no such token. */
 bool queue_order_read(slice reply, struct queue_order *);
+/* These two take a reply subject that has such a token. The first appends it with a mark which tells the
+ * stream `store` that a relay writes the message. Replies still reach the publisher. */
+void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out);
+bool queue_order_is_relayed(slice reply, uint32_t store);
 
 /* A spec is written by one call of the first function, and one of the second for each filter. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
