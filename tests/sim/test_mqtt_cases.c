@@ -918,7 +918,36 @@ static void messages_of_an_edge_server_outlast_an_election_at_the_hub(void)
     end();
 }
 
+/* ---- stores that something else has filled ---- */
+
+#define READINGS(more) \
+    api_says("$JS.API.STREAM.CREATE.R", "{\"name\":\"R\",\"subjects\":[\"r\"]" more "}", "did_create")
+
+static void logins_and_removals_go_on_when_another_stream_has_filled_the_store(void)
+{
+    static const uint8_t reading[129] = {0x30, 127, 0, 1, 'r'};
+    static const char *const limits[] = {
+        "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 64K }",
+        JETSTREAM "accounts { A { jetstream { max_file: 64K }, users: [{user: a}] } }\nno_auth_user: a"};
+    for (size_t i = 0; i < 2; i++) {
+        add_server("", "%s", limits[i]);
+        struct sim_client *c = log_in(0, 'p', false);
+        publish(c, TO("t", 1, .retain = true), 'x', 1);
+        NEED(READINGS(""));
+        for (int n = 0; n < 500; n++)
+            sim_client_put(c, slice_make(reading, sizeof reading));
+        sim_server_run(servers[0], SECOND);
+        crash();
+        for (char id = 'a'; id < 'k'; id++)
+            c = log_in(0, id, false);
+        sim_client_put(c, SLICE_LIT("\x31\3\0\1t\x31\4\0\1ux"));
+        CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":0,"));
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(logins_and_removals_go_on_when_another_stream_has_filled_the_store),
     UNIT_TEST(messages_of_an_edge_server_outlast_an_election_at_the_hub),
     UNIT_TEST(a_will_of_qos0_follows_the_last_stored_message),
     UNIT_TEST(retained_values_leave_room_for_logins_and_removals),

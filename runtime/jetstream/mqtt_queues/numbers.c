@@ -25,28 +25,30 @@ static bool keep_active(void *ctx, struct table_link *link)
 
 void queue_numbers_sweep(struct table *t)
 {
-table_sweep(t, keep_active, NULL);
+    table_sweep(t, keep_active, NULL);
 }
 
 static uint64_t key_of(const struct table *t, const struct queue_order *o)
 {
-return table_hash_u64(t, o->publisher ^ o->store);
+    return table_hash_u64(t, o->publisher ^ o->store);
 }
 
 enum queue_number queue_numbers_check(const struct table *t, const struct queue_order *o)
 {
-const struct publisher *p = (const struct publisher *)table_first(t, key_of(t, o));
-if (p != NULL && p->last - o->number <= INT32_MAX) return QUEUE_NUMBER_REPEATED;
-return p != NULL && p->last + 1 == o->number ? QUEUE_NUMBER_NEXT : QUEUE_NUMBER_OTHER;
+    const struct publisher *p = (const struct publisher *)table_first(t, key_of(t, o));
+    if (p != NULL && p->last - o->number <= INT32_MAX)
+        return QUEUE_NUMBER_REPEATED;
+    return p != NULL && p->last + 1 == o->number ? QUEUE_NUMBER_NEXT : QUEUE_NUMBER_OTHER;
 }
 
 void queue_numbers_note(struct table *t, const struct queue_order *o)
 {
-struct publisher *p = (struct publisher *)table_first(t, key_of(t, o));
-if (p == NULL) {
-if (t->count >= PUBLISHERS_MAX || (p = malloc(sizeof *p)) == NULL) return;
-table_add(t, &p->link, key_of(t, o));
-}
-p->last = o->number;
-p->is_active = true;
+    struct publisher *p = (struct publisher *)table_first(t, key_of(t, o));
+    if (p == NULL) {
+        if (t->count >= PUBLISHERS_MAX || (p = malloc(sizeof *p)) == NULL)
+            return;
+        table_add(t, &p->link, key_of(t, o));
+    }
+    p->last = o->number;
+    p->is_active = true;
 }

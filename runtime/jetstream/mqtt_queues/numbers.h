@@ -1,6 +1,7 @@
 /* numbers.h: the number of the last write that was taken from each publisher (struct queue_order).
  *
- * The table belongs to one thread, starts as {.seed = random}, and is freed by table_free_items. A publisher is not remembered on allocation failure, or beyond a million. */
+ * The table belongs to one thread, starts as {.seed = random}, and is freed by table_free_items. A publisher
+ * is not remembered on allocation failure, or beyond a million. */
 #ifndef JETSTREAM_QUEUES_NUMBERS_H
 #define JETSTREAM_QUEUES_NUMBERS_H
 

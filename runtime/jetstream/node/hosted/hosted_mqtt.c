@@ -70,6 +70,7 @@ static struct queues_room room(void *ctx)
     bool memory = c->storage == STORE_MEMORY;
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
+    used -= memory ? 0 : tier_service_cached(n->options.tier); /* The tier's cache gives way. */
     struct queues_room server = {limit > 0 ? (uint64_t)limit : 0, limit > used ? (uint64_t)(limit - used) : 0,
                                  false},
                        account = {.limit = 0};
@@ -226,7 +227,8 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
         return false;
     const struct queues_room left = room(h);
     uint64_t reserve = left.limit / 100, size = m->subject.len + m->hdr.len + m->data.len;
-    return left.limit > 0 && left.free < reserve + size && (uint64_t)h->quota_bytes + size > reserve / 2;
+    return left.limit > 0 && left.free < reserve + size &&
+           (left.free < size || (uint64_t)h->quota_bytes + size > reserve / 2);
 }
 
 bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p, int64_t now)

@@ -1,7 +1,9 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "base/memory_budget.h"
 
-#define LOG_APART (10 * NS_PER_SECOND)
+/* The last message, and the writes of replicas, can have taken a server well above its limit. */
+#define SERVER_OVERDRAFT (4 * STREAM_OVERDRAFT)
+#define LOG_APART        (10 * NS_PER_SECOND)
 
 static bool in_memory(const struct hosted_stream *h)
 {
@@ -27,6 +29,17 @@ static bool fits_in_memory(const struct hosted_stream *h, int64_t bytes)
     return false;
 }
 
+/* Returns the part of `most` by which the stream may exceed a storage limit that others have reached. That
+ * lets MQTT clients log in, and remove retained values; hosted_mqtt_publish refuses new values. */
+static int64_t mqtt_overdraft(const struct hosted_stream *h, int64_t limit, int64_t most)
+{
+    if (in_memory(h) || limit <= 0)
+        return 0;
+    if (strcmp(h->name, "$MQTT_sess") == 0)
+        return h->quota_bytes < limit / 10 ? most : 0;
+    return strcmp(h->name, "$MQTT_rmsgs") == 0 ? most / 2 : 0;
+}
+
 static bool server_has_room(void *ctx)
 {
     struct hosted_stream *h = ctx;
@@ -36,6 +49,8 @@ static bool server_has_room(void *ctx)
     int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
     if (limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit))
         return (!memory || fits_in_memory(h, 0)) && hosted_queues_admit(h);
+    if (used - limit < mqtt_overdraft(h, limit, SERVER_OVERDRAFT))
+        return true;
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
                 memory ? "memory" : "file", memory ? "max_memory_store" : "max_file_store", (long long)limit);
@@ -71,12 +86,25 @@ static void changed(void *ctx, int64_t bytes)
         memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
+static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
+{
+    const struct account_usage *u = &h->js_account->usage;
+    enum store_kind kind = stream_config(h->engine)->storage;
+    uint64_t limit;
+    (void)account_usage_room(u, follow_tier(h), kind, &limit);
+    int64_t most = limit / 10 < STREAM_OVERDRAFT ? (int64_t)limit / 10 : STREAM_OVERDRAFT;
+    return account_usage_check_overdraft(u, follow_tier(h), kind, (uint64_t)bytes,
+                                         (uint64_t)mqtt_overdraft(h, (int64_t)limit, most));
+}
+
 static enum js_error reserve(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
     struct js_account *a = h->js_account;
     enum js_error error =
         account_usage_check(&a->usage, follow_tier(h), stream_config(h->engine)->storage, (uint64_t)bytes);
+    if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED)
+        error = check_overdraft(h, bytes);
     if (error == JS_OK)
         changed(ctx, bytes);
     else if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED && may_log(h, &a->limit_logged))
