@@ -946,7 +946,57 @@ static void logins_and_removals_go_on_when_another_stream_has_filled_the_store(v
     }
 }
 
+static void add_member(const char *max_file)
+{
+    add_server("",
+               "server_tags: [t%u]\njetstream { store_dir: \"/data\", max_mem: 64M, max_file: %s }\n"
+               "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+               count + 1, max_file, count + 1, count == 0 ? 2u : 1u);
+}
+
+static void an_offline_queue_gives_way_for_the_fullest_replica(void)
+{
+    while (count < 3)
+        add_member("2M");
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    NEED(READINGS(",\"placement\":{\"tags\":[\"t3\"]}"));
+    move_leader("$MQTT_msgs", 0);
+    move_leader("$MQTT_sess", 2);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 24; i++)
+        publish(c, i < 8 ? TO("r", 1) : TO("t", 1), 'x', 99000);
+    log_in(1, 'n', false);
+    sim_server_run(servers[0], 90 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"dropped\":6}") && api_says("r", "", "\"seq\":9"));
+    end();
+}
+
+static void a_cluster_above_its_limit_drops_the_excess_at_once(void)
+{
+    char configs[3][sizeof config];
+    for (unsigned i = 0; i < 3; i++) {
+        add_member("9M");
+        strstr(config, "9M")[0] = '1';
+        memcpy(configs[i], config, sizeof config);
+    }
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 30; i++)
+        publish(c, TO("t", 1), 'x', 105000);
+    for (unsigned i = 0; i < 3; i++)
+        sim_server_end(servers[i], SIM_END_STOP);
+    for (unsigned i = 0; i < 3; i++)
+        sim_server_again(servers[i], configs[i]);
+    sim_server_run(servers[0], 15 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"dropped\":22}"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),
+    UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),
     UNIT_TEST(logins_and_removals_go_on_when_another_stream_has_filled_the_store),
     UNIT_TEST(messages_of_an_edge_server_outlast_an_election_at_the_hub),
     UNIT_TEST(a_will_of_qos0_follows_the_last_stored_message),

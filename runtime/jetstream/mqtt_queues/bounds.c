@@ -198,6 +198,14 @@ static void end_round(struct queues *t)
     r->dropping = false;
 }
 
+/* Returns the bytes that the stream may have. In a store that others have filled, that is half of what is
+ * left. */
+static uint64_t allowance_of(struct queues_share s)
+{
+    uint64_t spare = s.limit / NEARLY_FULL;
+    return s.limit == 0 ? UINT64_MAX : s.usable > 2 * spare ? s.usable - spare : s.usable / 2;
+}
+
 void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
@@ -211,15 +219,17 @@ void queues_relieve(struct queues *t)
         return;
     }
     const struct queues_room room = t->sink.room(t->sink.ctx);
-    uint64_t bytes = stream_bytes(t), usable = bytes + room.free, spare = room.limit / NEARLY_FULL;
-    /* In a store that others have filled, the queues may use half of what is left. */
-    uint64_t allowance = usable > 2 * spare ? usable - spare : usable / 2;
+    uint64_t bytes = stream_bytes(t),
+             usable = room.is_disk || bytes + room.free < room.limit ? bytes + room.free : room.limit;
+    uint64_t here = allowance_of((struct queues_share){room.limit, usable});
+    const struct queues_share smallest = t->sink.smallest_share(t->sink.ctx);
+    uint64_t allowance = here < allowance_of(smallest) ? here : allowance_of(smallest);
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;
-    if (room.limit == 0 || bytes <= r->allowance || t->term.count + t->term.groups == 0)
+    if (bytes <= r->allowance || t->term.count + t->term.groups == 0)
         return;
     uint64_t held = all_above(t, 0);
-    if (held <= negligible(room)) {
+    if (held <= (allowance == here ? negligible(room) : smallest.limit / NEGLIGIBLE)) {
         r->next_at = t->now + VAIN_PAUSE;
         return;
     }

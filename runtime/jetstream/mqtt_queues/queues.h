@@ -26,6 +26,11 @@ struct queues_room {
     bool is_disk; /* the disk is the limit, and gets the space of removed messages back only later */
 };
 
+/* A server's storage limit, and what its other streams leave of that. Limit 0: nothing is known. */
+struct queues_share {
+    uint64_t limit, usable;
+};
+
 /* All functions are required. */
 struct queues_sink {
     void *ctx;
@@ -33,6 +38,8 @@ struct queues_sink {
     /* Sends a delivery. Returns false, and sends nothing, if the way to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
+    /* Returns the smallest share among the servers of the stream's replicas. */
+    struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
     /* Reports a new filter of a queue, with QUEUES_TOPICS. */

@@ -159,6 +159,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     struct js_peer peer;
     peer_event_to_peer(told, env_mono_ns(b->cluster->options.env), &peer);
+    peer.reported_at = env_mono_ns(b->cluster->options.env);
     peer.own_clock = env_wall_ns(b->cluster->options.env) - env_mono_ns(b->cluster->options.env);
     struct known *k = find(b, peer.id);
     /* After an allocation failure a server's statistics can lack its usage. The previous ones then hold. */

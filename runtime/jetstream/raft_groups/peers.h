@@ -54,7 +54,8 @@ struct js_peer {
     int64_t max_memory, max_storage;
     /* The bytes in use, and those reserved for streams with max_bytes. */
     uint64_t memory, storage, reserved_memory, reserved_storage;
-    uint64_t ha_assets; /* streams and consumers with more than one replica */
+    int64_t reported_at; /* when those arrived, on this server's monotonic clock */
+    uint64_t ha_assets;  /* streams and consumers with more than one replica */
     int64_t max_ha_assets;
     unsigned api_level;
 };

@@ -16,11 +16,24 @@
 /* A larger disk counts as this large, so that the queues give way only in its last 64 MiB. */
 #define DISK_LIMIT_MAX (UINT64_C(640) << 20)
 
+#define REPORT_FRESH (2 * NS_PER_SECOND)
+#define REPORT_POLL  (100 * NS_PER_MS)
+
+enum { SHARES_MAX = 8 };
+
+struct peer_share {
+    raft_id id;
+    struct queues_share share;
+};
+
 struct hosted_queues {
     struct queues *engine;
     struct sub *requests; /* NULL on a follower */
     struct net_timer timer;
     uint64_t disk_size; /* 0: not known */
+    /* The shares of the replicas' servers, when they were last updated, and the stream's size then. */
+    struct peer_share shares[SHARES_MAX];
+    int64_t sampled_at, sampled_bytes;
     /* On an edge server: the filters for which the hub is to send messages. */
     struct table wants;
     int64_t renew_at;
@@ -82,6 +95,54 @@ static struct queues_room room(void *ctx)
                    (double)disk.free * (double)quota.limit <= (double)quota.free * (double)disk.limit
                ? disk
                : quota;
+}
+
+/* A server that other streams have filled would gain nothing from dropped messages, so it has no share. */
+static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
+{
+    int64_t others = used > own ? used - own : 0;
+    return limit > 0 && limit - others > limit / 50
+               ? (struct queues_share){(uint64_t)limit, (uint64_t)(limit - others)}
+               : (struct queues_share){0, 0};
+}
+
+/* A peer's report includes its replica, so it is compared with this one when it arrives. With a tier it also
+ * includes a cache of unknown size. */
+static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
+{
+    struct hosted_queues *q = h->queues;
+    const struct js_peers *peers = js_cluster_peers(h->shard->node->cluster);
+    int64_t own = h->quota_bytes > q->sampled_bytes ? h->quota_bytes : q->sampled_bytes;
+    bool was_watching = now - q->sampled_at < REPORT_FRESH;
+    struct raft_status status;
+    js_group_status(g, &status);
+    for (size_t i = 0; i < SHARES_MAX; i++) {
+        const struct js_peer *p = i < status.peers.count ? js_peers_find(peers, status.peers.ids[i]) : NULL;
+        struct peer_share *s = &q->shares[i];
+        bool counts = was_watching && p != NULL && p != peers->list && p->online;
+        if (counts && p->reported_at > q->sampled_at)
+            *s = (struct peer_share){p->id,
+                                     share_of(p->max_storage, p->has_tier ? 0 : (int64_t)p->storage, own)};
+        else if (!counts || s->id != p->id)
+            *s = (struct peer_share){.id = 0};
+    }
+    q->sampled_at = now;
+    q->sampled_bytes = h->quota_bytes;
+}
+
+static struct queues_share smallest_share(void *ctx)
+{
+    const struct hosted_stream *h = ctx;
+    const struct js_node *n = h->shard->node;
+    if (h->replica == NULL || stream_config(h->engine)->storage == STORE_MEMORY)
+        return (struct queues_share){0, 0};
+    struct queues_share least =
+        share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota_bytes);
+    for (const struct peer_share *s = h->queues->shares; s < h->queues->shares + SHARES_MAX; s++) {
+        if (s->share.limit > 0 && (least.limit == 0 || s->share.usable < least.usable))
+            least = s->share;
+    }
+    return least;
 }
 
 /* A server without JetStream counts too, since it may serve MQTT clients. */
@@ -159,7 +220,8 @@ static uint32_t store_of(const struct hosted_stream *h)
 
 bool hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {h, reply, deliver, room, is_supported, want, count_drop, warn};
+    const struct queues_sink sink = {h,    reply,      deliver, room, smallest_share, is_supported,
+                                     want, count_drop, warn};
     uint64_t seed;
     if (!stream_has_queues(stream_config(h->engine)))
         return true;
@@ -257,6 +319,8 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
         return;
     const struct queue_limits limits = {atomic_load(&n->max_queued_messages),
                                         atomic_load(&n->max_queued_bytes)};
+    if (replica_group(h) != NULL && hosted_stream_leads(h) && now - h->queues->sampled_at >= REPORT_POLL)
+        sample_shares(h, replica_group(h), now);
     /* The queues must release no message that a consumer which has yet to open may need. */
     bool waits = h->prepared_consumers.count > 0 || h->awaits_table;
     int64_t due =
