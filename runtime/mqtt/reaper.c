@@ -19,7 +19,7 @@
 #define SWEEP_MAX  (3600 * MQTT_SECOND)
 #define BUSY_DELAY (MQTT_SECOND / 10)
 
-enum { BUSY_MAX = 128, PEERS_MAX = 1024 };
+enum { BUSY_MAX = 128, RANGES_MAX = 64, PEERS_MAX = 1024 };
 
 /* What this server knows better than the record about the will of a closed connection: that it is published
  * or withdrawn, or a will that is due, does not fit into the record, or is to be published at a shutdown. */
@@ -58,11 +58,12 @@ struct mqtt_reaper {
     struct table watches, peers;
     atomic_uint wills;   /* that wait */
     atomic_bool changed; /* there may be records after `scanned` */
-    uint64_t scanned;    /* the sequence of the last record that the scan has read */
+    uint64_t scanned;    /* the last sequence that a scan has covered or is covering */
+    unsigned scanning;   /* the open requests of the scan */
     unsigned busy;       /* watches that are being read */
     int64_t started_at, swept_at;
     int64_t cut_off_at; /* when a probe of the store last failed */
-    bool scanning, rescan, stopped;
+    bool rescan, stopped;
     /* What the scan has judged the records by. */
     bool uses_queues;
     int64_t session_expiry;
@@ -299,7 +300,22 @@ static void inspect(void *ctx)
 
 /* ---- the scan of all records ---- */
 
-static void scan_next(struct mqtt_reaper *r);
+/* A read takes a round trip and waits for the stream's writes, so the scan reads several ranges of sequences
+ * at once. */
+struct range {
+    struct mqtt_reaper *reaper;
+    uint64_t after, last;
+};
+
+static void scan(struct range range);
+static void find_end(struct mqtt_reaper *r);
+
+/* Has the next scan begin after this sequence at the latest. */
+static void scan_again(struct mqtt_reaper *r, uint64_t after)
+{
+    r->scanned = after < r->scanned ? after : r->scanned;
+    r->changed = true;
+}
 
 static void consider(struct mqtt_reaper *r, struct mqtt_js_response *answer)
 {
@@ -317,32 +333,74 @@ static void consider(struct mqtt_reaper *r, struct mqtt_js_response *answer)
 
 static void on_scanned(void *ctx, const struct mqtt_reply *reply)
 {
+    const struct range range = *(struct range *)ctx;
+    struct mqtt_reaper *r = range.reaper;
+    struct mqtt_js_response answer;
+    free(ctx);
+    mqtt_parse_response(reply, &answer);
+    uint64_t seq = answer.message.seq;
+    r->scanning--;
+    if (!mqtt_response_has(&answer, answer.has_message && seq > range.after)) {
+        if (answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer))
+            scan_again(r, range.after);
+    } else if (seq <= range.last) {
+        uint64_t middle = r->scanning + 1 < RANGES_MAX ? seq + (range.last - seq) / 2 : seq;
+        consider(r, &answer);
+        scan((struct range){r, seq, middle});
+        scan((struct range){r, middle, range.last});
+    }
+    free(answer.memory);
+    if (r->scanning == 0 && !r->changed)
+        find_end(r); /* A record that was saved meanwhile has moved beyond the end. */
+}
+
+static void scan(struct range range)
+{
+    struct mqtt_reaper *r = range.reaper;
+    if (r->stopped || range.after == range.last)
+        return;
+    struct range *copy = malloc(sizeof *copy);
+    if (copy != NULL && mqtt_request_next_record(r->account, r->loop, range.after, on_scanned, copy)) {
+        *copy = range;
+        r->scanning++;
+    } else {
+        free(copy);
+        scan_again(r, range.after);
+    }
+}
+
+static void on_last_record(void *ctx, const struct mqtt_reply *reply)
+{
     struct mqtt_reaper *r = ctx;
     struct mqtt_js_response answer;
-    mqtt_parse_response(reply, &answer);
-    r->scanning = false;
-    if (mqtt_response_has(&answer, answer.has_message && answer.message.seq > r->scanned)) {
+    r->scanning--;
+    if (mqtt_parse_response(reply, &answer) && answer.message.seq > r->scanned) {
+        const struct range rest = {r, r->scanned, answer.message.seq - 1};
         r->scanned = answer.message.seq;
         consider(r, &answer);
-        scan_next(r);
-    } else if (answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer)) {
-        r->changed = true;
+        scan(rest);
     }
+    if (answer.has_error && answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer))
+        r->changed = true;
     free(answer.memory);
 }
 
-static void scan_next(struct mqtt_reaper *r)
+static void find_end(struct mqtt_reaper *r)
 {
-    r->scanning = !r->stopped && mqtt_request_next_record(r->account, r->loop, r->scanned, on_scanned, r);
+    char room[MQTT_RECORD_GET];
+    const struct mqtt_request q = mqtt_record_get(r->account, "*", room);
+    r->scanned = r->rescan ? 0 : r->scanned;
+    r->rescan = false;
+    if (!r->stopped && mqtt_send_request(r->account, r->loop, &q, on_last_record, r))
+        r->scanning++;
+    else
+        r->changed = true;
 }
 
 static void start_scan(struct mqtt_reaper *r)
 {
-    if (r->scanning || !(atomic_exchange(&r->changed, false) || r->rescan))
-        return;
-    r->scanned = r->rescan ? 0 : r->scanned;
-    r->rescan = false;
-    scan_next(r);
+    if (r->scanning == 0 && (atomic_exchange(&r->changed, false) || r->rescan))
+        find_end(r);
 }
 
 /* ---- other servers ---- */

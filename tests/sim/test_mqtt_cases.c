@@ -994,7 +994,28 @@ static void a_cluster_above_its_limit_drops_the_excess_at_once(void)
     end();
 }
 
+static void wills_after_a_crash_do_not_take_a_round_trip_each(void)
+{
+    enum { DEVICES = 400 };
+    add_server("", JETSTREAM HUB);
+    add_server("js_domain: hub", LINK);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    for (unsigned i = 0; i < DEVICES; i++) {
+        uint8_t connect[] = "\x10\x14\0\4MQTT\4\x0c\0\0\0\2id\0\1t\0\1w";
+        connect[14] = (uint8_t)('a' + i / 26);
+        connect[15] = (uint8_t)('a' + i % 26);
+        NEED(exchange(sim_peer_new(servers[1], MQTT_PORT), slice_make(connect, sizeof connect - 1),
+                      SLICE_LIT("\x20\2\0\0")));
+    }
+    sim_delay(sim_server_host(servers[0]), sim_server_host(servers[1]), SECOND / 10);
+    crash();
+    sim_server_run(servers[0], 12 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":401,"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),
     UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),
     UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),
     UNIT_TEST(logins_and_removals_go_on_when_another_stream_has_filled_the_store),
