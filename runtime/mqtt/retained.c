@@ -249,6 +249,36 @@ bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr)
     return codec_headers_get(hdr, SLICE_LIT("Nmqtt-ROrigin"), &origin) && slice_eq_str(origin, h->node);
 }
 
+struct eviction {
+    const struct mqtt_sync *sync;
+    uint32_t seen;
+    uint64_t through;
+    unsigned *left;
+};
+
+static bool is_unused_copy(const void *eviction, const struct mqtt_node *n)
+{
+    const struct eviction *e = eviction;
+    bool goes = *e->left > 0 && n->message->seen != e->seen && n->seq <= e->through &&
+                mqtt_sync_is_foreign(e->sync, n->message->hdr);
+    *e->left -= goes;
+    return goes;
+}
+
+size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t seen, uint64_t through)
+{
+    unsigned left = MARKERS_AT_ONCE;
+    struct mqtt_retained *r = a->retained;
+    struct mqtt_matches removed;
+    pthread_mutex_lock(&r->lock);
+    remove_if(r, is_unused_copy, &(struct eviction){a->sync, seen, through, &left}, &removed);
+    pthread_mutex_unlock(&r->lock);
+    for (size_t i = 0; i < removed.count; i++)
+        delete_seq(a, l, removed.items[i]->seq);
+    mqtt_matches_free(&removed);
+    return MARKERS_AT_ONCE - left;
+}
+
 /* The user who published the message on this server may not publish it any more. Nothing follows from a name
  * that the configuration lacks: it may be that of an auth callout's user, or have been changed. */
 static bool lost_permission(const void *account, const struct mqtt_node *n)

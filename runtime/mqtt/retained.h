@@ -64,6 +64,9 @@ bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr);
 
 /* [loop l] Deletes from the stream the removal markers that had arrived before the last call. */
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l);
+/* [first loop] Deletes up to 4,096 values of other domains that lack this `seen` and were stored up to this
+ * sequence, and returns their number. It leaves no markers, so a pull can bring them back. */
+size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t seen, uint64_t through);
 /* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);
 

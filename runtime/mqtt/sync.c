@@ -10,6 +10,7 @@
 #define INDEX_POLL  (MQTT_SECOND / 200)
 #define STORE_DELAY (2 * MQTT_SECOND) /* after which a live write is in the index */
 #define WANT_RENEW  (60 * MQTT_SECOND)
+#define FULL_RENEW  (3 * MQTT_SECOND)
 #define WANT_LINGER (10 * WANT_RENEW)
 #define PEER_FORGET (MQTT_SECOND * 7 * 86400)
 
@@ -237,13 +238,45 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket)
     return y == NULL || y->fetched >= ticket;
 }
 
+/* Deletes the copies of other domains' values that no want matches. The lock is held. */
+static void evict_copies(struct mqtt_sync *y)
+{
+    struct mqtt_matches used = {.count = 0};
+    uint32_t mark = ++y->last_id;
+    bool failed = false;
+    for (const struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
+         p = table_item_after(&y->peers, &p->item)) {
+        if (p->pull.state != PULL_NONE) /* A pull has marks of its own. */
+            return;
+    }
+    mqtt_retained_collect(y->account->retained, SLICE_EMPTY, &used);
+    uint64_t through = used.last_seq;
+    for (const struct table_item *w = NULL; (w = table_item_after(&y->wants, w)) != NULL;) {
+        mqtt_retained_collect(y->account->retained, slice_from(w->key, sizeof MQTT_RETAINED_PREFIX - 1),
+                              &used);
+        for (size_t i = 0; i < used.count; i++)
+            used.items[i]->seen = mark;
+        failed |= used.failed;
+        mqtt_matches_free(&used);
+    }
+    if (!failed && mqtt_retained_evict(y->account, y->loop, mark, through) > 0)
+        y->full_at = y->loop->now;
+}
+
+/* While the store lacks room, a want ends as soon as no session renews it, and its values go with it. */
 static void renew_wants(struct mqtt_sync *y)
 {
     struct net_loop *l = y->loop;
-    y->renew_at = l->now + WANT_RENEW;
+    bool is_full = y->full_at != 0 && l->now - y->full_at < WANT_RENEW / 2;
+    if (y->renewed_at != 0 && l->now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW))
+        return;
     pthread_mutex_lock(&y->lock);
-    mqtt_wants_expire(&y->wants, y->account->account, &l->reader, l->now - WANT_LINGER);
+    mqtt_wants_expire(&y->wants, y->account->account, &l->reader,
+                      is_full ? y->renewed_at - MQTT_SECOND : l->now - WANT_LINGER);
+    if (is_full)
+        evict_copies(y);
     pthread_mutex_unlock(&y->lock);
+    y->renewed_at = l->now;
     mqtt_signal_all(y->account, MQTT_SIGNAL_WANTS, 0);
 }
 
@@ -269,8 +302,7 @@ static void follow_hubs(struct mqtt_sync *y)
         (void)mqtt_want(&y->everything, a, &y->loop->reader, SLICE_LIT(MQTT_RETAINED_PREFIX ">"));
     else if (hubs > 0)
         mqtt_wants_expire(&y->everything, a, &y->loop->reader, INT64_MAX);
-    if (y->loop->now >= y->renew_at)
-        renew_wants(y);
+    renew_wants(y);
 }
 
 /* ---- the turn ---- */

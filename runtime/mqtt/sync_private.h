@@ -84,7 +84,8 @@ struct mqtt_sync {
     struct table everything; /* the one want of an edge server whose hub does not answer */
     struct sub *subs[3];
     atomic_uint watched; /* live writes of peers that have yet to be looked up in the index */
-    int64_t renew_at, survey_at;
+    int64_t renewed_at, survey_at;
+    int64_t full_at;    /* when the store last had no room for a pulled value; 0: never */
     atomic_uint losses; /* counts the messages that were dropped on allocation failure */
     uint32_t last_id;
     bool stopped;

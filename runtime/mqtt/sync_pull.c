@@ -9,6 +9,7 @@
 #define ROUND_INTERVAL (300 * MQTT_SECOND)
 #define PULL_TIMEOUT   (20 * MQTT_SECOND) /* without a message of the answer */
 #define RETRY_PAUSE    (5 * MQTT_SECOND)
+#define FULL_PAUSE     (2 * RETRY_PAUSE) /* in which an edge server evicts its unused copies */
 #define COPY_SETTLED   (5 * MQTT_SECOND) /* after which the hub has stored a value that it has passed on */
 
 enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1 };
@@ -47,6 +48,8 @@ static void end_import(struct import *i, enum mqtt_outcome outcome)
 {
     struct sync_peer *p = i->peer;
     p->pull.failed |= outcome == MQTT_PASSING || outcome == MQTT_FULL;
+    if (outcome == MQTT_FULL)
+        p->sync->full_at = p->sync->loop->now;
     if (--p->pull.writes == 0 && !p->sync->stopped)
         sync_kick(p->sync);
     mqtt_message_drop(i->message);
@@ -320,7 +323,9 @@ static void end_pull(struct sync_peer *p)
 {
     struct mqtt_sync *y = p->sync;
     p->pull.state = PULL_NONE;
-    p->retry_at = p->pull.failed ? y->loop->now + RETRY_PAUSE : 0;
+    p->retry_at = p->pull.failed ? y->loop->now + (y->is_edge && y->full_at >= p->pull.heard_at ? FULL_PAUSE
+                                                                                                : RETRY_PAUSE)
+                                 : 0;
     mqtt_matches_free(&p->pull.own);
     if (p->pull.failed)
         return;

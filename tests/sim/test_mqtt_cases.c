@@ -1014,7 +1014,28 @@ static void wills_after_a_crash_do_not_take_a_round_trip_each(void)
     end();
 }
 
+static void copies_of_the_values_of_a_hub_give_way_to_the_site(void)
+{
+    add_server("", PLAIN_HUB);
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 200K, domain: site }\n" LINK);
+    struct sim_client *hub = log_in(0, 'p', false), *site = log_in(1, 'p', false), *c = log_in(1, 'c', false);
+    sim_server_run(servers[0], 5 * SECOND);
+    for (char topic = 'a'; topic <= 'z'; topic++)
+        publish(hub, (struct codec_mqtt_publish){.topic = slice_make(&topic, 1), .qos = 1, .retain = true},
+                'x', 10000);
+    NEED(exchange(site, SLICE_LIT("\x82\6\0\1\0\1z\0"), SLICE_LIT("\x90")));
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1#\0"), SLICE_LIT("\x90")));
+    publish(log_in(1, 'n', false), TO("own", 1, .retain = true), 'x', 15000);
+    sim_client_close(c);
+    sim_server_run(servers[0], 30 * SECOND);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":2,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":27,"));
+    CU_ASSERT_TRUE(exchange(log_in(1, 'l', false), SUBSCRIBE_T, SLICE_LIT("\x90\3\0\1\1\x33")));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),
     UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),
     UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),

@@ -279,6 +279,19 @@ static bool is_foreign_record(const struct hosted_stream *h, slice subject)
            !slice_eq(domain, h->shard->node->options.domain);
 }
 
+/* Returns whether an edge server would add a topic to its copies of other domains' retained values. */
+static bool is_new_copy(const struct hosted_stream *h, const struct stream_message *m)
+{
+    struct store_subject_state found;
+    char own[8];
+    slice stamp;
+    hash_name8(h->shard->node->options.domain, own);
+    return h->shard->node->options.mqtt_edge &&
+           codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-RStamp"), &stamp) &&
+           !slice_starts(stamp, slice_make(own, sizeof own)) &&
+           store_subject_state(stream_store(h->engine), m->subject, &found) == STORE_NOT_FOUND;
+}
+
 /* Returns whether this is a retained value that would take the last hundredth of the store, which is kept for
  * logins and removals. The queues stop earlier, so they cause no refusal here. A stream that is too small to
  * use up the reserve may go on. */
@@ -289,6 +302,15 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
         return false;
     const struct queues_room left = room(h);
     uint64_t reserve = left.limit / 100, size = m->subject.len + m->hdr.len + m->data.len;
+    /* Copies leave the site a fifth of its store, or half of what other streams have left. */
+    if (left.limit > 0 && left.free < left.limit / 5 + size &&
+        left.free < (uint64_t)h->quota_bytes + 2 * size && is_new_copy(h, m)) {
+        log_limited_key(
+            h->shard->node->options.log, LOG_WRN, SLICE_LIT("mqtt copies"),
+            "MQTT account \"%.*s\": the store has no room for more retained topics of other domains",
+            LOG_SLICE(h->account->name));
+        return true;
+    }
     return left.limit > 0 && left.free < reserve + size &&
            (left.free < size || (uint64_t)h->quota_bytes + size > reserve / 2);
 }
