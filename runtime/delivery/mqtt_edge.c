@@ -32,6 +32,11 @@ static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice su
         a, r, sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&want_service), 0);
 }
 
+bool mqtt_is_want(const struct sub *sub)
+{
+    return (const void *)sub->target == &want_service;
+}
+
 static void end_want(struct mqtt_want *w, struct account *a, struct epoch_reader *r)
 {
     for (size_t i = 0; i < 2; i++) {

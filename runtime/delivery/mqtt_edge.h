@@ -31,6 +31,8 @@ struct mqtt_want {
 
 /* Returns the want for a filter below "$MQTT.", which the first call creates. NULL: allocation failure. */
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject);
+/* Returns whether the subscription is that of a want in any table. */
+bool mqtt_is_want(const struct sub *sub);
 /* Ends and frees the wants that were last used before this time. */
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
 

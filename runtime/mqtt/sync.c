@@ -101,6 +101,7 @@ static struct sync_peer *peer_of(struct mqtt_sync *y, const char *node)
     if (p != NULL || y->peers.count >= PEERS_MAX || (p = calloc(1, sizeof *p)) == NULL)
         return p;
     p->sync = y;
+    p->known = y->inherited;
     memcpy(p->node, node, sizeof p->node);
     table_put(&y->peers, &p->item, slice_str(p->node));
     return p;
@@ -238,6 +239,44 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket)
     return y == NULL || y->fetched >= ticket;
 }
 
+struct adoption {
+    const struct mqtt_sync *sync;
+    struct byte_buf filters; /* each after its uv length */
+};
+
+static bool has_sub(const struct table *wants, slice subject, const struct sub *sub)
+{
+    const struct mqtt_want *w = table_get(wants, subject);
+    return w != NULL && (w->subs[0] == sub || w->subs[1] == sub);
+}
+
+static void note_want(void *adoption, struct sub *sub)
+{
+    struct adoption *a = adoption;
+    const slice all = SLICE_LIT(MQTT_RETAINED_PREFIX ">"), subject = sub_subject(sub);
+    if (!mqtt_is_want(sub) || has_sub(&a->sync->wants, subject, sub) || has_sub(&a->sync->wants, all, sub) ||
+        has_sub(&a->sync->everything, all, sub))
+        return;
+    slice filter = slice_from(subject, sizeof MQTT_RETAINED_PREFIX - 1);
+    buf_uv(&a->filters, filter.len);
+    buf_slice(&a->filters, filter);
+}
+
+/* Adds the wants that $MQTT_msgs has made for its queues, so that pulls also serve offline sessions. The next
+ * renewal repairs an allocation failure. The lock is held. */
+static void adopt_wants(struct mqtt_sync *y)
+{
+    struct adoption a = {.sync = y};
+    struct sublist_scan scan = {0};
+    while (sublist_scan_step(y->account->account->sublist, &scan, SUBLIST_COVERED,
+                             SLICE_LIT(MQTT_RETAINED_PREFIX ">"), note_want, &a)) {
+    }
+    for (struct byte_reader r = byte_reader_of(buf_view(&a.filters));
+         !a.filters.failed && reader_left(&r) > 0;)
+        want(y, y->loop, take_bytes(&r, take_uv(&r)));
+    buf_free(&a.filters);
+}
+
 /* Deletes the copies of other domains' values that no want matches. The lock is held. */
 static void evict_copies(struct mqtt_sync *y)
 {
@@ -271,6 +310,9 @@ static void renew_wants(struct mqtt_sync *y)
     if (y->renewed_at != 0 && l->now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW))
         return;
     pthread_mutex_lock(&y->lock);
+    bool is_first = y->renewed_at == 0 && y->serial == 0;
+    adopt_wants(y);
+    y->inherited = is_first ? y->serial : y->inherited;
     mqtt_wants_expire(&y->wants, y->account->account, &l->reader,
                       is_full ? y->renewed_at - MQTT_SECOND : l->now - WANT_LINGER);
     if (is_full)
@@ -302,7 +344,6 @@ static void follow_hubs(struct mqtt_sync *y)
         (void)mqtt_want(&y->everything, a, &y->loop->reader, SLICE_LIT(MQTT_RETAINED_PREFIX ">"));
     else if (hubs > 0)
         mqtt_wants_expire(&y->everything, a, &y->loop->reader, INT64_MAX);
-    renew_wants(y);
 }
 
 /* ---- the turn ---- */
@@ -348,6 +389,8 @@ static void turn(void *ctx)
     bool polls = false;
     if (y->stopped || l->stopping)
         return;
+    if (y->is_edge)
+        renew_wants(y);
     if (l->now >= y->survey_at) {
         y->survey_at = l->now + (y->is_hub ? MQTT_SECOND : MQTT_SECOND / 4);
         if (listen_to_peers(y))

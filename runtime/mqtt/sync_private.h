@@ -75,6 +75,8 @@ struct mqtt_sync {
     pthread_mutex_t lock; /* guards the next two */
     struct table wants;
     uint64_t serial;
+    uint64_t inherited; /* The wants up to this serial are from before the start, so their values count as
+                           changes. */
     _Atomic uint64_t fetched; /* the lowest `known` of the hubs that answer */
     atomic_bool has_news;     /* a server of this domain has stored a pulled value */
     atomic_bool kicked;       /* `kick` is posted */

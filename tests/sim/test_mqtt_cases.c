@@ -1034,7 +1034,27 @@ static void copies_of_the_values_of_a_hub_give_way_to_the_site(void)
     end();
 }
 
+static void an_edge_server_keeps_the_values_of_sleeping_sessions_current(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    publish(publishers[0], TO("t", 1, .retain = true), '1', 1);
+    sim_server_run(servers[0], SECOND);
+    sim_server_end(servers[1], SIM_END_STOP);
+    publish(publishers[0], TO("t", 1, .retain = true), '2', 1);
+    sim_server_again(servers[1], config);
+    sim_server_run(servers[0], 700 * SECOND);
+    publish(publishers[0], TO("t", 1, .retain = true), '3', 1);
+    sim_server_run(servers[0], SECOND);
+    silence_link(true);
+    struct sim_client *c = log_in(1, 's', true);
+    CU_ASSERT_TRUE(receives(c, "123") && exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "3"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_edge_server_keeps_the_values_of_sleeping_sessions_current),
     UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),
     UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),

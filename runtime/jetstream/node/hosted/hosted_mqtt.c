@@ -193,6 +193,20 @@ static void want(void *ctx, slice subject)
         w->used_at = h->queues->renew_at;
 }
 
+/* The filter of a session also needs its retained values while the client is away. */
+static void want_filter(void *ctx, slice subject)
+{
+    struct byte_buf retained = {0};
+    if (!((const struct hosted_stream *)ctx)->shard->node->options.mqtt_edge)
+        return;
+    want(ctx, subject);
+    buf_slice(&retained, SLICE_LIT("$MQTT.rmsgs."));
+    buf_slice(&retained, slice_from(subject, sizeof QUEUES_TOPICS - 1));
+    if (!retained.failed)
+        want(ctx, buf_view(&retained));
+    buf_free(&retained);
+}
+
 static void renew_wants(struct hosted_stream *h, int64_t now)
 {
     const slice all = SLICE_LIT(QUEUES_TOPICS ">");
@@ -220,8 +234,8 @@ static uint32_t store_of(const struct hosted_stream *h)
 
 bool hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {h,    reply,      deliver, room, smallest_share, is_supported,
-                                     want, count_drop, warn};
+    const struct queues_sink sink = {h,           reply,      deliver, room, smallest_share, is_supported,
+                                     want_filter, count_drop, warn};
     uint64_t seed;
     if (!stream_has_queues(stream_config(h->engine)))
         return true;
