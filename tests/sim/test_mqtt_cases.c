@@ -1053,7 +1053,25 @@ static void an_edge_server_keeps_the_values_of_sleeping_sessions_current(void)
     end();
 }
 
+/* ---- windows and acknowledgements ---- */
+
+static void large_messages_within_the_window_do_not_count_against_the_limit(void)
+{
+    enum { SIZE = 500000, BURST = 16 };
+    add_server("max_queued_bytes: 1M", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_client_pause(c, true);
+    for (int i = 0; i < BURST; i++)
+        publish(publisher, TO("t", 1), 'x', SIZE);
+    sim_client_pause(c, false);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, BURST * (SIZE + 9));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(large_messages_within_the_window_do_not_count_against_the_limit),
     UNIT_TEST(an_edge_server_keeps_the_values_of_sleeping_sessions_current),
     UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),

@@ -64,9 +64,18 @@ static bool is_offline(const struct queues *t, const struct queue *q)
 static const char *exceeded(const struct queues *t, const struct queue *q)
 {
     const struct queue_limits *l = &t->term.limits;
-    if (l->messages > 0 && queue_messages(q) - q->reader.sent > l->messages)
+    const struct queue_reader *r = &q->reader;
+    uint64_t waiting = queue_messages(q) - r->sent, bytes = queue_bytes(q) - r->sent_bytes;
+    /* Messages that fit the window, and wait only for the credit in bytes, count as sent. They are taken to
+     * have the average size. */
+    if (waiting > 0 && r->credit.messages > r->used.messages && !is_offline(t, q)) {
+        uint64_t window = r->credit.messages - r->used.messages, average = bytes / waiting;
+        waiting -= window < waiting ? window : waiting;
+        bytes = waiting * average;
+    }
+    if (l->messages > 0 && waiting > l->messages)
         return "max_queued_messages is reached";
-    if (l->bytes > 0 && queue_bytes(q) - q->reader.sent_bytes > l->bytes)
+    if (l->bytes > 0 && bytes > l->bytes)
         return "max_queued_bytes is reached";
     if (q->reader.sent > SENT_MAX)
         return "the client has skipped an acknowledgement";
