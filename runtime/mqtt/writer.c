@@ -208,6 +208,10 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     int64_t lasted = now_of(w) - w->progress_at;
     bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
     int64_t pause = waits_for_room ? MQTT_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
+    /* Only $MQTT_msgs says that offline queues are making room. A burst of staged QoS 2 messages gives them a
+     * moment. */
+    waits_for_room |=
+        w->first->flags == MQTT_WRITE_ACKED && failure->outcome == MQTT_FULL && lasted < SILENCE;
     mqtt_cancel(&w->pause);
     if (s->is_wanted || lasted >= retry_timeout_of(w->first) ||
         !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &w->first->full_until)) ||

@@ -1070,7 +1070,24 @@ static void large_messages_within_the_window_do_not_count_against_the_limit(void
     end();
 }
 
+static void a_burst_of_qos2_waits_until_offline_queues_have_made_room(void)
+{
+    enum { BURST = 30 };
+    uint8_t packet[10003] = {0x34, 0x90, 0x4e, 0, 1, 't'};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 85; i++)
+        publish(c, TO("t", 1), 'x', 10000);
+    for (packet[7] = 1; packet[7] <= BURST; packet[7]++)
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, 4 * BURST);
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_burst_of_qos2_waits_until_offline_queues_have_made_room),
     UNIT_TEST(large_messages_within_the_window_do_not_count_against_the_limit),
     UNIT_TEST(an_edge_server_keeps_the_values_of_sleeping_sessions_current),
     UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
