@@ -245,7 +245,7 @@ static size_t on_bytes(struct client *c, slice all)
             break;
         on_packet(c, &ev);
     }
-    mqtt_batch_start(c);
+    mqtt_batch_start(c, in);
     return (size_t)(in.ptr - all.ptr);
 }
 

@@ -670,6 +670,6 @@ void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 /* Returns whether the packet that begins with this byte may be read before the batch has been answered. */
 bool mqtt_batch_admits(const struct client *c, uint8_t first);
 /* Parks the connection until its batch has been answered, if it has one. Call it after reading. */
-void mqtt_batch_start(struct client *c);
+void mqtt_batch_start(struct client *c, slice unread);
 
 #endif

@@ -1,5 +1,6 @@
 /* SUBSCRIBE and UNSUBSCRIBE. Packets of one kind that have arrived together form a *batch*, which takes the
- * steps below once. The connection is not read until the batch is answered.
+ * steps below once. The connection is not read until the batch is answered, but for pings and
+ * acknowledgements if that takes long.
  *
  * SUBSCRIBE: add the filters, save the record, create the consumers or open the queue, take back what failed,
  * wait for the index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete
@@ -12,6 +13,7 @@
 #include <stdlib.h>
 
 #define RECORD_MAX  ((size_t)1 << 20) /* or max_payload, if that is more */
+#define PING_DELAY  (3 * MQTT_SECOND) /* for which a PINGRESP keeps its place after the replies */
 #define READER_POLL (MQTT_SECOND / 10)
 
 enum {
@@ -41,8 +43,10 @@ struct mqtt_batch {
     struct packet *first, *last;
     enum codec_mqtt_type type;
     bool must_save;
-    int64_t since;   /* when the present wait began */
-    uint64_t ticket; /* of that wait: sync.h, retained.h */
+    bool has_started, has_parked;
+    struct net_timer timer; /* lets pings through */
+    int64_t since;          /* when the present wait began */
+    uint64_t ticket;        /* of that wait: sync.h, retained.h */
 };
 
 #define EACH_ITEM(batch, item)                                                  \
@@ -108,6 +112,8 @@ void mqtt_batch_free(struct mqtt_session *s)
         next = p->next;
         free(p);
     }
+    if (s->batch != NULL)
+        net_disarm(s->loop, &s->batch->timer);
     free(s->batch);
     s->batch = NULL;
 }
@@ -134,10 +140,11 @@ static void send_codes(struct client *c, const struct packet *b, enum codec_mqtt
 /* Sends what is queued before the next packet is read, so that retained messages follow their SUBACK. */
 static void end(struct mqtt_session *s)
 {
+    bool has_parked = s->batch->has_parked;
     mqtt_batch_free(s);
     if (!s->closed)
         mqtt_queue_pump(s);
-    if (!s->closed)
+    if (!s->closed && has_parked)
         net_conn_resume(&s->client->conn);
 }
 
@@ -439,15 +446,32 @@ bool mqtt_batch_admits(const struct client *c, uint8_t first)
 {
     const struct mqtt_session *s = mqtt_of(c)->session;
     enum codec_mqtt_type type = (enum codec_mqtt_type)(first >> 4);
-    return s == NULL || s->batch == NULL || type == s->batch->type || type == CODEC_MQTT_PUBACK ||
-           type == CODEC_MQTT_PUBCOMP;
+    return s == NULL || s->batch == NULL ||
+           type == (s->batch->has_started ? CODEC_MQTT_PINGREQ : s->batch->type) ||
+           type == CODEC_MQTT_PUBACK || type == CODEC_MQTT_PUBCOMP;
 }
 
-void mqtt_batch_start(struct client *c)
+static void on_batch_timer(void *ctx)
+{
+    struct mqtt_session *s = ctx;
+    s->batch->has_parked = false;
+    if (!s->closed)
+        net_conn_resume(&s->client->conn);
+}
+
+void mqtt_batch_start(struct client *c, slice unread)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
-    if (s == NULL || s->batch == NULL)
+    struct mqtt_batch *b = s != NULL ? s->batch : NULL;
+    if (b == NULL || b->has_parked ||
+        (b->has_started && (unread.len == 0 || mqtt_batch_admits(c, unread.ptr[0]))))
         return;
+    b->has_parked = true;
     net_conn_park(&c->conn);
-    mqtt_session_then(s, s->batch->type == CODEC_MQTT_SUBSCRIBE ? save_filters : save_removals);
+    if (b->has_started)
+        return;
+    b->has_started = true;
+    (void)net_arm(s->loop, &b->timer, s->loop->now + PING_DELAY, on_batch_timer,
+                  s); /* Otherwise pings wait. */
+    mqtt_session_then(s, b->type == CODEC_MQTT_SUBSCRIBE ? save_filters : save_removals);
 }

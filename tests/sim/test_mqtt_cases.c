@@ -1086,7 +1086,23 @@ static void a_burst_of_qos2_waits_until_offline_queues_have_made_room(void)
     end();
 }
 
+static void pings_are_answered_while_a_subscribe_waits_for_the_store(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    sim_client_put(c, SUBSCRIBE_T);
+    for (int i = 0; i < 2; i++)
+        CU_ASSERT_TRUE(exchange(c, SLICE_LIT("\xc0\0"), SLICE_LIT("\xd0\0")));
+    sim_client_put(c, SLICE_LIT("\x30\4\0\1tx"));
+    sim_server_run(servers[0], SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SUBACK) && receives(c, "x"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(pings_are_answered_while_a_subscribe_waits_for_the_store),
     UNIT_TEST(a_burst_of_qos2_waits_until_offline_queues_have_made_room),
     UNIT_TEST(large_messages_within_the_window_do_not_count_against_the_limit),
     UNIT_TEST(an_edge_server_keeps_the_values_of_sleeping_sessions_current),
