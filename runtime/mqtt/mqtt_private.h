@@ -181,8 +181,8 @@ struct mqtt_js_response {
             uint64_t store, count;
         } queues;
         bool has_queues;
-    } state;                      /* of a stream */
-    uint64_t ticket, link, store; /* of a queue: jetstream/mqtt_queues/wire.h */
+    } state;                              /* of a stream */
+    uint64_t ticket, link, store, newest; /* of a queue: jetstream/mqtt_queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;

@@ -281,6 +281,7 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         f->state = MQTT_FEED_READY;
         s->reading.opened = s->changes;
         s->reading.newest = 0;
+        s->reading.backlog = answer->newest;
     }
     mqtt_feed_requested(f, ok);
 }

@@ -73,6 +73,7 @@ static const struct codec_json_field answer_fields[] = {
     ROW(struct mqtt_js_response, domain, "domain", CODEC_JSON_T_STRING),
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, ack_floor, has_ack_floor, "ack_floor", 0,
                             &position_table),
+    ROW(struct mqtt_js_response, newest, "newest", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, ticket, "ticket", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, store, "store", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, link, "link", CODEC_JSON_T_UINT),

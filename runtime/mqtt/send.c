@@ -311,13 +311,29 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     return m->qos > 0 && !(mqtt_is_reserved(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
+/* The backlog of a filter that is subscribed again has older values than its retained messages. Its rest is
+ * awaited only briefly, because the queue may have dropped it. */
+static bool backlog_goes_first(struct mqtt_session *s)
+{
+    struct mqtt_queue *q = &s->queue;
+    int64_t due = (q->sent_at > s->saved_at ? q->sent_at : s->saved_at) + MERGE_TIMEOUT;
+    if (s->reader != NULL && q->heap.count > 0 && q->heap.items[0]->source.seq <= q->retained_after)
+        return true;
+    if (s->reader != NULL && s->reading.last < q->retained_after && s->loop->now < due) {
+        wake_at(s, due);
+        return true;
+    }
+    q->retained_after = 0;
+    return false;
+}
+
 /* Handles the first entry that waits. Returns false when there is nothing to do. */
 static bool admit_next(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
-    struct mqtt_entry *e = q->retained.first != NULL ? q->retained.first
-                           : q->heap.count > 0       ? q->heap.items[0]
-                                                     : NULL;
+    struct mqtt_entry *e = q->retained.first != NULL && !backlog_goes_first(s) ? q->retained.first
+                           : q->heap.count > 0                                 ? q->heap.items[0]
+                                                                               : NULL;
     bool has_room = mqtt_window_room(s, q->publishes.count) > 0;
     /* While the PUBRELs of a Go server's session arrive, their packet ids are not known. */
     bool merges = e != NULL && (!e->retained || (s->pubrel != NULL && s->pubrel->behind));

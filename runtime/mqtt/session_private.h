@@ -238,6 +238,7 @@ struct mqtt_reading {
     struct queue_credit received, granted;
     uint64_t last, floor; /* the sequences that were last delivered and last acknowledged */
     uint64_t newest;      /* of the queue, as of the last delivery */
+    uint64_t backlog;     /* the same as of the reply */
     uint64_t opened;      /* the session's count of changes at the reply */
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
@@ -338,7 +339,7 @@ struct mqtt_entries {
 HEAP_STRUCT(mqtt_heap, struct mqtt_entry *);
 
 struct mqtt_queue {
-    struct mqtt_entries retained; /* waiting; they go before the others */
+    struct mqtt_entries retained; /* waiting; see retained_after */
     struct mqtt_heap heap;        /* the other waiting ones, by stream sequence */
     struct mqtt_entries publishes, releases, parked;
     struct table by_id, by_source;
@@ -350,6 +351,8 @@ struct mqtt_queue {
     uint64_t must_save;  /* the last change that QoS 2 waits for */
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     uint64_t outdated;   /* the change at which an entry last left that the record still lists */
+    /* The retained messages follow the reader's messages up to this sequence; 0: none. */
+    uint64_t retained_after;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
     uint32_t unchecked;        /* bytes that were sent since the socket was last found to have room */

@@ -1101,7 +1101,23 @@ static void pings_are_answered_while_a_subscribe_waits_for_the_store(void)
     end();
 }
 
+static void a_repeated_subscribe_gets_the_retained_value_after_the_backlog(void)
+{
+    add_server("max_ack_pending: 1", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "123"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1, .retain = true), *byte, 1);
+    sim_client_put(c, SLICE_LIT("\x31\4\0\1t4"));
+    sim_server_run(servers[0], SECOND);
+    c = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\0\0\0\0\1s\x82\6\0\1\0\1t\1"));
+    CU_ASSERT_TRUE(receives(c, "1234"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_repeated_subscribe_gets_the_retained_value_after_the_backlog),
     UNIT_TEST(pings_are_answered_while_a_subscribe_waits_for_the_store),
     UNIT_TEST(a_burst_of_qos2_waits_until_offline_queues_have_made_room),
     UNIT_TEST(large_messages_within_the_window_do_not_count_against_the_limit),

@@ -191,6 +191,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
     struct byte_buf b = {0};
     put_number(&b, "{\"success\":true,\"ticket\":", q->reader.ticket);
     put_number(&b, ",\"link\":", q->reader.link != NULL ? q->reader.link->id : 0);
+    put_number(&b, ",\"newest\":", queue_messages(q) > 0 ? q->newest : 0);
     put_number(&b, ",\"delivered\":{\"stream_seq\":", q->newest_sent);
     put_number(&b, "},\"seq\":", stream_last_proposed(t->stream));
     buf_slice(&b,

@@ -4,7 +4,8 @@
  * A request goes to "<address>.<verb>". The address is `state.midge_queues.address` in the stream's info.
  *
  *   verb    body               reply, in JSON
- *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters), and
+ *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters),
+ *                              newest (the last message that waits, or 0), and
  *                              delivered.stream_seq, the newest message that this leader has sent
  *   ack     struct queue_ack   none
  *   delete  name [uv fence]    success
