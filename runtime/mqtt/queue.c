@@ -222,14 +222,35 @@ static void on_checkpoint(void *ctx)
 
 /* ---- changes of state ---- */
 
-void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id)
+/* A stored message of QoS 1 must get the same id after a crash. An id that follows from its sequence needs no
+ * write for that. A session's first ids are counted, as by the Go server, and so is the substitute for one
+ * that is in use. Those are saved before they are sent, unless the record implies them. */
+static uint16_t choose_id(struct mqtt_session *s, struct mqtt_entry *e)
 {
+    enum { COUNTED_IDS = 32 };
+    struct mqtt_queue *q = &s->queue;
+    uint16_t derived = (uint16_t)((e->source.seq - 1) % UINT16_MAX + 1);
+    bool is_kept = e->qos == 1 && !s->lifecycle.clean;
+    bool is_stored = is_kept && !e->retained && !mqtt_entry_is_shared(e);
+    if (is_stored && q->last_id >= COUNTED_IDS && find_id(q, derived) == NULL)
+        return derived;
+    bool is_implied = s->changes == s->saved && q->last_id < COUNTED_IDS && s->feed_count == 1;
+    e->needs_save = (is_stored && !is_implied) || (is_kept && q->last_id + 1 == COUNTED_IDS);
+    return mqtt_queue_next_id(q);
+}
+
+bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    uint16_t id = choose_id(s, e);
+    if (id == 0)
+        return false;
     move(s, e, MQTT_ENTRY_PUBLISH);
     set_id(&s->queue, e, id);
     if (e->qos == 2)
         s->queue.must_save = e->change;
     else
         plan_checkpoint(s);
+    return true;
 }
 
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)

@@ -11,8 +11,9 @@
 
 #include "mqtt/session_private.h"
 
-/* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. */
-void mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e, uint16_t id);
+/* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. Returns
+ * false if all ids are in use. */
+bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e);
 /* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of
  * its list or of the heap. */
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);

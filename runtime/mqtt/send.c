@@ -37,6 +37,9 @@ uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes)
 
 static bool must_wait_for_save(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
+    if (e->needs_save &&
+        e->change > s->saved) /* It is also sent after a failure, so that a full store can be drained. */
+        return !s->abandoned && (s->saving || e->change > s->saving_changes);
     return e->qos == 2 && !s->lifecycle.clean && e->change > s->saved;
 }
 
@@ -362,10 +365,7 @@ static bool admit_next(struct mqtt_session *s)
             mqtt_entry_decline(s, e);
         return true;
     }
-    uint16_t id = e->qos > 0 && has_room ? mqtt_queue_next_id(q) : 0;
-    if (id != 0)
-        mqtt_entry_admit(s, e, id);
-    return id != 0;
+    return e->qos > 0 && has_room && mqtt_entry_admit(s, e);
 }
 
 static bool has_work(const struct mqtt_queue *q)
@@ -396,5 +396,7 @@ void mqtt_queue_pump(struct mqtt_session *s)
     mqtt_plan_resend(s);
     if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);
+    else if (!s->saving && q->publishes.unsent != NULL && must_wait_for_save(s, q->publishes.unsent))
+        mqtt_session_save(s, false);
     mqtt_feeds_pull(s, mqtt_window_room(s, q->publishes.count + q->heap.count));
 }

@@ -323,11 +323,12 @@ struct mqtt_entry {
     uint8_t qos;
     uint8_t state; /* enum mqtt_entry_state */
     bool retained, dup;
-    bool parent;   /* its subject is that of the parent of `filter` */
-    bool overlaps; /* other filters match it too */
-    bool restored; /* the client may have got it over an earlier connection */
-    bool skipped;  /* the client has acknowledged a later one; `sent_at` is not before that */
-    bool is_gone;  /* the stream does not have its message any more */
+    bool parent;     /* its subject is that of the parent of `filter` */
+    bool needs_save; /* QoS 1: only the record can keep its packet id over a crash */
+    bool overlaps;   /* other filters match it too */
+    bool restored;   /* the client may have got it over an earlier connection */
+    bool skipped;    /* the client has acknowledged a later one; `sent_at` is not before that */
+    bool is_gone;    /* the stream does not have its message any more */
 };
 
 struct mqtt_entries {

@@ -202,7 +202,8 @@ static void answer_packet(struct mqtt_session *s, const struct packet *b)
         struct mqtt_filter *f = filter_of(s, item);
         if (f == NULL)
             continue;
-        if (!item->is_new)
+        /* After a crash, the first message of the backlog must also get the next packet id again. */
+        if (!item->is_new || (s->uncertain && s->queue.sent_at == 0))
             s->queue.retained_after = s->reading.newest > 0 ? s->reading.newest : s->reading.backlog;
         if (f->group.len == 0 && (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new)))
             mqtt_queue_retained(s, f, NULL);

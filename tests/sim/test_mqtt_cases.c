@@ -2,6 +2,7 @@
 #include "sim/sim_alloc.h"
 #include "sim/sim_bytes.h"
 #include "sim/sim_disk.h"
+#include "store/format/bytes.h"
 #include "store/format/hash.h"
 #include "unit.h"
 
@@ -1116,7 +1117,102 @@ static void a_repeated_subscribe_gets_the_retained_value_after_the_backlog(void)
     end();
 }
 
+static void a_crash_changes_no_packet_id(void)
+{
+    static const unsigned acknowledged[] = {0, 1, 2, 31, 32, 40};
+    for (size_t i = 0; i < sizeof acknowledged / sizeof acknowledged[0]; i++) {
+        uint8_t id[2];
+        add_server("max_ack_pending: 1", JETSTREAM);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        struct sim_client *publisher = log_in(0, 'p', false), *c = log_in(0, 's', true);
+        for (unsigned n = 0; n <= acknowledged[i]; n++) {
+            publish(publisher, TO("t", 1), (char)n, 1);
+            NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x32\6\0\1t")));
+            memcpy(id, sim_client_received(c).ptr, 2);
+            sim_client_consume(c, 3);
+            if (n < acknowledged[i])
+                sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, id[0], id[1]}, 4));
+        }
+        crash();
+        c = log_in(0, 's', true);
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_TRUE(slice_eq(slice_from(sim_client_received(c), 5),
+                                slice_make((const uint8_t[]){id[0], id[1], (uint8_t)acknowledged[i]}, 3)));
+        end();
+    }
+}
+
+/* Acknowledges the messages on "t" with one byte that have arrived, and returns their number. */
+static unsigned acknowledge_all(struct sim_client *c)
+{
+    slice in = sim_client_received(c);
+    struct byte_buf acks = {0};
+    unsigned n = (unsigned)(in.len / 8);
+    for (; in.len >= 8; in = slice_from(in, 8))
+        buf_bytes(&acks, (const uint8_t[]){0x40, 2, in.ptr[5], in.ptr[6]}, 4);
+    sim_client_consume(c, (size_t)8 * n);
+    if (n > 0)
+        sim_client_put(c, buf_view(&acks));
+    buf_free(&acks);
+    return n;
+}
+
+static void a_message_that_is_never_acknowledged_stops_no_later_one(void)
+{
+    enum { BURST = 1000, BURSTS = 133 };
+    unsigned arrived = 0;
+    add_server("ack_wait: \"1h\"", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = sim_client_new(servers[0], false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', 1);
+    NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x32\6\0\1t\0\1x")));
+    sim_client_send(publisher, "CONNECT {\"headers\":true,\"verbose\":false}\r\n");
+    for (unsigned i = 0; i < 2 * BURSTS; i++) {
+        for (unsigned n = 0; i < BURSTS && n < BURST; n++)
+            sim_client_put(publisher,
+                           SLICE_LIT("HPUB $MQTT.msgs.t 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\ny\r\n"));
+        sim_server_run(servers[0], SECOND / 20);
+        arrived += acknowledge_all(c);
+    }
+    CU_ASSERT_EQUAL(arrived, BURST * BURSTS);
+    end();
+}
+
+static void a_shared_message_waits_for_a_member_that_takes_its_size(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *small = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(
+        small, SLICE_LIT("\x10\x13\0\4MQTT\5\2\0\0\5\x27\0\0\0\x20\0\1v\x82\x10\0\1\0\0\x0a$share/g/t\1"));
+    NEED(receives(small, ""));
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', 100);
+    sim_server_run(servers[0], 200 * SECOND);
+    struct sim_client *large = log_in(0, 'l', false);
+    NEED(exchange(large, SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1"), SUBACK));
+    sim_server_run(servers[0], 20 * SECOND);
+    CU_ASSERT_TRUE(receives(large, "x") && receives(small, ""));
+    end();
+}
+
+static void a_pubrel_that_is_repeated_after_a_reconnect_succeeds(void)
+{
+    add_server("", JETSTREAM);
+    for (int i = 0; i < 2; i++) {
+        struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+        sim_client_put(c, SLICE_LIT("\x10\x13\0\4MQTT\5\0\0\0\5\x11\0\1\0\0\0\1v"));
+        NEED(receives(c, ""));
+        if (i == 0)
+            publish(c, TO("t", 2, .properties = SLICE_LIT("\1\0")), 'x', 1);
+        CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP)); /* A reason would make it longer. */
+    }
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_crash_changes_no_packet_id),
+    UNIT_TEST(a_message_that_is_never_acknowledged_stops_no_later_one),
+    UNIT_TEST(a_shared_message_waits_for_a_member_that_takes_its_size),
+    UNIT_TEST(a_pubrel_that_is_repeated_after_a_reconnect_succeeds),
     UNIT_TEST(a_repeated_subscribe_gets_the_retained_value_after_the_backlog),
     UNIT_TEST(pings_are_answered_while_a_subscribe_waits_for_the_store),
     UNIT_TEST(a_burst_of_qos2_waits_until_offline_queues_have_made_room),
